@@ -5,7 +5,7 @@ default:
 
 # the README's main job: three nodes, one of them killed while claims are written
 demo *args:
-    cargo run --profile demo -p stemedb -- demo {{args}}
+    cargo run -p stemedb -- demo {{args}}
 
 # what every change must pass
 ci:
@@ -22,8 +22,24 @@ lint:
     cargo clippy --workspace --all-targets -- -D warnings
 
 test *args:
-    cargo nextest run --workspace {{args}}
-    cargo test --workspace --doc
+    cargo test --workspace {{args}}
+
+# the tests of real processes whose names have this text
+process name:
+    cargo test --workspace --test processes {{name}}
+
+# the long tests of real processes, with an optimised node
+soak *names:
+    cargo test --profile profiling -p stemedb --test processes -- --ignored {{names}}
+
+# target/profiling/stemedb, for comparing speed
+fast:
+    cargo build --profile profiling -p stemedb
+
+# Needs micromamba.
+# whether the program still compiles for macOS
+macos:
+    .ci/macos
 
 # Needs uv. `just pins --upgrade` also renews the packages that the `.in` files do not name.
 # pin every Python package that CI installs
@@ -37,11 +53,11 @@ pins *args:
 
 # a node on ./data
 serve *args:
-    cargo run --release --bin stemedb -- serve --data-dir data {{args}}
+    cargo run -p stemedb -- serve --data-dir data {{args}}
 
 # one node, the countries, two questions
 tour:
-    cargo run --release --example countries
+    cargo run --example countries
 
 # micro benchmarks: verification, lenses
 bench *args:
@@ -49,7 +65,7 @@ bench *args:
 
 # clusters under faults in simulated time; `just sim --help` lists the scenarios
 sim *args:
-    cargo run --release -p sim -- {{args}}
+    cargo run --profile profiling -p sim -- {{args}}
 
 # the laws of lenses and of merged answers, with more cases than in the tests
 laws cases="10000":
@@ -58,17 +74,17 @@ laws cases="10000":
 # It also fails if a fault, or what only faults lead to, never occurred.
 # what a night is for: every scenario over many seeds
 night seeds="200": laws
-    cargo run --release -p sim --features planted -- --coverage --seeds 0..{{seeds}}
+    cargo run --profile profiling -p sim --features planted -- --coverage --seeds 0..{{seeds}}
 
 # kill -9 under load, more often than in the tests
 crash kills="1000":
-    CRASH_KILLS={{kills}} cargo nextest run --release -p stemedb --test processes crash::
+    CRASH_KILLS={{kills}} just soak crash::
 
 # Prints what was lost and for how long errors were seen.
 # kill -9 of the nodes of a cluster under load
 kills kills="100":
-    CLUSTER_KILLS={{kills}} cargo nextest run --release -p stemedb --test processes \
-        kills:: --no-capture
+    CLUSTER_KILLS={{kills}} cargo nextest run --cargo-profile profiling -p stemedb \
+        --test processes kills:: --no-capture
 
 # `just faults --list` names the runs.
 # clusters with real files whose blocks, disks, power, memory or answers get lost under load

@@ -214,7 +214,7 @@ def with_outputs(text: str, printed: list[tuple[re.Match[str], str]]) -> str:
 def broken_links() -> Iterator[str]:
     """Every relative link in a Markdown file whose file or heading does not exist."""
     listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard", "*.md"]
-    listing.append(":!cli/src")  # its text is checked as part of docs/commands.md
+    listing.append(":!cli/commands/src")  # its text is checked as part of docs/commands.md
     for name in subprocess.check_output(listing, cwd=ROOT, text=True).split("\0"):
         file = ROOT / name
         if not file.is_file():

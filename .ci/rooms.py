@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Whether the modules in a folder import each other one way only.
 
-Each can then be read after those below it. Checks the crate `node`, the store, and each folder of
-the store, and prints their modules from the lowest to the highest. Exits 1 and names the imports
-that form a circle. An import through a folder's own re-export counts as a circle, since it could
-hide one.
+Each can then be read after those below it. Checks the crates `node` and `node-transport`, the
+store, and each folder of the store, and prints their modules from the lowest to the highest. Exits
+1 and names the imports that form a circle. An import through a folder's own re-export counts as a
+circle, since it could hide one.
 """
 
 import re
@@ -15,6 +15,7 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
 NODE = Path("node/src")
+TRANSPORT = Path("node/transport/src")
 STORE = Path("storage/src/store")
 COMMENT = re.compile(r"//.*")
 PATH = re.compile(r"\b(?:crate|super)(?:::\w+)+|\b(?:crate|super)(?=::[{*])")
@@ -26,7 +27,7 @@ Module = tuple[str, ...]
 
 def module_of(path: Path) -> Module:
     """The path of a file or folder within its crate: `a/src/b/mod.rs` is `("b",)`."""
-    parts = path.with_suffix("").parts[2:]
+    parts = path.with_suffix("").parts[path.parts.index("src") + 1 :]
     return parts[:-1] if path.name in ("mod.rs", "lib.rs") else parts
 
 
@@ -68,7 +69,7 @@ def check(folder: Path) -> None:
 
 def main() -> None:
     store_folders = (path for path in STORE.iterdir() if path.is_dir() and path.name != "tests")
-    for folder in [NODE, STORE, *sorted(store_folders)]:
+    for folder in [NODE, TRANSPORT, STORE, *sorted(store_folders)]:
         check(folder)
 
 

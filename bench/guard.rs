@@ -1,7 +1,7 @@
 //! Guards against slowdowns: compares a node's hot paths with well-known work of the same kind, in
 //! one run.
 //!
-//! `cargo run --example guard`, in the optimised profile of the tests. Machines differ and have
+//! `cargo run --release -p bench --example guard`. Machines differ and have
 //! other load, so no figure is a time. Each is the cost of our work divided by that of the
 //! reference, run right after it: the median of many rounds. It fails if one has become a quarter
 //! worse than `GUARDED` says, three times in a row. After a speed-up, write the new figure there.

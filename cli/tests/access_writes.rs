@@ -127,6 +127,7 @@ fn clients_with(cluster: &ProcessCluster, scopes: &[&str]) -> Vec<NodeClient> {
 }
 
 #[test]
+#[ignore = "a soak"]
 fn a_write_that_names_a_hidden_record_is_answered_like_one_that_names_none() {
     let cluster = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
     let (mut records, ids) = store(&cluster);

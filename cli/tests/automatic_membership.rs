@@ -51,6 +51,7 @@ fn until_members(cluster: &ProcessCluster, nodes: usize) {
 }
 
 #[test]
+#[ignore = "a soak"]
 fn a_cluster_follows_its_roster_and_replaces_a_lost_disk_and_no_request_fails() {
     let mut cluster = automatic(4);
     list(&cluster, 3);

@@ -392,6 +392,7 @@ fn a_closed_node_comes_back_closed_from_encrypted_backups_beside_those_of_anothe
 }
 
 #[test]
+#[ignore = "needs earlier releases"]
 fn backups_of_released_nodes_are_united_only_if_their_records_show_one_cluster() {
     for program in released() {
         let folder = tempfile::tempdir().unwrap();

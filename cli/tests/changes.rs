@@ -1,7 +1,7 @@
 //! Real processes whose cluster changes while clients write and read and do not try again: one node
 //! grows to three and then to five, and a dead one is replaced.
 
-use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, pause_between_writes, until};
 use crate::support::{claim, key};
 use api_types::json::envelope_json;
 use model::{AgentId, Record, RecordBody};
@@ -98,6 +98,7 @@ pub(crate) fn use_during(
             for ((number, client), old) in
                 (0..).zip(clients.iter().cycle()).zip(known.iter().cycle())
             {
+                pause_between_writes();
                 if is_done.load(Ordering::SeqCst) {
                     return;
                 }

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex};
 use std::time::Duration;
 
-const KILLS: u64 = 20;
+const KILLS: u64 = 200;
 const WRITERS: u8 = 4;
 /// Every so many rounds the engine of the index changes.
 const ROUNDS_PER_ENGINE: u64 = 10;
@@ -47,6 +47,7 @@ struct WriterRound<'a> {
 }
 
 #[test]
+#[ignore = "a soak"]
 fn nothing_acknowledged_is_lost_by_kill_9_under_load() {
     let kills = number("CRASH_KILLS").unwrap_or(KILLS);
     let mut chance = TestRng(number("CRASH_SEED").unwrap_or(1));

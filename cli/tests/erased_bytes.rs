@@ -140,6 +140,7 @@ fn erase_and_search(nodes: usize, engine: &str) {
 }
 
 #[test]
+#[ignore = "a soak"]
 fn no_byte_of_any_folder_or_backup_holds_an_erased_string() {
     std::thread::scope(|scope| {
         for (nodes, engine) in [(1, "sled"), (1, "fjall"), (3, "sled"), (3, "fjall")] {

@@ -201,6 +201,7 @@ fn rewrite_all_but(cluster: &ProcessCluster, asked: usize, id: &str, away: &str,
 }
 
 #[test]
+#[ignore = "a soak"]
 fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_down() {
     let (mut cluster, backups) = with_backups();
     let record = claim(&key(1), "test://erased", "is", SECRET, 1);

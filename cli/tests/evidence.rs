@@ -129,6 +129,7 @@ fn the_default_follows_settings_and_definitions_and_past_answers_stay() {
 }
 
 #[test]
+#[ignore = "needs earlier releases"]
 fn nodes_of_two_releases_send_the_same_bytes_and_an_upgrade_changes_no_past_answer() {
     for released in released() {
         let mut cluster = ProcessCluster::prepare(NODES);
@@ -158,6 +159,7 @@ fn nodes_of_two_releases_send_the_same_bytes_and_an_upgrade_changes_no_past_answ
 }
 
 #[test]
+#[ignore = "needs earlier releases"]
 fn released_commands_work_against_the_new_default() {
     for released in released() {
         let cluster = ProcessCluster::start_with(NODES, &LONG_DEADLINES);

@@ -28,6 +28,7 @@ const TROUBLE: Duration = Duration::from_secs(4);
 const ASKED_EVERY: usize = 20;
 
 #[test]
+#[ignore = "a soak"]
 fn a_partition_that_heals_loses_nothing() {
     let Some(cluster) = on_hosts() else { return };
     let history = live_through(&cluster, || {
@@ -48,6 +49,7 @@ fn a_partition_that_heals_loses_nothing() {
 }
 
 #[test]
+#[ignore = "a soak"]
 fn a_black_hole_loses_nothing() {
     let Some(cluster) = on_hosts() else { return };
     let history = live_through(&cluster, || {

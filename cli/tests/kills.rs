@@ -2,11 +2,12 @@
 //! anything that was acknowledged and is missing.
 //!
 //! One writer a node writes claim after claim and goes on by the rules of
-//! [`commands::demo::FailoverClient`]. A random node is killed, stays dead for a while, and is started
-//! again; the next one follows when all are back. At the end every claim that was acknowledged is
-//! read from every node, and is looked for on the disks of both its owners. How long writers saw
-//! errors after each kill is printed. `CLUSTER_KILLS` sets the number of kills, `CLUSTER_SEED`
-//! replays a run's choices (not the moments of the kills, which are the scheduler's).
+//! [`commands::demo::FailoverClient`]. A random node is killed, stays dead for a while, and is
+//! started again; the next one follows when all are back. At the end every claim that was
+//! acknowledged is read from every node, and is looked for on the disks of both its owners. How
+//! long writers saw errors after each kill is printed. `CLUSTER_KILLS` sets the number of kills,
+//! `CLUSTER_SEED` replays a run's choices (not the moments of the kills, which are the
+//! scheduler's).
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{TestRng, number};

@@ -67,6 +67,7 @@ fn a_restored_node_has_the_lenses_of_its_backup() {
 }
 
 #[test]
+#[ignore = "needs earlier releases"]
 fn a_released_node_and_its_backup_keep_their_lens_and_get_version_5_at_their_start() {
     for released in released() {
         let folder = tempfile::tempdir().unwrap();
@@ -89,6 +90,7 @@ fn a_released_node_and_its_backup_keep_their_lens_and_get_version_5_at_their_sta
 }
 
 #[test]
+#[ignore = "needs earlier releases"]
 fn the_version_is_that_of_the_oldest_release_among_the_members() {
     for released in released() {
         let mut cluster = ProcessCluster::prepare(NODES);

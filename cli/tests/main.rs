@@ -1,5 +1,8 @@
 //! Real processes: nodes on loopback, and in network namespaces. One program for all of it, since
 //! each links the whole node.
+//!
+//! Ignored tests take long, or need earlier releases. CI and `just soak` run them with an optimised
+//! node.
 
 #![allow(
     clippy::unwrap_used,
@@ -53,7 +56,6 @@ mod pem;
 mod quarantine;
 mod receipts;
 mod refusals;
-#[cfg(feature = "next")]
 mod released;
 mod rust_client;
 mod search;
@@ -66,5 +68,4 @@ mod tables;
 mod teams;
 mod telemetry;
 mod units;
-#[cfg(feature = "next")]
 mod upgrade;

@@ -24,11 +24,13 @@ const UNDECIDED: usize = 1;
 const REBUILT_CLAIMS: u64 = 60_000;
 
 #[test]
+#[ignore = "needs earlier releases"]
 fn a_released_cluster_is_upgraded_under_writes_and_a_node_may_go_back() {
     released().iter().for_each(|program| upgrade_from(program));
 }
 
 #[test]
+#[ignore = "needs earlier releases"]
 fn an_upgraded_node_answers_right_or_tells_how_long_its_rebuild_takes() {
     released().iter().for_each(|program| rebuild_after(program));
 }

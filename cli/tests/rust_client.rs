@@ -1,9 +1,10 @@
 //! The Rust client against three nodes with access keys.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
-use crate::support::{access_key, key};
+use crate::support::{access_key, key, program};
 use model::Timestamp;
 use model::record::{Object, Text};
+use std::process::Command;
 use stemedb_client::api_types::answer::Answer;
 use stemedb_client::{ClientError, claim, sign};
 
@@ -14,17 +15,14 @@ const SUBJECT: &str = "team://a/São Tomé+1&x=%20#?";
 fn a_rust_program_writes_at_one_node_and_reads_at_another_within_its_rights() {
     let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let file = cluster.folder().join("root.key");
-    cluster.done(
-        0,
-        &[
-            "key",
-            "add",
-            "root",
-            "--root",
-            "--out",
-            file.to_str().unwrap(),
-        ],
-    );
+    let made = Command::new(program())
+        .args(["key", "add", "root", "--root", "--out"])
+        .arg(&file)
+        .env("STEMEDB_ADMIN_URL", cluster.admins[0].url())
+        .env("STEMEDB_DATA_DIR", cluster.data_dir(0))
+        .output()
+        .unwrap();
+    assert!(made.status.success(), "{made:?}");
     let question = [("subject", SUBJECT), ("consistency", "all")];
     until("the last node wants a key", || {
         match cluster.clients[2].query(&question) {

@@ -5,7 +5,7 @@
 //! one's `main` sets the versions that it speaks. A client writes all the time, never twice, and
 //! not to the node that is being restarted, as a load balancer has it. Not one write may fail.
 
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{ProcessCluster, pause_between_writes, until};
 use crate::support::{claim, key};
 use api_types::json::envelope_json;
 use model::record::{Authors, Note, OpaqueKind as _, Subject, Text};
@@ -114,6 +114,7 @@ pub(crate) fn write_during(
     thread::scope(|scope| {
         let writer = scope.spawn(|| {
             for number in 0_usize.. {
+                pause_between_writes();
                 if is_done.load(Ordering::SeqCst) {
                     return;
                 }

@@ -13,7 +13,6 @@ cd "$(dirname "$0")/../.."
 
 # Cargo makes the settings of a build part of its functions' names, and the profile goes by names.
 unset "${!CARGO_PROFILE_@}"
-export RUSTC_WORKSPACE_WRAPPER="" # its path would be part of them
 host=$(rustc -vV | sed -n 's/^host: //p')
 folder="${CARGO_TARGET_DIR:-target}"
 if [[ "${1:-}" == --counting ]]; then
@@ -31,9 +30,9 @@ else
 fi
 # They stand in place of the flags in .cargo/config.toml, so `tokio_unstable` is among them.
 RUSTFLAGS="--cfg tokio_unstable -C target-feature=+crt-static $profile" \
-    cargo build --profile dist --locked --package stemedb --bin stemedb --target "$host" \
+    cargo build --release --locked --package stemedb --bin stemedb --target "$host" \
     --target-dir "$folder"
-binary=$(realpath "$folder/$host/dist/stemedb")
+binary=$(realpath "$folder/$host/release/stemedb")
 [[ "${1:-}" == --counting || -z "$profile" ]] ||
     grep --quiet --text --fixed-strings --file deploy/profile/hottest "$binary" ||
     echo "deploy/profile/build.sh: none of the functions in deploy/profile/hottest is in" \

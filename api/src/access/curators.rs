@@ -52,7 +52,7 @@ impl GuardedDatabase<'_> {
         grant.map_or(&SubjectScope::Every, |grant| &grant.write)
     }
 
-    /// As [`DatabaseReads::predicates`](crate::Database::predicates): on the subjects `asked` for, if
+    /// As [`crate::database::DatabaseReads::predicates`]: on the subjects `asked` for, if
     /// the key may read them; else on those that it writes, or reads.
     pub(crate) async fn predicates(
         self,
@@ -65,7 +65,7 @@ impl GuardedDatabase<'_> {
         Ok(self.database.predicates(on).await?)
     }
 
-    /// As [`DatabaseReads::aliases`](crate::Database::aliases), between subjects that the key may read.
+    /// As [`crate::database::DatabaseReads::aliases`], between subjects that the key may read.
     pub(crate) async fn aliases(
         self,
         after: Option<RecordId>,
@@ -80,7 +80,7 @@ impl GuardedDatabase<'_> {
         Ok(self.database.aliases(plan).await?)
     }
 
-    /// As [`DatabaseReads::gold_standards`](crate::Database::gold_standards). For a `judge` only those
+    /// As [`crate::database::DatabaseReads::gold_standards`]. For a `judge` only those
     /// whose signers are curators wherever the judge is: its outcomes count on all of its subjects.
     pub(crate) async fn gold_standards(
         self,

@@ -128,12 +128,13 @@ impl<'a> GuardedDatabase<'a> {
         self.access.key_name()
     }
 
-    /// As [`DatabaseWrites::proofs`], for a record that was taken just now.
+    /// As [`crate::database::DatabaseWrites::proofs`], for a record that was taken just now.
     pub(crate) async fn proofs(self, id: RecordId, home: Home) -> Vec<StorageProof> {
         self.database.proofs(id, home).await
     }
 
-    /// As [`DatabaseWrites::submit`]. Records on subjects on which the key may not write are refused.
+    /// As [`crate::database::DatabaseWrites::submit`]. Records on subjects on which the key may not
+    /// write are refused.
     pub(crate) async fn submit(
         self,
         batch: Vec<Envelope>,
@@ -228,7 +229,7 @@ impl<'a> GuardedDatabase<'a> {
         strangers
     }
 
-    /// As [`DatabaseReads::query`].
+    /// As [`crate::database::DatabaseReads::query`].
     pub(crate) async fn query(self, mut plan: QueryPlan) -> Result<AnswerPage, RequestFault> {
         let scope = self.reads()?;
         if *scope == SubjectScope::Every {
@@ -257,7 +258,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(self.database.query(plan).await?)
     }
 
-    /// As [`DatabaseReads::search`].
+    /// As [`crate::database::DatabaseReads::search`].
     pub(crate) async fn search(self, mut plan: SearchPlan) -> Result<SearchPage, RequestFault> {
         if self.narrows_to_nothing(&mut plan.search)? {
             return Ok(SearchPage::default());
@@ -268,7 +269,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(self.database.search(plan).await?)
     }
 
-    /// As [`DatabaseReads::count_claims`].
+    /// As [`crate::database::DatabaseReads::count_claims`].
     pub(crate) async fn count_claims(self, mut plan: CountPlan) -> Result<CountPage, RequestFault> {
         if self.narrows_to_nothing(&mut plan.search)? {
             return Ok(CountPage::default());
@@ -358,7 +359,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(AnswerPage { names, ..page })
     }
 
-    /// As [`DatabaseReads::record`].
+    /// As [`crate::database::DatabaseReads::record`].
     pub(crate) async fn record(
         self,
         id: RecordId,
@@ -375,8 +376,8 @@ impl<'a> GuardedDatabase<'a> {
         Ok(stored)
     }
 
-    /// As [`DatabaseReads::trace`]. Of the claims that it follows, those behind one that the key may not
-    /// see are left out with it.
+    /// As [`crate::database::DatabaseReads::trace`]. Of the claims that it follows, those behind
+    /// one that the key may not see are left out with it.
     pub(crate) async fn trace(
         self,
         id: RecordId,
@@ -482,8 +483,8 @@ impl<'a> GuardedDatabase<'a> {
         (!may_speak).then_some("no operator has admitted you")
     }
 
-    /// As [`DatabaseReads::feed`]; it ends with the key. The ids of erased records are told whatever
-    /// they were about: an id tells nothing else.
+    /// As [`crate::database::DatabaseReads::feed`]; it ends with the key. The ids of erased records
+    /// are told whatever they were about: an id tells nothing else.
     pub(crate) async fn feed(self, mut plan: FeedPlan) -> Result<Box<dyn Feed>, RequestFault> {
         self.must_have(&KeyScope::Feed)?;
         plan.selection.within = self.reads()?.clone();
@@ -495,7 +496,7 @@ impl<'a> GuardedDatabase<'a> {
         }))
     }
 
-    /// As [`DatabaseReads::export`].
+    /// As [`crate::database::DatabaseReads::export`].
     pub(crate) async fn export(
         self,
         after: Option<ExportPosition>,
@@ -515,7 +516,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(page)
     }
 
-    /// As [`DatabaseAudit::audit`].
+    /// As [`crate::database::DatabaseAudit::audit`].
     pub(crate) async fn audit(self, plan: AuditPlan) -> Result<AuditPage, RequestFault> {
         self.must_have(&KeyScope::Audit)?;
         self.must_be_current()?;

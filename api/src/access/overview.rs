@@ -73,7 +73,7 @@ impl GuardedDatabase<'_> {
         self.access.is_anybody()
     }
 
-    /// As [`DatabaseHealth::monotonic`](crate::Database::monotonic).
+    /// As [`crate::database::DatabaseHealth::monotonic`].
     pub(crate) fn monotonic(self) -> Duration {
         self.database.monotonic()
     }

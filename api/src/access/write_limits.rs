@@ -13,7 +13,7 @@ use std::sync::Arc;
 type SubmitResult = Result<WriteReceipt, SubmitError>;
 
 impl GuardedDatabase<'_> {
-    /// As [`DatabaseWrites::submit`](crate::Database::submit), as far as the limits of a key allow.
+    /// As [`crate::database::DatabaseWrites::submit`], as far as the limits of a key allow.
     pub(super) async fn submit_within_limits(
         self,
         grant: &KeyGrant,

@@ -135,17 +135,17 @@ impl HandlerState {
         AdmittedAccess(self.database.key_ring().admit(token, now))
     }
 
-    /// As [`DatabaseKeys::issuer`].
+    /// As [`crate::database::DatabaseKeys::issuer`].
     pub(crate) fn issuer(&self) -> Option<TokenIssuer> {
         self.database.issuer()
     }
 
-    /// As [`DatabaseKeys::takes_logins`].
+    /// As [`crate::database::DatabaseKeys::takes_logins`].
     pub(crate) fn takes_logins(&self) -> bool {
         self.database.takes_logins()
     }
 
-    /// As [`DatabaseKeys::log_in`]. A cluster without keys stays open.
+    /// As [`crate::database::DatabaseKeys::log_in`]. A cluster without keys stays open.
     pub(crate) async fn login(&self, tokens: LoginTokens) -> Result<IssuedKey, RequestFault> {
         if self.database.key_ring().is_open() {
             let why = "the cluster is open, and no client needs a key; `stemedb key add --root` \
@@ -155,12 +155,12 @@ impl HandlerState {
         Ok(self.database.log_in(tokens).await?)
     }
 
-    /// As [`DatabaseHealth::is_zone_cut_off`].
+    /// As [`crate::database::DatabaseHealth::is_zone_cut_off`].
     pub(crate) fn is_zone_cut_off(&self) -> bool {
         self.database.is_zone_cut_off()
     }
 
-    /// As [`DatabaseHealth::has_lost_records`].
+    /// As [`crate::database::DatabaseHealth::has_lost_records`].
     pub(crate) fn has_lost_records(&self) -> bool {
         self.database.has_lost_records()
     }
@@ -171,37 +171,37 @@ impl HandlerState {
         AppendHeaders(self.has_lost_records().then_some(header))
     }
 
-    /// As [`DatabaseKeys::meter`].
+    /// As [`crate::database::DatabaseKeys::meter`].
     pub(crate) fn meter(&self) -> Arc<QuotaMeter> {
         self.database.meter()
     }
 
-    /// As [`DatabaseHealth::monotonic`].
+    /// As [`crate::database::DatabaseHealth::monotonic`].
     pub(crate) fn monotonic(&self) -> Duration {
         self.database.monotonic()
     }
 
-    /// As [`DatabaseHealth::wall_ms`].
+    /// As [`crate::database::DatabaseHealth::wall_ms`].
     pub(crate) fn wall_ms(&self) -> u64 {
         self.database.wall_ms()
     }
 
-    /// As [`DatabaseHealth::observe`].
+    /// As [`crate::database::DatabaseHealth::observe`].
     pub(crate) fn observe(&self, observation: HttpObservation<'_>) {
         self.database.observe(observation);
     }
 
-    /// As [`DatabaseAudit::note_request`].
+    /// As [`crate::database::DatabaseAudit::note_request`].
     pub(crate) fn note_request(&self, served: ServedRequest) {
         self.database.note_request(served);
     }
 
-    /// As [`DatabaseHealth::identity`].
+    /// As [`crate::database::DatabaseHealth::identity`].
     pub(crate) fn identity(&self) -> NodeIdentity {
         self.database.identity()
     }
 
-    /// As [`DatabaseHealth::versions`].
+    /// As [`crate::database::DatabaseHealth::versions`].
     pub(crate) fn versions(&self) -> Versions {
         self.database.versions()
     }

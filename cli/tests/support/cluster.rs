@@ -410,6 +410,11 @@ pub const LONG_DEADLINES: [(&str, &str); 2] = [
     ("STEMEDB_READ_DEADLINE_MS", "30s"),
 ];
 
+/// The rest of a client that writes during a test. Without it, it takes all CPU time that there is.
+pub fn pause_between_writes() {
+    StopRequest::default().wait(Duration::from_millis(10));
+}
+
 /// Looks again and again until nothing is missing.
 pub fn until<E: std::fmt::Display>(what: &str, look: impl FnMut() -> Result<(), E>) {
     until_within(TIMEOUT, what, look);

@@ -85,7 +85,8 @@ impl NodeClient {
         }
     }
 
-    /// One page of `GET /v1/query`, with all claims of each answer. `meta.cursor` leads to the next.
+    /// One page of `GET /v1/query`, with all claims of each answer. `meta.cursor` leads to the
+    /// next.
     ///
     /// # Errors
     ///

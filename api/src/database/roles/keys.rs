@@ -32,8 +32,8 @@ pub trait DatabaseKeys: Send + Sync {
     /// Makes a key. It counts at this node when this returns, and at others soon after.
     fn issue_key(&self, new: NewKey) -> DatabaseFuture<'_, Result<IssuedKey, ChangeError>>;
 
-    /// Gives a key new rights or limits, as soon as [`DatabaseKeys::issue_key`] makes one. Returns the
-    /// key, if there is one.
+    /// Gives a key new rights or limits, as soon as [`DatabaseKeys::issue_key`] makes one. Returns
+    /// the key, if there is one.
     fn update_key(
         &self,
         id: KeyId,
