@@ -7,7 +7,7 @@
 pub mod access;
 mod answer;
 pub mod database;
-pub mod places;
+mod places;
 mod problem;
 mod proxies;
 mod query;

@@ -4,8 +4,8 @@
 //! client that holds a quarter gets no more. So a slow or runaway client leaves room for the
 //! others.
 
+use api_types::access::ClientNetwork;
 use std::collections::BTreeMap;
-use std::net::{IpAddr, Ipv6Addr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -13,21 +13,6 @@ use std::time::Duration;
 const STUCK_AFTER: Duration = Duration::from_secs(5);
 /// For so long after its last request a client counts as one that may want a place.
 const PRESENT_FOR: Duration = Duration::from_secs(60);
-/// The bits of an IPv6 address that name a network: a client may have every address in it.
-const NETWORK_BITS: u128 = u128::MAX << 64;
-
-/// The network from which a client comes. Behind a proxy all clients have that of the proxy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ClientNetwork(IpAddr);
-
-impl From<IpAddr> for ClientNetwork {
-    fn from(address: IpAddr) -> Self {
-        Self(match address.to_canonical() {
-            IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() & NETWORK_BITS).into(),
-            address @ IpAddr::V4(_) => address,
-        })
-    }
-}
 
 /// Whether a client among others that holds `held` of `max` places may take one more, while all
 /// clients together hold `taken`.
@@ -148,6 +133,7 @@ impl Drop for HeldPlace {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::net::IpAddr;
 
     const NOW: Duration = Duration::ZERO;
 

@@ -650,3 +650,17 @@ fn the_quietest_connection_is_closed_at_the_connection_limit() {
     assert!((1..8).contains(&left), "{left} idle clients of 30 are left");
     assert!(server.terminate().success());
 }
+
+#[test]
+fn the_program_brings_the_dashboard_and_the_console() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = NodeServer::start(folder.path(), &[]);
+    for (listener, page, script) in [
+        (&node.url, "", "dashboard/main.js"),
+        (&node.admin_url, "console", "console/page.js"),
+    ] {
+        let (_, html) = get(&client(), &format!("{listener}/{page}"));
+        assert!(html.contains(script), "{html}");
+        assert_eq!(get(&client(), &format!("{listener}/{script}")).0, 200);
+    }
+}

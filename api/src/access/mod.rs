@@ -2,7 +2,7 @@
 //!
 //! A cluster is **open** until an operator makes the first key: any client that reaches a listener
 //! may use all its routes. From then on a request needs a key, and has the rights of the key's
-//! [`KeyScope`]s. [`KeyRing`] finds the key of a request. [`QuotaMeter`] counts each client's
+//! scopes. [`KeyRing`] finds the key of a request. [`QuotaMeter`] counts each client's
 //! usage.
 //!
 //! Handlers read and write through `GuardedDatabase`, which restricts every call to the key's

@@ -6,8 +6,7 @@
 //! grants only its share.
 
 use super::storage::StorageMeter;
-use crate::places::ClientNetwork;
-use api_types::access::{KeyId, KeyLimits};
+use api_types::access::{ClientNetwork, KeyId, KeyLimits};
 use model::AgentId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

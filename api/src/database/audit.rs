@@ -26,7 +26,7 @@ pub struct AskedQuestion {
     pub lens_version: Option<u32>,
     /// Up to when accepted records were seen.
     pub as_of: Stamp,
-    /// The claims in the answer, the first [`AUDITED_IDS_MAX`] of them.
+    /// The claims in the answer, the first `AUDITED_IDS_MAX` of them.
     pub ids: Vec<RecordId>,
     /// How many claims there are in it.
     pub claims: u64,

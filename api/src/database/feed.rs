@@ -1,7 +1,7 @@
 //! Types of the feed of accepted records: the request, the events and the errors.
 
 use super::{ClaimFilter, DatabaseFuture, QuestionSelection, ReadError};
-use crate::places::ClientNetwork;
+use api_types::access::ClientNetwork;
 use api_types::json::write_envelope;
 use model::record::Subject;
 use model::{Envelope, RecordBody, RecordId, Stamp};

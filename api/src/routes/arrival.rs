@@ -6,8 +6,8 @@
 
 use super::body::BodyPace;
 use super::context::SharedState;
-use crate::places::ClientNetwork;
 use crate::problem::RequestFault;
+use api_types::access::ClientNetwork;
 use axum::body::{Body, Bytes, HttpBody as _};
 use axum::extract::Request;
 use futures_util::{StreamExt as _, stream};

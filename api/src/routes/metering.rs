@@ -2,7 +2,7 @@
 
 use super::context::SharedState;
 use crate::access::{Access, QuotaExceeded, QuotaHolder, QuotaPass, QuotaStanding, QuotaUse};
-use crate::places::ClientNetwork;
+use api_types::access::ClientNetwork;
 use axum::body::{Body, HttpBody as _};
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;

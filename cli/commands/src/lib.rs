@@ -1,4 +1,4 @@
-//! The command line of `stemedb`: everything of the program that is not the running node.
+//! The command line of `stemedb`, and the commands that have no crate of their own.
 //!
 //! [`run`] parses, acts and prints; it holds no rule of the database. Commands that talk to a node
 //! know it only by its HTTP interface.

@@ -76,6 +76,7 @@ const INSTRUCTIONS: &str = "A memory that many agents share. Each says what it h
 pub type KeyFinder = fn(&NodeArguments, &str, &Path) -> Result<Option<AccessKey>, CommandFailure>;
 
 /// Serves agents.
+#[allow(rustdoc::bare_urls, reason = "the comments are the help")]
 #[derive(Clone, Debug, clap::Args)]
 pub struct McpCommand {
     /// Serves streamable HTTP at this address, at /mcp, instead of standard input and output

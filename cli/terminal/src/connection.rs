@@ -117,6 +117,7 @@ impl From<ClientError> for CommandFailure {
             )),
             ClientError::Problem { .. }
             | ClientError::MalformedUrl { .. }
+            | ClientError::MalformedRequest(_)
             | ClientError::Setup(_)
             | ClientError::NoAnswer { .. }
             | ClientError::NotJson(_)

@@ -327,3 +327,9 @@ pub struct StoredOpaque {
     /// One signature per author, in the order of the authors.
     pub signatures: Vec<Signature>,
 }
+
+impl From<OpaqueBody> for RecordBody {
+    fn from(body: OpaqueBody) -> Self {
+        Self::Opaque(Box::new(body))
+    }
+}

@@ -4,7 +4,7 @@
 //! its slot only until another subscriber needs one. This is a value behind a lock: time is an
 //! argument.
 
-use api::places::ClientNetwork;
+use api_types::access::ClientNetwork;
 use host::lock;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};

@@ -3,7 +3,7 @@
 //!
 //! This module does not know what is served on them.
 
-use api::places::ClientNetwork;
+use api_types::access::ClientNetwork;
 use host::lock;
 use hyper::{Request, Version};
 use std::collections::BTreeMap;

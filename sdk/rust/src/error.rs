@@ -20,6 +20,9 @@ pub enum ClientError {
         /// The URL of the node.
         url: String,
     },
+    /// The path is not one, or the parameters are too long for a URL. Nothing was sent.
+    #[error("the path and the parameters of the request make no URL")]
+    MalformedRequest(#[source] Cause),
     /// The text is not an access key.
     #[error("an access key begins with sdb_")]
     MalformedKey,

@@ -121,7 +121,7 @@ impl Read for BodyStream {
                 .parts
                 .blocking_recv()
                 .ok_or(io::ErrorKind::UnexpectedEof)?;
-            self.part = next.map_err(io::Error::other)?;
+            self.part = next.map_err(|error| io::Error::other(root_cause(&*error)))?;
         }
         Ok(0)
     }
@@ -134,7 +134,10 @@ pub(crate) fn unreached(url: &str, source: Cause) -> ClientError {
     let is_refused = |error: &io::Error| error.kind() == io::ErrorKind::ConnectionRefused;
     let request = source.downcast_ref::<reqwest::Error>();
     if request.is_some_and(reqwest::Error::is_builder) {
-        ClientError::MalformedUrl { url }
+        match reqwest::Url::parse(&url) {
+            Ok(_) => ClientError::MalformedRequest(source),
+            Err(_) => ClientError::MalformedUrl { url },
+        }
     } else if request.is_some_and(reqwest::Error::is_dns) {
         ClientError::UnknownHost { url, source }
     } else if causes().filter_map(|it| it.downcast_ref()).any(is_refused) {
@@ -148,8 +151,16 @@ pub(crate) fn unreached(url: &str, source: Cause) -> ClientError {
             source: error.clone().into(),
         }
     } else {
-        ClientError::NoAnswer { url, source }
+        ClientError::NoAnswer {
+            url,
+            source: root_cause(&*source).into(),
+        }
     }
+}
+
+/// The errors around it only name the layers of the HTTP library.
+fn root_cause(error: &(dyn Error + 'static)) -> String {
+    cause_of(error).map_or_else(|| error.to_string(), root_cause)
 }
 
 /// The `source` of an I/O error skips the error that it wraps.
@@ -170,4 +181,57 @@ async fn within<T>(
 /// The URL holds the whole query, which may be long.
 fn without_url(error: reqwest::Error) -> Cause {
     error.without_url().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{ClientError, NodeClient};
+    use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+    use std::net::{Shutdown, TcpListener};
+    use std::time::Duration;
+
+    /// Runs `ask` against a server that sends half a body, and then hangs up or falls silent.
+    fn with_half_an_answer(hangs_up: bool, ask: impl FnOnce(&str)) {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                let (socket, _) = listener.accept().unwrap();
+                let mut lines = BufReader::new(&socket).lines().map_while(Result::ok);
+                lines.find(String::is_empty);
+                let half = b"HTTP/1.1 200 OK\r\ncontent-length: 8\r\n\r\nhalf";
+                (&socket).write_all(half).unwrap();
+                if hangs_up {
+                    socket.shutdown(Shutdown::Write).unwrap();
+                }
+                assert_eq!(lines.next(), None, "the client closes the connection");
+            });
+            ask(&format!("http://{}", listener.local_addr().unwrap()));
+        });
+    }
+
+    #[test]
+    fn half_a_body_is_never_taken_for_a_whole_one() {
+        let limit = Duration::from_secs(1);
+        for hangs_up in [true, false] {
+            with_half_an_answer(hangs_up, |url| {
+                let reply = NodeClient::with_deadline(url, limit).unwrap().get("/", &[]);
+                assert!(matches!(reply, Err(ClientError::NoAnswer { .. })));
+            });
+            with_half_an_answer(hangs_up, |url| {
+                let node = NodeClient::new(url).unwrap();
+                let mut body = node.listen("/", &[], limit).unwrap();
+                let mut read = Vec::new();
+                body.read_to_end(&mut read).unwrap_err();
+                body.read_to_end(&mut read).unwrap_err();
+                assert_eq!(read, b"half");
+            });
+        }
+    }
+
+    #[test]
+    fn a_request_that_cannot_be_sent_does_not_blame_the_node() {
+        let node = NodeClient::new("http://127.0.0.1:1").unwrap();
+        let reply = node.get("/v1/query", &[("subject", "a".repeat(70_000))]);
+        assert!(matches!(reply, Err(ClientError::MalformedRequest(_))));
+    }
 }
