@@ -25,9 +25,9 @@ pub use convert::{
     HomeShortfall, HomeSum, KeyUse, MessageHeader, NodeGreeting, NodeReport, NodeStanding, PeerLag,
     ProposeReply, ProposeRequest, RaftKind, RaftReply, RaftRequest, RecordLoss, RelayOutcome,
     RelayedQuestion, ReportRequest, RestingSums, SalvagedRecords, ScanEnd, ScanPage, ScanPiece,
-    ScanRequest, ScanSelector, StoreReply, StoreRequest, StoreVerdict, SyncQuestion, SyncReply,
-    SyncRequest, TableReply, TableRequest, UnnamedRecord, ValidMoments, VoteForm, WireAnswer,
-    WireFinding, WirePlace, WireRecord,
+    ScanRequest, ScanSelector, StoreReply, StoreRequest, StoreVerdict, SupplyReply, SupplyRequest,
+    SyncQuestion, SyncReply, SyncRequest, TableReply, TableRequest, UnnamedRecord, ValidMoments,
+    VoteForm, WireAnswer, WireFinding, WirePlace, WireRecord,
 };
 #[cfg(feature = "next")]
 pub use convert::{RaisedReply, RaisedRequest};

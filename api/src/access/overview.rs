@@ -88,6 +88,11 @@ impl GuardedDatabase<'_> {
         Box::pin(self.query(plan)).await
     }
 
+    /// As [`crate::database::DatabaseReads::has_recent_gaps`].
+    pub(crate) fn has_recent_gaps(self) -> bool {
+        self.database.has_recent_gaps()
+    }
+
     /// How many rulings operators have made.
     pub(crate) fn rulings(self) -> usize {
         self.database.authorities().history.len()

@@ -4,6 +4,7 @@ use crate::access::QuotaExceeded;
 use api_types::admin::{AckLevel, AckScope};
 use api_types::answer::Receipt;
 use model::{InputRefusal, RecordId, Stamp};
+use std::sync::Arc;
 
 /// How a batch is to be taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -15,7 +16,7 @@ pub struct SubmitTerms {
 }
 
 /// The answer to an envelope that was taken.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteReceipt {
     /// The id of the record.
     pub id: RecordId,
@@ -24,6 +25,18 @@ pub struct WriteReceipt {
     /// Of a vote: whether its target is known here. A vote on nothing known is kept; its target may
     /// come later.
     pub target_known: Option<bool>,
+    /// For [`DatabaseReads::after_writes`](super::DatabaseReads::after_writes).
+    pub token: Option<Arc<str>>,
+}
+
+impl WriteReceipt {
+    /// When a node first accepted the record, if one has.
+    pub fn stamp(&self) -> Option<Stamp> {
+        match self.outcome {
+            SubmitOutcome::Created(it) | SubmitOutcome::Exists(it) => Some(it.received_at),
+            SubmitOutcome::WouldCreate => None,
+        }
+    }
 }
 
 /// What became of an envelope that was taken.
@@ -165,6 +178,7 @@ impl From<WriteReceipt> for Receipt {
             copies: durable.map_or(0, |durable| durable.copies),
             ack: durable.and_then(|durable| durable.scope),
             received_at: durable.map(|durable| durable.received_at.to_string()),
+            write_token: receipt.token.as_deref().map(str::to_owned),
             target_known: receipt.target_known,
             effect: None,
             signed_by: Vec::new(),

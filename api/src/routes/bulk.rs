@@ -14,6 +14,7 @@ use crate::problem::{Problem, RequestFault};
 use crate::query::QueryParameters;
 use crate::settings::ApiSettings;
 use api_types::json::parse_envelope;
+use api_types::write_tokens::JoinedTokens;
 use axum::Extension;
 use axum::body::{Body, Bytes};
 use axum::extract::RawQuery;
@@ -22,6 +23,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
 use model::record::KnownKind;
 use model::{Envelope, RefusalCode};
+use std::collections::BTreeSet;
 use std::io::BufRead;
 use std::time::Duration;
 
@@ -102,12 +104,14 @@ pub(crate) async fn records(
         },
     );
     let submitting = app.clone();
+    let mut tokens = JoinedTokens::default();
     let results = batches
         .map(move |batch| submit(submitting.clone(), batch, terms))
         .buffered(batches_max)
-        .map(move |results| {
+        .map(move |mut answered| {
             let _held_to_the_end = &underway;
-            results
+            answered.keep_last_token(&mut tokens);
+            print(answered)
         });
     let answer = results::answer(&app, begins, results).await?;
     let media_type = HeaderValue::from_static("application/x-ndjson");
@@ -133,13 +137,39 @@ impl LineBatch {
     }
 }
 
-/// Submits a batch and prints its results.
-async fn submit(app: App, batch: LineBatch, terms: SubmitTerms) -> LineResults {
+/// A [`LineBatch`], with an answer in place of each envelope.
+struct AnsweredBatch {
+    lines: Vec<(u64, Option<Problem>)>,
+    answers: Vec<Result<WriteReceipt, SubmitError>>,
+}
+
+impl AnsweredBatch {
+    /// Leaves a token only in the last receipt, for this batch and all `earlier` ones.
+    fn keep_last_token(&mut self, earlier: &mut JoinedTokens) {
+        let receipts = self.answers.iter_mut().flatten();
+        for token in receipts
+            .filter_map(|receipt| receipt.token.take())
+            .collect::<BTreeSet<_>>()
+        {
+            earlier.add(&token).ok(); // the database made it
+        }
+        if let Some(last) = self.answers.iter_mut().flatten().next_back() {
+            last.token = (!earlier.is_empty()).then(|| earlier.to_string().into());
+        }
+    }
+}
+
+async fn submit(app: App, batch: LineBatch, terms: SubmitTerms) -> AnsweredBatch {
     let answers = match batch.envelopes.is_empty() {
         true => Vec::new(),
         false => app.submit(batch.envelopes, terms).await.unwrap_or_default(),
     };
-    let mut answers = answers.into_iter();
+    let lines = batch.lines;
+    AnsweredBatch { lines, answers }
+}
+
+fn print(batch: AnsweredBatch) -> LineResults {
+    let mut answers = batch.answers.into_iter();
     let mut results = LineResults::default();
     let mut out = Vec::with_capacity(batch.lines.len() * 192);
     for (number, problem) in batch.lines {

@@ -4,6 +4,7 @@
 use super::agent_names::KnownAgents;
 use super::served::NotedRequest;
 use super::source_names::KnownSources;
+use super::write_token::TokenReading;
 use crate::access::{Access, AccessDenied, GuardedDatabase, QuotaMeter};
 use crate::database::{
     Database, HttpObservation, NodeIdentity, ServedRequest, SubmitError, SubmitTerms, WriteReceipt,
@@ -16,6 +17,7 @@ use crate::survey::DisputeSurveys;
 use api_types::access::{IssuedKey, LoginTokens, TokenIssuer};
 use api_types::admin::Versions;
 use api_types::answer::{NamedSource, PageMeta};
+use api_types::write_tokens::JoinedTokens;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
@@ -58,6 +60,8 @@ pub(crate) type SharedState = Arc<HandlerState>;
 #[derive(Clone)]
 pub(crate) struct App {
     shared: SharedState,
+    /// Takes the place of the shared database, if the request has write tokens.
+    with_writes: Option<Arc<dyn Database>>,
     access: Result<Access, AccessDenied>,
     /// Its entry in the audit, unless it only reads.
     noted: Option<Arc<NotedRequest>>,
@@ -122,6 +126,11 @@ impl HandlerState {
         }
     }
 
+    /// As [`crate::database::DatabaseReads::after_writes`], if there are any.
+    pub(super) fn after_writes(&self, tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
+        (!tokens.is_empty()).then(|| self.database.after_writes(tokens))?
+    }
+
     /// What a request with these headers may do.
     pub(crate) fn admit(&self, headers: &HeaderMap) -> AdmittedAccess {
         let token = headers.get(header::AUTHORIZATION).map(|value| {
@@ -160,15 +169,10 @@ impl HandlerState {
         self.database.is_zone_cut_off()
     }
 
-    /// As [`crate::database::DatabaseHealth::has_lost_records`].
-    pub(crate) fn has_lost_records(&self) -> bool {
-        self.database.has_lost_records()
-    }
-
     /// The header that marks an answer without a `meta` object while records are lost.
     pub(crate) fn loss_header(&self) -> AppendHeaders<Option<(&'static str, &'static str)>> {
         let header = (api_types::MAY_BE_INCOMPLETE, "true");
-        AppendHeaders(self.has_lost_records().then_some(header))
+        AppendHeaders(self.database.has_lost_records().then_some(header))
     }
 
     /// As [`crate::database::DatabaseKeys::meter`].
@@ -220,7 +224,24 @@ impl App {
     /// The database, cut to what this request may do.
     pub(crate) fn database(&self) -> Result<GuardedDatabase<'_>, RequestFault> {
         let access = self.access.as_ref().map_err(|denied| *denied)?;
-        GuardedDatabase::new(&self.shared.database, access)
+        GuardedDatabase::new(self.unguarded(), access)
+    }
+
+    fn unguarded(&self) -> &Arc<dyn Database> {
+        self.with_writes.as_ref().unwrap_or(&self.shared.database)
+    }
+
+    /// The same request, whose reads show the writes of these tokens.
+    pub(super) fn showing(&self, tokens: &JoinedTokens) -> Self {
+        Self {
+            with_writes: self.after_writes(tokens),
+            ..self.clone()
+        }
+    }
+
+    /// Whether what the request has read may lack lost records, or writes of its tokens.
+    pub(crate) fn may_be_incomplete(&self) -> bool {
+        self.unguarded().has_lost_records() || self.unguarded().may_miss_writes()
     }
 
     /// The sources on which the claims of these answers rest, by their ids, as far as the request
@@ -229,7 +250,7 @@ impl App {
         &self,
         answers: &[Arc<RawValue>],
     ) -> Result<BTreeMap<String, Arc<NamedSource>>, RequestFault> {
-        let databases = (self.shared.database.as_ref(), self.database()?);
+        let databases = (self.unguarded().as_ref(), self.database()?);
         Ok(self.shared.sources.of(databases, answers).await)
     }
 
@@ -244,13 +265,13 @@ impl App {
             cursor,
             sources: self.sources_of(printed).await?,
             agents: self.agents_of(parameters, printed).await?,
-            may_be_incomplete: self.has_lost_records(),
+            may_be_incomplete: self.may_be_incomplete(),
         })
     }
 
     /// One source, if the request may read it.
     pub(crate) async fn source(&self, id: RecordId) -> Option<Arc<NamedSource>> {
-        let databases = (self.shared.database.as_ref(), self.database().ok()?);
+        let databases = (self.unguarded().as_ref(), self.database().ok()?);
         self.shared.sources.one(databases, id, Vec::new).await
     }
 
@@ -311,8 +332,10 @@ impl FromRequestParts<SharedState> for App {
         // The layer in front of all routes puts it there.
         let admitted = parts.extensions.get::<AdmittedAccess>();
         let AdmittedAccess(access) = admitted.cloned().ok_or(RequestFault::Internal)?;
+        let reading = parts.extensions.get().cloned();
         Ok(Self {
             shared: Arc::clone(shared),
+            with_writes: reading.map(|TokenReading(it)| it).transpose()?,
             access,
             noted: parts.extensions.get().cloned(),
         })

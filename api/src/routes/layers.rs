@@ -7,6 +7,7 @@ use super::date::date;
 use super::metering::RequestMeter;
 use super::probe;
 use super::served::NotedRequest;
+use super::write_token::TokenReading;
 use crate::database::{HttpObservation, SubmitError};
 use crate::places::{HeldPlace, SharedPlaces};
 use crate::problem::{PROBLEM_JSON, RequestFault};
@@ -76,10 +77,14 @@ pub(crate) async fn front(
                 request.extensions_mut().insert(Arc::clone(&noted));
             }
             request.extensions_mut().insert(admitted.clone());
+            let reading = TokenReading::begin(&app, &mut request);
             let answer = admit(&app, admission, (admitted, before), request, next);
             let answer = AssertUnwindSafe(answer).catch_unwind().await;
             let answer = answer.unwrap_or_else(|payload| panicked(payload.as_ref()));
-            let answer = as_problem(answer);
+            let mut answer = as_problem(answer);
+            if let Some(reading) = reading {
+                reading.end(&mut answer);
+            }
             noted.end(matched.as_ref(), answer.status().as_u16());
             answer
         }

@@ -38,6 +38,7 @@ mod served;
 mod source_names;
 mod trace;
 mod write;
+mod write_token;
 
 pub(crate) use context::App;
 pub use describe::openapi;

@@ -7,6 +7,7 @@ use super::describe::{
     WriteProblems,
 };
 use super::effect::effect;
+use super::write_token::tokens_in;
 use super::{App, DescribedRoutes, aliases, predicates, trace};
 use crate::database::{SubmitError, SubmitOutcome, SubmitTerms};
 use crate::problem::RequestFault;
@@ -40,8 +41,8 @@ pub(super) fn routes() -> DescribedRoutes {
 
 /// Store one claim.
 ///
-/// Returns once the claim is durable on as many nodes as `ack` requires and visible to queries on
-/// this node. Sending the same claim again is safe: it is the same record.
+/// Returns once the claim is durable on as many nodes as `ack` requires. Reads with its
+/// `write_token` show it. Sending the same claim again is safe: it is the same record.
 #[utoipa::path(
     post, path = "/v1/assert", tag = "write",
     params(WriteParameters),
@@ -308,7 +309,12 @@ async fn take(
         SubmitOutcome::Exists(_) | SubmitOutcome::WouldCreate => StatusCode::OK,
     };
     let effect = match &asked {
-        Some(envelope) => Box::pin(effect(app, receipt.id, envelope)).await,
+        Some(envelope) => {
+            let mut tokens = tokens_in(headers)?;
+            let own = receipt.token.as_deref().unwrap_or_default();
+            tokens.add(own).or(Err(RequestFault::Internal))?;
+            Box::pin(effect(&app.showing(&tokens), receipt.id, envelope)).await
+        }
         None => None,
     };
     let proofs = if is_signed {

@@ -42,6 +42,10 @@ impl SurveyNews {
         now: Stamp,
     ) -> Result<bool, RequestFault> {
         self.needs_pass |= self.repeat_at_ms.take_if(|at| *at <= now.ms()).is_some();
+        if database.has_recent_gaps() {
+            // Another request may have revisited their subjects at a node that lacked them.
+            self.seen.retain(|(_, is_erasure)| *is_erasure);
+        }
         let scope = database.reads()?;
         let reading = async {
             if self.needs_pass {

@@ -147,6 +147,7 @@ impl FakeDatabase {
             id,
             outcome,
             target_known,
+            token: None,
         })
     }
 }

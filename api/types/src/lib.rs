@@ -16,9 +16,15 @@ pub mod request;
 pub mod schema;
 #[cfg(feature = "messages")]
 pub mod time;
+#[cfg(feature = "messages")]
+pub mod write_tokens;
 
-/// The header that marks an answer without a `meta` object while a node has lost records.
+/// The header that marks an answer without a `meta` object while a node has lost records, and any
+/// answer that may lack a write of the request's token.
 pub const MAY_BE_INCOMPLETE: &str = "stemedb-may-be-incomplete";
 
 /// The header that marks every answer of a zone that is cut off from the others.
 pub const STALE: &str = "stemedb-stale";
+
+/// The header of a request whose answer must show the writes of these tokens.
+pub const WRITE_TOKEN: &str = "stemedb-write-token";

@@ -7,4 +7,5 @@
 pub mod adaptive_timeout;
 pub mod hint_delivery;
 pub mod read;
+pub mod token;
 pub mod write;

@@ -13,11 +13,11 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use model::{Home, RecordId};
 use node_transport::rpc::{CallError, encoding};
-use proto::{ConfirmRequest, StoreReply};
+use proto::StoreReply;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::store::{IdLookup, ReadError, StoreReader};
+use storage::store::ReadError;
 
 /// How many hints are stored in one step. The write of a client may have to wait for one step.
 const STORED_AT_ONCE: usize = 16;
@@ -98,7 +98,8 @@ fn carry_out(
         }
         Output::Confirm { call, to, places } => Box::pin(async move {
             let began = this.work_begins_at(to);
-            let confirmed = this.confirm_at(to, places).await;
+            let ids = Vec::from_iter(places.into_iter().map(|(_, id)| id));
+            let confirmed = this.replica.confirm_at(to, &ids).await;
             this.rest(BackgroundWork::Comparison, began).await;
             confirmed.map_or(Input::Failed { call, by: to }, |synced| Input::Confirmed {
                 call,
@@ -155,40 +156,6 @@ impl AntiEntropy {
         }
     }
 
-    /// Which of these records an owner has synced.
-    pub(crate) async fn confirm_at(
-        &self,
-        node: NodeId,
-        places: BTreeSet<HintPlace>,
-    ) -> Result<BTreeSet<RecordId>, CallError> {
-        let ids: Vec<_> = places.into_iter().map(|(_, id)| id).collect();
-        let synced = if node == self.node.id {
-            let asked = ids.clone();
-            let synced = self
-                .node
-                .store
-                .read(move |reader| synced(reader, &asked))
-                .await;
-            synced.map_err(broken)?.map_err(broken)?
-        } else {
-            self.node
-                .peers
-                .confirm(
-                    node,
-                    ConfirmRequest::unsigned(ids.clone()),
-                    HINT_CALL_DEADLINE,
-                )
-                .await?
-                .synced
-        };
-        Ok(ids
-            .into_iter()
-            .zip(synced)
-            .filter(|(_, synced)| *synced)
-            .map(|(id, _)| id)
-            .collect())
-    }
-
     /// Sends hints to an owner by the table of `epoch`. Returns which records it has synced, and
     /// how many it takes next.
     async fn replay_to(
@@ -233,15 +200,4 @@ impl AntiEntropy {
             .collect();
         Ok((synced, usize::try_from(takes_next).unwrap_or(usize::MAX)))
     }
-}
-
-/// Which of these records this node has synced as an owner, or knows to be erased.
-pub(crate) fn synced(reader: &StoreReader, ids: &[RecordId]) -> Result<Vec<bool>, ReadError> {
-    let has = |id| {
-        Ok(!matches!(
-            reader.get(id)?,
-            IdLookup::Absent | IdLookup::Damaged(_)
-        ))
-    };
-    ids.iter().map(has).collect()
 }

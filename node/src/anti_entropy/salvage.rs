@@ -217,10 +217,9 @@ impl AntiEntropy {
             .table()
             .map(|table| table.owners(home).to_vec())
             .unwrap_or_default();
-        let places: BTreeSet<_> = ids.iter().map(|id| (home, *id)).collect();
         let ask = owners
             .iter()
-            .map(|owner| self.confirm_at(*owner, places.clone()));
+            .map(|owner| self.replica.confirm_at(*owner, ids));
         let confirmed: Vec<_> = join_all(ask)
             .await
             .into_iter()

@@ -13,7 +13,7 @@ mod relays;
 mod subscriber_slots;
 
 pub(crate) use crate::feed::change_source::send_changes;
-pub(crate) use relays::FeedRelays;
+pub(crate) use relays::{FeedRelays, RelayChoice};
 
 use ::cluster::feed::FeedMarks;
 use model::{Home, Stamp};

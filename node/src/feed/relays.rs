@@ -59,6 +59,14 @@ struct OpenRelay {
     readers: u64,
 }
 
+/// Which relay a new subscriber may read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RelayChoice {
+    Any,
+    /// One that begins now. An earlier one counts as caught up while records are on their way.
+    New,
+}
+
 /// The position of a reader in a relay.
 #[derive(Debug)]
 pub(super) struct RelayPlace {
@@ -85,6 +93,15 @@ impl FeedRelays {
 
     /// Adds a subscriber.
     pub(crate) async fn subscribe(&self, plan: FeedPlan) -> Result<Box<dyn Feed>, FeedError> {
+        self.subscribe_in(plan, RelayChoice::Any).await
+    }
+
+    /// The same, with a choice of its relay.
+    pub(crate) async fn subscribe_in(
+        &self,
+        plan: FeedPlan,
+        choice: RelayChoice,
+    ) -> Result<Box<dyn Feed>, FeedError> {
         let shared = &self.0;
         shared.cluster.node.must_be_in_a_cluster()?;
         let slot = shared
@@ -114,6 +131,7 @@ impl FeedRelays {
         }
         let homes = homes_of(&plan.selection);
         let place = match cursor {
+            Some(cursor) if choice == RelayChoice::New => self.place_anew(&cursor, &homes)?,
             Some(cursor) => self.place(&cursor, &homes, None)?,
             None => self.place_now().await?,
         };
@@ -181,21 +199,21 @@ impl FeedRelays {
             Some(relay) => Arc::clone(relay),
             None => self.begin(&mut open, cursor, homes)?,
         };
-        let mut held = relay.held();
-        let reading =
-            WindowReader::from(cursor.clone(), &held.window, homes).ok_or(ReadError::Fault)?;
-        let reading = match known {
-            Some(known) => reading.knowing(known, &held.window),
-            None => reading,
-        };
-        let number = open.next_reader();
-        held.window.reads(number, reading.next());
-        drop(held);
-        Ok(RelayPlace {
-            relay,
-            reading,
-            number,
-        })
+        open.enter(relay, cursor, homes, known)
+    }
+
+    /// The same in a new relay. Half of the relays are left to subscribers that share theirs.
+    fn place_anew(
+        &self,
+        cursor: &FeedMarks,
+        homes: &BTreeSet<Home>,
+    ) -> Result<RelayPlace, ReadError> {
+        let mut open = self.open();
+        if open.relays.len() >= RELAYS_MAX / 2 {
+            return Err(ReadError::Overloaded);
+        }
+        let relay = self.begin(&mut open, cursor, homes)?;
+        open.enter(relay, cursor, homes, None)
     }
 
     /// A position for a reader that begins now. Returns once all records that are accepted from now
@@ -334,6 +352,30 @@ impl FeedRelays {
 }
 
 impl OpenRelay {
+    fn enter(
+        &mut self,
+        relay: Arc<OwnerRelay>,
+        cursor: &FeedMarks,
+        homes: &BTreeSet<Home>,
+        known: Option<Arc<BTreeSet<RecordId>>>,
+    ) -> Result<RelayPlace, ReadError> {
+        let mut held = relay.held();
+        let reading =
+            WindowReader::from(cursor.clone(), &held.window, homes).ok_or(ReadError::Fault)?;
+        let reading = match known {
+            Some(known) => reading.knowing(known, &held.window),
+            None => reading,
+        };
+        let number = self.next_reader();
+        held.window.reads(number, reading.next());
+        drop(held);
+        Ok(RelayPlace {
+            relay,
+            reading,
+            number,
+        })
+    }
+
     fn next_reader(&mut self) -> u64 {
         self.readers += 1;
         self.readers

@@ -21,7 +21,7 @@ use storage::store::{IdLookup, StoreReader};
 pub(crate) enum AskError {
     /// The call came to nothing.
     Call(CallError),
-    /// This node's own store did not answer.
+    /// This node's own store did not answer, or it could not have the other node catch up.
     Own(ReadError),
 }
 
@@ -50,6 +50,18 @@ pub(crate) struct ScanAnswer {
 }
 
 impl QueryCoordinator {
+    /// Has a node scan whose answer is to stand alone.
+    pub(super) async fn scan_caught_up(
+        &self,
+        node: NodeId,
+        request: ScanRequest,
+    ) -> Result<ScanAnswer, AskError> {
+        self.catch_up(node, request.homes)
+            .await
+            .map_err(AskError::Own)?;
+        self.scan_at(node, request).await
+    }
+
     /// Has a node scan.
     pub(crate) async fn scan_at(
         &self,

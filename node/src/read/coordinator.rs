@@ -13,6 +13,7 @@ use crate::read::lens_context::ClaimContext;
 use crate::read::own_store::OwnAnswer;
 use crate::read::owners::GatheredAnswers;
 use crate::read::scan::ScannedQuestion;
+use crate::read::staleness::older;
 use ::cluster::timing::hedge_allowance;
 use api::database::{AbridgedQuestion, AnswerPage, Consistency, QueryPlan, ReadError, ValidAt};
 use api_types::access::SubjectScope;
@@ -199,6 +200,13 @@ impl QueryCoordinator {
             self.node.ahead_of(now)
         };
         let as_of = plan.as_of.map_or(latest, |as_of| as_of.min(latest));
+        let mut now = self.not_before_own_writes(now);
+        let mut global_age_ms = self.replica.global_age_ms();
+        if plan.consistency == Consistency::All && !self.node.is_alone() {
+            // `query_fresh` has fetched the global records, whose stamps may be ahead, too.
+            now = now.max(self.node.store.last_stamp().min(latest));
+            global_age_ms = Some(0);
+        }
         // The nearest claims of today may push out what was near at that time.
         let is_fixed = plan.selection.near.is_none() || plan.selection.subject.is_some();
         let stable_at = self.replica.global_stable_at().filter(|_| is_fixed);
@@ -213,7 +221,7 @@ impl QueryCoordinator {
         let found = gathered.united.found;
         let mut page = AnswerPage {
             copies_consulted: gathered.copies,
-            freshness_ms: gathered.freshness_ms,
+            freshness_ms: older(gathered.freshness_ms, global_age_ms),
             stable_at: stable_at.min(gathered.stable_at),
             next: gathered.united.looked_to,
             names,

@@ -86,6 +86,7 @@ impl QueryCoordinator {
         node: NodeId,
         request: FindRequest,
     ) -> Result<FindReply, ReadError> {
+        self.catch_up(node, request.homes).await?;
         if node == self.node.id {
             return self.find_here(request).await;
         }

@@ -36,7 +36,15 @@ impl QueryCoordinator {
         subject: Option<Subject>,
     ) -> Result<StoredEnvelope, RecordError> {
         self.node.must_be_in_a_cluster()?;
-        match self.look_up(id, subject.as_ref().map(Home::of)).await {
+        let home = subject.as_ref().map(Home::of);
+        let mut known = self.look_up(id, home).await;
+        if matches!(known, KnownRecord::Absent)
+            && self.token().is_some_and(|it| !it.gaps.is_empty())
+        {
+            // A hint may have moved from a node that was asked late to one that was asked early.
+            known = self.look_up(id, home).await;
+        }
+        match known {
             KnownRecord::Record(record) => {
                 let stored = encoding::from_wire(&record).or(Err(ReadError::Fault))?;
                 let envelope = stored.to_envelope().ok_or(ReadError::Fault)?;

@@ -8,6 +8,7 @@ pub(crate) mod answer;
 pub(crate) mod answer_cache;
 pub(crate) mod ask;
 pub(crate) mod by_name;
+mod catch_up;
 pub(crate) mod coordinator;
 pub(crate) mod curated;
 pub(crate) mod error;
@@ -23,6 +24,7 @@ pub(crate) mod merge;
 pub(crate) mod nearest;
 pub(crate) mod observation;
 mod own_store;
+mod own_writes;
 pub(crate) mod owners;
 pub(crate) mod predicates;
 pub(crate) mod relayed;
@@ -36,25 +38,34 @@ pub(crate) mod vote_counts;
 
 use crate::membership::LocalNode;
 use crate::read::answer_cache::AnswerCache;
+use crate::read::catch_up::ClosedGaps;
 use crate::read::own_store::ReadBatcher;
+use crate::read::own_writes::OwnWrites;
 use crate::read::scan::ReadCaches;
 use crate::replica::LocalReplica;
+use ::cluster::Millis;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// Answers queries, from this node's store and those of others.
-#[derive(Debug)]
+/// Answers queries, from this node's store and those of others. Clones share their caches and
+/// limits.
+#[derive(Clone, Debug)]
 pub(crate) struct QueryCoordinator {
     node: Arc<LocalNode>,
     replica: Arc<LocalReplica>,
-    answers: AnswerCache,
-    small_questions: ReadBatcher,
+    answers: Arc<AnswerCache>,
+    small_questions: Arc<ReadBatcher>,
     /// What scans of this node's store keep for the next ones.
     caches: Arc<ReadCaches>,
     /// One similarity scan runs at a time.
     similarity_turn: Arc<tokio::sync::Mutex<()>>,
     /// Held while a large question is read by itself, so that one at a time takes so much memory.
-    large_questions: Semaphore,
+    large_questions: Arc<Semaphore>,
+    /// The gaps of write tokens that are closed for good.
+    closed_gaps: Arc<ClosedGaps>,
+    /// The writes that its answers must show, if it serves one request with a write token.
+    own_writes: Option<Arc<OwnWrites>>,
+    started: Millis,
 }
 
 impl QueryCoordinator {
@@ -65,13 +76,16 @@ impl QueryCoordinator {
             ..ReadCaches::default()
         };
         Self {
+            started: node.now(),
             node,
             replica,
-            answers: AnswerCache::default(),
-            small_questions: ReadBatcher::default(),
+            answers: Arc::default(),
+            small_questions: Arc::default(),
             caches: Arc::new(caches),
             similarity_turn: Arc::default(),
-            large_questions: Semaphore::new(1),
+            large_questions: Arc::new(Semaphore::new(1)),
+            closed_gaps: Arc::default(),
+            own_writes: None,
         }
     }
 }

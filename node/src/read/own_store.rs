@@ -5,6 +5,7 @@
 
 use crate::read::answer_cache::{CacheableAnswer, QuestionSize};
 use crate::read::coordinator::request;
+use crate::read::staleness::older;
 use crate::read::{QueryCoordinator, answer_cache};
 use api::database::{AnswerPage, QueryPlan, ReadError};
 use model::lens::AuthorStanding;
@@ -56,9 +57,15 @@ impl QueryCoordinator {
             return Ok(OwnAnswer::None);
         };
         let homes = [home].into_iter().collect();
+        if self.catch_up(self.node.id, homes).await.is_err() {
+            return Ok(OwnAnswer::None);
+        }
         let freshness_ms = match self.node.is_alone() {
             true => Some(0),
-            false => self.replica.cutoff_age_ms(&homes),
+            false => older(
+                self.replica.cutoff_age_ms(&homes),
+                self.replica.global_age_ms(),
+            ),
         };
         // Before the standing is looked up: the stable time must not cover a ruling made in
         // between.
@@ -85,7 +92,7 @@ impl QueryCoordinator {
         match answer {
             CacheableAnswer::Whole(answer) => {
                 let seen = answer.claims.iter().map(|claim| claim.received_at);
-                page.as_of = seen.fold(now, Stamp::max);
+                page.as_of = seen.fold(self.not_before_own_writes(now), Stamp::max);
                 page.answers.push(answer);
             }
             CacheableAnswer::Abridged(abridged) => page.abridged.push(abridged),

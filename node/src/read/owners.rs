@@ -7,6 +7,7 @@ use crate::read::ask::{AskError, ScanAnswer};
 use crate::read::coordinator::request;
 use crate::read::merge::{AnswerReach, NodeAnswer, UnitedAnswers, unite};
 use crate::read::scan::ScannedQuestion;
+use crate::read::staleness::older;
 use ::cluster::placement::homes;
 use ::cluster::replication::read::one::{Output, ReadOne, ReadOutcome, Settings};
 use ::cluster::replication::read::{Input, ReadReplica, cover};
@@ -51,8 +52,7 @@ impl GatheredAnswers {
     /// Makes its weight hold for `other` too, and returns what that has found.
     pub(super) fn count_in(&mut self, other: Self) -> UnitedAnswers {
         self.copies = self.copies.min(other.copies);
-        let ages = self.freshness_ms.zip(other.freshness_ms);
-        self.freshness_ms = ages.map(|(one, other)| one.max(other));
+        self.freshness_ms = older(self.freshness_ms, other.freshness_ms);
         self.stable_at = self.stable_at.min(other.stable_at);
         other.united
     }
@@ -152,7 +152,7 @@ impl QueryCoordinator {
                     Output::Ask(node) => {
                         let this = Arc::clone(self);
                         let request = request.clone();
-                        calls.push(async move { (node, this.scan_at(node, request).await) });
+                        calls.push(async move { (node, this.scan_caught_up(node, request).await) });
                     }
                     Output::Refetch(epoch) => drop(self.node.refetch(epoch, None).await),
                     Output::Reply(ReadOutcome::From(candidate)) => {
@@ -247,7 +247,7 @@ impl QueryCoordinator {
                         ..request.clone()
                     };
                     let this = Arc::clone(self);
-                    async move { (node, homes, this.scan_at(node, request).await) }
+                    async move { (node, homes, this.scan_caught_up(node, request).await) }
                 })
                 .collect();
             while let Some((node, homes, answer)) = calls.next().await {

@@ -73,6 +73,10 @@ impl QueryCoordinator {
         &self,
         (node, request): (NodeId, RelayedQuestion),
     ) -> Option<AnswerPage> {
+        if self.token().is_some() {
+            let homes = [Home::of(&request.question.subject)].into_iter().collect();
+            self.catch_up(node, homes).await.ok()?;
+        }
         let wants_brief = request.brief;
         let answered = self
             .node

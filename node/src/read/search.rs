@@ -129,7 +129,11 @@ impl<'a> SearchRounds<'a> {
             limit: u32::try_from(limit).unwrap_or(u32::MAX).min(FOUND_MAX),
             task: FindTask::Rank,
             weights: None,
-            fresh_since_ms: if waits { fresh_since_ms } else { 0 },
+            fresh_since_ms: if waits || coordinator.has_recent_writes() {
+                fresh_since_ms
+            } else {
+                0
+            },
         };
         Self {
             coordinator,
@@ -175,7 +179,7 @@ impl<'a> SearchRounds<'a> {
             let latest = replies
                 .iter()
                 .filter_map(|reply| reply.latest)
-                .fold(now, Stamp::max);
+                .fold(self.coordinator.not_before_own_writes(now), Stamp::max);
             self.request.search.until = Some(latest);
             self.request.fresh_since_ms = self.request.fresh_since_ms.min(latest.ms());
         }

@@ -1,9 +1,14 @@
-//! Marks the answers of a zone that is cut off, and holds answers to a client's bound on their age.
+//! The age of answers: marks those of a zone that is cut off, and holds them to a client's bound.
 
 use crate::read::QueryCoordinator;
 use crate::replica::stable_time::CUTOFF_BACK_MS;
+use ::cluster::Millis;
 use api::database::{AnswerPage, Consistency, QueryPlan, ReadError};
 use std::sync::Arc;
+use tokio::time::timeout;
+
+/// For so long after its start, a node that has not compared its global records yet asks for them.
+const STARTING_MAX: Millis = Millis(10_000);
 
 impl QueryCoordinator {
     /// Answers one page of a client's query. If one owner's answer may be older than the plan
@@ -13,6 +18,16 @@ impl QueryCoordinator {
         mut plan: QueryPlan,
     ) -> Result<AnswerPage, ReadError> {
         let bound_ms = plan.max_staleness_ms.take();
+        if plan.consistency == Consistency::All && !self.node.is_alone() {
+            self.replica.must_answer()?;
+            Box::pin(self.catch_up_with_all()).await?;
+        } else if self.may_learn_global_age() {
+            // If this fails, the answer says that its age is unknown.
+            let deadline = self.node.settings.owner_deadline;
+            Box::pin(timeout(deadline, self.catch_up_with_all()))
+                .await
+                .ok();
+        }
         let mut page = self.query(&plan).await?;
         if let Some(silence) = self.node.zone_silence() {
             // Two owners in this zone stay in sync with each other, and both miss the same.
@@ -31,6 +46,19 @@ impl QueryCoordinator {
         }
         drop(page);
         plan.consistency = Consistency::All;
+        Box::pin(self.catch_up_with_all()).await?;
         Box::pin(self.query(&plan)).await
     }
+
+    fn may_learn_global_age(&self) -> bool {
+        self.node.now() < self.started + STARTING_MAX
+            && self.replica.global_age_ms().is_none()
+            && self.replica.must_answer().is_ok()
+            && self.node.down().is_empty()
+    }
+}
+
+/// The greater of two ages; unknown if one of them is.
+pub(super) fn older(one_ms: Option<u64>, other_ms: Option<u64>) -> Option<u64> {
+    Some(one_ms?.max(other_ms?))
 }

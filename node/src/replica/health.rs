@@ -14,6 +14,7 @@ use ::cluster::anti_entropy::drain_state::{DrainCheck, DrainState};
 use ::cluster::anti_entropy::read_eligibility::{self, ReadEligibility};
 use ::cluster::control::ControlState;
 use ::cluster::frontier::{EqualHome, FrontierTracker};
+use ::cluster::placement::PlacementTable;
 use ::cluster::{Millis, NodeId, TableEpoch};
 use api::database::ReadError;
 use host::clock::NodeClock;
@@ -42,6 +43,8 @@ pub(crate) struct ReplicaHealth(Mutex<HealthAccount>);
 pub(super) struct HealthAccount {
     me: NodeId,
     pub(super) read_eligibility: ReadEligibility,
+    /// Up to when this node's copy of [`Home::GLOBAL`] is known to lack nothing that a peer has.
+    global_cutoff: Option<Stamp>,
     pub(super) frontier: FrontierTracker,
     /// Nodes that reported that they have synced with no other owner since their start, and when.
     pub(super) not_in_sync: BTreeMap<NodeId, Millis>,
@@ -80,6 +83,7 @@ impl ReplicaHealth {
         Self(Mutex::new(HealthAccount {
             me,
             read_eligibility,
+            global_cutoff: None,
             frontier: FrontierTracker::new(me),
             not_in_sync: BTreeMap::new(),
             accounting: CopyAccounting::new(me),
@@ -242,6 +246,7 @@ impl LocalReplica {
             .lock()
             .read_eligibility
             .note_in_sync(homes, cutoff);
+        self.note_global_cutoff(cutoff);
     }
 
     /// Notes that this node has all records of these homes that `peer` has, up to `cutoff`.
@@ -249,8 +254,33 @@ impl LocalReplica {
         let state = self.node.control_state();
         let is_read = |home: &&Home| state.table().is_some_and(|table| table.reads(peer, **home));
         let read = homes.iter().filter(is_read).copied().collect();
-        let mut account = self.health.lock();
-        account.read_eligibility.note_in_sync(&read, cutoff);
+        (self.health.lock().read_eligibility).note_in_sync(&read, cutoff);
+        // Any peer counts here: all of them are sent these records.
+        if homes.contains(&Home::GLOBAL) {
+            self.note_global_cutoff(cutoff);
+        }
+    }
+
+    /// Notes that this node has its peers' records of [`Home::GLOBAL`], up to `cutoff`.
+    pub(crate) fn note_global_cutoff(&self, cutoff: Stamp) {
+        let known = &mut self.health.lock().global_cutoff;
+        *known = Some(cutoff).max(*known);
+    }
+
+    /// The age of that cutoff, in milliseconds. None if there was none since this node started.
+    pub(crate) fn global_age_ms(&self) -> Option<u64> {
+        let is_only_reader =
+            |table: &PlacementTable| table.readers(Home::GLOBAL).eq([self.node.id]);
+        if self
+            .node
+            .control_state()
+            .table()
+            .is_some_and(is_only_reader)
+        {
+            return Some(0);
+        }
+        let cutoff = self.health.lock().global_cutoff?;
+        Some(self.node.clock.wall_ms().saturating_sub(cutoff.ms()))
     }
 
     /// Notes since when a peer has taken nothing for homes in transit by an earlier table, and the

@@ -9,6 +9,7 @@ pub(crate) mod health;
 pub(crate) mod records;
 mod shortfalls;
 pub(crate) mod stable_time;
+pub(crate) mod supply;
 pub(crate) mod sync_progress;
 
 use crate::membership::LocalNode;

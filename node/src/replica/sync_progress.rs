@@ -49,6 +49,14 @@ impl SyncProgress {
 }
 
 impl LocalReplica {
+    /// This node, and the other members that are known to be alive.
+    pub(crate) fn live_members(&self) -> BTreeSet<NodeId> {
+        let mut members = self.node.member_ids();
+        let view = self.node.view.borrow();
+        members.retain(|node| *node == self.node.id || view.alive.contains_key(node));
+        members
+    }
+
     /// Nodes that are asked last to store a record. Some are not known to be alive. Others are just
     /// back, and neither in sync yet nor back for some seconds: they have enough to catch up on,
     /// and a client would wait for that.

@@ -380,7 +380,7 @@ impl RunningNode {
         let consensus = Arc::downgrade(&database.services.consensus);
         let access = Arc::downgrade(&database.services.access);
         let prepared = before_serving()?;
-        let database = Arc::new(SharedDatabase(database));
+        let database = Arc::new(SharedDatabase::new(database));
         let (tls, leaving) = (certificate.as_ref(), Arc::clone(&state));
         let servers = listeners.serve(database, settings, tls, leaving, close);
         // They end before the node does if it leaves its cluster.

@@ -1,17 +1,18 @@
 //! The calls that this node answers for other nodes.
 //!
 //! They read and write this node's own store and nothing else, so a call leads to no other call,
-//! with four exceptions:
+//! with five exceptions:
 //!
 //! - A newer placement table is fetched.
 //! - `greet` calls back if it is asked to. That second greeting asks for no call back.
 //! - Records for all owners in this zone are passed on to them.
+//! - `supply` sends records to the node that it names.
 //! - The call of a removed node may lead to others, since removed nodes are never called.
 
-use crate::anti_entropy::hint_delivery::synced;
 use crate::feed;
 use crate::read::ask::fetch;
 use crate::read::scan;
+use crate::replica::supply::synced;
 use crate::services::NodeServices;
 use ::cluster::NodeKey;
 use model::RecordId;
@@ -22,8 +23,8 @@ use proto::{
     CallBack, CallRefusal, ConfirmReply, ConfirmRequest, FetchReply, FetchRequest, FindReply,
     FindRequest, FollowPage, FollowRequest, FoundRecord, FoundState, GreetReply, GreetRequest,
     HeldRecord, NodeReport, ProposeReply, ProposeRequest, RaftReply, RaftRequest, ReportRequest,
-    ScanEnd, ScanPage, ScanPiece, ScanRequest, StoreReply, StoreRequest, SyncReply, SyncRequest,
-    TableReply, TableRequest,
+    ScanEnd, ScanPage, ScanPiece, ScanRequest, StoreReply, StoreRequest, SupplyReply,
+    SupplyRequest, SyncReply, SyncRequest, TableReply, TableRequest,
 };
 use std::sync::Arc;
 use storage::store::ReadError;
@@ -177,6 +178,15 @@ impl RpcService for PeerService {
             .read(move |reader| synced(reader, &ids))
             .await?;
         Ok(ConfirmReply { synced, proofs })
+    }
+
+    async fn supply(
+        &self,
+        caller: CallingNode,
+        request: SupplyRequest,
+    ) -> Result<SupplyReply, CallRefusal> {
+        let supplied = self.0.replica.supply(caller.epoch, request).await;
+        supplied.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
 
     async fn fetch(

@@ -531,6 +531,7 @@ impl StoreWriterTask {
             id: sent.id,
             outcome,
             target_known: self.target_known(&sent),
+            token: None,
         })
     }
 
@@ -554,6 +555,7 @@ impl StoreWriterTask {
             id: sent.id,
             outcome,
             target_known: self.target_known(&sent),
+            token: None,
         })
     }
 

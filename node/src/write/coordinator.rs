@@ -13,6 +13,7 @@ use crate::write::fan_out::ZoneCall;
 use crate::write::group_commit::BATCH_WRITES_MAX;
 use crate::write::replies::WriteReplies;
 use crate::write::routing::RoutingTable;
+use crate::write::token::AnsweredWrite;
 use ::cluster::placement::HomeRoute;
 use ::cluster::replication::write::{Input, Output, Settings, Write, WriteTargets};
 use ::cluster::zones::Durability;
@@ -107,7 +108,8 @@ impl WriteCoordinator {
         {
             let _under_way = self.replica.health.under_way();
             if self.node.is_alone() {
-                return self.node.store.write(envelopes, terms).await;
+                let results = self.node.store.write(envelopes, terms).await?;
+                return Ok(self.with_lone_token(results));
             }
         }
         let permit = self.node.store.permit(envelopes.len()).await?;
@@ -131,16 +133,12 @@ impl WriteCoordinator {
         let mut verdicts = vec![Err(SubmitError::Fault); verified.len()];
         let mut records = Vec::new();
         let mut votes = Vec::new();
-        let mut copied = Vec::new();
         for ((place, verdict), slot) in verified.into_iter().enumerate().zip(&mut verdicts) {
             match verdict {
                 Ok(record) if terms.dry_run => *slot = self.would_be(&record).await,
                 Ok(record) => {
                     if let RecordBody::Vote(vote) = record.body() {
                         votes.push((place, vote.clone()));
-                    }
-                    if record.home() == Home::GLOBAL {
-                        copied.push((place, record.clone()));
                     }
                     records.push((place, record));
                 }
@@ -156,7 +154,6 @@ impl WriteCoordinator {
                 }
             }
         }
-        self.copy(copied, &verdicts).await;
         self.note_known_targets(votes, &mut verdicts).await;
         Ok(verdicts)
     }
@@ -178,40 +175,6 @@ impl WriteCoordinator {
         }
     }
 
-    /// Stores accepted records of the global home in this node's own copy, too. Its answers depend
-    /// on that copy, and a client that wrote here usually reads here next. If this node is an
-    /// owner, it usually has the records already, and nothing is written. But it may have been
-    /// late, with a stand-in in its place. Anti-entropy brings what does not arrive in time.
-    async fn copy(
-        &self,
-        copied: Vec<(usize, Record)>,
-        verdicts: &[Result<WriteReceipt, SubmitError>],
-    ) {
-        let stamped =
-            |(place, record): (usize, Record)| match verdicts.get(place)?.as_ref().ok()?.outcome {
-                SubmitOutcome::Created(durable) | SubmitOutcome::Exists(durable) => {
-                    Some(StampedRecord {
-                        record,
-                        stamp: durable.received_at,
-                    })
-                }
-                SubmitOutcome::WouldCreate => None,
-            };
-        let stamped: Vec<_> = copied.into_iter().filter_map(stamped).collect();
-        let Some(batch) = EncodedRecords::pack(stamped).filter(|batch| !batch.records().is_empty())
-        else {
-            return;
-        };
-        let deadline = self.node.settings.owner_deadline;
-        let stored = self.replica.store_at(
-            (self.node.id, model::StoreRole::Owned),
-            self.node.epoch(),
-            &batch,
-            deadline,
-        );
-        tokio::time::timeout(deadline, stored).await.ok();
-    }
-
     /// Stamps records and writes them, grouped by route. Yields the results of each group.
     /// `traces_of` names the traces of the records at some places.
     pub(super) async fn write_all(
@@ -224,9 +187,13 @@ impl WriteCoordinator {
         let goal = self.goal(ack)?;
         let stamps = self.node.store.stamps(records.len()).await?;
         let routing = self.newest_routing();
-        let mut groups: BTreeMap<Arc<HomeRoute>, RouteGroup> = BTreeMap::new();
+        let mut groups: BTreeMap<_, RouteGroup> = BTreeMap::new();
         for ((place, record), stamp) in records.into_iter().zip(stamps) {
-            let group = groups.entry(routing.route(record.home())).or_default();
+            // Records of the global home go on to all nodes.
+            let is_global = record.home() == Home::GLOBAL;
+            let group = groups
+                .entry((routing.route(record.home()), is_global))
+                .or_default();
             group.places.push(place);
             group.records.push(StampedRecord { record, stamp });
         }
@@ -278,7 +245,7 @@ impl WriteCoordinator {
         goal: WriteGoal,
         reply: oneshot::Sender<SubmitResults>,
     ) -> bool {
-        let routing = self.newest_routing();
+        let mut routing = self.newest_routing();
         let mut epoch = routing.epoch();
         let routes = routes(&routing, batch);
         let [route] = routes.as_slice() else {
@@ -334,11 +301,15 @@ impl WriteCoordinator {
                             self.node.store.count_created(replies.created_assertions());
                         }
                         let scope = self.scope(goal, machine.is_in_two_zones());
-                        if let Some(reply) = reply.take() {
-                            // The write stands, even if no client waits.
-                            reply
-                                .send(replies.answer(outcome, settings.ack, scope))
-                                .ok();
+                        if let Some(reply) = reply.take().filter(|_| !goal.is_resent) {
+                            self.acknowledge(AnsweredWrite {
+                                batch: Arc::clone(batch),
+                                routing: Arc::clone(&routing),
+                                holders: machine.holders().collect(),
+                                latest: replies.latest(),
+                                results: replies.answer(outcome, settings.ack, scope),
+                                reply,
+                            });
                         }
                     }
                     Output::Refetch(newer) => {
@@ -350,7 +321,7 @@ impl WriteCoordinator {
             }
             let arrived = awaited.take_if(|newer| self.node.epoch() >= *newer);
             if arrived.is_some() {
-                let routing = self.newest_routing();
+                routing = self.newest_routing();
                 let routes = crate::write::coordinator::routes(&routing, batch);
                 let [route] = routes.as_slice() else {
                     // If the client has its answer already, anti-entropy brings the owners what
@@ -503,6 +474,7 @@ impl WriteCoordinator {
             id: record.id(),
             outcome,
             target_known,
+            token: None,
         })
     }
 

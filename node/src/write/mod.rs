@@ -5,10 +5,12 @@
 pub(crate) mod coordinator;
 mod durability;
 mod fan_out;
+mod global_copies;
 mod group_commit;
 pub(crate) mod receipt;
 pub(crate) mod replies;
 pub(crate) mod routing;
+mod token;
 
 use crate::membership::LocalNode;
 use crate::read::QueryCoordinator;

@@ -22,6 +22,7 @@ pub(crate) struct WriteReplies {
     rows: Vec<RecordReplies>,
     /// The nodes that were asked and have not synced the write.
     owing: BTreeSet<NodeId>,
+    latest: Stamp,
 }
 
 /// What the replies say about one record.
@@ -72,6 +73,7 @@ impl WriteReplies {
         Self {
             rows: records.iter().map(row).collect(),
             owing: BTreeSet::new(),
+            latest: Stamp::ZERO,
         }
     }
 
@@ -93,6 +95,7 @@ impl WriteReplies {
             Err(CallError::StaleEpoch { theirs }) => return Input::StaleEpoch(theirs),
             Err(_) => return Input::Failed(node),
         };
+        self.latest = self.latest.max(latest_stamp(&verdicts));
         let mut settled = true;
         for (row, verdict) in self.rows.iter_mut().zip(verdicts) {
             settled &= row.take(verdict);
@@ -103,6 +106,11 @@ impl WriteReplies {
         } else {
             Input::Failed(node)
         }
+    }
+
+    /// The latest stamp under which a node has one of the records.
+    pub(crate) fn latest(&self) -> Stamp {
+        self.latest
     }
 
     /// How many assertions this write was the first to store.
@@ -215,8 +223,21 @@ impl RecordReplies {
             id: self.id,
             outcome,
             target_known: None,
+            token: None,
         })
     }
+}
+
+/// The latest stamp that these verdicts name.
+pub(super) fn latest_stamp(verdicts: &[StoreVerdict]) -> Stamp {
+    let stamps = verdicts.iter().filter_map(|verdict| match verdict {
+        StoreVerdict::Created(stamp) | StoreVerdict::Exists(stamp) => Some(*stamp),
+        StoreVerdict::Erased
+        | StoreVerdict::TooLarge(_)
+        | StoreVerdict::Ahead(_)
+        | StoreVerdict::Refused(_) => None,
+    });
+    stamps.fold(Stamp::ZERO, Stamp::max)
 }
 
 fn count(nodes: usize) -> u16 {
@@ -238,6 +259,7 @@ fn record_that_a_node_has_from_this_write_counts_as_created() {
         let mut replies = WriteReplies {
             rows: vec![row],
             owing: BTreeSet::new(),
+            latest: Stamp::ZERO,
         };
         for verdict in verdicts {
             assert_eq!(

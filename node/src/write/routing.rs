@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// The routes of all homes, by one control state.
 #[derive(Debug)]
 pub(crate) struct RoutingTable {
-    state: Arc<ControlState>,
+    pub(super) state: Arc<ControlState>,
     /// By the number of the home; empty before there is a placement table.
     routes: Vec<Arc<HomeRoute>>,
     copies: usize,

@@ -111,7 +111,7 @@ async fn a_task_that_panics_or_returns_has_ended_and_one_that_is_aborted_has_not
 /// The files that may spawn tasks without a watch: for work that ends by itself, or that a caller
 /// waits for.
 #[cfg(test)]
-const UNWATCHED: [(&str, &str); 18] = [
+const UNWATCHED: [(&str, &str); 20] = [
     ("transport/src/accept.rs", "a connection"),
     ("src/access/openness.rs", "a call"),
     (
@@ -121,6 +121,8 @@ const UNWATCHED: [(&str, &str); 18] = [
     ("host/src/stop.rs", "the signals of a command"),
     ("src/consensus/founder.rs", "a greeting"),
     ("src/membership/greeting_rounds.rs", "a greeting"),
+    ("src/read/catch_up.rs", "a call"),
+    ("src/write/global_copies.rs", "a call"),
     ("src/read/lookup.rs", "a read"),
     ("src/serve/peer_service.rs", "a store that a peer waits for"),
     (

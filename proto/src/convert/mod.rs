@@ -22,6 +22,7 @@ mod refusal;
 mod report;
 mod scan;
 mod store;
+mod supply;
 mod table;
 
 #[cfg(test)]
@@ -53,6 +54,7 @@ pub use report::{
 };
 pub use scan::{ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, ValidMoments, VoteForm};
 pub use store::{StoreReply, StoreRequest, StoreVerdict};
+pub use supply::{SupplyReply, SupplyRequest};
 pub use table::{TableReply, TableRequest};
 
 /// The two methods of [`crate::Message`] that are the same for every message.

@@ -1589,6 +1589,31 @@ pub struct RefusedVerdict {
     pub text: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SupplyRequest {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<Header>,
+    /// The node that is to have the records. It may be the receiver, which then takes its own hints.
+    #[prost(fixed64, tag = "2")]
+    pub target: u64,
+    /// A bit for each of 257 homes, lowest first.
+    #[prost(bytes = "vec", tag = "3")]
+    pub homes: ::prost::alloc::vec::Vec<u8>,
+    /// All hints are sent, and the other records with stamps after `after`, up to `until`.
+    #[prost(fixed64, tag = "4")]
+    pub after: u64,
+    #[prost(fixed64, tag = "5")]
+    pub until: u64,
+}
+/// The target has synced them all.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SupplyReply {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<Header>,
+    /// The stable time of these homes at the receiver; 0 if it knows none.
+    #[prost(fixed64, tag = "2")]
+    pub stable_at: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConfirmRequest {
     #[prost(message, optional, tag = "1")]
     pub header: ::core::option::Option<Header>,
@@ -2602,6 +2627,28 @@ pub mod data_client {
                 .insert(GrpcMethod::new("stemedb.node.v1.Data", "Confirm"));
             self.inner.unary(req, path, codec).await
         }
+        /// Has the receiver send a node the records that it lacks, for a reader who waits.
+        pub async fn supply(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SupplyRequest>,
+        ) -> std::result::Result<tonic::Response<super::SupplyReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/stemedb.node.v1.Data/Supply",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("stemedb.node.v1.Data", "Supply"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Asks for records by id, for a reader who waits.
         pub async fn fetch(
             &mut self,
@@ -2800,6 +2847,11 @@ pub mod data_server {
             &self,
             request: tonic::Request<super::ConfirmRequest>,
         ) -> std::result::Result<tonic::Response<super::ConfirmReply>, tonic::Status>;
+        /// Has the receiver send a node the records that it lacks, for a reader who waits.
+        async fn supply(
+            &self,
+            request: tonic::Request<super::SupplyRequest>,
+        ) -> std::result::Result<tonic::Response<super::SupplyReply>, tonic::Status>;
         /// Asks for records by id, for a reader who waits.
         async fn fetch(
             &self,
@@ -3054,6 +3106,49 @@ pub mod data_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ConfirmSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/stemedb.node.v1.Data/Supply" => {
+                    #[allow(non_camel_case_types)]
+                    struct SupplySvc<T: Data>(pub Arc<T>);
+                    impl<T: Data> tonic::server::UnaryService<super::SupplyRequest>
+                    for SupplySvc<T> {
+                        type Response = super::SupplyReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SupplyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Data>::supply(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SupplySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -85,6 +85,8 @@ pub enum PlantedBug {
     NodesCountedAsZones,
     /// A read of all owners leaves out the hints on other nodes.
     HintsLeftOutOfAll,
+    /// A read with a write token asks a node that missed one of its writes.
+    TokenGapsIgnored,
     /// A node that stalled answers as if it had missed nothing.
     StallUnnoticed,
     /// Under-replicated records are counted without the hints.
@@ -133,6 +135,7 @@ impl PlantedBug {
         Self::StandInCountsWhenAsked,
         Self::NodesCountedAsZones,
         Self::HintsLeftOutOfAll,
+        Self::TokenGapsIgnored,
         Self::StallUnnoticed,
         Self::HintsNotCounted,
         Self::OutOfReachWithoutReport,
@@ -174,6 +177,7 @@ impl PlantedBug {
             Self::StandInCountsWhenAsked => "stand_in_counts_when_asked",
             Self::NodesCountedAsZones => "nodes_counted_as_zones",
             Self::HintsLeftOutOfAll => "hints_left_out_of_all",
+            Self::TokenGapsIgnored => "token_gaps_ignored",
             Self::StallUnnoticed => "stall_unnoticed",
             Self::HintsNotCounted => "hints_not_counted",
             Self::OutOfReachWithoutReport => "out_of_reach_without_report",

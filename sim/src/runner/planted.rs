@@ -47,6 +47,7 @@ fn scenario_for(bug: PlantedBug) -> &'static str {
         PlantedBug::RulingOnThePast => "rulings_while_leaders_die",
         PlantedBug::MarkOfAFormerSpeaker => "homes_move_under_a_feed",
         PlantedBug::HintsLeftOutOfAll => "two_of_five_return",
+        PlantedBug::TokenGapsIgnored => "clients_read_their_writes",
         PlantedBug::StallUnnoticed => "slow_node",
         PlantedBug::OutOfReachWithoutReport => "reports_are_lost",
         PlantedBug::HintsNotCounted => "one_kill",

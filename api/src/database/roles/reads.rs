@@ -1,15 +1,34 @@
 //! The role [`DatabaseReads`].
 
 use crate::database::{
-    AliasPlan, AnswerPage, CountPage, CountPlan, CountingAlias, DatabaseFuture, DefinedPredicate,
-    ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, QueryPlan, ReadError,
-    RecordError, RecordTrace, SearchPage, SearchPlan, StoredEnvelope,
+    AliasPlan, AnswerPage, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
+    DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, QueryPlan,
+    ReadError, RecordError, RecordTrace, SearchPage, SearchPlan, StoredEnvelope,
 };
+use api_types::write_tokens::JoinedTokens;
 use model::record::{Source, Subject};
 use model::{RecordId, Stamp};
+use std::sync::Arc;
 
 /// Answers queries, and finds records.
 pub trait DatabaseReads: Send + Sync {
+    /// This database for one request, whose reads show the writes of these tokens or fail, unless
+    /// [`DatabaseReads::may_miss_writes`]. `None` if all its reads show all writes.
+    fn after_writes(&self, _tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
+        None
+    }
+
+    /// Whether an answer that it has given may lack one of those writes.
+    fn may_miss_writes(&self) -> bool {
+        false
+    }
+
+    /// Whether a node was late for one of those writes in the last seconds, so that answers to
+    /// other requests may have lacked it.
+    fn has_recent_gaps(&self) -> bool {
+        false
+    }
+
     /// Answers a query: one page of questions, in ascending order of (subject, predicate), each
     /// resolved.
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>>;

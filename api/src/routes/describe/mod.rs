@@ -56,6 +56,7 @@ const KEY_SCHEME: &str = "key";
 pub(crate) fn document(routes: OpenApi) -> OpenApi {
     let mut document = Head::openapi();
     document.merge(routes);
+    super::write_token::describe(&mut document);
     let bearer = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).build();
     if let Some(components) = &mut document.components {
         components.add_security_scheme(KEY_SCHEME, SecurityScheme::Http(bearer));

@@ -89,7 +89,7 @@ pub(crate) async fn changes(
         from: from.to_string(),
         to: to.to_string(),
         cursor: cursor.map(|cursor| cursor.print(&request.common.digest)),
-        may_be_incomplete: page.is_behind || app.has_lost_records(),
+        may_be_incomplete: page.is_behind || app.may_be_incomplete(),
     };
     let question = AuditedQuestion {
         route: "/v1/changes",

@@ -130,7 +130,7 @@ async fn found(app: &App, who: Requester, query: Option<&str>) -> Result<Respons
         lens: lens.as_str().into(),
         sources: app.sources_of(&answers).await?,
         agents: app.agents_of(&parameters, &answers).await?,
-        may_be_incomplete: app.has_lost_records(),
+        may_be_incomplete: app.may_be_incomplete(),
         index_behind: first.is_behind,
         guessed_words: first.guessed_words,
         cursor: cursor.map(|cursor| cursor.print(&digest)),
@@ -162,7 +162,7 @@ pub(crate) async fn terms(
     Ok(Json(Terms {
         by: by.as_str().into(),
         terms: terms.collect().await,
-        may_be_incomplete: app.has_lost_records(),
+        may_be_incomplete: app.may_be_incomplete(),
         index_behind: page.is_behind,
         cursor,
     }))

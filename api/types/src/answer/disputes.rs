@@ -101,7 +101,7 @@ pub struct PageMeta {
     pub sources: BTreeMap<String, Arc<NamedSource>>,
     /// With `names`, the self-declared names of the authors on this page, by id.
     pub agents: BTreeMap<String, String>,
-    /// True if a node has lost records.
+    /// True if a node has lost records, or if a token's write is out of reach.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
 }

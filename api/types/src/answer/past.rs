@@ -114,7 +114,7 @@ pub struct ChangesMeta {
     pub to: String,
     /// Where the next page begins; null on the last page. A page before that may be empty.
     pub cursor: Option<String>,
-    /// True if a node has lost records, or if a search index lacks the latest claims.
+    /// True if records are lost or out of reach, or if a search index lacks the latest claims.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
 }

@@ -26,6 +26,11 @@ pub struct Receipt {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("1785000000000.0"))]
     pub received_at: Option<String>,
+    /// Send it as the header `stemedb-write-token`, and any node shows this write. Of many lines
+    /// only some have one, which also stands for all lines before. The last accepted line has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub write_token: Option<String>,
     /// For a vote: whether this node knows the claim voted on. If not, the vote is kept, since the
     /// claim may arrive later.
     #[serde(skip_serializing_if = "Option::is_none")]

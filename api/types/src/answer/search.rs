@@ -63,7 +63,7 @@ pub struct SearchMeta {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub agents: BTreeMap<String, String>,
     /// True if a node has lost records that this answer may depend on, until other nodes have sent
-    /// them back or an operator has accepted the loss.
+    /// them back or an operator has accepted the loss; or if a token's write is out of reach.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
     /// True if the latest claims may be missing, because an index or a node has not caught up.
@@ -85,7 +85,7 @@ pub struct Terms {
     /// In byte order.
     pub terms: Vec<CountedTerm>,
     /// True if a node has lost records that this answer may depend on, until other nodes have sent
-    /// them back or an operator has accepted the loss.
+    /// them back or an operator has accepted the loss; or if a token's write is out of reach.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
     /// True if the latest claims may be missing, because an index or a node has not caught up.

@@ -120,7 +120,7 @@ pub struct Meta {
     /// node's disk.
     pub damaged: Vec<Unanswered>,
     /// True if a node has lost records that this answer may depend on, until other nodes have sent
-    /// them back or an operator has accepted the loss.
+    /// them back or an operator has accepted the loss; or if a token's write is out of reach.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
     /// True if the node's zone is cut off from the others: their writes of the last `freshness_ms`

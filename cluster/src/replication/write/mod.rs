@@ -24,6 +24,7 @@ use crate::id::{Millis, NodeId, TableEpoch};
 use crate::placement::HomeRoute;
 use crate::timing::hedge_allowance;
 use crate::zones::{Durability, Topology};
+use model::StoreRole;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -235,6 +236,16 @@ impl Write {
             .chain(last)
             .min();
         next.filter(|_| !self.done)
+    }
+
+    /// The nodes that have synced the record.
+    pub fn holders(&self) -> impl Iterator<Item = (NodeId, StoreRole)> {
+        self.durable
+            .iter()
+            .map(|node| match self.hinted.contains(node) {
+                true => (*node, StoreRole::Hint),
+                false => (*node, StoreRole::Owned),
+            })
     }
 
     /// Whether nodes in two zones have synced the record.

@@ -14,6 +14,7 @@ use crate::audit::AuditSender;
 use crate::backup::BackupOrder;
 use crate::feed::FeedRelays;
 use crate::login::ClientLogins;
+use crate::read::QueryCoordinator;
 use crate::services::NodeServices;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::state::NodeState;
@@ -62,13 +63,29 @@ pub(super) struct KeptBackups {
     pub(super) keep_days: u64,
 }
 
-/// A database that is shared with the reads it has under way.
+/// A database that is shared with the reads it has under way, and their coordinator: that of the
+/// node, or that of one request with a write token.
 #[derive(Debug, Clone)]
-pub(super) struct SharedDatabase(pub(super) Arc<NodeDatabase>);
+pub(super) struct SharedDatabase(Arc<NodeDatabase>, Arc<QueryCoordinator>);
 
 impl Database for SharedDatabase {}
 
 impl SharedDatabase {
+    pub(super) fn new(database: Arc<NodeDatabase>) -> Self {
+        let queries = Arc::clone(&database.services.queries);
+        Self(database, queries)
+    }
+
+    fn coordinator(&self) -> &Arc<QueryCoordinator> {
+        &self.1
+    }
+
+    /// The coordinator, once it may answer.
+    async fn queries(&self) -> Result<&Arc<QueryCoordinator>, ReadError> {
+        self.coordinator().await_own_writes().await?;
+        Ok(self.coordinator())
+    }
+
     /// Runs a short read in the blocking pool.
     fn read<T: Send + 'static>(
         &self,

@@ -1,19 +1,36 @@
 //! Answers queries, and finds records.
 
-use super::SharedDatabase;
+use super::{NodeDatabase, SharedDatabase};
+use crate::feed::RelayChoice;
 use crate::read::error::to_client_error;
 use api::database::{
-    AliasPlan, AnswerPage, CountPage, CountPlan, CountingAlias, DatabaseFuture, DatabaseReads,
-    DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, QueryPlan,
-    ReadError, RecordError, RecordTrace, SearchPage, SearchPlan, StoredEnvelope,
+    AliasPlan, AnswerPage, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
+    DatabaseReads, DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan,
+    GoldPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPage, SearchPlan,
+    StoredEnvelope,
 };
+use api_types::write_tokens::JoinedTokens;
 use model::record::{Source, Subject};
 use model::{Home, RecordId, Stamp};
 use std::ops::ControlFlow;
+use std::sync::Arc;
 use storage::log::LogPosition;
 
 #[deny(clippy::missing_trait_methods)]
 impl DatabaseReads for SharedDatabase {
+    fn after_writes(&self, tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
+        let queries = Arc::new(self.coordinator().after_writes(tokens));
+        Some(Arc::new(Self(Arc::clone(&self.0), queries)))
+    }
+
+    fn may_miss_writes(&self) -> bool {
+        self.coordinator().may_miss_writes()
+    }
+
+    fn has_recent_gaps(&self) -> bool {
+        self.coordinator().has_recent_gaps()
+    }
+
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
         self.0.state.note_request();
         Box::pin(async move {
@@ -22,12 +39,13 @@ impl DatabaseReads for SharedDatabase {
             let home = subject
                 .filter(|_| plan.selection.part_of.is_none())
                 .map(Home::of);
-            let mut page = self.0.services.queries.query_fresh(plan).await?;
+            let mut page = self.queries().await?.query_fresh(plan).await?;
             let reads = |lacking| {
                 home.is_none_or(|home| home == lacking)
                     || page.names.iter().any(|name| Home::of(name) == lacking)
             };
-            page.may_be_incomplete = self.0.services.node.may_lack_records(reads);
+            page.may_be_incomplete =
+                self.0.services.node.may_lack_records(reads) || self.may_miss_writes();
             match page.damaged.first() {
                 Some(damaged) if page.answers.is_empty() && page.next.is_none() => {
                     Err(ReadError::NotReady {
@@ -44,11 +62,11 @@ impl DatabaseReads for SharedDatabase {
 
     fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>> {
         self.0.state.note_request();
-        Box::pin(self.0.services.queries.search(plan))
+        Box::pin(async move { self.queries().await?.search(plan).await })
     }
 
     fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>> {
-        Box::pin(self.0.services.queries.count_claims(plan))
+        Box::pin(async move { self.queries().await?.count_claims(plan).await })
     }
 
     fn record(
@@ -56,11 +74,11 @@ impl DatabaseReads for SharedDatabase {
         id: RecordId,
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<StoredEnvelope, RecordError>> {
-        Box::pin(async move { self.0.services.queries.record(id, subject).await })
+        Box::pin(async move { self.queries().await?.record(id, subject).await })
     }
 
     fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>> {
-        Box::pin(self.0.services.queries.source(id))
+        Box::pin(async move { self.queries().await.ok()?.source(id).await })
     }
 
     fn trace(
@@ -68,7 +86,7 @@ impl DatabaseReads for SharedDatabase {
         id: RecordId,
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<RecordTrace, RecordError>> {
-        Box::pin(async move { self.0.services.queries.trace(id, subject).await })
+        Box::pin(async move { self.queries().await?.trace(id, subject).await })
     }
 
     fn gold_standards(
@@ -76,25 +94,35 @@ impl DatabaseReads for SharedDatabase {
         after: Stamp,
         limit: usize,
     ) -> DatabaseFuture<'_, Result<GoldPage, ReadError>> {
-        Box::pin(self.0.services.queries.gold_standards(after, limit))
+        Box::pin(async move { self.queries().await?.gold_standards(after, limit).await })
     }
 
     fn predicates(
         &self,
         on: api_types::access::SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
-        Box::pin(self.0.services.queries.predicates(on))
+        Box::pin(async move { self.queries().await?.predicates(on).await })
     }
 
     fn aliases(
         &self,
         plan: AliasPlan,
     ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
-        Box::pin(self.0.services.queries.aliases(plan))
+        Box::pin(async move { self.queries().await?.aliases(plan).await })
     }
 
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
-        Box::pin(self.0.relays.subscribe(plan))
+        Box::pin(async move {
+            let mut choice = RelayChoice::Any;
+            // A feed that goes on gets every write in the end.
+            if !plan.follow {
+                self.coordinator().await_own_writes_everywhere().await?;
+                if self.coordinator().has_recent_writes() {
+                    choice = RelayChoice::New;
+                }
+            }
+            self.0.relays.subscribe_in(plan, choice).await
+        })
     }
 
     fn export(
@@ -102,7 +130,7 @@ impl DatabaseReads for SharedDatabase {
         after: Option<ExportPosition>,
         limit: usize,
     ) -> DatabaseFuture<'_, Result<ExportPage, ReadError>> {
-        self.read(move |database| {
+        let export = move |database: &NodeDatabase| {
             let from = after.map_or(LogPosition::START, |ExportPosition(bits)| {
                 LogPosition::from_bits(bits)
             });
@@ -138,6 +166,10 @@ impl DatabaseReads for SharedDatabase {
                 next,
                 damaged: exported.damages.len() + exported.misnamed.len(),
             })
+        };
+        Box::pin(async move {
+            self.coordinator().await_own_writes_here().await?;
+            self.read(export).await
         })
     }
 }

@@ -56,6 +56,7 @@ struct AdmittedCalls {
     raft: Arc<Semaphore>,
     control: Arc<Semaphore>,
     data: Arc<Semaphore>,
+    supplies: Arc<Semaphore>,
     streams: Arc<Semaphore>,
     conversations: Arc<Semaphore>,
     followers: Arc<Semaphore>,
@@ -87,6 +88,7 @@ impl CallAdmission {
             raft: places(RAFT_CALLS_MAX),
             control: places(CONTROL_CALLS_MAX),
             data: places(DATA_CALLS_MAX),
+            supplies: places(DATA_CALLS_MAX),
             streams: places(STREAMS_MAX),
             conversations: places(CONVERSATIONS_MAX),
             followers: places(FOLLOWERS_MAX),
@@ -445,6 +447,15 @@ impl Data for CallAdmission {
     ) -> CallResponse<wire::ConfirmReply> {
         let call = self.admit_to_data(request, &self.0.data).await?;
         self.answer(call, RpcService::confirm).await
+    }
+
+    async fn supply(
+        &self,
+        request: Request<wire::SupplyRequest>,
+    ) -> CallResponse<wire::SupplyReply> {
+        // Not among the places of `confirm` and `store`, for which it waits.
+        let call = self.admit_to_data(request, &self.0.supplies).await?;
+        self.answer(call, RpcService::supply).await
     }
 
     async fn fetch(&self, request: Request<wire::FetchRequest>) -> CallResponse<wire::FetchReply> {

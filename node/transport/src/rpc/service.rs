@@ -7,7 +7,7 @@ use proto::{
     CallRefusal, ConfirmReply, ConfirmRequest, FetchReply, FetchRequest, FindReply, FindRequest,
     FollowPage, FollowRequest, GreetReply, GreetRequest, NodeReport, ProposeReply, ProposeRequest,
     RaftReply, RaftRequest, ReportRequest, ScanPage, ScanRequest, StoreReply, StoreRequest,
-    SyncReply, SyncRequest, TableReply, TableRequest,
+    SupplyReply, SupplyRequest, SyncReply, SyncRequest, TableReply, TableRequest,
 };
 
 /// The caller. It was checked that it holds the cluster's key, and that it uses its own id.
@@ -110,6 +110,15 @@ pub trait RpcService: Send + Sync + 'static {
         caller: CallingNode,
         request: ConfirmRequest,
     ) -> Result<ConfirmReply, CallRefusal>;
+
+    /// Sends a node the records that it lacks, for a reader who waits.
+    async fn supply(
+        &self,
+        _caller: CallingNode,
+        _request: SupplyRequest,
+    ) -> Result<SupplyReply, CallRefusal> {
+        Err(CallRefusal::Refused("it supplies no records".to_owned()))
+    }
 
     /// Returns records for a reader who waits.
     async fn fetch(

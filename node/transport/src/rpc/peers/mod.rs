@@ -31,8 +31,8 @@ use proto::{
     BequeathReply, BequeathRequest, BodiesPage, BodiesRequest, CompareRequest, ConfirmReply,
     ConfirmRequest, FetchReply, FetchRequest, FindReply, FindRequest, FollowPage, FollowRequest,
     GreetReply, GreetRequest, Message, NodeReport, ProposeReply, ProposeRequest, RaftReply,
-    RaftRequest, ReportRequest, SalvagedRecords, ScanPage, ScanRequest, TableReply, TableRequest,
-    wire,
+    RaftRequest, ReportRequest, SalvagedRecords, ScanPage, ScanRequest, SupplyReply, SupplyRequest,
+    TableReply, TableRequest, wire,
 };
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -427,6 +427,30 @@ impl RpcPeers {
                 .client
                 .ask("find", CallDemand::Member, deadline, request, send);
             Box::pin(self.measured(&peer, ask)).await
+        })
+    }
+
+    /// Has a node send another one the records that it lacks.
+    ///
+    /// # Errors
+    ///
+    /// [`CallError`]; [`CallError::Malformed`] at a node of an earlier release.
+    pub fn supply(
+        &self,
+        to: NodeId,
+        request: SupplyRequest,
+        deadline: Duration,
+    ) -> BoxFuture<'_, Result<SupplyReply, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let send = |wire| {
+                let mut stub = data(&peer.channels.bulk);
+                async move { stub.supply(wire).await }
+            };
+            (peer
+                .client
+                .ask("supply", CallDemand::Member, deadline, request, send))
+            .await
         })
     }
 

@@ -1,0 +1,108 @@
+//! Reads for a request with a write token: they show its writes, or say that they cannot.
+//!
+//! Such a request gets a [`QueryCoordinator`] of its own. That chooses nodes like any other, and
+//! has each of them [catch up](super::catch_up) before it is asked.
+
+use crate::read::QueryCoordinator;
+use crate::read::catch_up::ClosedGaps;
+use ::cluster::Millis;
+use ::cluster::replication::token::WriteToken;
+use api::database::ReadError;
+use api_types::write_tokens::JoinedTokens;
+use futures_util::future::try_join_all;
+use model::Stamp;
+use proto::HomeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// The writes that the answers to one request must show.
+#[derive(Debug)]
+pub(super) struct OwnWrites {
+    /// `None` if they went to another cluster, such as the one from which this was restored.
+    pub(super) token: Option<WriteToken>,
+    /// The gaps that this request has dealt with.
+    pub(super) closed_gaps: ClosedGaps,
+    pub(super) may_be_missing: AtomicBool,
+}
+
+impl QueryCoordinator {
+    /// The coordinator for one request with these tokens.
+    pub(crate) fn after_writes(&self, tokens: &JoinedTokens) -> Self {
+        let cluster = self.node.credentials.cluster();
+        let token = cluster.and_then(|cluster| WriteToken::from_parts(cluster, tokens.parts()));
+        let own_writes = OwnWrites {
+            may_be_missing: token.is_none().into(),
+            closed_gaps: ClosedGaps::default(),
+            token,
+        };
+        Self {
+            own_writes: Some(Arc::new(own_writes)),
+            ..self.clone()
+        }
+    }
+
+    /// Gets this node what every answer depends on: the token's table, and its global records.
+    pub(crate) async fn await_own_writes(&self) -> Result<(), ReadError> {
+        let Some(token) = self.token() else {
+            return Ok(());
+        };
+        if self.node.epoch() < token.epoch && !Box::pin(self.node.refetch(token.epoch, None)).await
+        {
+            let what = "cluster: the write token names a newer placement table than this node has";
+            return Err(ReadError::NotReady { what: what.into() });
+        }
+        self.catch_up(self.node.id, HomeSet::NONE).await
+    }
+
+    /// The same for all records that this node keeps.
+    pub(crate) async fn await_own_writes_here(&self) -> Result<(), ReadError> {
+        self.await_own_writes().await?;
+        self.catch_up(self.node.id, HomeSet::all()).await
+    }
+
+    /// The same at every live node, for a read that does not choose its nodes.
+    pub(crate) async fn await_own_writes_everywhere(&self) -> Result<(), ReadError> {
+        self.await_own_writes().await?;
+        let live = self.replica.live_members().into_iter();
+        let caught_up = try_join_all(live.map(|node| self.catch_up(node, HomeSet::all())));
+        caught_up.await.map(drop)
+    }
+
+    /// Whether an answer so far may lack one of the writes.
+    pub(crate) fn may_miss_writes(&self) -> bool {
+        (self.own_writes.as_ref()).is_some_and(|own| own.may_be_missing.load(Ordering::Relaxed))
+    }
+
+    /// Whether one of the writes is so new that a text index or a feed may not have it yet.
+    pub(crate) fn has_recent_writes(&self) -> bool {
+        self.token().is_some_and(|it| it.latest > self.settled_at())
+    }
+
+    /// Whether a node missed such a write.
+    pub(crate) fn has_recent_gaps(&self) -> bool {
+        let mut stamps = self.token().into_iter().flat_map(|it| it.gaps.values());
+        stamps.any(|stamp| *stamp > self.settled_at())
+    }
+
+    /// `now`, or the time of the last write if its node's clock is ahead.
+    pub(super) fn not_before_own_writes(&self, now: Stamp) -> Stamp {
+        match self.token().filter(|_| !self.node.is_alone()) {
+            Some(token) => token.latest.min(self.node.ahead_of(now)).max(now),
+            None => now,
+        }
+    }
+
+    /// No write with a stamp up to this is still to be acknowledged, whichever clock gave it.
+    pub(super) fn settled_at(&self) -> Stamp {
+        self.ago(self.node.settings.clock_offset_max + self.node.settings.write_deadline)
+    }
+
+    pub(super) fn ago(&self, time: Duration) -> Stamp {
+        Stamp::end_of_ms((self.node.clock.wall_ms()).saturating_sub(Millis::from(time).0))
+    }
+
+    pub(super) fn token(&self) -> Option<&WriteToken> {
+        self.own_writes.as_ref()?.token.as_ref()
+    }
+}

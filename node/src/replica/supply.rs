@@ -1,0 +1,158 @@
+//! Sends a node the records that it lacks while a reader waits. Hints and anti-entropy would bring
+//! them too, but take seconds, and do not tell the reader when.
+
+use crate::replica::LocalReplica;
+use crate::replica::records::own_refusal;
+use ::cluster::placement::homes;
+use ::cluster::timing::HINT_CALL_DEADLINE;
+use ::cluster::{NodeId, TableEpoch};
+use model::{Home, RecordId, Stamp};
+use node_transport::rpc::{CallError, encoding};
+use proto::{ConfirmRequest, StoreVerdict, SupplyReply, SupplyRequest, WireRecord};
+use std::collections::{BTreeMap, BTreeSet};
+use storage::store::{IdLookup, ReadError, StoreReader};
+use tokio::time::timeout;
+
+/// The most records that are compared for one reader.
+const COMPARED_MAX: usize = 100_000;
+/// How many ids the target is asked about in one call.
+const CONFIRMED_AT_ONCE: usize = 1_024;
+/// How many records are sent in one call.
+const SENT_AT_ONCE: usize = 64;
+
+impl LocalReplica {
+    /// Has a node carry out a request: another node, or this one.
+    pub(crate) async fn supply_from(
+        &self,
+        node: NodeId,
+        request: SupplyRequest,
+    ) -> Result<SupplyReply, CallError> {
+        let deadline = self.node.settings.read_deadline;
+        if node == self.node.id {
+            let supplied = timeout(deadline, self.supply(self.node.epoch(), request)).await;
+            return supplied.unwrap_or(Err(CallError::Deadline));
+        }
+        self.node.finish_learning();
+        self.node.peers.supply(node, request, deadline).await
+    }
+
+    /// Returns once the target, by the table of `epoch`, has all that the request names.
+    pub(crate) async fn supply(
+        &self,
+        epoch: TableEpoch,
+        request: SupplyRequest,
+    ) -> Result<SupplyReply, CallError> {
+        let target = NodeId(request.target);
+        let stable_at = self.stable_at(&request.homes);
+        // Up to a stable time all readers have the same, even if the target does not know it yet.
+        let mut agreed = self.stable_by_home(&request.homes.iter().collect());
+        let state = self.node.control_state();
+        agreed.retain(|home, _| state.table().is_some_and(|it| it.reads(target, *home)));
+        let ids = self.read(move |reader| ids_in_question(reader, &request, &agreed));
+        for ids in ids.await.map_err(own_refusal)?.chunks(CONFIRMED_AT_ONCE) {
+            let confirmed = self.confirm_at(target, ids).await?;
+            let lacking = Vec::from_iter(ids.iter().copied().filter(|id| !confirmed.contains(id)));
+            for some in lacking.chunks(SENT_AT_ONCE) {
+                self.send_by_id(target, epoch, some.to_vec()).await?;
+            }
+        }
+        Ok(SupplyReply { stable_at })
+    }
+
+    /// Which of these records a node has synced as an owner.
+    pub(crate) async fn confirm_at(
+        &self,
+        node: NodeId,
+        ids: &[RecordId],
+    ) -> Result<BTreeSet<RecordId>, CallError> {
+        let asked = ids.to_vec();
+        let synced = if node == self.node.id {
+            let read = self.read(move |reader| synced(reader, &asked));
+            read.await.map_err(own_refusal)?
+        } else {
+            let request = ConfirmRequest::unsigned(asked);
+            let reply = self.node.peers.confirm(node, request, HINT_CALL_DEADLINE);
+            reply.await?.synced
+        };
+        let answers = ids.iter().zip(synced);
+        Ok(answers
+            .filter_map(|(id, is_synced)| is_synced.then_some(*id))
+            .collect())
+    }
+
+    async fn send_by_id(
+        &self,
+        target: NodeId,
+        epoch: TableEpoch,
+        ids: Vec<RecordId>,
+    ) -> Result<(), CallError> {
+        let records = self.read(move |reader| records(reader, &ids)).await;
+        let damaged = || CallError::Refused("a record is damaged on its disk".to_owned());
+        let records = records.map_err(own_refusal)?.ok_or_else(damaged)?;
+        if records.is_empty() {
+            return Ok(());
+        }
+        let stored = self.store_at_owner(target, epoch, records, HINT_CALL_DEADLINE);
+        match stored.await?.verdicts.iter().all(StoreVerdict::is_synced) {
+            true => Ok(()),
+            false => Err(CallError::Refused(format!(
+                "node {target} refused a record"
+            ))),
+        }
+    }
+}
+
+/// Which of these records this node has synced as an owner, or knows to be erased.
+pub(crate) fn synced(reader: &StoreReader, ids: &[RecordId]) -> Result<Vec<bool>, ReadError> {
+    let has = |id| {
+        Ok(!matches!(
+            reader.get(id)?,
+            IdLookup::Absent | IdLookup::Damaged(_)
+        ))
+    };
+    ids.iter().map(has).collect()
+}
+
+/// The records that the target may lack. It has those up to the `agreed` time of their home.
+fn ids_in_question(
+    reader: &StoreReader,
+    request: &SupplyRequest,
+    agreed: &BTreeMap<Home, Stamp>,
+) -> Result<Vec<RecordId>, ReadError> {
+    // Hints first: one that is delivered meanwhile becomes an ordinary record.
+    let others = homes()
+        .filter(|home| !request.homes.contains(*home))
+        .collect();
+    let (hints, _) = reader.hint_places(None, COMPARED_MAX, &others)?;
+    let mut ids = Vec::from_iter(hints.into_iter().map(|(_, id)| id));
+    for home in request.homes.iter() {
+        let after = agreed
+            .get(&home)
+            .map_or(request.after, |it| request.after.max(*it));
+        let room = COMPARED_MAX - ids.len();
+        if after < request.until && room > 0 {
+            let after = (after, RecordId([u8::MAX; RecordId::LENGTH]));
+            let elements = reader.elements(home, Some(after), request.until, room)?;
+            ids.extend(elements.iter().map(|element| element.id));
+        }
+    }
+    match ids.len() < COMPARED_MAX {
+        true => Ok(ids),
+        false => Err(ReadError::TooMany(COMPARED_MAX)),
+    }
+}
+
+/// These records, but for those that were erased or delivered meanwhile. `None` if one is damaged.
+fn records(reader: &StoreReader, ids: &[RecordId]) -> Result<Option<Vec<WireRecord>>, ReadError> {
+    let mut records = Vec::with_capacity(ids.len());
+    for id in ids {
+        let record = match reader.get(id)? {
+            IdLookup::Found(record) => Some(record),
+            IdLookup::Absent => reader.hint(id)?,
+            IdLookup::Erased(_) => None,
+            IdLookup::Damaged(_) => return Ok(None),
+        };
+        records.extend(record.as_ref().map(encoding::to_wire));
+    }
+    Ok(Some(records))
+}

@@ -1,0 +1,90 @@
+//! Messages that have one node send another the records that it lacks.
+
+use super::headed;
+use crate::field::{node, optional_bits, optional_stamp};
+use crate::homes::HomeSet;
+use crate::malformed::MalformedMessage;
+use crate::{Message, MessageHeader, wire};
+use model::Stamp;
+
+/// Has the receiver send a node what it lacks of some homes: of all hints, and of the other records
+/// in a span of time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SupplyRequest {
+    /// The node that is to have the records. It may be the receiver.
+    pub target: u64,
+    /// Homes that the target keeps.
+    pub homes: HomeSet,
+    /// The span begins after this stamp.
+    pub after: Stamp,
+    /// The last stamp of the span.
+    pub until: Stamp,
+}
+
+/// The target has synced the records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SupplyReply {
+    /// The stable time of the homes at the receiver, if it knows one.
+    pub stable_at: Option<Stamp>,
+}
+
+impl Message for SupplyRequest {
+    headed!(SupplyRequest);
+
+    fn seal(self, header: &MessageHeader) -> Self::Wire {
+        wire::SupplyRequest {
+            header: header.into_wire(),
+            target: self.target,
+            homes: self.homes.into_wire(),
+            after: self.after.to_bits(),
+            until: self.until.to_bits(),
+        }
+    }
+
+    fn open(wire: Self::Wire) -> Result<Self, MalformedMessage> {
+        Ok(Self {
+            target: node(wire.target, "target")?,
+            homes: HomeSet::from_wire(&wire.homes, "homes")?,
+            after: Stamp::from_bits(wire.after),
+            until: Stamp::from_bits(wire.until),
+        })
+    }
+}
+
+impl Message for SupplyReply {
+    headed!(SupplyReply);
+
+    fn seal(self, header: &MessageHeader) -> Self::Wire {
+        wire::SupplyReply {
+            header: header.into_wire(),
+            stable_at: optional_bits(self.stable_at),
+        }
+    }
+
+    fn open(wire: Self::Wire) -> Result<Self, MalformedMessage> {
+        let stable_at = optional_stamp(wire.stable_at);
+        Ok(Self { stable_at })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::convert::laws::{self, home_sets, nodes, stamps};
+    use proptest::prelude::*;
+
+    #[test]
+    fn the_laws_hold() {
+        let fields = (nodes(), home_sets(), stamps(), stamps());
+        laws::holds(
+            fields.prop_map(|(target, homes, after, until)| SupplyRequest {
+                target,
+                homes,
+                after,
+                until,
+            }),
+        );
+        let times = any::<u64>().prop_map(optional_stamp);
+        laws::holds(times.prop_map(|stable_at| SupplyReply { stable_at }));
+    }
+}
