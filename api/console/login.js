@@ -5,6 +5,7 @@
 
 const KEY = "stemedb.key";
 const FLOW = "stemedb.flow";
+const WRITES = "stemedb.writes";
 const TIMEOUT_MS = 10_000;
 const here = () => location.origin + location.pathname;
 
@@ -25,6 +26,16 @@ export function heldKey() {
 /** @param {HeldKey | null} key */
 export function holdKey(key) {
   sessionStorage.setItem(KEY, JSON.stringify(key));
+}
+
+/** The token of this tab's writes, by which every node shows them. */
+export function heldWriteToken() {
+  return sessionStorage.getItem(WRITES) ?? "";
+}
+
+/** @param {string} token */
+export function holdWriteToken(token) {
+  sessionStorage.setItem(WRITES, token);
 }
 
 /** Asks the node, with the key. @param {string} path @param {RequestInit} [request] */
@@ -119,6 +130,7 @@ function withKey(request) {
   const key = heldKey();
   const headers = new Headers(request.headers);
   if (key) headers.set("authorization", `Bearer ${key.token}`);
+  if (heldWriteToken()) headers.set("stemedb-write-token", heldWriteToken());
   return { ...request, headers };
 }
 

@@ -51,6 +51,7 @@ mod login;
 mod long_questions;
 mod lost_log;
 mod mcp;
+mod own_writes;
 #[path = "support/pem.rs"]
 mod pem;
 mod quarantine;

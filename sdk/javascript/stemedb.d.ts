@@ -154,6 +154,10 @@ export const AgentKey: { newSeed(): string; create(seed?: string): Promise<Agent
 
 export class Memory {
   constructor(nodes: string | string[], key: AgentKey, options?: MemoryOptions);
+  /** One token for all writes so far; empty before the first. */
+  readonly writeToken: string;
+  /** Has later reads also show the writes of another memory, by its `writeToken`. */
+  addWriteToken(token: string): void;
   /** Replaces what this agent said before. Returns the id of the claim, or of a list's first. */
   say(
     subject: string,
@@ -209,6 +213,8 @@ export class Memory {
 
 export function canonical(value: unknown): string;
 export function recordId(body: Body): string;
+/** One write token for the writes of several. */
+export function joinTokens(...tokens: (string | undefined)[]): string;
 export function sign(
   body: Body,
   ...keys: AgentKey[]

@@ -21,6 +21,10 @@ const PKCS8_FIRST = bytesOf("302e020100300506032b657004220420");
 const TRIES_MAX = 6;
 const FIRST_PAUSE_MS = 100;
 const DEADLINE_MS = 30_000;
+const TOKEN_HEADER = "stemedb-write-token";
+const TOKEN_PART = /^[A-Za-z0-9-]{1,40}\.[0-9a-f]{16}$/;
+/** So that proxies take the header. The parts of the oldest writes go. */
+const TOKEN_PARTS_MAX = 128;
 const TIME_FIELDS = ["timestamp", "valid_from", "valid_to"];
 /** The most records that one call sends at once. */
 const WRITES_MAX = 16;
@@ -193,6 +197,20 @@ export async function verify(envelope, kind) {
 
 // The memory.
 
+/**
+ * One write token for the writes of several: of parts with one name, the largest number counts.
+ *
+ * @param {...(string | undefined)} tokens
+ * @returns {string}
+ */
+export function joinTokens(...tokens) {
+  const parts = tokens.join().split(",").map((part) => part.trim()).filter(Boolean);
+  if (!parts.every((part) => TOKEN_PART.test(part))) throw new StemeError("not a write token");
+  const largest = [...new Map(parts.sort().map((part) => [part.split(".")[0], part])).values()];
+  largest.sort((one, other) => one.split(".")[1] < other.split(".")[1] ? -1 : 1);
+  return largest.slice(-TOKEN_PARTS_MAX).sort().join();
+}
+
 /** What an agent knows and says, on the nodes of one cluster. */
 export class Memory {
   #nodes;
@@ -222,6 +240,16 @@ export class Memory {
     this.#embed = embed;
     this.#writeQuery = ack ? `?${queryOf({ ack })}` : "";
     this.#warn = onWarning;
+  }
+
+  /** One token for all writes so far; empty before the first. */
+  get writeToken() {
+    return this.#nodes.token;
+  }
+
+  /** Has later reads also show the writes of another memory. @param {string} token */
+  addWriteToken(token) {
+    this.#nodes.addToken(token);
   }
 
   /**
@@ -716,6 +744,15 @@ class Nodes {
     this.#warn = warn;
   }
 
+  get token() {
+    return this.#headers[TOKEN_HEADER] ?? "";
+  }
+
+  /** @param {string} [token] nodes of earlier releases send none */
+  addToken(token) {
+    if (token) this.#headers[TOKEN_HEADER] = joinTokens(this.token, token);
+  }
+
   /** @param {string} path @param {string} [body] @returns {Promise<any>} */
   async request(path, body) {
     for (let attempt = 0;; attempt += 1) {
@@ -732,7 +769,9 @@ class Nodes {
           signal: AbortSignal.timeout(DEADLINE_MS),
         });
         if (!response.ok) throw await refusalOf(node, response);
-        return await response.json();
+        const answer = await response.json();
+        this.addToken(answer.write_token);
+        return answer;
       } catch (error) {
         await this.#leave(node, attempt, error, response);
       }
@@ -970,7 +1009,7 @@ function hitsOf(hits, isBehind) {
 /** Why a page may lack claims.
  * @param {any} meta */
 function* warningsOf(meta) {
-  if (meta.may_be_incomplete) yield "the answer may be incomplete: a node has lost records";
+  if (meta.may_be_incomplete) yield "the answer may be incomplete: records are lost or unreachable";
   if (meta.stale) yield "the answer may be stale: the node's zone is cut off";
   for (const name of meta.too_many_names ?? []) {
     yield `the aliases of ${name} are too many to follow`;

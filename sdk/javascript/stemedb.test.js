@@ -11,6 +11,7 @@ import {
   AgentKey,
   blake3,
   canonical,
+  joinTokens,
   Memory,
   recordId,
   sign,
@@ -224,4 +225,22 @@ test("lists, history and the effect of writes", { skip: !process.env.STEMEDB_URL
   assert.equal(await ann.forget(question[0]), 2);
   assert.equal((await ann.ask(...question)).value, "order in");
   for (const bad of [[], null, {}]) await assert.rejects(ann.say(...question, bad), TypeError);
+});
+
+test("of joined tokens the largest numbers stay, and the oldest parts go", () => {
+  const first = "b.0000000000000002,a.00000000000000ff";
+  const joined = joinTokens(first, undefined, "a.0000000000000001, b.0000000000000003");
+  assert.equal(joined, "a.00000000000000ff,b.0000000000000003");
+  const many = Array.from({ length: 127 }, (_, number) => `n${number}.0000000000000010`);
+  assert.match(joinTokens(joined, ...many), /^a\.0+ff,n0\./);
+  assert.throws(() => joinTokens("null"), StemeError);
+});
+
+test("a read carries the token of a write", { skip: !process.env.STEMEDB_URL }, async (context) => {
+  const memory = new Memory(process.env.STEMEDB_URL, await AgentKey.create());
+  await memory.say("test://tokens", "is", "here");
+  const { mock } = context.mock.method(globalThis, "fetch");
+  await memory.ask("test://tokens", "is");
+  assert.match(memory.writeToken, /^p-/);
+  assert.equal(mock.calls[0].arguments[1].headers["stemedb-write-token"], memory.writeToken);
 });

@@ -2,9 +2,9 @@
 // and `alias add`.
 
 import { withQuery } from "../address.js";
-import { ask } from "../login.js";
+import { ask, heldWriteToken, holdWriteToken } from "../login.js";
 import { isValidAt } from "../parts/periods.js";
-import { sign } from "../stemedb.js";
+import { joinTokens, sign } from "../stemedb.js";
 import { ownKey } from "./key.js";
 
 /** @import { Claim, Question, Receipt, Stated } from "../shapes.d.ts" */
@@ -118,11 +118,13 @@ async function decisionsBefore({ subject, predicate, valid_at }, timestamp) {
 
 /** @param {string} route @param {Record<string, unknown>} body @returns {Promise<Receipt>} */
 async function send(route, body) {
-  return await ask(`v1/${route}?effect=true`, {
+  const receipt = await ask(`v1/${route}?effect=true`, {
     method: "POST",
     headers: { "content-type": "application/json" },
     body: JSON.stringify(await sign(body, await ownKey())),
   });
+  holdWriteToken(joinTokens(heldWriteToken(), receipt.write_token));
+  return receipt;
 }
 
 /** Of two records the later one counts, also if both are of one millisecond. */

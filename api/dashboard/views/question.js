@@ -155,7 +155,7 @@ function pastNotice(visit) {
 function caveats(meta) {
   return [
     meta.stale && "This zone is cut off from the others: their latest claims may be missing.",
-    meta.may_be_incomplete && "A node has lost records that this answer may depend on.",
+    meta.may_be_incomplete && "This answer may depend on records that are lost or out of reach.",
     meta.abridged && "This question has so many claims that only the newest count.",
     meta.more_claims && `Only the ${CLAIMS_MAX} strongest claims are listed; the others count too.`,
   ].map((text) => text && notice("plain", "info", text));

@@ -3,8 +3,8 @@
 use api_types::answer::Meta;
 use terminal::escaping::harmless;
 
-/// What an agent reads if a node has lost records.
-pub(super) const INCOMPLETE: &str = "This may be incomplete: the database has lost records.";
+/// What an agent reads if an answer is marked `may_be_incomplete`.
+pub(super) const INCOMPLETE: &str = "This may be incomplete: records are lost or out of reach.";
 /// What an agent reads if the text index lacks acknowledged writes.
 pub(super) const INDEX_BEHIND: &str =
     "The index is behind, so the latest claims may be missing: `ask` has them.";

@@ -5,8 +5,10 @@ use crate::console::tell;
 use crate::failure::CommandFailure;
 use clap::Args;
 use std::path::{Path, PathBuf};
-use std::sync::Once;
-use stemedb_client::{AccessKey, AnswerMark, CertificateFault, ClientError, NodeClient};
+use std::sync::{LazyLock, Once};
+use stemedb_client::{
+    AccessKey, AnswerMark, CertificateFault, ClientError, NodeClient, WriteSession,
+};
 
 /// The variable with the key itself.
 pub const VARIABLE: &str = "STEMEDB_ACCESS_KEY";
@@ -18,7 +20,7 @@ pub const MACHINE_HINT: &str = "An operator on a node's machine needs no key: se
 const FILE_BYTES_MAX: u64 = 4096;
 /// The warning for an answer that is marked `may_be_incomplete`.
 pub const INCOMPLETE: &str =
-    "This may be incomplete: a node has lost records that may belong here; see `stemedb status`.";
+    "This may be incomplete: records are lost or out of reach; see `stemedb status`.";
 
 /// Which node to talk to.
 #[derive(Clone, Debug, Args)]
@@ -71,7 +73,10 @@ pub struct NodeArguments {
 impl NodeArguments {
     /// A client of the listener at `url`, without a key. It warns of marked answers.
     pub fn client(&self, url: &str) -> Result<NodeClient, CommandFailure> {
-        Ok(NodeClient::trusting(url, self.ca.as_deref())?.on_mark(warn_once))
+        // Each step of a command reads what the steps before it wrote.
+        static SESSION: LazyLock<WriteSession> = LazyLock::new(WriteSession::default);
+        let client = NodeClient::trusting(url, self.ca.as_deref())?;
+        Ok(client.in_session(SESSION.clone()).on_mark(warn_once))
     }
 
     /// The key in the named file or in the environment, if there is one.

@@ -4,7 +4,7 @@
 
 use crate::retry::{self, Attempt, RetryPolicy};
 use crate::transport::{HttpTransport, unreached};
-use crate::{AccessKey, AnswerMark, ClientError, NodeReply, tls};
+use crate::{AccessKey, AnswerMark, ClientError, NodeReply, WriteSession, tls};
 use api_types::request::push_encoded;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, RETRY_AFTER};
 use reqwest::{Method, RequestBuilder, Response};
@@ -33,6 +33,7 @@ pub struct NodeClient {
     /// How long a request may take, with its whole answer.
     deadline: Option<Duration>,
     on_mark: fn(AnswerMark),
+    session: WriteSession,
 }
 
 impl NodeClient {
@@ -64,6 +65,7 @@ impl NodeClient {
             key: None,
             deadline: None,
             on_mark: drop,
+            session: WriteSession::default(),
         })
     }
 
@@ -83,6 +85,17 @@ impl NodeClient {
     #[must_use]
     pub fn with_key(self, key: Option<AccessKey>) -> Self {
         Self { key, ..self }
+    }
+
+    /// The same client, which reads the writes of all clients in `session`.
+    #[must_use]
+    pub fn in_session(self, session: WriteSession) -> Self {
+        Self { session, ..self }
+    }
+
+    /// The writes that its reads show, whichever node answers.
+    pub fn session(&self) -> &WriteSession {
+        &self.session
     }
 
     /// The same client, which calls `on_mark` for each warning on an answer.
@@ -226,7 +239,9 @@ impl NodeClient {
         let request = self.request(Method::POST, path, parameters);
         let request = request.header(CONTENT_TYPE, kind).body(body.to_vec());
         let upload = Duration::from_secs(body.len() as u64 / UPLOAD_BYTES_PER_SECOND_MIN);
-        self.read(self.send(request, ANSWER_WAIT_MAX + upload)?)
+        let reply = self.read(self.send(request, ANSWER_WAIT_MAX + upload)?)?;
+        self.session.note_receipts(&reply.body);
+        Ok(reply)
     }
 
     /// Posts a JSON order whose answer may take any time.
@@ -253,6 +268,9 @@ impl NodeClient {
             // This replaces a password in the URL.
             let value = key.header().parse().map(|value| (AUTHORIZATION, value));
             request = request.headers(value.into_iter().collect());
+        }
+        if let Some(token) = self.session.token() {
+            request = request.header(api_types::WRITE_TOKEN, token);
         }
         if let Some(deadline) = self.deadline {
             request = request.timeout(deadline);

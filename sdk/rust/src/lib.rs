@@ -1,7 +1,8 @@
 //! A client of StemeDB's HTTP API. It does not depend on the daemon.
 //!
 //! Calls block: in asynchronous code, make them in `spawn_blocking`. Clones of a [`NodeClient`]
-//! share its connections. Nodes are reached directly, never through a proxy.
+//! share its connections, and read each other's writes. Nodes are reached directly, never through a
+//! proxy.
 //!
 //! ```no_run
 #![doc = include_str!("../examples/capital.rs")]
@@ -17,6 +18,7 @@ mod claims;
 mod client;
 mod error;
 mod reply;
+mod session;
 mod tls;
 mod transport;
 
@@ -26,4 +28,5 @@ pub use client::{NodeClient, in_turn};
 pub use ed25519_dalek::SigningKey;
 pub use error::{CertificateFault, ClientError};
 pub use reply::{AnswerMark, NodeReply, describe};
+pub use session::WriteSession;
 pub use {api_types, model};

@@ -8,7 +8,7 @@ use std::time::Duration;
 /// A warning that a node attaches to an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnswerMark {
-    /// A node has lost records, which the answer may lack.
+    /// The answer may lack lost records, or writes of this client that are out of reach.
     MayBeIncomplete,
     /// The node's zone is cut off from the others.
     Stale,

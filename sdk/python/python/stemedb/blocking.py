@@ -49,6 +49,15 @@ class Memory:
         """The key of the agent."""
         return self.behind.key
 
+    @property
+    def write_token(self) -> str:
+        """One token for all writes so far; empty before the first."""
+        return self.behind.write_token
+
+    def add_write_token(self, token: str) -> None:
+        """Have later reads also show the writes of another memory, by its `write_token`."""
+        self.behind.add_write_token(token)
+
     def say(
         self,
         subject: str,

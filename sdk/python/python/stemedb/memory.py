@@ -71,6 +71,15 @@ class AsyncMemory:
         self._clock = ClaimClock()
         self._loops = WeakKeyDictionary[asyncio.AbstractEventLoop, _LoopState]()
 
+    @property
+    def write_token(self) -> str:
+        """One token for all writes so far; empty before the first."""
+        return self._nodes.tokens.text
+
+    def add_write_token(self, token: str) -> None:
+        """Have later reads also show the writes of another memory, by its `write_token`."""
+        self._nodes.tokens.add(token)
+
     async def say(
         self,
         subject: str,

@@ -14,6 +14,7 @@ from weakref import WeakKeyDictionary
 import httpx
 
 from stemedb.errors import RefusedError, StemeError, UnavailableError
+from stemedb.tokens import JoinedTokens
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Mapping, MutableMapping, Sequence
@@ -58,6 +59,7 @@ class Nodes:
     ) -> None:
         """`transport` takes the place of the network in tests. Writes ask for `ack`."""
         self.write_terms = {"ack": ack} if ack else {}
+        self.tokens = JoinedTokens()
         self._urls = [url.strip().rstrip("/") for url in urls]
         for url in self._urls:
             if not url.startswith(("http://", "https://")):
@@ -78,7 +80,9 @@ class Nodes:
         content = body if isinstance(body, str) else json.dumps(body)
         headers = {"content-type": "application/json"}
         sent = await self._request("POST", path, content=content, headers=headers, params=terms)
-        return sent.json()
+        answer = sent.json()
+        self.tokens.add(answer.get("write_token"))
+        return answer
 
     async def write(self, records: Sequence[str]) -> list[dict[str, Any]]:
         """Send records, those that failed again. Return what came of each, in their order."""
@@ -97,6 +101,7 @@ class Nodes:
                 break  # some of them are stored
             for line in filter(None, sent.text.split("\n")):
                 result = json.loads(line)
+                self.tokens.add(result.get("write_token"))
                 results[left[result["line"] - 1]] = result
             left = [place for place in left if results[place]["status"] == "failed"]
             if not left:
@@ -107,7 +112,8 @@ class Nodes:
     async def lines(self, path: str, terms: Mapping[str, Any]) -> AsyncGenerator[dict[str, Any]]:
         """Follow a stream of JSON objects until it ends or breaks."""
         timeout = httpx.Timeout(_FEED_SILENCE_S, connect=5)
-        headers, url = {"accept": "application/x-ndjson"}, self._urls[0] + path
+        headers = {"accept": "application/x-ndjson", **self.tokens.header()}
+        url = self._urls[0] + path
         sent = self._client().stream(
             "GET", url, params=dict(terms), headers=headers, timeout=timeout
         )
@@ -162,6 +168,7 @@ class Nodes:
     async def _request(self, method: str, path: str, **given: Any) -> httpx.Response:
         client, failure = self._client(), UnavailableError("no node was asked")
         turns = self._turns[asyncio.get_running_loop()]
+        given["headers"] = given.get("headers", {}) | self.tokens.header()
         for attempt in range(_TRIES_MAX):
             url, asked_to_wait = self._urls[0], None
             try:

@@ -1,0 +1,141 @@
+//! A client reads its writes at any node.
+
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
+use crate::support::{alias, claim, client, key};
+use api_types::json::envelope_json;
+use api_types::{MAY_BE_INCOMPLETE, WRITE_TOKEN};
+use model::{AgentId, Record};
+use serde_json::Value;
+use stemedb_client::NodeClient;
+
+/// Three nodes, at each of which `key(1)` is a curator.
+fn curated_cluster(settings: &[(&'static str, &str)]) -> ProcessCluster {
+    let cluster = ProcessCluster::start_with(3, settings);
+    let curator = AgentId(key(1).verifying_key().to_bytes()).to_string();
+    cluster.done(0, &["agent", "curator", "add", &curator]);
+    let first = alias(&key(1), "first://a", "first://b");
+    at(&cluster, 0).submit(&first).unwrap();
+    for node in 0..3 {
+        until("the curator counts", || {
+            let listed = read(&at(&cluster, node), "/v1/aliases");
+            listed.contains("first://a").then_some(()).ok_or(listed)
+        });
+    }
+    cluster
+}
+
+fn at(cluster: &ProcessCluster, node: usize) -> NodeClient {
+    NodeClient::new(&cluster.urls()[node]).unwrap()
+}
+
+/// The first answer that is no refusal for now, and from no search index that says it is behind.
+fn read(node: &NodeClient, path: &str) -> String {
+    let mut text = String::new();
+    until(path, || {
+        let reply = node.get(path, &[]).map_err(|error| error.to_string())?;
+        text = String::from_utf8(reply.body).unwrap();
+        assert!([200, 503].contains(&reply.status), "{path}: {text}");
+        let is_final = reply.status == 200 && !text.contains(r#"behind":true"#);
+        is_final.then_some(()).ok_or(text.clone())
+    });
+    text
+}
+
+/// Claims in so many homes that each pair of nodes owns some.
+fn claims() -> Vec<Record> {
+    let said = |number| claim(&key(2), &format!("own://{number}"), "is", "written", 1);
+    (0..24).map(said).collect()
+}
+
+fn write_all(node: &NodeClient, records: &[Record], ack: &str) {
+    let lines = Vec::from_iter(records.iter().map(|it| envelope_json(it.envelope())));
+    let path = format!("/v1/records?ack={ack}");
+    let reply = node.post(&path, &[], "application/x-ndjson", &lines.join(&b'\n'));
+    let results = String::from_utf8(reply.unwrap().body).unwrap();
+    assert_eq!(
+        results.matches("created").count(),
+        records.len(),
+        "{results}"
+    );
+}
+
+fn assert_shows(node: &NodeClient, path: &str, records: &[Record]) {
+    let answer = read(node, path);
+    for id in records.iter().map(Record::id) {
+        assert!(
+            answer.contains(&id.to_string()),
+            "{path} lacks {id}: {answer}"
+        );
+    }
+}
+
+#[test]
+fn every_live_node_has_a_global_record_once_it_is_acknowledged() {
+    let cluster = curated_cluster(&LONG_DEADLINES);
+    for number in 0..9 {
+        let alias = [alias(
+            &key(1),
+            &format!("a://{number}"),
+            &format!("b://{number}"),
+        )];
+        at(&cluster, number % 3).submit(&alias[0]).unwrap();
+        (0..3).for_each(|node| assert_shows(&at(&cluster, node), "/v1/aliases", &alias));
+    }
+    let ask = |token: &str| {
+        let request = client().get(format!("{}/v1/aliases", cluster.urls()[0]));
+        request.header(WRITE_TOKEN, token).send().unwrap()
+    };
+    let refusal: Value = serde_json::from_str(&ask("null").text().unwrap()).unwrap();
+    assert_eq!(refusal["field"], WRITE_TOKEN);
+    let foreign = ask("t-0000000000000001.0000000000000001");
+    assert_eq!(foreign.headers()[MAY_BE_INCOMPLETE], "true");
+    assert!(!ask("").headers().contains_key(MAY_BE_INCOMPLETE));
+}
+
+#[test]
+fn a_node_that_missed_writes_shows_them_though_another_is_down() {
+    let mut cluster = curated_cluster(&[]);
+    let writer = at(&cluster, 0);
+    let claims = claims();
+    let alias = [alias(&key(1), "other://0", "own://0")];
+    cluster.kill(2);
+    write_all(&writer, &[&claims[..], &alias].concat(), "default");
+    let token = writer.session().token().unwrap();
+    assert_eq!(token.matches("g-").count(), 2, "{token}");
+    cluster.kill(0);
+    cluster.run(2);
+    let reader = at(&cluster, 2).in_session(writer.session().clone());
+    assert_shows(&reader, "/v1/aliases", &alias);
+    assert_shows(
+        &reader,
+        "/v1/query?subject=other://0&aliases=follow",
+        &claims[..1],
+    );
+    assert_shows(&reader, "/v1/query?prefix=own://", &claims);
+    assert_shows(&reader, "/v1/feed?follow=false&from=start", &claims);
+}
+
+#[test]
+fn writes_with_one_copy_are_read_while_a_node_is_down_and_never_missed_in_silence() {
+    let mut cluster = ProcessCluster::start(3);
+    let writer = at(&cluster, 0);
+    let claims = claims();
+    cluster.kill(2);
+    write_all(&writer, &claims, "1");
+    let reader = at(&cluster, 1).in_session(writer.session().clone());
+    assert_shows(&reader, "/v1/query?prefix=own://", &claims);
+    assert!(!read(&reader, "/v1/query?prefix=own://").contains("may_be_incomplete"));
+
+    cluster.kill(0);
+    cluster.run(2);
+    let alone = at(&cluster, 2);
+    until("it takes a write", || alone.submit(&claims[0]).map(drop));
+    cluster.kill(1);
+    write_all(&alone, &[alias(&key(1), "a://b", "c://d")], "1");
+    cluster.kill(2);
+    cluster.run(0);
+    cluster.run(1);
+    let reader = at(&cluster, 0).in_session(alone.session().clone());
+    let answer = read(&reader, "/v1/query?prefix=own://");
+    assert!(answer.contains(r#""may_be_incomplete":true"#), "{answer}");
+}
