@@ -27,6 +27,8 @@ pub struct Acknowledgement {
     pub copies: u64,
     /// The stamp, as printed.
     pub received_at: String,
+    /// For reads that are to show the record.
+    pub write_token: String,
 }
 
 /// One attempt to write a record.
@@ -194,6 +196,7 @@ mod tests {
             created: true,
             copies: 1,
             received_at: "1.0".to_owned(),
+            write_token: String::new(),
         };
         let write = history.begin(SigningAuthor::numbered(1).claim("a://b", "c", "d", 1));
         for (ended, ending) in [

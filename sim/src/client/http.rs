@@ -26,6 +26,8 @@ pub struct HttpRequest {
     pub body: Vec<u8>,
     /// The access key; without one, that of all clients, if there is one.
     pub key: Option<String>,
+    /// The writes that its answer must show.
+    pub write_token: Option<String>,
 }
 
 impl HttpRequest {
@@ -36,6 +38,7 @@ impl HttpRequest {
             path: path.into(),
             body: Vec::new(),
             key: None,
+            write_token: None,
         }
     }
 
@@ -46,6 +49,7 @@ impl HttpRequest {
             path: path.into(),
             body,
             key: None,
+            write_token: None,
         }
     }
 
@@ -204,7 +208,11 @@ impl HttpClient {
         } else {
             "application/json"
         };
-        let request = hyper::Request::builder()
+        let mut head = hyper::Request::builder();
+        if let Some(token) = request.write_token {
+            head = head.header(api_types::WRITE_TOKEN, token);
+        }
+        let request = head
             .method(request.method)
             .uri(request.path)
             .header(header::HOST, to.to_string())

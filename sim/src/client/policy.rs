@@ -81,6 +81,7 @@ pub(crate) fn ending(status: u16, body: &serde_json::Value) -> AttemptEnding {
                 .and_then(serde_json::Value::as_u64)
                 .unwrap_or_default(),
             received_at: text("received_at"),
+            write_token: text("write_token"),
         }),
         status => AttemptEnding::Refused(status, text("code")),
     }

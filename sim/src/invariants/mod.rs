@@ -6,6 +6,7 @@
 mod a_new_claim_is_created;
 mod a_read_of_all_misses_nothing;
 mod a_read_of_all_repairs_its_owners;
+mod a_read_with_a_token_sees_its_writes;
 mod a_write_answered_with_two_copies_is_on_two_disks;
 mod control_log;
 mod every_subscriber_receives_every_record;
@@ -33,6 +34,7 @@ mod what_is_stable_stays;
 pub use a_new_claim_is_created::ANewClaimIsCreated;
 pub use a_read_of_all_misses_nothing::AReadOfAllMissesNothing;
 pub use a_read_of_all_repairs_its_owners::AReadOfAllRepairsItsOwners;
+pub use a_read_with_a_token_sees_its_writes::AReadWithATokenSeesItsWrites;
 pub use a_write_answered_with_two_copies_is_on_two_disks::AWriteAnsweredWithTwoCopiesIsOnTwoDisks;
 pub(crate) use control_log::ControlView;
 pub use every_subscriber_receives_every_record::EverySubscriberReceivesEveryRecord;

@@ -22,6 +22,7 @@ mod bad_network;
 mod calls_are_blocked;
 mod change;
 mod clients_hang_up;
+mod clients_read_their_writes;
 mod clock_a_year_ahead;
 mod clock_skew;
 mod clocks_drift;
@@ -128,6 +129,7 @@ pub const ALL: &[Scenario] = &[
     away_for_a_week::SCENARIO,
     bad_network::SCENARIO,
     clients_hang_up::SCENARIO,
+    clients_read_their_writes::SCENARIO,
     calls_are_blocked::SCENARIO,
     clock_a_year_ahead::SCENARIO,
     clock_skew::SCENARIO,

@@ -1,0 +1,81 @@
+//! Nodes pause, die, are cut off or run ahead in time, and a fifth joins, while writes are read at
+//! every node with their tokens.
+
+use super::change::{join, until_settled};
+use super::{LIVENESS_MAX, Scenario};
+use crate::cluster::ClusterShape;
+use crate::invariants::{AReadWithATokenSeesItsWrites, Invariant, of_a_cluster};
+use crate::run::{RunFailure, SimRun};
+use std::time::Duration;
+
+const FOUNDERS: [usize; 4] = [0, 1, 2, 3];
+const NEWCOMER: usize = 4;
+/// Long enough to miss writes, and too short for the node to notice.
+const PAUSE: Duration = Duration::from_millis(700);
+/// Within `clock_offset_max`.
+const AHEAD_MS: i64 = 1_500;
+
+pub(super) const SCENARIO: Scenario = Scenario {
+    name: "clients_read_their_writes",
+    about: "nodes pause, die, are cut off and join, and writes are read at once at every node",
+    shape: || ClusterShape {
+        nodes: 5,
+        founders: 4,
+        ..ClusterShape::default()
+    },
+    faults,
+    liveness_max: LIVENESS_MAX,
+    invariants,
+};
+
+fn invariants() -> Vec<Box<dyn Invariant>> {
+    let reader: Box<dyn Invariant> = Box::new(AReadWithATokenSeesItsWrites::default());
+    [reader].into_iter().chain(of_a_cluster()).collect()
+}
+
+fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
+    let mut left = vec![pause, kill_two, cut_off, run_ahead, grow];
+    while !left.is_empty() {
+        let fault = left.swap_remove(run.chance.index(left.len()));
+        let node = run.chance.index(FOUNDERS.len());
+        run.trouble();
+        fault(run, node)?;
+        run.pass_up_to_seconds(3)?;
+    }
+    until_settled(run, &[0, 1, 2, 3, NEWCOMER])
+}
+
+fn pause(run: &mut SimRun, node: usize) -> Result<(), RunFailure> {
+    run.cluster.stall(node, PAUSE);
+    run.pass(PAUSE)
+}
+
+/// Writes to the homes that these two share exist only as hints.
+fn kill_two(run: &mut SimRun, node: usize) -> Result<(), RunFailure> {
+    let both = [node, (node + 1) % FOUNDERS.len()];
+    for node in both {
+        run.cluster.kill(node);
+        run.pass_up_to_seconds(2)?;
+    }
+    both.into_iter().for_each(|node| run.cluster.start(node));
+    Ok(())
+}
+
+fn cut_off(run: &mut SimRun, node: usize) -> Result<(), RunFailure> {
+    run.cluster.isolate(node);
+    run.pass_up_to_seconds(3)?;
+    run.cluster.heal();
+    Ok(())
+}
+
+fn run_ahead(run: &mut SimRun, node: usize) -> Result<(), RunFailure> {
+    run.cluster.set_skew_ms(node, AHEAD_MS);
+    pause(run, (node + 1) % FOUNDERS.len())?;
+    run.pass_up_to_seconds(2)?;
+    run.cluster.set_skew_ms(node, 0);
+    Ok(())
+}
+
+fn grow(run: &mut SimRun, _: usize) -> Result<(), RunFailure> {
+    join(run, &FOUNDERS, NEWCOMER)
+}
