@@ -45,12 +45,19 @@ impl WriteCoordinator {
                 let stored = replica.store_at((node, StoreRole::Owned), epoch, &batch, deadline);
                 (node, stored.await)
             }));
-            if !topology.is_remote(node) && self.node.straggler() != Some(node) {
+            let is_prompt = !topology.is_remote(node) && self.node.straggler() != Some(node);
+            if is_prompt || write.holders.contains(&(node, StoreRole::Hint)) {
                 awaited.push(call);
             }
         }
-        let reply_by = Instant::now() + self.node.settings.owner_deadline;
-        while let Ok(Some(answer)) = timeout_at(reply_by, awaited.next()).await {
+        let began = Instant::now();
+        let owner_deadline = self.node.settings.owner_deadline;
+        // With fewer copies than the receipt names, the token would not outlast a failed node.
+        let reply_by = |copies: usize| match copies < write.holders.len() {
+            true => began + owner_deadline.max(deadline / 4),
+            false => began + owner_deadline,
+        };
+        while let Ok(Some(answer)) = timeout_at(reply_by(holders.len()), awaited.next()).await {
             if let Ok((node, Ok(verdicts))) = answer
                 && verdicts.iter().all(StoreVerdict::is_synced)
             {
