@@ -47,6 +47,7 @@ impl SimCluster {
         self.note(node, "loses its disk");
         self.end(node, DiskCrash::KeepAll);
         self.disk(node).replace();
+        self.restored.remove(&node);
     }
 
     /// Puts a copy of the disk that a node once had into the place of the one it has. The node is

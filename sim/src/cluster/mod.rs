@@ -89,6 +89,8 @@ pub struct SimCluster {
     fuses: Vec<DiskCrash>,
     control_logs: DiskLooks<Option<Arc<ControlView>>>,
     logs: DiskLooks<Arc<OnDisk>>,
+    /// The nodes whose disks come from a restore.
+    restored: BTreeSet<usize>,
     /// The kinds of faults that were done to it.
     faults: BTreeSet<InjectedFault>,
 }

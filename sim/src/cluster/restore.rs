@@ -46,7 +46,13 @@ impl SimCluster {
         restored.map_err(|failure| failure.to_string())?;
         disk.sync_dir(DATA_DIR.as_ref()).map_err(unreadable)?;
         self.disk(node).put_back(disk);
+        self.restored.insert(node);
         Ok(())
+    }
+
+    /// Whether the disk of a node comes from a restore, and so belongs to a cluster of its own.
+    pub fn is_restored(&self, node: usize) -> bool {
+        self.restored.contains(&node)
     }
 }
 

@@ -134,6 +134,7 @@ impl SimCluster {
             fuses,
             control_logs: DiskLooks::default(),
             logs: DiskLooks::default(),
+            restored: BTreeSet::new(),
             faults: BTreeSet::new(),
         }
     }

@@ -54,7 +54,8 @@ impl ControlView {
     }
 }
 
-/// Finds the control logs that have changed since the last check.
+/// Finds the control logs that have changed since the last check. That of a restored node is left
+/// out: its terms, indexes and epochs are those of another cluster.
 #[derive(Debug, Default)]
 pub(super) struct GrownControlLogs(BTreeMap<usize, Arc<ControlView>>);
 
@@ -78,6 +79,7 @@ impl GrownControlLogs {
             let Some(view) = cluster
                 .control_log(node)
                 .map_err(|error| format!("node {node}: {error}"))?
+                .filter(|_| !cluster.is_restored(node))
             else {
                 self.0.remove(&node);
                 continue;

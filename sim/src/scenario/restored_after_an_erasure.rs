@@ -9,6 +9,7 @@ use crate::client::HttpRequest;
 use crate::cluster::{ClusterShape, ClusterSite};
 use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
+use std::time::Duration;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "restored_after_an_erasure",
@@ -73,6 +74,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
             format!("the restored node answers {status:?} for {id}, and not {expected}")
         })?;
     }
+    // Long enough for the invariants to look at its disk, whatever the seed.
+    run.pass(Duration::from_secs(3))?;
     run.cluster.lose_disk(RESTORED);
     Ok(())
 }
