@@ -17,6 +17,7 @@ fn automatic(nodes: usize) -> ProcessCluster {
     for node in 0..nodes {
         cluster.unset(node, "STEMEDB_BOOTSTRAP_EXPECT");
         cluster.set(node, "STEMEDB_CLUSTER_MEMBERSHIP", "automatic");
+        cluster.set(node, "STEMEDB_CLUSTER_SHRINK_DELAY_MS", "0");
         cluster.set(node, "STEMEDB_NODE_NAME", format!("db-{node}"));
         cluster.set(
             node,
@@ -83,6 +84,7 @@ fn a_cluster_follows_its_roster_and_replaces_a_lost_disk_and_no_request_fails() 
         cluster.run(3);
         until_members(&cluster, 4);
         assert_ne!(name_of(&cluster.clients[3]), drained);
+        assert!(cluster.data_dir(3).join("set-aside/wal").exists());
 
         cluster.kill(2);
         fs::remove_dir_all(cluster.data_dir(2)).unwrap();
@@ -93,15 +95,20 @@ fn a_cluster_follows_its_roster_and_replaces_a_lost_disk_and_no_request_fails() 
     until("each record is on two nodes", || {
         each_is_on_two(&cluster, &[0, 1, 2, 3], &records)
     });
+    let status = ask(&cluster.admins[0], "/v1/admin/status").unwrap();
+    assert!(status.to_string().contains("data_set_aside"), "{status}");
+    cluster.done(0, &["erase", &records[0].id().to_string(), "--yes"]);
+    assert!(!cluster.data_dir(3).join("set-aside").exists());
     cluster.stop();
 }
 
 #[test]
-fn a_node_that_the_roster_names_again_during_its_drain_asks_to_be_started_again() {
+fn a_node_that_the_roster_names_again_during_its_drain_is_started_again_and_kept() {
     let mut cluster = automatic(3);
     list(&cluster, 3);
     (0..3).for_each(|node| cluster.run(node));
     until_members(&cluster, 3);
+    let id = name_of(&cluster.clients[2]);
     cluster.done(0, &["node", "pause"]);
     list(&cluster, 2);
     let mut status = String::new();
@@ -115,10 +122,36 @@ fn a_node_that_the_roster_names_again_during_its_drain_asks_to_be_started_again(
     list(&cluster, 3);
     assert_eq!(cluster.exit_code(2), RESTART);
     cluster.run(2);
-    until("it is not ready, since its drain goes on", || {
-        let why = cluster.ready(2).expect_err("it was ready");
-        why.contains("being drained").then_some(()).ok_or(why)
+    until_members(&cluster, 3);
+    assert_eq!(name_of(&cluster.clients[2]), id);
+    cluster.stop();
+}
+
+#[test]
+fn two_zones_spare_any_one_node_and_the_next_one_waits_for_it() {
+    let mut cluster = automatic(3);
+    list(&cluster, 3);
+    for (node, zone) in ["a", "a", "b"].into_iter().enumerate() {
+        cluster.set(node, "STEMEDB_ZONE", zone);
+        cluster.set(node, "STEMEDB_SHUTDOWN_WAIT_MS", "600s");
+        cluster.run(node);
+    }
+    until_members(&cluster, 3);
+    cluster.done(2, &["node", "ok-to-stop", "--wait"]);
+    cluster.terminate(2);
+    let asked = cluster.command(1, &["node", "ok-to-stop", "--allow-downtime"]);
+    assert_eq!(asked.status.code(), Some(1));
+    assert!(String::from_utf8_lossy(&asked.stderr).contains("does not answer"));
+
+    cluster.ask_to_stop(1);
+    until("it says that it waits", || {
+        let said = ask(&cluster.clients[1], "/v1/ready")?.to_string();
+        said.contains("stop_waits").then_some(()).ok_or(said)
     });
+    store(&cluster.clients[0], &named("in one zone")).unwrap();
+    cluster.run(2);
+    assert_eq!(cluster.exit_code(1), Some(0));
+    list(&cluster, 0); // no node waits in a cluster that is switched off
     cluster.stop();
 }
 

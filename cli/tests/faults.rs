@@ -153,7 +153,7 @@ fn a_full_disk_refuses_writes_with_507_while_reads_go_on_and_recovers_by_itself(
 }
 
 #[test]
-fn a_node_is_not_ready_once_a_task_has_ended_that_runs_as_long_as_it_does() {
+fn a_task_that_has_ended_is_reported_and_the_only_node_stays_ready() {
     let folder = tempfile::tempdir().unwrap();
     let disk = MemoryDisk::new();
     let clock = PlayedClock::new();
@@ -165,16 +165,22 @@ fn a_node_is_not_ready_once_a_task_has_ended_that_runs_as_long_as_it_does() {
     assert_eq!(get(&http, &format!("{url}/v1/ready")).0, 200);
 
     let runtime = tokio::runtime::Runtime::new().unwrap();
+    runtime.block_on(tasks.watch_job("a job", async {}));
+    let (_, body) = get(&http, &format!("{url}/v1/ready"));
+    assert!(
+        body.contains("job_ended") && !body.contains("task_ended"),
+        "{body}"
+    );
     let killed = runtime.spawn(tasks.watch("one more", async { panic!("as asked") }));
     assert!(runtime.block_on(killed).unwrap_err().is_panic());
     let (status, body) = get(&http, &format!("{url}/v1/ready"));
     assert!(
-        status == 503 && body.contains("`one more`") && body.contains("task_ended"),
+        status == 200 && body.contains("`one more`") && body.contains("task_ended"),
         "{status} {body}"
     );
     let (_, metrics) = get(&http, &format!("{url}/metrics"));
     assert!(
-        metrics.contains("stemedb_ready 0\n") && metrics.contains("code=\"task_ended\""),
+        metrics.contains("stemedb_ready 1\n") && metrics.contains("code=\"task_ended\""),
         "{metrics}"
     );
     assert_eq!(node.stop(), None);

@@ -2,6 +2,7 @@
 //! the operator's.
 
 use crate::settings::Settings;
+use std::ffi::OsString;
 use std::path::Path;
 use std::{fs, io};
 
@@ -9,10 +10,12 @@ use std::{fs, io};
 pub(crate) const FETCHED_BACKUPS: &str = "restoring";
 /// The file that says what the next start has to do first.
 pub(crate) const NEXT_START: &str = "next-start";
+/// The folder with the files of the node that was here before.
+pub(crate) const SET_ASIDE: &str = "set-aside";
 
 /// What a node keeps besides its log and its index. Its identity comes last, so a deletion that was
 /// interrupted can be repeated.
-const NODE_FILES: [&str; 11] = [
+pub(crate) const NODE_FILES: [&str; 11] = [
     FETCHED_BACKUPS,
     "ancestors",
     "audit",
@@ -28,32 +31,40 @@ const NODE_FILES: [&str; 11] = [
 
 /// Deletes the log, the index and all other files of a node that does not run.
 pub(crate) fn delete_node(settings: &Settings) -> io::Result<()> {
-    let data_dir = &settings.data_dir;
+    delete_store(settings)?;
+    (NODE_FILES.iter()).try_for_each(|name| remove(&settings.data_dir.join(name)))
+}
+
+/// Whether the folder of the log holds anything.
+pub(crate) fn has_log(settings: &Settings) -> io::Result<bool> {
+    Ok(!contents(&settings.wal_folder())?.is_empty())
+}
+
+/// Removes the [`contents`] of the folders of log and index.
+pub(crate) fn delete_store(settings: &Settings) -> io::Result<()> {
     for folder in [settings.wal_folder(), settings.db_folder()] {
-        empty(&folder)?;
-        if folder.starts_with(data_dir) {
+        (contents(&folder)?.iter()).try_for_each(|name| remove(&folder.join(name)))?;
+        if folder.starts_with(&settings.data_dir) {
             fs::remove_dir(folder).ok(); // it stays if it is a disk of its own
         }
     }
-    (NODE_FILES.iter()).try_for_each(|name| remove(&data_dir.join(name)))
+    Ok(())
 }
 
-/// Removes everything in a folder.
-fn empty(folder: &Path) -> io::Result<()> {
+/// The names in a folder, without the system's own files and what outlasts a node.
+pub(crate) fn contents(folder: &Path) -> io::Result<Vec<OsString>> {
     let entries = match fs::read_dir(folder) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries?,
     };
-    entries
-        .filter(|entry| {
-            entry
-                .as_ref()
-                .map_or(true, |entry| !host::is_system_file(entry.file_name()))
-        })
-        .try_for_each(|entry| remove(&entry?.path()))
+    let names = entries.map(|entry| Ok(entry?.file_name()));
+    let mut names = names.collect::<io::Result<Vec<_>>>()?;
+    names.retain(|name| !host::is_system_file(name) && name != NEXT_START && name != SET_ASIDE);
+    Ok(names)
 }
 
-fn remove(path: &Path) -> io::Result<()> {
+/// Removes a file or a folder, if it exists.
+pub(crate) fn remove(path: &Path) -> io::Result<()> {
     let removed = if path.is_dir() {
         fs::remove_dir_all(path)
     } else {

@@ -32,6 +32,7 @@ mod read;
 mod replica;
 mod roster;
 mod services;
+mod set_aside;
 mod status;
 mod store;
 mod timed_disk;

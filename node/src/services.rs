@@ -82,6 +82,7 @@ impl NodeServices {
                 replica: Arc::clone(&replica),
                 consensus: Arc::clone(&consensus),
                 access: Arc::clone(&access),
+                copy_wait: Default::default(),
             }),
             access,
             erasures: Arc::new(Erasures::new(

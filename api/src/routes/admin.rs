@@ -11,6 +11,7 @@ use api_types::admin::{
     AcceptedLosses, AckChange, BackupSummary, ChangeReceipt, ClusterGlance, ClusterReport,
     ClusterSettings, CompactionReport, CurrentAuthorities, DatedRuling, FileCopies, NodeJudgement,
     NodeReports, OperatorRuling, RecordErasure, RepairStatus, RepairSteering, StatusReport,
+    StopAdvice,
 };
 use api_types::request::{ChangeRequest, ErasureRequest, RulingRequest, SettingsChange};
 use axum::Json;
@@ -31,6 +32,7 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(authorities, rule))
         .routes(routes!(change))
         .routes(routes!(nodes))
+        .routes(routes!(ok_to_stop))
         .routes(routes!(repair, steer_repair))
         .routes(routes!(accept_loss))
 }
@@ -296,6 +298,19 @@ pub(crate) async fn nodes(app: App) -> Result<Json<NodeReports>, RequestFault> {
         &own,
         cluster?.leader.as_deref(),
     )))
+}
+
+/// Whether this node may stop now.
+///
+/// It may if all other members are ready, have its records, and can take writes and elect a leader
+/// without it. The answer reserves nothing, so ask and stop one node at a time.
+#[utoipa::path(
+    get, path = "/v1/admin/ok-to-stop", tag = "admin",
+    responses((status = 200, description = "The verdict.", body = StopAdvice), AdminProblems),
+)]
+pub(crate) async fn ok_to_stop(app: App) -> Result<Json<StopAdvice>, RequestFault> {
+    let database = app.database()?.observe()?;
+    Ok(Json(database.ok_to_stop().await?))
 }
 
 /// The progress of repair between this node and its peers.

@@ -33,14 +33,18 @@ mod authorities;
 pub mod automatic;
 mod command;
 mod entries;
+#[cfg(test)]
+pub(crate) mod fixture;
 mod forms;
 mod high_water;
 mod lenses;
 mod liveness;
 mod openness;
 mod prefix_curators;
+mod redundancy;
 mod state;
 pub mod steps;
+pub mod stopping;
 mod version;
 mod voters;
 
@@ -51,6 +55,7 @@ pub use high_water::{HighWater, HighWaters, SealedHighWater};
 pub use liveness::{CommitSample, CommitWatch};
 pub use openness::{OpennessLease, witness_all_decisions};
 pub use prefix_curators::PrefixAppointment;
+pub use redundancy::CopyWait;
 pub use state::{CommandHistory, CommandOutcome, CommandRefusal, ControlState};
 pub use version::{FormatVersion, VersionRange};
 pub use voters::{VOTERS_MAX, voters};

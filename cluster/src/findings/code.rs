@@ -215,6 +215,10 @@ codes! {
     CatchingUp: "catching_up", Cluster, RefusesTraffic,
         "the other nodes answer for it",
         "wait a few seconds";
+    /// A node with automatic membership makes up for a lost disk.
+    FetchingCopies: "fetching_copies", Cluster, RefusesTraffic,
+        "reads and writes; some records are missing a copy",
+        "wait, and stop no other node; `stemedb node repair` shows the progress: docs/stopping.md";
     /// The node was away, knows no access key, and has not heard yet whether one was made.
     KeysUnknown: "keys_unknown", Cluster, RefusesTraffic,
         "commands on its own machine; the other nodes answer for it",
@@ -223,6 +227,18 @@ codes! {
     DiskFull: "disk_full", Disk, NeedsAttention,
         "reads, and writes to the other nodes",
         "free some space, or give the node a larger disk: docs/runbooks/disk-full.md";
+    /// The files of the node that was in this data folder before are still there.
+    DataSetAside: "data_set_aside", Disk, Note,
+        "everything",
+        "nothing: the node deletes them within a day: docs/membership.md";
+    /// The node was asked to stop, and the cluster cannot spare it yet.
+    StopWaits: "stop_waits", Process, NeedsAttention,
+        "everything, until `shutdown_wait_ms` has passed",
+        "bring back the nodes that it waits for; SIGINT stops it at once: docs/stopping.md";
+    /// Of the nodes that were asked to stop, this one claims the next turn.
+    StopsNext: "stops_next", Process, Note,
+        "everything",
+        "nothing, if the stop was intended";
     /// The node is stopping.
     Stopping: "stopping", Process, RefusesTraffic,
         "the node answers briefly, then the other nodes take over",
@@ -230,6 +246,10 @@ codes! {
     /// A task that should run as long as the node has ended.
     TaskEnded: "task_ended", Process, RefusesTraffic,
         "the other nodes answer for it",
+        "see the node's log for the cause, and restart the node: `systemctl restart stemedb`";
+    /// A background task has ended that reads and writes do not need.
+    JobEnded: "job_ended", Process, NeedsAttention,
+        "everything but the work of that task",
         "see the node's log for the cause, and restart the node: `systemctl restart stemedb`";
     /// The process is close to its limit of open files.
     FilesExhausted: "files_exhausted", Process, RefusesTraffic,

@@ -7,6 +7,7 @@
 //! healthy.
 
 mod code;
+pub mod readiness;
 mod service;
 
 pub use code::{Code, FindingSeverity, NodePart};

@@ -11,6 +11,16 @@ pub enum Durability {
     Zones,
     /// In the coordinator's zone, and in a second one within [`AckPolicy::zone_lag_max`].
     Local,
+    /// In two zones while the second one answers in time, else on any nodes. It is the default
+    /// where [`Durability::Zones`] would make every write depend on one node.
+    PreferZones,
+}
+
+impl Durability {
+    /// Whether writes stop, at once or soon, when only one zone is left.
+    pub fn needs_second_zone(self) -> bool {
+        matches!(self, Self::Zones | Self::Local)
+    }
 }
 
 /// The acknowledgement of writes that ask for nothing else.
@@ -25,7 +35,7 @@ pub struct AckPolicy {
 }
 
 impl AckPolicy {
-    /// That of a cluster which this release founds.
+    /// That of a cluster which this release founds, unless one of two zones has a single node.
     pub const FOUNDED: Self = Self {
         durability: Durability::Zones,
         copies: 2,

@@ -27,6 +27,9 @@ pub enum ZoneRisk {
     /// The cluster has [`Durability::Nodes`].
     #[error("a zone that is cut off goes on acknowledging writes, which are lost with it")]
     AcknowledgesAlone,
+    /// The cluster has [`Durability::PreferZones`].
+    #[error("one of two zones has a single node, and the other acknowledges writes without it")]
+    SingleNode,
     /// A home has no live reader outside this zone.
     #[error("some partitions can be read only in zone {0}")]
     ReadsNeed(String),
@@ -43,7 +46,7 @@ impl Survival<'_> {
     pub fn nodes(&self) -> usize {
         let outside = |zone| self.alive_outside(zone).len();
         let second_zone = (self.zones().into_iter().map(outside).min())
-            .filter(|_| self.spans_zones() && self.policy.durability != Durability::Nodes);
+            .filter(|_| self.spans_zones() && self.policy.durability.needs_second_zone());
         let spare = [
             self.ack_copies().saturating_sub(1),
             self.readers_min(self.alive).saturating_sub(1),
@@ -68,6 +71,9 @@ impl Survival<'_> {
         }
         if self.policy.durability == Durability::Nodes {
             return Some(ZoneRisk::AcknowledgesAlone);
+        }
+        if self.policy.durability == Durability::PreferZones {
+            return Some(ZoneRisk::SingleNode);
         }
         self.zones().into_iter().find_map(|zone| {
             let left = self.alive_outside(zone);
@@ -96,7 +102,9 @@ impl Survival<'_> {
                 "{nodes}, or any 1 zone except its last {} s of writes",
                 self.policy.zone_lag_max_s
             ),
-            (true, Durability::Zones | Durability::Nodes) => format!("{nodes}, or any 1 zone"),
+            (true, Durability::Zones | Durability::Nodes | Durability::PreferZones) => {
+                format!("{nodes}, or any 1 zone")
+            }
         }
     }
 
@@ -182,6 +190,10 @@ mod tests {
             Some(ZoneRisk::QuorumNeeds("a".into()))
         );
         assert_eq!(survival("aab", Zones, 2).0, "no further failure");
+        assert_eq!(
+            survival("aab", Durability::PreferZones, 2),
+            ("any 1 node".into(), Some(ZoneRisk::SingleNode))
+        );
         assert_eq!(survival("aaa", Zones, 2), ("any 1 node".into(), None));
     }
 

@@ -22,17 +22,18 @@ impl ConsensusMember {
                 or remove it first";
             return Err(ChangeError::Refused(why.to_owned()));
         }
+        let before = self.node.control_state().chosen_ack_policy();
         let policy = AckPolicy {
             durability: match change.scope {
                 Some(AckScope::Nodes) => Durability::Nodes,
                 Some(AckScope::Zones) => Durability::Zones,
                 Some(AckScope::Local) => Durability::Local,
-                None => zones.policy.durability,
+                None => before.durability,
             },
-            copies: change.copies.unwrap_or(zones.policy.copies),
-            zone_lag_max_s: change.zone_lag_max_s.unwrap_or(zones.policy.zone_lag_max_s),
+            copies: change.copies.unwrap_or(before.copies),
+            zone_lag_max_s: change.zone_lag_max_s.unwrap_or(before.zone_lag_max_s),
         };
-        if is_current && policy == zones.policy {
+        if is_current && policy == before {
             return Ok(()); // the list of rulings is limited, so a repetition is not added to it
         }
         (self.decide_ruling(AuthorityRuling::ack_policy(policy, asked), asked)).await

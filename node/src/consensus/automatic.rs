@@ -2,13 +2,16 @@
 //! [`cluster::control::automatic`] finds due, and reports why others wait.
 
 use crate::consensus::ConsensusMember;
+use crate::membership::reports::{has_finding, is_intact};
 use ::cluster::control::ControlState;
-use ::cluster::control::automatic::{MembershipFacts, MembershipStep, Roster, name_entry};
+use ::cluster::control::automatic::{
+    MembershipFacts, MembershipStep, Roster, drain_entry, name_entry,
+};
 use ::cluster::findings::Code;
 use ::cluster::{Millis, NodeId};
 use api::database::ChangeError;
 use api_types::admin::{MembershipChange, NodeName};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -18,21 +21,23 @@ const DECIDE_EVERY: Duration = Duration::from_millis(200);
 /// How long a change may wait before operators are told. Shorter waits are usual: a node may be
 /// back before gossip has given up its former self.
 const WAIT_MAX: Millis = Millis(15_000);
-/// A member with one of these findings may lack records of its partitions.
-const DOUBTS: [Code; 5] = [
-    Code::LogFailed,
-    Code::RecordsLost,
-    Code::RecordsDamaged,
-    Code::IndexRebuilding,
-    Code::ReplacementDue,
-];
 
-/// Runs until the node stops.
-pub(crate) async fn run(this: Arc<ConsensusMember>, roster: watch::Receiver<Option<Roster>>) {
+/// Runs until the node stops. A roster shrinks the cluster once it has stood for `shrink_delay`.
+pub(crate) async fn run(
+    this: Arc<ConsensusMember>,
+    rosters: watch::Receiver<Option<Roster>>,
+    shrink_delay: Millis,
+) {
+    let mut roster = None;
+    let mut changed_at = this.node.now();
     let mut absent_since = BTreeMap::new();
     let mut waits_since = None;
     loop {
         let now = this.node.now();
+        if *rosters.borrow() != roster {
+            roster.clone_from(&rosters.borrow());
+            changed_at = now;
+        }
         let mut waits = Vec::new();
         if this.leader() == Some(this.node.id) {
             let since = |node| (node, *absent_since.get(&node).unwrap_or(&now));
@@ -40,8 +45,10 @@ pub(crate) async fn run(this: Arc<ConsensusMember>, roster: watch::Receiver<Opti
             let absent = absent_since
                 .iter()
                 .map(|(node, since)| (*node, now - *since));
-            let roster = roster.borrow().clone();
-            waits = this.follow_roster(&absent.collect(), roster.as_ref()).await;
+            let is_roster_new = now - changed_at < shrink_delay;
+            waits = this
+                .follow_roster(&absent.collect(), roster.as_ref(), is_roster_new)
+                .await;
         } else {
             absent_since.clear();
         }
@@ -59,6 +66,7 @@ impl ConsensusMember {
         &self,
         absent: &BTreeMap<NodeId, Millis>,
         roster: Option<&Roster>,
+        is_roster_new: bool,
     ) -> Vec<String> {
         let state = self.node.control_state();
         let candidates = self.node.candidates();
@@ -67,13 +75,21 @@ impl ConsensusMember {
             .chain([self.node.greeting()])
             .chain(candidates.iter().cloned());
         let named = greetings.filter(|greeting| !greeting.name.is_empty());
+        let mut reports = self.node.reports.lately(self.node.now());
+        reports.retain(|node, _| !absent.contains_key(node));
+        let intact = reports.iter().filter(|(_, report)| is_intact(report));
+        let stopping = reports
+            .iter()
+            .filter(|(_, report)| has_finding(report, Code::Stopping));
         let facts = MembershipFacts {
             state: &state,
             greeted: &named.map(|it| (NodeId(it.node), it.name)).collect(),
             candidates: &candidates.iter().map(|it| NodeId(it.node)).collect(),
             absent,
-            intact: &self.intact_members(absent),
+            intact: &intact.map(|(node, _)| *node).collect(),
             roster,
+            is_roster_new,
+            stopping: &stopping.map(|(node, _)| *node).collect(),
         };
         let (step, waits) = facts.decide();
         let mut waits: Vec<_> = waits.iter().map(ToString::to_string).collect();
@@ -91,17 +107,6 @@ impl ConsensusMember {
         members.filter(move |node| *node != self.node.id && !view.alive.contains_key(node))
     }
 
-    /// The members whose recent reports tell of no loss and no damage.
-    fn intact_members(&self, absent: &BTreeMap<NodeId, Millis>) -> BTreeSet<NodeId> {
-        let mut reports = self.node.reports.lately(self.node.now());
-        reports.retain(|node, report| {
-            let mut findings = report.findings.iter().flatten();
-            let is_doubted = findings.any(|it| DOUBTS.iter().any(|code| it.code == code.as_str()));
-            !is_doubted && report.loss.is_none() && !absent.contains_key(node)
-        });
-        reports.into_keys().collect()
-    }
-
     async fn take_step(
         &self,
         state: &ControlState,
@@ -116,6 +121,12 @@ impl ConsensusMember {
                 return set_entry(name_entry(node), Some(name.into_bytes())).await;
             }
             MembershipStep::Forget(entry) => return set_entry(entry, None).await,
+            MembershipStep::MarkDrain(node) => {
+                return set_entry(drain_entry(node), Some(Vec::new())).await;
+            }
+            MembershipStep::Keep(node) => {
+                (node, "is kept", MembershipChange::Keep(NodeName(node.0)))
+            }
             MembershipStep::Admit(node) => (
                 node,
                 "is admitted",

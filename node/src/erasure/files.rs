@@ -43,6 +43,7 @@ impl Erasures {
             if !is_purged {
                 store.state.compaction_due.notify_one();
             }
+            is_purged &= self.delete_set_aside().await;
             is_purged &= self.audit.scrub(ErasedSubjects::new()).await;
             Some(is_purged && store.text.has_swept(store.reader()).await)
         };

@@ -6,6 +6,7 @@ pub(crate) mod backups;
 mod files;
 mod models;
 pub(crate) mod records;
+mod set_aside;
 pub(crate) mod subject;
 pub(crate) mod subject_orders;
 
@@ -13,10 +14,11 @@ use crate::audit::AuditSender;
 use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
 use crate::read::QueryCoordinator;
+use crate::set_aside::SetAsideData;
 use api::database::EraseError;
 use model::AgentId;
 use records::not_ready;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use storage::store::{ReadError, StoreReader};
 
 /// Gives orders to erase, and carries out those of all nodes.
@@ -28,6 +30,8 @@ pub(crate) struct Erasures {
     audit: AuditSender,
     /// This node's public key, which its orders name as the eraser.
     agent: AgentId,
+    /// The files of the node that was here before, until they are deleted.
+    set_aside: Mutex<Option<SetAsideData>>,
 }
 
 impl Erasures {
@@ -45,6 +49,7 @@ impl Erasures {
             queries,
             audit,
             agent,
+            set_aside: Mutex::default(),
         }
     }
 

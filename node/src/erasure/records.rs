@@ -28,7 +28,7 @@ const ENTRIES: &str = "erasure/";
 /// The entry with the time at which the last order was withdrawn: little-endian milliseconds.
 const LAST_GONE: &str = "erased-everywhere";
 /// How exact that is.
-const NOTED_EVERY_MS: u64 = 60_000;
+pub(super) const NOTED_EVERY_MS: u64 = 60_000;
 /// How many orders a node carries out before it takes writes again.
 const ORDERS_AT_ONCE: usize = 16;
 /// How often a node looks whether a body has come that was ordered to go.

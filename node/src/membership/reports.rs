@@ -10,6 +10,28 @@ use std::sync::Mutex;
 
 /// How long a member's own word counts that it is slow: such a member misses many requests.
 const SLOWNESS_LASTS: Millis = Millis(15_000);
+/// A member with one of these findings may lack records of its partitions.
+const DOUBTS: [Code; 5] = [
+    Code::LogFailed,
+    Code::RecordsLost,
+    Code::RecordsDamaged,
+    Code::IndexRebuilding,
+    Code::ReplacementDue,
+];
+
+/// Whether a member reports this finding about itself.
+pub(crate) fn has_finding(report: &NodeReport, code: Code) -> bool {
+    report
+        .findings
+        .iter()
+        .flatten()
+        .any(|said| said.code == code.as_str())
+}
+
+/// Whether a member reports no loss and no damage.
+pub(crate) fn is_intact(report: &NodeReport) -> bool {
+    report.loss.is_none() && !DOUBTS.iter().any(|code| has_finding(report, *code))
+}
 
 /// The last report of each member, and since when it ages: that of a remote member only once the
 /// next one is due.
@@ -68,8 +90,7 @@ impl MemberReports {
     /// Whether a member has said lately that it is slow.
     pub(crate) fn says_it_is_slow(&self, node: NodeId, now: Millis) -> bool {
         lock(&self.0).get(&node).is_some_and(|(at, report)| {
-            let mut findings = report.findings.iter().flatten();
-            now - *at <= SLOWNESS_LASTS && findings.any(|said| said.code == Code::NodeSlow.as_str())
+            now - *at <= SLOWNESS_LASTS && has_finding(report, Code::NodeSlow)
         })
     }
 

@@ -88,6 +88,11 @@ impl LocalNode {
         match durability {
             Durability::Nodes => None,
             Durability::Zones => self.zone_silence().map(cut_off),
+            Durability::PreferZones => {
+                let silence = self.zone_silence()?;
+                let own_zone = self.zones().topology.in_zone_of(self.id).collect();
+                (!self.control_state().takes_writes_with(&own_zone)).then(|| cut_off(silence))
+            }
             Durability::Local => {
                 let policy = self.zones().policy;
                 let allows = |lag| self.has_reached_other_zone() && policy.allows_lag(lag);

@@ -97,7 +97,10 @@ impl Daemon {
                     biased;
                     () = &mut failed => return None,
                     _ = signals.terminated.recv() => return None,
-                    _ = signals.interrupted.recv() => return None,
+                    _ = signals.interrupted.recv() => {
+                        signals.was_interrupted = true;
+                        return None;
+                    }
                     verdict = &mut verdict => return Some(verdict),
                     Some(()) = signals.hung_up.recv() => self.reload().await,
                 }
@@ -105,16 +108,16 @@ impl Daemon {
         })
     }
 
-    /// Lets a node that the roster leaves out hand over its records. That has no deadline, but a
-    /// failure or SIGINT cuts it short. SIGTERM does not: it may only now arrive.
-    fn leave_cluster(&mut self, signals: &mut DaemonSignals) {
+    /// See [`RunningNode::prepare_to_stop`]. A failure or SIGINT cuts it short. SIGTERM does not:
+    /// it may only now arrive.
+    fn prepare_to_stop(&mut self, signals: &mut DaemonSignals) {
         let failed = self.node.failed();
         self.runtime.block_on(async {
             tokio::select! {
                 biased;
                 () = failed => {}
                 _ = signals.interrupted.recv() => {}
-                () = self.node.leave_cluster(supervisor::ask_for_time) => {}
+                () = self.node.prepare_to_stop(supervisor::ask_for_time) => {}
             }
         });
     }
@@ -194,6 +197,7 @@ struct DaemonSignals {
     hung_up: Signal,
     terminated: Signal,
     interrupted: Signal,
+    was_interrupted: bool,
     _heeded: HeededSignals,
 }
 
@@ -204,6 +208,7 @@ impl DaemonSignals {
             hung_up,
             terminated: listen(SignalKind::terminate())?,
             interrupted: listen(SignalKind::interrupt())?,
+            was_interrupted: false,
             _heeded: HeededSignals::from_now_on(),
         })
     }
@@ -263,7 +268,10 @@ pub fn serve_in(settings: Settings, world: World) -> Result<(), NodeFailure> {
     tracing::info!("stopping");
     informer.abort();
     supervisor::notify(&[NotifyState::Stopping]);
-    node.leave_cluster(&mut signals);
+    if signals.was_interrupted {
+        node.node.stop_wait = Duration::ZERO;
+    }
+    node.prepare_to_stop(&mut signals);
     if let (Some(RosterVerdict::Leave), Some(roster)) = (verdict, &node.node.roster) {
         verdict = Some(node.runtime.block_on(roster.after_leaving()));
     }
@@ -272,7 +280,7 @@ pub fn serve_in(settings: Settings, world: World) -> Result<(), NodeFailure> {
         node.node.notice = Duration::ZERO; // it has no clients
     }
     if let Some((_, Some(order))) = restart {
-        (order.keep(disk.as_ref(), &settings.data_dir))
+        (order.keep(disk.as_ref(), &settings.data_dir, node.name()))
             .map_err(|error| NodeFailure::of("the node had to stop", &error))?;
     }
     end_at_the_deadline(&settings)?;

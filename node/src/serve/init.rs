@@ -4,7 +4,7 @@
 //! A node with a cluster key founds no cluster by itself, since it may have lost its disk. So the
 //! operator has to say once that there is no cluster yet.
 
-use crate::data_folder::NEXT_START;
+use crate::data_folder;
 use crate::failure::NodeFailure;
 use crate::founding_file::{self, KeptError};
 use crate::settings::Settings;
@@ -13,7 +13,6 @@ use host::chain;
 use node_transport::identity::{IdentityError, NodeSecret};
 use node_world::World;
 use std::error::Error;
-use std::ffi::OsString;
 use std::path::Path;
 use storage::disk::Disk;
 
@@ -70,11 +69,9 @@ pub(super) fn keep_founder(
     Ok(identity.keep(disk, data_dir)?)
 }
 
-/// Whether a folder holds anything but the system's own files, and the order to restore into it.
+/// Whether a folder holds anything but the system's own files, and what outlasts a node.
 pub(super) fn holds_files(folder: &Path) -> bool {
-    let counts = |name: OsString| !host::is_system_file(&name) && name != NEXT_START;
-    std::fs::read_dir(folder)
-        .is_ok_and(|entries| entries.flatten().any(|entry| counts(entry.file_name())))
+    data_folder::contents(folder).is_ok_and(|names| !names.is_empty())
 }
 
 #[test]

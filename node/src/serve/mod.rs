@@ -28,6 +28,8 @@ mod preparation;
 mod regular_learning;
 mod restore;
 mod roster_watch;
+mod start_order;
+mod stopping;
 mod supervisor;
 mod trace_export;
 mod undo;
@@ -61,13 +63,15 @@ use crate::serve::https::HttpsCertificate;
 pub use crate::serve::key_reload::KeepKeys;
 use crate::serve::key_reload::KeyReload;
 use crate::services::NodeServices;
+use crate::set_aside::SetAsideData;
 use crate::settings::Settings;
+use crate::status::StatusReporter;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::loops::{start_loops, start_text_index};
 use crate::store::state::{ClockReport, NodeState};
 use crate::store::tally::TallyFile;
 use crate::store::writer::millis;
-use ::cluster::ClusterId;
+use ::cluster::{ClusterId, Millis};
 use database::{KeptBackups, NodeDatabase, SharedDatabase};
 use futures_util::future::LocalBoxFuture;
 use joining::{ClusterHandle, ClusterIdentity, ClusterListeners, NodeParts};
@@ -204,6 +208,9 @@ pub struct RunningNode {
     database: Weak<NodeDatabase>,
     consensus: Weak<ConsensusMember>,
     access: Weak<ClientAccess>,
+    status: Weak<StatusReporter>,
+    /// How long a stop waits until the cluster can spare this node.
+    stop_wait: Duration,
     notice: Duration,
     drain: Duration,
     name: String,
@@ -340,7 +347,7 @@ impl RunningNode {
             workers.clone(),
             Arc::clone(&state),
         );
-        tasks.spawn(world.tasks.watch("compaction", compaction));
+        tasks.spawn(world.tasks.watch_job("compaction", compaction));
         let decisions = Arc::clone(&services.node).follow_loss_decisions();
         tasks.spawn(world.tasks.watch("losses", decisions));
         let keys = key_files::add(Arc::clone(&services.access));
@@ -379,6 +386,7 @@ impl RunningNode {
         let weak = Arc::downgrade(&database);
         let consensus = Arc::downgrade(&database.services.consensus);
         let access = Arc::downgrade(&database.services.access);
+        let status = Arc::downgrade(&database.services.status);
         let prepared = before_serving()?;
         let database = Arc::new(SharedDatabase::new(database));
         let (tls, leaving) = (certificate.as_ref(), Arc::clone(&state));
@@ -400,6 +408,8 @@ impl RunningNode {
             database: weak,
             consensus,
             access,
+            status,
+            stop_wait: Duration::from_millis(settings.shutdown_wait_ms),
             notice: Duration::from_millis(settings.shutdown_notice_ms),
             drain,
             name: identity.name(),
@@ -526,25 +536,10 @@ impl RunningNode {
         }
         self.servers = None;
     }
-
-    /// If the roster leaves this node out, it sends its clients away, and serves the other nodes
-    /// until it is drained and removed.
-    async fn leave_cluster(&mut self, on_progress: impl FnMut()) {
-        let Some(roster) = self.roster.clone() else {
-            return;
-        };
-        if roster.is_leaving().await != Some(true) {
-            return;
-        }
-        tracing::info!("the roster leaves this node out: it stops once it is drained");
-        self.state.leave_cluster();
-        self.give_notice().await;
-        self.close_listeners().await;
-        roster.until_left(on_progress).await;
-    }
 }
 
-/// Starts automatic membership, if the settings ask for it. Returns the watch over its roster.
+/// Starts automatic membership, if the settings ask for it, and the expiry of what it has set
+/// aside. Returns the watch over its roster.
 fn keep_members(
     settings: &Settings,
     source: Option<RosterSource>,
@@ -552,17 +547,22 @@ fn keep_members(
     services: &NodeServices,
     tasks: &mut JoinSet<()>,
 ) -> Option<Arc<RosterWatch>> {
+    if let Some(data) = SetAsideData::find(settings, &world.disk) {
+        let expiry = Arc::clone(&services.erasures).expire_set_aside(data);
+        tasks.spawn(world.tasks.watch_part("set aside", expiry));
+    }
     settings.automatic_name()?;
     let node = || Arc::clone(&services.node);
     let roster = source.map(|source| Arc::new(RosterWatch::new(node(), source, settings)));
     let mut rosters = watch::channel(None).1;
     if let Some(roster) = &roster {
         rosters = roster.rosters();
-        tasks.spawn(world.tasks.watch("roster", Arc::clone(roster).follow()));
+        tasks.spawn(world.tasks.watch_job("roster", Arc::clone(roster).follow()));
     }
-    let changes = automatic::run(Arc::clone(&services.consensus), rosters);
+    let shrink_delay = Millis(settings.cluster_shrink_delay_ms);
+    let changes = automatic::run(Arc::clone(&services.consensus), rosters, shrink_delay);
     let changes = joining::member_only(node(), changes);
-    tasks.spawn(world.tasks.watch("automatic membership", changes));
+    tasks.spawn(world.tasks.watch_job("automatic membership", changes));
     roster
 }
 
@@ -574,7 +574,7 @@ fn start_audit(
 ) -> io::Result<(AuditSender, BlockingLoop)> {
     let limits = audit::AuditLimits::of(settings);
     let (audit, writer) = AuditSender::new(world, &settings.data_dir, limits, &state.metrics);
-    let work = world.tasks.watch("audit", writer.work());
+    let work = world.tasks.watch_job("audit", writer.work());
     let panicked = || tracing::error!("the audit log has stopped; queries are still answered");
     Ok((audit, world.workers.start("audit", work, panicked)?))
 }
@@ -603,7 +603,7 @@ fn keep_renewing(
     if let Some(certificate) = certificate {
         let workers = world.workers.clone();
         let renewal = certificate_renewal::run(certificate.clone(), workers, Arc::clone(state));
-        tasks.spawn(world.tasks.watch("certificate", renewal));
+        tasks.spawn(world.tasks.watch_job("certificate", renewal));
     }
 }
 
@@ -617,7 +617,7 @@ fn keep_learning(
     if settings.learn_every_ms > 0 {
         let every = Duration::from_millis(settings.learn_every_ms);
         let runs = regular_learning::run(services.clone(), relays.clone(), every);
-        tasks.spawn(world.tasks.watch("learning", runs));
+        tasks.spawn(world.tasks.watch_job("learning", runs));
     }
 }
 
@@ -660,11 +660,11 @@ fn keep_backups(
     // A node without backups has to say so when others wait for it.
     let erasures = erasure::backups::carry_out(Arc::clone(&services.erasures), backups.clone());
     let erasures = joining::member_only(Arc::clone(&services.node), erasures);
-    tasks.spawn(world.tasks.watch("erasures in backups", erasures));
+    tasks.spawn(world.tasks.watch_job("erasures in backups", erasures));
     let subjects =
         erasure::subject_orders::carry_out(Arc::clone(&services.erasures), backups.clone());
     let subjects = joining::member_only(Arc::clone(&services.node), subjects);
-    tasks.spawn(world.tasks.watch("erasures of subjects", subjects));
+    tasks.spawn(world.tasks.watch_job("erasures of subjects", subjects));
     Some(KeptBackups {
         orders: backups?,
         keep_days: keep_days?,
@@ -686,6 +686,10 @@ fn make_backups(
         clock: Arc::clone(&services.node.clock),
         newest: services.node.control_states(),
     };
-    tasks.spawn(world.tasks.watch("backup", backup::run(archive, ordered)));
+    tasks.spawn(
+        world
+            .tasks
+            .watch_job("backup", backup::run(archive, ordered)),
+    );
     orders
 }

@@ -1,7 +1,7 @@
 //! Follows the roster, and finds what it means for this node: that it leaves the cluster, begins
 //! anew, or restores the cluster. The daemon does that; the leader changes the members.
 
-use super::preparation::StartOrder;
+use super::start_order::StartOrder;
 use crate::membership::LocalNode;
 use crate::roster::RosterSource;
 use crate::settings::Settings;
@@ -134,7 +134,8 @@ impl RosterWatch {
         let (first, others) = roster.names().split_first()?;
         let new = node.candidates();
         let are_new = (others.iter()).all(|other| new.iter().any(|it| it.name == *other));
-        (first == name && are_new && !self.settings.restore_from.is_empty())
+        let is_empty = node.store.reader().counts().records() == 0;
+        (first == name && are_new && is_empty && !self.settings.restore_from.is_empty())
             .then_some(RosterVerdict::Restore)
     }
 
@@ -162,6 +163,11 @@ impl RosterWatch {
         let is_left_out = self.source.read().await.ok()?.leaves_out(&node.info.name);
         node.defer_removal(is_left_out);
         Some(is_left_out)
+    }
+
+    /// Whether the roster is empty now; `None` if it cannot be read.
+    pub(super) async fn is_empty(&self) -> Option<bool> {
+        Some(self.source.read().await.ok()?.names().is_empty())
     }
 
     /// Waits until this node, which has no clients any more, is removed or on the roster again. It

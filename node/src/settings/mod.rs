@@ -143,6 +143,10 @@ settings! {
     /// the time that its load balancer takes to notice.
     shutdown_notice_ms: u64 = "0", "shutdown_notice_ms",
         SettingKind::Millis { min: 0, max: 600_000 };
+    /// How long a node that gets SIGTERM keeps serving while `stemedb node ok-to-stop` would wait.
+    /// Nodes that wait at once take turns. SIGINT ends the wait.
+    shutdown_wait_ms: u64 = "0", "shutdown_wait_ms",
+        SettingKind::Millis { min: 0, max: 86_400_000 };
     /// The maximum clock offset: a node whose wall clock is off by more than this refuses writes.
     clock_offset_max_ms: u64 = "10s", "clock_offset_max_ms",
         SettingKind::Millis { min: 100, max: 3_600_000 };
@@ -194,6 +198,9 @@ settings! {
     restore_cluster: String = "", "restore.cluster", SettingKind::Text;
     /// Leaves out the records that were received later. Default: all are restored.
     restore_until: Option<jiff::Timestamp> = "", "restore.until", SettingKind::Time;
+    /// The ids of restored clusters whose records restore.cluster or restore.until may leave out,
+    /// comma-separated. A restore that needs it is refused, and names the ids.
+    restore_discard: String = "", "restore.discard", SettingKind::Text;
     /// The maximum number of records waiting to be written; beyond it, writes get 503 with
     /// `Retry-After`.
     write_queue_max: u64 = "8192", "write.queue_max", SettingKind::Count { min: 1, max: 1_000_000 };
@@ -248,6 +255,9 @@ settings! {
     /// The roster for automatic membership: a file with the node_name of each node that the cluster
     /// is to have, one on a line. They found the cluster, and any other member is drained.
     cluster_roster_file: Option<PathBuf> = "", "cluster.roster_file", SettingKind::Path;
+    /// How long the roster must stay the same before a member that it leaves out is drained.
+    cluster_shrink_delay_ms: u64 = "30s", "cluster.shrink_delay_ms",
+        SettingKind::Millis { min: 0, max: 86_400_000 };
     /// The StatefulSet of this node's pod, whose replicas are the roster.
     kubernetes_stateful_set: Option<HostAddress> = "", "kubernetes.stateful_set", SettingKind::Host;
     /// The Kubernetes node of this pod. Its label `topology.kubernetes.io/zone` is the default of

@@ -59,6 +59,8 @@ impl StatusReporter {
         }
         let cut_off = self.node.zone_trouble(self.node.zones().policy.durability);
         (facts.noticed).extend(cut_off.map(|what| (Code::ZoneCutOff, what)));
+        let fetching = self.fetching_copies();
+        (facts.noticed).extend(fetching.map(|what| (Code::FetchingCopies, what)));
         let lost = self.node.overdue_loss();
         facts
             .noticed

@@ -39,7 +39,7 @@ impl StatusReporter {
                 default_lens: standing.lenses.default_lens.as_str().to_owned(),
                 lens_version: standing.lenses.version.number(),
                 ack: match policy.durability {
-                    Durability::Nodes => AckScope::Nodes,
+                    Durability::Nodes | Durability::PreferZones => AckScope::Nodes,
                     Durability::Zones => AckScope::Zones,
                     Durability::Local => AckScope::Local,
                 },

@@ -6,7 +6,9 @@
 pub(crate) mod findings;
 mod members;
 mod polling;
+mod readiness;
 mod report;
+mod stopping;
 mod trouble;
 mod zones;
 
@@ -15,8 +17,9 @@ use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
 use crate::replica::LocalReplica;
 use ::cluster::NodeId;
+use ::cluster::control::CopyWait;
 use proto::NodeReport;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 /// Reports on this node and its cluster, to other members and to operators.
 #[derive(Debug)]
@@ -25,6 +28,7 @@ pub(crate) struct StatusReporter {
     pub(crate) replica: Arc<LocalReplica>,
     pub(crate) consensus: Arc<ConsensusMember>,
     pub(crate) access: Arc<ClientAccess>,
+    pub(crate) copy_wait: Mutex<CopyWait>,
 }
 
 /// The number of homes, as reports have it.

@@ -145,7 +145,7 @@ pub(crate) fn start_text_index(
         stop,
     };
     let panicked = || tracing::error!("the text index has stopped; searches are refused");
-    let work = world.tasks.watch("text-index", worker.work());
+    let work = world.tasks.watch_job("text-index", worker.work());
     world.workers.start("text-index", work, panicked).map(Some)
 }
 

@@ -148,8 +148,12 @@ impl NodeState {
                 TaskEnd::Panicked => "panicked",
                 TaskEnd::Returned => "ended",
             };
+            let code = match self.tasks.is_job(name) {
+                true => Code::JobEnded,
+                false => Code::TaskEnded,
+            };
             (
-                Code::TaskEnded,
+                code,
                 format!("the task `{name}`, which must run as long as the node does, has {how}"),
             )
         });

@@ -53,7 +53,9 @@ impl WriteCoordinator {
         let durability = match asked {
             _ if !zones.spans_zones => Durability::Nodes,
             Durability::Local if !self.may_run_ahead(copies) => Durability::Zones,
-            Durability::Nodes | Durability::Zones | Durability::Local => asked,
+            Durability::Nodes | Durability::Zones | Durability::Local | Durability::PreferZones => {
+                asked
+            }
         };
         match self.node.zone_trouble(durability) {
             Some(why) => Err(SubmitError::NotReady {
@@ -85,7 +87,7 @@ impl WriteCoordinator {
             .then_some(match goal.durability {
                 _ if is_in_two_zones => AckScope::Zones,
                 Durability::Local => AckScope::Local,
-                Durability::Nodes | Durability::Zones => AckScope::Nodes,
+                Durability::Nodes | Durability::Zones | Durability::PreferZones => AckScope::Nodes,
             })
     }
 

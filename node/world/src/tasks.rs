@@ -2,17 +2,20 @@
 //!
 //! The end of such a task may go unnoticed for a while: repair stands still, or backups are not
 //! made. So each of them runs under [`NodeTasks::watch`], wherever it is spawned, and if one ends,
-//! the node is no longer ready. This module restarts nothing.
+//! the node reports it. This module restarts nothing.
 
 use futures_util::future::BoxFuture;
 use host::lock;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::{Arc, Mutex};
 
 /// The tasks of one node. Clones are the same.
 #[derive(Clone, Debug, Default)]
-pub struct NodeTasks(Arc<Mutex<BTreeMap<&'static str, TaskEnd>>>);
+pub struct NodeTasks {
+    ended: Arc<Mutex<BTreeMap<&'static str, TaskEnd>>>,
+    jobs: Arc<Mutex<BTreeSet<&'static str>>>,
+}
 
 /// How a task ended that should have run on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,9 +66,24 @@ impl NodeTasks {
         })
     }
 
+    /// [`NodeTasks::watch`] for a **job**: work that reads and writes do not need, such as backups.
+    pub fn watch_job<'a>(
+        &self,
+        name: &'static str,
+        work: impl Future<Output = ()> + Send + 'a,
+    ) -> BoxFuture<'a, ()> {
+        lock(&self.jobs).insert(name);
+        self.watch(name, work)
+    }
+
+    /// Whether the task of this name is a job.
+    pub fn is_job(&self, name: &str) -> bool {
+        lock(&self.jobs).contains(name)
+    }
+
     /// The tasks that have ended, by name.
     pub fn ended(&self) -> BTreeMap<&'static str, TaskEnd> {
-        lock(&self.0).clone()
+        lock(&self.ended).clone()
     }
 }
 
@@ -83,7 +101,7 @@ impl Drop for WatchedTask {
             false if std::thread::panicking() => TaskEnd::Panicked,
             false => return,
         };
-        lock(&self.tasks.0).insert(self.name, end);
+        lock(&self.tasks.ended).insert(self.name, end);
     }
 }
 

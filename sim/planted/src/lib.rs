@@ -48,6 +48,8 @@ pub enum PlantedBug {
     FormerOwnerDropsTooEarly,
     /// A draining node is removed although it still keeps hints.
     DrainForgetsHints,
+    /// A replacement is ready, and the next node may stop, before the lost copies are made again.
+    CopiesNotAwaited,
     /// The cluster forgets a removed node, and treats it as a new one when it returns.
     RejoinWithOldId,
     /// Calls of a removed node are still accepted.
@@ -120,6 +122,7 @@ impl PlantedBug {
         Self::StaleEpochAccepted,
         Self::FormerOwnerDropsTooEarly,
         Self::DrainForgetsHints,
+        Self::CopiesNotAwaited,
         Self::RejoinWithOldId,
         Self::RemovedNodeAccepted,
         Self::WipedFounderFoundsAgain,
@@ -162,6 +165,7 @@ impl PlantedBug {
             Self::StaleEpochAccepted => "stale_epoch_accepted",
             Self::FormerOwnerDropsTooEarly => "former_owner_drops_too_early",
             Self::DrainForgetsHints => "drain_forgets_hints",
+            Self::CopiesNotAwaited => "copies_not_awaited",
             Self::RejoinWithOldId => "rejoin_with_old_id",
             Self::RemovedNodeAccepted => "removed_node_accepted",
             Self::WipedFounderFoundsAgain => "wiped_founder_founds_again",

@@ -38,6 +38,7 @@ fn scenario_for(bug: PlantedBug) -> &'static str {
             "a_node_joins"
         }
         PlantedBug::DrainForgetsHints => "a_node_is_drained",
+        PlantedBug::CopiesNotAwaited => "an_orchestrator_hurries",
         PlantedBug::RejoinWithOldId | PlantedBug::RemovedNodeAccepted => "a_removed_node_returns",
         PlantedBug::WipedFounderFoundsAgain => "a_node_is_replaced",
         PlantedBug::MinMergeBelowClosedFrontier => "late_hints",

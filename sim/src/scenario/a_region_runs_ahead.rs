@@ -75,12 +75,20 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     })
 }
 
-/// Checks that these nodes are not ready and refuse writes once the bound has passed.
+/// Checks that these nodes refuse writes once the bound has passed, and are ready only if no other
+/// node could take their readers.
 fn must_stop(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailure> {
     run.pass(LAG_MAX)?;
-    nodes.iter().try_for_each(|node| {
-        must_answer(run, *node, HttpRequest::get("/v1/ready"), 503)?;
+    let are_all = nodes == run.staying();
+    for node in nodes {
+        if !are_all {
+            must_answer(run, *node, HttpRequest::get("/v1/ready"), 503)?;
+        }
         let request = write(run, 0, "default", 0);
-        must_answer(run, *node, request, 503).map(drop)
-    })
+        must_answer(run, *node, request, 503)?;
+    }
+    if are_all {
+        run.until_ready(Duration::from_secs(5))?; // they learn of each other by their reports
+    }
+    Ok(())
 }

@@ -3,7 +3,7 @@
 use crate::database::{ChangeError, DatabaseFuture, ReadError};
 use api_types::admin::{
     AcceptedLoss, AckChange, ChangeReceipt, Cluster, CurrentAuthorities, DatedRuling,
-    MembershipChange, NodeView, OperatorRuling,
+    MembershipChange, NodeView, OperatorRuling, StopAdvice,
 };
 use model::lens::Lens;
 use std::num::NonZeroU8;
@@ -46,6 +46,12 @@ pub trait DatabaseControl: Send + Sync {
     /// How every node of the cluster is, ascending by name. All are asked at once; a node that does
     /// not answer soon is listed without figures.
     fn nodes(&self) -> DatabaseFuture<'_, Result<Vec<NodeView>, ReadError>>;
+
+    /// Whether the cluster can spare this node now. All other nodes are asked.
+    fn ok_to_stop(&self) -> DatabaseFuture<'_, Result<StopAdvice, ReadError>> {
+        let what = "cluster: its members are not known".to_owned();
+        Box::pin(async { Err(ReadError::NotReady { what }) })
+    }
 
     /// Accepts these losses, and returns them. Answers are no longer marked for them: at this node
     /// when this returns, and at others soon after.

@@ -12,6 +12,7 @@ mod learning;
 mod repair;
 mod reports;
 mod status;
+mod stopping;
 
 pub use ack::*;
 pub use audit::*;
@@ -25,3 +26,4 @@ pub use learning::*;
 pub use repair::*;
 pub use reports::*;
 pub use status::*;
+pub use stopping::*;

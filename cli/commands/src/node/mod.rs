@@ -4,11 +4,13 @@ mod change;
 pub(crate) mod config;
 pub(crate) mod init;
 pub(crate) mod list;
+mod ok_to_stop;
 pub(crate) mod repair;
 
 use api_types::admin::{Candidate, ClusterReport, NodeReports};
 use api_types::request::{ChangeKind, ChangeRequest};
 use change::{ActivateVersion, ChangeOptions, OneNode, Removal, TwoNodes};
+use ok_to_stop::OkToStop;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use stemedb_client::NodeClient;
@@ -22,6 +24,8 @@ use terminal::watch::WatchOptions;
 pub enum NodeCommand {
     /// Lists the nodes with their state, data and lag, and those waiting to join
     List(ListNodes),
+    /// Succeeds if the cluster can spare this node now
+    OkToStop(OkToStop),
     /// Makes a waiting node a member; it takes its share of the data
     Join(OneNode),
     /// Moves a member's data to the others, then removes it
@@ -69,6 +73,7 @@ impl NodeCommand {
             Self::List(ListNodes { watch }) => {
                 return watch.run(console, |console| list(admin, console));
             }
+            Self::OkToStop(question) => return question.run(admin, console),
             Self::Join(OneNode { node, how }) => (of_one(ChangeKind::Join, named(node)?), *how),
             Self::Drain(OneNode { node, how }) => (of_one(ChangeKind::Drain, named(node)?), *how),
             Self::Keep(OneNode { node, how }) => (of_one(ChangeKind::Keep, named(node)?), *how),

@@ -11,7 +11,8 @@
 //! - An absent member is given up only if the members that answer have a copy of every
 //!   acknowledged record.
 //! - No drain leaves fewer nodes than copies.
-//! - Without a roster, or with an empty one, the cluster does not shrink.
+//! - Without a roster, or with an empty or a new one, the cluster does not shrink.
+//! - No drain begins during another one, and none of an operator is taken back.
 
 mod roster;
 #[cfg(test)]
@@ -32,6 +33,14 @@ const NAME_ENTRIES: &str = "name/";
 /// The entry of the control plane that holds the name of a node.
 pub fn name_entry(node: NodeId) -> String {
     format!("{NAME_ENTRIES}{node}")
+}
+
+/// What the entries begin with that mark a drain as automatic.
+const DRAIN_ENTRIES: &str = "drain/";
+
+/// The entry of the control plane that says that a node is drained because of the roster.
+pub fn drain_entry(node: NodeId) -> String {
+    format!("{DRAIN_ENTRIES}{node}")
 }
 
 impl ControlState {
@@ -56,6 +65,10 @@ pub struct MembershipFacts<'a> {
     pub intact: &'a BTreeSet<NodeId>,
     /// The roster, if there is one and it can be read.
     pub roster: Option<&'a Roster>,
+    /// Whether it has changed so lately that it may be a slip.
+    pub is_roster_new: bool,
+    /// The members that were told to stop.
+    pub stopping: &'a BTreeSet<NodeId>,
 }
 
 /// A change that is due.
@@ -63,7 +76,7 @@ pub struct MembershipFacts<'a> {
 pub enum MembershipStep {
     /// Record the name of a node.
     Name(NodeId, String),
-    /// Delete the entry with the name of a node that is gone.
+    /// Delete the name of a node that is gone, or the mark of a drain that is over.
     Forget(String),
     /// Admit a candidate.
     Admit(NodeId),
@@ -74,6 +87,10 @@ pub enum MembershipStep {
         /// The candidate.
         new: NodeId,
     },
+    /// Record that the coming drain of a member is automatic.
+    MarkDrain(NodeId),
+    /// Take back an automatic drain.
+    Keep(NodeId),
     /// Drain a member. It is removed once it holds nothing.
     Drain(NodeId),
     /// Remove an absent member.
@@ -102,6 +119,20 @@ pub enum MembershipWait {
         /// Why no other copy is certain.
         because: String,
     },
+    /// The roster has a name that no member has: a node is yet to join, or a line is cut short.
+    #[error("the cluster does not shrink while the roster names {0}, which is not a member")]
+    UnknownName(String),
+    /// The roster may have lost its end.
+    #[error(
+        "the cluster does not shrink while the roster leaves out {left_out} of {members} members; \
+         shorten it in smaller steps, or stop those nodes"
+    )]
+    MostLeftOut {
+        /// How many members it leaves out.
+        left_out: usize,
+        /// How many there are.
+        members: usize,
+    },
     /// A drain would leave fewer nodes than copies.
     #[error(
         "{name} is not drained: the cluster keeps {copies} copies, and would have only {staying} \
@@ -126,7 +157,7 @@ impl MembershipFacts<'_> {
     pub fn decide(&self) -> (Option<MembershipStep>, Vec<MembershipWait>) {
         let arrivals = self.candidates.iter().map(|node| self.arrival(*node));
         let departures = self.members().map(|node| self.departure(node));
-        let mut step = self.naming();
+        let mut step = self.naming().or_else(|| self.unmarking());
         let mut waits = Vec::new();
         for decision in arrivals.chain(departures) {
             match decision {
@@ -134,6 +165,7 @@ impl MembershipFacts<'_> {
                 Err(wait) => waits.push(wait),
             }
         }
+        waits.dedup();
         (step, waits)
     }
 
@@ -164,6 +196,27 @@ impl MembershipFacts<'_> {
         Some(MembershipStep::Forget(entry.to_owned()))
     }
 
+    /// Deletes the mark of a drain that is neither under way nor due.
+    fn unmarking(&self) -> Option<MembershipStep> {
+        let leaving = self
+            .members()
+            .filter(|node| self.unlisted_name(*node).is_some());
+        let needed: BTreeSet<_> = leaving
+            .chain(self.state.draining())
+            .map(drain_entry)
+            .collect();
+        let mut entries = self.state.entries(DRAIN_ENTRIES);
+        let (entry, _) = entries.find(|(entry, _)| !needed.contains(*entry))?;
+        Some(MembershipStep::Forget(entry.to_owned()))
+    }
+
+    /// The name of a member, if the roster leaves it out.
+    fn unlisted_name(&self, node: NodeId) -> Option<&str> {
+        self.state
+            .name_of(node)
+            .filter(|name| self.is_unlisted(name))
+    }
+
     fn arrival(&self, new: NodeId) -> NodeDecision {
         let Some(name) = self.greeted.get(&new) else {
             return Ok(None);
@@ -186,12 +239,18 @@ impl MembershipFacts<'_> {
     }
 
     fn departure(&self, node: NodeId) -> NodeDecision {
-        let unlisted = |node| self.state.name_of(node).filter(|it| self.is_unlisted(it));
-        let Some(name) = unlisted(node) else {
+        let Some((roster, name)) = self.roster.zip(self.state.name_of(node)) else {
             return Ok(None);
         };
         let is_draining = |node| self.state.draining().any(|other| other == node);
-        let stays = |node: &NodeId| unlisted(*node).is_none() && !is_draining(*node);
+        let is_marked = self.state.entry(&drain_entry(node)).is_some();
+        if roster.lists(name) && is_marked && is_draining(node) {
+            return Ok(Some(MembershipStep::Keep(node)));
+        }
+        if !roster.leaves_out(name) || self.is_roster_new {
+            return Ok(None);
+        }
+        let stays = |node: &NodeId| self.unlisted_name(*node).is_none() && !is_draining(*node);
         let staying = self.members().filter(stays).count();
         let copies = self.copies();
         if staying < usize::from(copies) {
@@ -201,11 +260,40 @@ impl MembershipFacts<'_> {
                 copies,
             });
         }
+        // Whoever stops the node confirms the roster, and may kill it if it is not drained.
+        if !self.stopping.contains(&node) {
+            self.must_be_plausible(roster)?;
+        }
         let Some(absence) = self.absent.get(&node) else {
-            return Ok((!is_draining(node)).then_some(MembershipStep::Drain(node)));
+            let step = match is_marked {
+                true => MembershipStep::Drain(node),
+                false => MembershipStep::MarkDrain(node),
+            };
+            return Ok(self.state.draining().next().is_none().then_some(step));
         };
         self.must_have_other_copies(node, name)?;
         Ok((*absence >= REMOVE_AFTER).then_some(MembershipStep::Remove(node)))
+    }
+
+    /// Checks that the roster does not look like the beginning of a longer one.
+    fn must_be_plausible(&self, roster: &Roster) -> Result<(), MembershipWait> {
+        let names: BTreeSet<_> = self
+            .members()
+            .filter_map(|it| self.state.name_of(it))
+            .collect();
+        if let Some(unknown) = roster
+            .names()
+            .iter()
+            .find(|it| !names.contains(it.as_str()))
+        {
+            return Err(MembershipWait::UnknownName(unknown.clone()));
+        }
+        let members = self.members().count();
+        let left_out = names.iter().filter(|name| roster.leaves_out(name)).count();
+        if left_out * 2 > members {
+            return Err(MembershipWait::MostLeftOut { left_out, members });
+        }
+        Ok(())
     }
 
     fn copies(&self) -> u8 {

@@ -1,11 +1,7 @@
-use super::MembershipStep::{Admit, Drain, Forget, Name, Remove, Replace};
+use super::MembershipStep::{Admit, Drain, Forget, Keep, MarkDrain, Name, Remove, Replace};
 use super::*;
-use crate::control::{
-    ClusterMember, ClusterSettings, CommandOutcome, ControlCommand, ENTRIES_SINCE, TimedRuling,
-    VersionRange,
-};
-use crate::id::NodeKey;
-use std::num::NonZeroU8;
+use crate::control::fixture::{advance, founded, member};
+use crate::control::{CommandOutcome, ControlCommand, ENTRIES_SINCE};
 
 /// A cluster whose node `n` is called `db-n`, and what its leader sees.
 #[derive(Default)]
@@ -16,39 +12,20 @@ struct LeaderScene {
     absent: BTreeMap<NodeId, Millis>,
     intact: BTreeSet<NodeId>,
     roster: Option<Roster>,
-}
-
-fn member(NodeId(id): NodeId, zone: char) -> ClusterMember {
-    let at = ([10, 0, 0, 1], 1).into();
-    let mut key = [0; 32];
-    key[..8].copy_from_slice(&id.to_be_bytes());
-    ClusterMember {
-        key: NodeKey(key),
-        rpc: at,
-        gossip: at,
-        api: at,
-        zone: zone.into(),
-        versions: VersionRange::SHIPPED,
-    }
+    is_roster_new: bool,
+    stopping: BTreeSet<NodeId>,
 }
 
 impl LeaderScene {
     /// A node for each letter, which is its zone.
     fn new(zones: &str, copies: u8) -> Self {
-        let nodes = (1..).map(NodeId).zip(zones.chars());
-        let members: BTreeMap<_, _> = nodes.map(|(id, zone)| (id, member(id, zone))).collect();
+        let nodes = || (1..).map(NodeId).take(zones.len());
         let mut scene = Self {
-            greeted: (members.keys().map(|id| (*id, format!("db-{}", id.0)))).collect(),
-            intact: members.keys().copied().collect(),
+            state: founded(zones, copies),
+            greeted: nodes().map(|id| (id, format!("db-{}", id.0))).collect(),
+            intact: nodes().collect(),
             ..Self::default()
         };
-        let replication_factor = NonZeroU8::new(copies).unwrap();
-        let settings = ClusterSettings { replication_factor };
-        let mut found = ControlCommand::found(members, settings).unwrap();
-        if let ControlCommand::Found { rulings, .. } = &mut found {
-            rulings.push(TimedRuling::founded_lenses());
-        }
-        scene.apply(&found);
         scene.apply(&ControlCommand::Activate(ENTRIES_SINCE));
         scene.settle();
         scene
@@ -81,6 +58,8 @@ impl LeaderScene {
             absent: &self.absent,
             intact: &self.intact,
             roster: self.roster.as_ref(),
+            is_roster_new: self.is_roster_new,
+            stopping: &self.stopping,
         };
         facts.decide()
     }
@@ -98,7 +77,7 @@ impl LeaderScene {
                 self.intact.insert(new);
             }
             self.apply(&self.command(step.clone()));
-            if !matches!(step, Name(..) | Forget(_)) {
+            if !matches!(step, Name(..) | Forget(_) | MarkDrain(_)) {
                 changes.push(step);
             }
         }
@@ -123,6 +102,11 @@ impl LeaderScene {
                 member: member(new, 'a'),
             },
             Drain(node) => ControlCommand::Drain { node, leaves: true },
+            MarkDrain(node) => set(drain_entry(node), Some(Vec::new())),
+            Keep(node) => ControlCommand::Drain {
+                node,
+                leaves: false,
+            },
             Remove(node) => ControlCommand::Remove { node },
         }
     }
@@ -206,8 +190,10 @@ fn members_that_the_roster_leaves_out_are_drained_after_the_new_ones_are_admitte
     let reason = "db-2 is not drained: the cluster keeps 2 copies, and would have only 1 of";
     assert!(waits[0].starts_with(reason), "{waits:?}");
     scene.start(4, "db-4");
-    let changes = [Admit(NodeId(4)), Drain(NodeId(2)), Drain(NodeId(3))];
+    let changes = [Admit(NodeId(4)), Drain(NodeId(2))];
     assert_eq!(scene.settle(), (changes.to_vec(), vec![]));
+    while advance(&mut scene.state) {}
+    assert_eq!(scene.settle().0, [Drain(NodeId(3))], "one at a time");
     scene.start(5, "db-5");
     assert!(scene.wait().contains("the roster does not name it"));
 }
@@ -228,4 +214,31 @@ fn an_absent_member_is_removed_only_if_the_roster_leaves_it_out_and_it_stays_abs
     assert!(scene.wait().contains("last copy"));
     scene.intact.insert(NodeId(3));
     assert_eq!(scene.settle().0, [Remove(NodeId(4))]);
+}
+
+#[test]
+fn a_roster_that_is_new_or_looks_cut_short_drains_nobody() {
+    let mut scene = LeaderScene::new("aaaaa", 2);
+    scene.list(4);
+    scene.is_roster_new = true;
+    assert_eq!(scene.settle(), (vec![], vec![]));
+    scene.is_roster_new = false;
+    scene.roster = Roster::parse("db-1\ndb-2\ndb-3\ndb-").ok();
+    assert!(scene.wait().contains("names db-, which is not a member"));
+    scene.list(2);
+    assert!(scene.wait().contains("leaves out 3 of 5 members"));
+    scene.stopping.insert(NodeId(5));
+    assert_eq!(scene.settle().0, [Drain(NodeId(5))]);
+}
+
+#[test]
+fn the_roster_takes_back_its_own_drain_and_not_that_of_an_operator() {
+    let mut scene = LeaderScene::new("aaaa", 2);
+    scene.list(3);
+    assert_eq!(scene.settle().0, [Drain(NodeId(4))]);
+    scene.list(4);
+    scene.is_roster_new = true;
+    assert_eq!(scene.settle().0, [Keep(NodeId(4))]);
+    scene.apply(&scene.command(Drain(NodeId(4))));
+    assert_eq!(scene.settle(), (vec![], vec![]));
 }

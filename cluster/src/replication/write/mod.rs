@@ -361,6 +361,14 @@ impl Write {
             && (self.settings.durability != Durability::Zones || self.are_in_two_zones(nodes))
     }
 
+    /// Whether a second zone is preferred, and may still answer in time.
+    fn awaits_second_zone(&self, now: Millis) -> bool {
+        self.settings.durability == Durability::PreferZones
+            && now < self.reply_by
+            && !self.is_in_two_zones()
+            && self.are_in_two_zones(self.expected())
+    }
+
     /// Whether a node was sent the record only because it is leaving the home, and does not count
     /// yet.
     fn leaves(&self, node: NodeId) -> bool {
@@ -379,7 +387,8 @@ impl Write {
         let durable = self.durable.len();
         let possible = self.durable.iter().chain(self.waiting.keys());
         let possible = possible.chain(self.candidates.iter().map(|(_, node)| node));
-        let outcome = if self.suffice(self.durable.iter().copied()) {
+        let outcome = if self.suffice(self.durable.iter().copied()) && !self.awaits_second_zone(now)
+        {
             WriteOutcome::Durable(durable)
         } else if !self.suffice(possible.copied()) || now >= self.reply_by {
             #[cfg(feature = "planted")]

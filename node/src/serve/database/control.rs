@@ -4,7 +4,7 @@ use super::SharedDatabase;
 use api::database::{ChangeError, DatabaseControl, DatabaseFuture, ReadError};
 use api_types::admin::{
     AcceptedLoss, AckChange, ChangeReceipt, CurrentAuthorities, DatedRuling, MembershipChange,
-    NodeView, OperatorRuling,
+    NodeView, OperatorRuling, StopAdvice,
 };
 use model::lens::Lens;
 use std::num::NonZeroU8;
@@ -48,6 +48,17 @@ impl DatabaseControl for SharedDatabase {
 
     fn nodes(&self) -> DatabaseFuture<'_, Result<Vec<NodeView>, ReadError>> {
         Box::pin(async { Ok(self.0.services.status.nodes().await) })
+    }
+
+    fn ok_to_stop(&self) -> DatabaseFuture<'_, Result<StopAdvice, ReadError>> {
+        Box::pin(async {
+            let verdict = self.0.services.status.stop_verdict().await;
+            Ok(StopAdvice {
+                ok: verdict.obstacles.is_empty() && verdict.downtime.is_empty(),
+                obstacles: verdict.obstacles.iter().map(ToString::to_string).collect(),
+                downtime: verdict.downtime.iter().map(ToString::to_string).collect(),
+            })
+        })
     }
 
     fn accept_losses(&self) -> DatabaseFuture<'_, Result<Vec<AcceptedLoss>, ChangeError>> {

@@ -119,7 +119,7 @@ impl DatabaseHealth for SharedDatabase {
 
 impl NodeDatabase {
     /// What must hold for the node to get traffic: a part holds as long as no finding about it
-    /// refuses traffic.
+    /// makes the node unready.
     pub(in crate::serve) fn readiness(&self) -> Vec<ReadinessPart> {
         const ALWAYS: [findings::NodePart; 4] = [
             findings::NodePart::Log,
@@ -128,11 +128,8 @@ impl NodeDatabase {
             findings::NodePart::Cluster,
         ];
         let mut failing: BTreeMap<findings::NodePart, Vec<String>> = BTreeMap::new();
-        for finding in self.services.status.own_findings() {
-            if let Some(part) = finding
-                .part()
-                .filter(|_| finding.severity == findings::FindingSeverity::RefusesTraffic)
-            {
+        for finding in self.services.status.refusals() {
+            if let Some(part) = finding.part() {
                 failing.entry(part).or_default().push(finding.what);
             }
         }

@@ -9,9 +9,10 @@
 
 mod founding;
 mod kinship;
+pub(super) mod unattended;
 
 use crate::access::client_keys;
-use crate::backup::choice::{self, ChosenBackups};
+use crate::backup::choice::{self, ChosenBackups, FoundBackup};
 pub use crate::backup::fetch::LogCopy;
 use crate::backup::fetch::{fetch, find, find_all};
 use crate::backup::{BackupKeys, BackupRepository, RepositoryError};
@@ -98,6 +99,18 @@ pub fn restore(
     order: &RestoreOrder,
     progress: &mut dyn FnMut(&str),
 ) -> Result<RestoreReport, NodeFailure> {
+    restore_if(settings, order, &|_, _| Ok(()), progress)
+}
+
+/// Looks at the chosen backups beside all that were found, and may give a reason to refuse.
+type ChoiceCheck<'a> = &'a dyn Fn(&ChosenBackups, &[FoundBackup]) -> Result<(), String>;
+
+fn restore_if(
+    settings: Settings,
+    order: &RestoreOrder,
+    check: ChoiceCheck<'_>,
+    progress: &mut dyn FnMut(&str),
+) -> Result<RestoreReport, NodeFailure> {
     let folder = settings.data_dir.clone();
     let wal_dir = settings.wal_folder();
     if folder.join(FETCHED_BACKUPS).exists() {
@@ -124,7 +137,11 @@ pub fn restore(
         .build()
         .map_err(|error| cannot(&error))?;
     let repository = BackupRepository::existing(&order.from, keys).map_err(unreadable)?;
-    let chosen = runtime.block_on(choose(&repository, order))?;
+    let found = runtime
+        .block_on(find_all(&repository))
+        .map_err(unreadable)?;
+    let chosen = runtime.block_on(choose(&repository, &found, order))?;
+    check(&chosen, &found).map_err(NodeFailure::Refused)?;
 
     let fetched = folder.join(FETCHED_BACKUPS);
     // Until the new log is begun, a failure leaves the folder empty for the next attempt.
@@ -176,15 +193,15 @@ pub fn restore(
 /// The backups that an order means.
 async fn choose(
     repository: &BackupRepository,
+    found: &[FoundBackup],
     order: &RestoreOrder,
 ) -> Result<ChosenBackups, NodeFailure> {
     let from = &order.from;
-    let found = find_all(repository).await.map_err(unreadable)?;
     if found.is_empty() {
         return Err(NodeFailure::Failed(format!("there is no backup in {from}")));
     }
     if order.nodes.is_empty() {
-        return choice::choose(&found, order.cluster.as_deref()).map_err(NodeFailure::Refused);
+        return choice::choose(found, order.cluster.as_deref()).map_err(NodeFailure::Refused);
     }
     let mut named = Vec::new();
     for node in order.nodes.iter().collect::<BTreeSet<_>>() {
@@ -196,7 +213,7 @@ async fn choose(
                 .ok_or_else(unknown)?,
         );
     }
-    choice::accept(named, &found).map_err(NodeFailure::Refused)
+    choice::accept(named, found).map_err(NodeFailure::Refused)
 }
 
 /// Asks the operator unless the logs show that they are of one cluster.

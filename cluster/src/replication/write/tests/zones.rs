@@ -70,3 +70,15 @@ fn a_local_acknowledgement_comes_first_and_all_owners_follow() {
     let story = story().then(71, Synced(C)).then(72, Synced(E));
     story.gives(&[hint(B), Reply(Durable(2)), Done]);
 }
+
+#[test]
+fn a_preferred_zone_is_awaited_only_while_it_may_answer() {
+    let story = || {
+        let story = write(Durability::PreferZones).then(2, Failed(C));
+        story.then(2, Failed(D)).then(3, Synced(B))
+    };
+    let has_replied = |story: WriteStory| story.out.contains(&Reply(Durable(2)));
+    assert!(!has_replied(story()));
+    assert!(has_replied(story().then(4, Failed(E)).then(4, Failed(F))));
+    assert!(has_replied(story().then(240, Tick).then(480, Tick)));
+}

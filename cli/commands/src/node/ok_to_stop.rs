@@ -1,0 +1,87 @@
+//! `stemedb node ok-to-stop`: asks a node whether its cluster can spare it. It stops nothing.
+
+use api_types::admin::StopAdvice;
+use host::stop::StopRequest;
+use serde_json::json;
+use std::time::Duration;
+use stemedb_client::NodeClient;
+use stemedb_client::typed::get;
+use terminal::console::{CommandConsole, tell};
+use terminal::failure::CommandFailure;
+use terminal::text::harmless;
+
+/// How often a waiting command asks.
+const ASK_EVERY: Duration = Duration::from_secs(1);
+
+/// Whether a node may stop.
+#[derive(Clone, Debug, clap::Args)]
+pub struct OkToStop {
+    /// Waits until the other nodes are ready and have this node's records
+    #[arg(long)]
+    pub wait: bool,
+    /// Accepts an outage that no wait avoids, as with one or two nodes
+    #[arg(long)]
+    pub allow_downtime: bool,
+}
+
+impl OkToStop {
+    pub(super) fn run(
+        &self,
+        admin: &NodeClient,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let stop = StopRequest::default();
+        let advice = stop.on_interrupt(|| self.last_advice(admin, &stop))?;
+        if console.is_json {
+            console.json(&json!(advice))?;
+        }
+        let downtime = sentence(&advice.downtime);
+        if self.refuses(&advice) {
+            return Err(CommandFailure::Refused(format!(
+                "the cluster cannot spare this node: {downtime}. Add nodes, or --allow-downtime"
+            )));
+        }
+        if !advice.obstacles.is_empty() {
+            let why = sentence(&advice.obstacles);
+            return Err(CommandFailure::Failed(format!(
+                "this node should not stop yet: {why}"
+            )));
+        }
+        match (console.is_json, advice.ok) {
+            (true, _) => {}
+            (false, true) => console.line("This node may stop.")?,
+            (false, false) => console.line(format!("This node may stop, but {downtime}."))?,
+        }
+        Ok(())
+    }
+
+    /// Asks until there is nothing more to wait for, or a signal comes.
+    fn last_advice(
+        &self,
+        admin: &NodeClient,
+        stop: &StopRequest,
+    ) -> Result<StopAdvice, CommandFailure> {
+        let mut told = Vec::new();
+        loop {
+            let advice: StopAdvice = get(admin, "/v1/admin/ok-to-stop")?;
+            if !self.wait || advice.obstacles.is_empty() || self.refuses(&advice) {
+                return Ok(advice);
+            }
+            if advice.obstacles != told {
+                tell(format!("Waiting: {}.", sentence(&advice.obstacles)));
+                told.clone_from(&advice.obstacles);
+            }
+            if !stop.wait(ASK_EVERY) {
+                return Ok(advice);
+            }
+        }
+    }
+
+    fn refuses(&self, advice: &StopAdvice) -> bool {
+        !self.allow_downtime && !advice.downtime.is_empty()
+    }
+}
+
+fn sentence(reasons: &[String]) -> String {
+    harmless(&reasons.join("; "))
+}

@@ -1,0 +1,79 @@
+//! Which findings take a node out of its load balancer.
+//!
+//! With a **soft** finding a node still gives right answers, and others would only serve better. It
+//! counts only while they can, so that a cause which all nodes share never empties the balancer.
+
+use super::{Code, Finding, FindingSeverity};
+use crate::control::ControlState;
+use crate::id::NodeId;
+use std::collections::BTreeMap;
+
+const SOFT: [Code; 6] = [
+    Code::Draining,
+    Code::FetchingCopies,
+    Code::FilesExhausted,
+    Code::RequestsStuck,
+    Code::TaskEnded,
+    Code::ZoneCutOff,
+];
+
+/// What another member can do for clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MemberService {
+    /// Nothing is known against it.
+    Serves,
+    /// It has a finding that refuses traffic, soft or not, or it waits to stop.
+    Hindered,
+    /// It is down, or beyond a cut.
+    Silent,
+}
+
+/// Those of a node's findings that make it unready. `others` tells how the other members are.
+pub fn refusals(
+    mut findings: Vec<Finding>,
+    state: &ControlState,
+    others: impl FnOnce() -> BTreeMap<NodeId, MemberService>,
+) -> Vec<Finding> {
+    findings.retain(|finding| finding.severity == FindingSeverity::RefusesTraffic);
+    let is_soft = |finding: &Finding| SOFT.iter().any(|code| finding.is(*code));
+    if !findings.is_empty() && findings.iter().all(is_soft) && !can_serve(state, others()) {
+        findings.clear();
+    }
+    findings
+}
+
+fn can_serve(state: &ControlState, mut others: BTreeMap<NodeId, MemberService>) -> bool {
+    others.retain(|_, service| *service != MemberService::Hindered);
+    // Clients may reach members that this node does not.
+    others
+        .values()
+        .any(|service| *service == MemberService::Serves)
+        || state.takes_writes_with(&others.into_keys().collect())
+}
+
+#[test]
+fn a_soft_finding_makes_a_node_unready_only_if_others_can_serve() {
+    use MemberService::{Hindered, Serves, Silent};
+    let is_ready = |code, zones, others: &[MemberService]| {
+        let state = crate::control::fixture::founded(zones, 2);
+        let others = || (2..).map(NodeId).zip(others.iter().copied()).collect();
+        refusals(vec![Finding::new(code, None, "")], &state, others).is_empty()
+    };
+    for code in SOFT {
+        assert!(!is_ready(code, "aaa", &[Hindered, Serves]));
+        assert!(is_ready(code, "aaa", &[Hindered, Hindered]));
+        assert!(is_ready(code, "a", &[]));
+    }
+    assert!(is_ready(
+        Code::ZoneCutOff,
+        "aabb",
+        &[Hindered, Silent, Silent]
+    ));
+    assert!(!is_ready(
+        Code::ZoneCutOff,
+        "aabc",
+        &[Hindered, Silent, Silent]
+    ));
+    assert!(!is_ready(Code::KeysUnknown, "aaa", &[Hindered, Hindered]));
+    assert!(is_ready(Code::JobEnded, "aaa", &[Serves, Serves]));
+}

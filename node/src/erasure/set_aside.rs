@@ -1,0 +1,57 @@
+//! Deletes the files that were [set aside](crate::set_aside): after a day, when their room is
+//! needed, or at any erasure, since they may hold the erased record.
+
+use crate::erasure::Erasures;
+use crate::erasure::records::{NOTED_EVERY_MS, last_gone};
+use crate::set_aside::SetAsideData;
+use ::cluster::findings::Code;
+use host::lock;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How long they are kept at most.
+const KEPT_MS_MAX: u64 = 24 * 3_600_000;
+/// How often the reasons to delete them are looked at.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+impl Erasures {
+    /// Reports these files until they are deleted.
+    pub(crate) async fn expire_set_aside(self: Arc<Self>, data: SetAsideData) {
+        *lock(&self.set_aside) = Some(data.clone());
+        let what = format!(
+            "the files of its former self are in {}",
+            data.folder.display()
+        );
+        self.node.store.notice(Code::DataSetAside, Some(what));
+        while lock(&self.set_aside).is_some() {
+            let erased_ms = last_gone(&self.node.control_state());
+            if self.standing_orders() > 0
+                || erased_ms.is_some_and(|ms| ms + NOTED_EVERY_MS >= data.since_ms)
+                || self.node.clock.wall_ms().saturating_sub(data.since_ms) >= KEPT_MS_MAX
+                || self.node.store.state.disk_full()
+                || data.is_in_the_way()
+            {
+                self.delete_set_aside().await;
+            }
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+
+    /// Deletes them now. Returns whether none are left.
+    pub(super) async fn delete_set_aside(&self) -> bool {
+        let Some(data) = lock(&self.set_aside).clone() else {
+            return true;
+        };
+        let folder = data.folder.display().to_string();
+        let Ok(deleted) = self.node.store.read(move |_| data.delete()).await else {
+            return false;
+        };
+        let trouble = deleted
+            .as_ref()
+            .err()
+            .map(|error| format!("cannot delete {folder}: {error}"));
+        self.node.store.notice(Code::DataSetAside, trouble);
+        lock(&self.set_aside).take_if(|_| deleted.is_ok());
+        deleted.is_ok()
+    }
+}
