@@ -200,12 +200,18 @@ impl SimHost {
         }
         let end = match RunningNode::start_in(&settings, world).await {
             Err(error) => ProcessState::Ended(chain(&error)),
-            Ok(node) => {
+            Ok(mut node) => {
                 self.state().process = ProcessState::Up;
                 tokio::select! {
                     biased;
                     () = node.failed() => {}
                     () = self.obey(&node) => {}
+                }
+                let failed = node.failed();
+                tokio::select! {
+                    biased;
+                    () = failed => {}
+                    () = node.prepare_to_stop(|| ()) => {}
                 }
                 node.shutdown()
                     .await

@@ -16,6 +16,7 @@ mod a_table_is_late;
 mod a_zone_is_lost;
 mod all_crash_at_once;
 mod an_agent_is_blocked;
+mod an_orchestrator_hurries;
 mod any_two_nodes_are_destroyed;
 mod away_for_a_week;
 mod bad_network;
@@ -125,6 +126,7 @@ pub const ALL: &[Scenario] = &[
     a_zone_is_lost::SCENARIO,
     all_crash_at_once::SCENARIO,
     an_agent_is_blocked::SCENARIO,
+    an_orchestrator_hurries::SCENARIO,
     any_two_nodes_are_destroyed::SCENARIO,
     away_for_a_week::SCENARIO,
     bad_network::SCENARIO,
