@@ -116,6 +116,7 @@ def filled(release: Release, template: str, **more: str) -> str:
     """A file of this folder, with a value for each @NAME@."""
     values = {
         "SETUP": (HERE / "setup.sh").read_text().strip(),
+        "MAY_RESTART": (HERE / "may_restart.sh").read_text().strip(),
         "VERSION": release.version,
         "REVISION": str(release.revision),
         "ARCHITECTURE": release.architecture,

@@ -28,10 +28,12 @@ cp -a '@FILES@/.' '%{buildroot}'
 set -e
 @SETUP@
 
+@MAY_RESTART@
+
 if [ -d /run/systemd/system ]; then
     systemctl daemon-reload || true
     # A node may wait for its cluster without end. The restart goes on after the timeout.
-    if [ "$1" -gt 1 ]; then
+    if [ "$1" -gt 1 ] && may_restart; then
         timeout 60 systemctl try-restart stemedb.service stemedb-quarantine.service ||
             echo "stemedb: the node is not ready: see 'systemctl status stemedb'" >&2
     fi

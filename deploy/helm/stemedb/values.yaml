@@ -74,6 +74,9 @@ restore:
   cluster: ""
   # Leaves out records that were received later, like "2026-03-01T12:00:00Z".
   until: ""
+  # The ids of restored clusters whose records the two values above may leave out, comma-separated.
+  # A restore that needs it is refused, and names the ids.
+  discard: ""
 
 zones:
   # Takes each node's zone from the label topology.kubernetes.io/zone of its Kubernetes node. This
@@ -85,7 +88,8 @@ zones:
 shutdown:
   # How long a stopping node keeps serving, until every proxy has dropped it from the Service.
   noticeSeconds: 10
-  # The time that a node has to hand over its records after scaling down. Other stops take seconds.
+  # The time that a node has to hand over its records after scaling down, or to wait until the
+  # cluster can spare it. In a healthy cluster a restart takes seconds.
   gracePeriodSeconds: 3600
 
 # How long a restarted node must be ready before a rolling update stops the next one.

@@ -16,11 +16,15 @@ STEMEDB_CLUSTER_KEY_FILE: /etc/stemedb/keys/cluster.key
 STEMEDB_ACCESS_ROOT_KEY_FILE: /etc/stemedb/keys/root.key
 STEMEDB_ACCESS_METRICS_KEY_FILE: /etc/stemedb/keys/metrics.key
 STEMEDB_SHUTDOWN_NOTICE_MS: {{ .Values.shutdown.noticeSeconds }}s
+{{- /* The notice and the stop itself must still fit into the grace period. */}}
+{{- $rest := sub .Values.shutdown.gracePeriodSeconds (add .Values.shutdown.noticeSeconds 20) }}
+STEMEDB_SHUTDOWN_WAIT_MS: {{ $rest | max 0 | min 86400 }}s
 STEMEDB_LOGGING_FORMAT: {{ .Values.logging.format }}
 STEMEDB_BACKUP_ADDRESS: {{ quote .Values.backup.address }}
 STEMEDB_RESTORE_FROM: {{ quote .Values.restore.from }}
 STEMEDB_RESTORE_CLUSTER: {{ quote .Values.restore.cluster }}
 STEMEDB_RESTORE_UNTIL: {{ quote .Values.restore.until }}
+STEMEDB_RESTORE_DISCARD: {{ quote .Values.restore.discard }}
 AWS_REGION: {{ quote .Values.bucket.region }}
 AWS_ENDPOINT: {{ quote .Values.bucket.endpoint }}
 {{- if hasPrefix "http://" .Values.bucket.endpoint }}
