@@ -5,8 +5,8 @@ A client writes through the Service all the while, and never retries. After each
 acknowledged claim is read back. Exits 1 if one is missing, except for the last seconds before the
 restore, or if a planned change fails a request; 2 if the trial could not run.
 
-It needs root and the programs that lab.sh names, and takes a quarter of an hour. A program that is
-built already, static or not, can be named with STEMEDB.
+It needs root and the programs that lab.sh names, and takes 25 minutes. A program that is built
+already, static or not, can be named with STEMEDB.
 """
 
 import argparse

@@ -13,12 +13,13 @@ from pathlib import Path
 import lab
 from lab import Json
 from nodes import Unheld, run
-from release import ADMIN_PORT, CLIENT_PORT, NAME, Release, status_of, wait_for
+from release import ADMIN_PORT, CLIENT_PORT, NAME, WAIT_S_MAX, Release, status_of, wait_for
 from writer import Writer
 
 ZONE = "zone-a"
 QUERY = "/v1/query?subject=trial://nothing"
 LOSS_S_MAX = 10  # the interval of backups, and as much for the copying
+PENDING_S = 30  # longer than a node takes to stop
 SMALL = {"resources.requests": {"cpu": "100m", "memory": "128Mi"}}  # five pods on two cores
 
 
@@ -114,27 +115,62 @@ def upgrade(trial: Trial) -> str:
 def evict(trial: Trial) -> str:
     """As `kubectl drain` does it."""
     release = trial.release
-
-    def eviction(pod: str) -> tuple[object, ...]:
-        body = trial.work / "eviction.json"
-        metadata = {"name": pod}
-        body.write_text(
-            json.dumps({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": metadata})
-        )
-        path = f"/api/v1/namespaces/{release.namespace}/pods/{pod}/eviction"
-        return ("create", "--raw", path, "--filename", body)
-
-    release.kubectl(*eviction(f"{NAME}-0"))
-    require_refusal(release, "disruption budget", *eviction(f"{NAME}-1"))
+    release.kubectl(*eviction(trial, f"{NAME}-0"))
+    require_refusal(release, "disruption budget", *eviction(trial, f"{NAME}-1"))
     release.settle()
     return "a second eviction is refused meanwhile"
+
+
+def replace_volumes(trial: Trial) -> str:
+    """As when machines with local disks are replaced. Only the disruption budget sets the pace."""
+    release = trial.release
+    slow = {"STEMEDB_REPAIR_BYTES_PER_SECOND": "64KiB"}  # as if the volumes were large
+    release.upgrade({"settings": slow})
+    release.settle()
+    before = release.members().keys()
+    lab.add_volumes(len(before))
+    for pod in sorted(release.pods()):
+        evict_with_volume(trial, pod)
+    release.settle()
+    kept = before & release.members().keys()
+    require(not kept, f"the members {[*kept]} were not replaced")
+    release.upgrade({"settings": dict.fromkeys(slow, "")})
+    release.settle()
+    return f"{len(before)} members were replaced"
+
+
+def pending(trial: Trial) -> str:
+    """Kubernetes begins a rolling update with the last pod, even while the first is missing."""
+    release = trial.release
+    first, *others = sorted(release.pods())
+
+    def phase() -> str:
+        return release.get("pod", first)["status"]["phase"]
+
+    def lacks_finding() -> bool:
+        return "stop_waits" not in release.kubectl("logs", others[-1])
+
+    lab.kubectl("cordon", lab.NODE)
+    try:
+        release.kubectl(*eviction(trial, first))
+        wait_for("the first pod is pending", lambda: phase() != "Pending")
+        release.upgrade({"podAnnotations.trial": str(time.time())}, waits=False)
+        wait_for("the last pod waits to stop", lacks_finding)
+        time.sleep(PENDING_S)
+        pods = release.pods()
+        stopped = [pod for pod in others if pods[pod]["status"]["phase"] != "Running"]
+        require(not stopped, f"{stopped} stopped beside a pending pod")
+    finally:
+        lab.kubectl("uncordon", lab.NODE)
+    release.kubectl("rollout", "status", "statefulset", NAME, f"--timeout={WAIT_S_MAX}s")
+    release.settle()
+    return "the update waited for the pending pod"
 
 
 def lose_volume(trial: Trial) -> str:
     """The first pod, which must neither found a cluster nor use `restore.from` again."""
     release = trial.release
-    # A restored node has the only copy of a partition until that has moved.
-    release.kubectl("exec", f"{NAME}-0", "--", "/stemedb", "node", "repair", "--now")
+    release.command("node", "ok-to-stop", "--wait")
     before = release.members().keys()
     release.kubectl("delete", "persistentvolumeclaim", f"data-{NAME}-0", "--wait=false")
     release.kubectl("delete", "pod", f"{NAME}-0", "--now")
@@ -237,6 +273,8 @@ STEPS = {
     "waver": Step(waver, "4 to 3, at once to 4, and to 3"),
     "upgrade": Step(upgrade, "a rolling upgrade"),
     "evict": Step(evict, "an eviction"),
+    "pending": Step(pending, "an upgrade beside a pending pod"),
+    "replace-volumes": Step(replace_volumes, "all volumes replaced by evictions"),
     "pause": Step(pause, "0 replicas, and back", may_fail_requests=True),
     "restore": Step(restore, "everything deleted, and restored", may_fail_requests=True),
     "lose-volume": Step(lose_volume, "a pod deleted with its volume", may_fail_requests=True),
@@ -277,6 +315,22 @@ def asking_without_key() -> Iterator[Counter[int]]:
 
     with lab.repeating(ask, 0.1):
         yield statuses
+
+
+def eviction(trial: Trial, pod: str) -> tuple[object, ...]:
+    """The arguments of kubectl that evict a pod."""
+    body = trial.work / "eviction.json"
+    request = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}}
+    body.write_text(json.dumps(request))
+    path = f"/api/v1/namespaces/{trial.release.namespace}/pods/{pod}/eviction"
+    return ("create", "--raw", path, "--filename", body)
+
+
+def evict_with_volume(trial: Trial, pod: str) -> None:
+    """Evicts a pod as soon as the budget allows. Kubernetes keeps its claim until it has ended."""
+    release = trial.release
+    release.kubectl("delete", "persistentvolumeclaim", f"data-{pod}", "--wait=false")
+    wait_for(f"{pod} is evicted", lambda: "Success" not in release.kubectl(*eviction(trial, pod)))
 
 
 def scale(release: Release, replicas: int) -> str:
