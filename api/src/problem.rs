@@ -38,6 +38,8 @@ pub(crate) enum RequestFault {
     Method,
     /// A web page asks what is for operators.
     Page,
+    /// A web page of another origin asks a cluster without keys.
+    Origin,
     /// The request is for a name that the node does not have.
     Host,
     /// The request has no key, or none that counts.
@@ -357,6 +359,13 @@ impl From<RequestFault> for Problem {
                 "Not for web pages",
                 "this listener is for operators and their programs: it refuses requests from web \
                  pages",
+            ),
+            RequestFault::Origin => Self::new(
+                StatusCode::FORBIDDEN,
+                "page_refused",
+                "Not for web pages",
+                "the request is from a web page whose origin the setting `http.cors_origins` does \
+                 not list",
             ),
             RequestFault::Host => Self::new(
                 StatusCode::FORBIDDEN,

@@ -6,6 +6,8 @@ use std::net::IpAddr;
 
 /// Where proxies name the clients that they speak for, each adding one at the end.
 const FORWARDED: &str = "x-forwarded-for";
+/// The headers by which proxies make themselves known.
+const FORWARDING: [&str; 3] = ["forwarded", FORWARDED, "x-forwarded-proto"];
 
 /// The networks of known proxies.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -47,6 +49,11 @@ impl ProxyNetworks {
         }
         client
     }
+}
+
+/// Whether a request says that it came through a proxy, known or not.
+pub(crate) fn is_forwarded(headers: &HeaderMap) -> bool {
+    FORWARDING.iter().any(|name| headers.contains_key(*name))
 }
 
 #[test]

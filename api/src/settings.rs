@@ -41,6 +41,11 @@ pub struct ApiSettings {
     pub cors_origins: Vec<String>,
     /// The names that requests may be for, besides IP addresses and `localhost`. Default: all.
     pub hosts: Vec<String>,
+    /// Whether clients are served on loopback and without TLS. A cluster without keys then refuses
+    /// foreign names although `hosts` lists none. Default: no.
+    pub is_local: bool,
+    /// The same for operators.
+    pub is_admin_local: bool,
     /// The proxies whose word counts on where a request comes from. Default: none.
     pub proxies: ProxyNetworks,
     /// How many questions a page answers unless `limit` says otherwise. Default 100.
@@ -91,6 +96,8 @@ impl Default for ApiSettings {
             body_pause_ms_max: 30_000,
             cors_origins: Vec::new(),
             hosts: Vec::new(),
+            is_local: false,
+            is_admin_local: false,
             proxies: ProxyNetworks::default(),
             page_default: 100,
             page_max: 1000,

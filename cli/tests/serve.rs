@@ -664,3 +664,24 @@ fn the_program_brings_the_dashboard_and_the_console() {
         assert_eq!(get(&client(), &format!("{listener}/{script}")).0, 200);
     }
 }
+
+#[test]
+fn a_node_with_default_settings_serves_no_foreign_page() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = NodeServer::start(folder.path(), &[]);
+    let record = claim(&key(1), "test://it", "is", "so", 1);
+    let write = |origin: &str| {
+        let request = client().post(format!("{}/v1/assert", server.url));
+        let request = request.body(envelope_json(record.envelope()));
+        request.header("origin", origin).send().unwrap().status()
+    };
+    assert_eq!(["http://other.example", &server.url].map(write), [403, 201]);
+    for url in [&server.url, &server.admin_url] {
+        let read = |host: &str| {
+            let request = client().get(format!("{url}/metrics")).header("host", host);
+            let request = request.header("user-agent", "Mozilla/5.0");
+            request.send().unwrap().status()
+        };
+        assert_eq!(["other.example", "localhost"].map(read), [403, 200]);
+    }
+}

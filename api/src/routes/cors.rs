@@ -3,10 +3,8 @@
 //! Only named origins may. The API has no cookies, so it never allows requests with credentials.
 
 use axum::extract::Request;
-use axum::http::uri::Authority;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use std::net::IpAddr;
 
 /// For how many seconds a browser need not ask again.
 const MAX_AGE_S: &str = "3600";
@@ -21,35 +19,6 @@ pub(super) fn origin(named: &[String], headers: &HeaderMap) -> Option<HeaderValu
     let is_named =
         |name: &String| name == "*" || name.as_bytes().eq_ignore_ascii_case(origin.as_bytes());
     named.iter().any(is_named).then(|| origin.clone())
-}
-
-/// Whether a web page has a browser send this, unless it is a read by the console. Programs, and
-/// operators who type an address, name neither an origin nor a site. A page could otherwise change
-/// what it cannot read, since a request without a media type is sent without a preflight.
-pub(super) fn is_of_a_page(request: &Request) -> bool {
-    let headers = request.headers();
-    let is_foreign = |site: &HeaderValue| {
-        site != "none" && !(site == "same-origin" && request.method() == Method::GET)
-    };
-    headers.contains_key(header::ORIGIN) || headers.get("sec-fetch-site").is_some_and(is_foreign)
-}
-
-/// Whether a request is for a name that is not among those named, if any are. A page that points
-/// its own name at a node is of the node's origin for the browser: only that name gives it away.
-pub(super) fn is_for_foreign_host(named: &[String], request: &Request) -> bool {
-    if named.is_empty() {
-        return false;
-    }
-    let is_own = |authority: &Authority| {
-        let host = authority.host().trim_end_matches('.');
-        let mut names = named.iter().map(String::as_str).chain(["localhost"]);
-        host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()
-            || names.any(|name| name.eq_ignore_ascii_case(host))
-    };
-    match request.headers().get(header::HOST) {
-        Some(host) => !Authority::try_from(host.as_bytes()).is_ok_and(|host| is_own(&host)),
-        None => !request.uri().authority().is_none_or(is_own),
-    }
 }
 
 /// The answer to a browser that asks whether a page may send a request.

@@ -4,10 +4,12 @@ use super::arrival::arrived;
 use super::context::{AdmittedAccess, SharedState};
 use super::cors;
 use super::date::date;
+use super::foreign_pages;
 use super::metering::RequestMeter;
 use super::probe;
 use super::served::NotedRequest;
 use super::write_token::TokenReading;
+use crate::access::Access;
 use crate::database::{HttpObservation, SubmitError};
 use crate::places::{HeldPlace, SharedPlaces};
 use crate::problem::{PROBLEM_JSON, RequestFault};
@@ -130,11 +132,17 @@ async fn admit(
     request: Request,
     next: Next,
 ) -> Response {
-    if cors::is_for_foreign_host(&app.settings.hosts, &request) {
-        return RequestFault::Host.into_response();
+    let needs_no_key = admitted.as_ref().is_ok_and(Access::is_anybody);
+    match foreign_pages::refuse(&app.settings, &request, needs_no_key) {
+        // No setting lets a page in there.
+        Err(RequestFault::Origin) if admission == RequestAdmission::Operators => {
+            return RequestFault::Page.into_response();
+        }
+        Err(fault) => return fault.into_response(),
+        Ok(()) => {}
     }
     match admission {
-        RequestAdmission::Operators if cors::is_of_a_page(&request) => {
+        RequestAdmission::Operators if foreign_pages::is_of_a_page(&request) => {
             return RequestFault::Page.into_response();
         }
         RequestAdmission::Free | RequestAdmission::Operators => return next.run(request).await,

@@ -20,6 +20,7 @@ mod effect;
 mod erasure;
 mod export;
 mod feed;
+mod foreign_pages;
 mod keys;
 mod layers;
 mod learning;
@@ -102,6 +103,7 @@ fn admin_router(database: Arc<dyn Database>, settings: ApiSettings, places: Plac
     // Pages never administer a node.
     let settings = ApiSettings {
         cors_origins: Vec::new(),
+        is_local: settings.is_admin_local,
         ..settings
     };
     let app = share(database, settings, places, || {

@@ -5,6 +5,7 @@ use super::describe::{AdminProblems, ExportProblems};
 use super::{App, DescribedRoutes, admin, keys};
 use crate::access::OwnRights;
 use crate::problem::RequestFault;
+use crate::proxies::is_forwarded;
 use crate::query::{self, AccessQuery};
 use api_types::access::ListedKey;
 use api_types::admin::{NodeGauges, NodeReport, RepairStatus, StatusReport};
@@ -14,9 +15,6 @@ use axum::http::HeaderMap;
 use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa_axum::routes;
-
-/// The headers by which proxies make themselves known.
-const FORWARDING: [&str; 3] = ["forwarded", "x-forwarded-for", "x-forwarded-proto"];
 
 /// What operators can read of a cluster.
 #[derive(Debug, Serialize, ToSchema)]
@@ -66,7 +64,7 @@ pub(crate) async fn cluster_overview(
     headers: HeaderMap,
 ) -> Result<Json<ClusterOverview>, RequestFault> {
     let database = app.database()?;
-    if database.is_anonymous() && FORWARDING.iter().any(|name| headers.contains_key(*name)) {
+    if database.is_anonymous() && is_forwarded(&headers) {
         let why = "through a proxy, the state of the cluster needs a key with the right `operate`; \
                    this cluster has no keys, so ask a node directly";
         return Err(RequestFault::Forbidden(why.to_owned()));

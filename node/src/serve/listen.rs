@@ -148,6 +148,9 @@ fn meter(settings: &Settings) -> KeyLimits {
 /// The limits of the HTTP interface.
 fn limits(settings: &Settings) -> api::ApiSettings {
     let size = |setting: u64| usize::try_from(setting).unwrap_or(usize::MAX);
+    let is_local = |address: SocketAddr| {
+        address.ip().to_canonical().is_loopback() && settings.http_tls_cert_file.is_none()
+    };
     api::ApiSettings {
         pages: crate::release::ProgramBuild::current().pages,
         body_bytes_max: size(settings.http_body_bytes_max),
@@ -163,6 +166,8 @@ fn limits(settings: &Settings) -> api::ApiSettings {
         body_pause_ms_max: settings.http_body_pause_ms_max,
         cors_origins: listed(&settings.http_cors_origins),
         hosts: listed(&settings.http_hosts),
+        is_local: is_local(settings.bind_addr),
+        is_admin_local: is_local(settings.admin_addr),
         proxies: ProxyNetworks::parse(&settings.http_proxies).unwrap_or_default(),
         page_default: size(settings.http_page_default),
         page_max: size(settings.http_page_max),

@@ -327,7 +327,7 @@ settings! {
     /// The host names by which clients and operators reach this node, comma-separated, like
     /// `db.example.com,db-1`. A request for another name gets 403, so no web page can read an open
     /// cluster by DNS rebinding. IP addresses and `localhost` are always allowed. If unset, all
-    /// names are.
+    /// names are, but an open node on loopback refuses those that a page may have rebound.
     http_hosts: String = "", "http.hosts", SettingKind::Hosts;
     /// The load balancers in front of this node, as addresses or networks, comma-separated, like
     /// `10.0.0.7,192.168.0.0/16`. Their `X-Forwarded-For` header is trusted as the client's
