@@ -82,6 +82,10 @@ impl From<QuotaExceeded> for RequestFault {
 
 impl From<AccessDenied> for RequestFault {
     fn from(denied: AccessDenied) -> Self {
+        if denied == AccessDenied::Unconfirmed {
+            let what = denied.to_string();
+            return Self::Read(ReadError::NotReady { what });
+        }
         Self::Unauthorized(denied)
     }
 }

@@ -172,7 +172,7 @@ fn use_key(cluster: &mut ProcessCluster, key: &Option<AccessKey>) {
 
 #[test]
 fn a_cluster_with_key_files_is_never_open_and_new_nodes_restore_it_with_its_revocations() {
-    let mut cluster = automatic(2);
+    let mut cluster = automatic(3);
     let backups = cluster.folder().join("backups");
     let backups = backups.to_str().unwrap();
     let root = give_key(&mut cluster, "STEMEDB_ACCESS_ROOT_KEY_FILE", "root.key");
@@ -182,7 +182,7 @@ fn a_cluster_with_key_files_is_never_open_and_new_nodes_restore_it_with_its_revo
         "metrics.key",
     );
     let stranger = cluster.admins[0].clone();
-    let prometheus = cluster.admins[0].clone().with_key(metrics);
+    let prometheus = cluster.admins[0].clone().with_key(metrics.clone());
     let status = |client: &NodeClient, path| client.get(path, &[]).map_or(0, |it| it.status);
     use_key(&mut cluster, &root);
     list(&cluster, 2);
@@ -241,5 +241,18 @@ fn a_cluster_with_key_files_is_never_open_and_new_nodes_restore_it_with_its_revo
         401,
         "its file is still there"
     );
+
+    // A new node has the file too, and takes its key neither before nor during its admission.
+    let at_newcomer = cluster.admins[2].clone().with_key(metrics);
+    cluster.run(2);
+    name_of(&cluster.clients[2]);
+    assert_eq!(status(&at_newcomer, "/metrics"), 503);
+    list(&cluster, 3);
+    until("the new node knows of the revocation", || {
+        let said = status(&at_newcomer, "/metrics");
+        assert_ne!(said, 200);
+        (said == 401).then_some(()).ok_or(said)
+    });
+    assert_eq!(status(&cluster.admins[2], "/metrics"), 200);
     cluster.stop();
 }

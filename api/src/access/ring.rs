@@ -77,6 +77,12 @@ pub enum AccessDenied {
     /// Ask an operator for another one.
     #[error("the key has expired, or was revoked")]
     Ended,
+    /// Try again, or ask another node.
+    #[error(
+        "keys: this node does not have those of a cluster yet; ask another node, or send the \
+         request from the node's machine"
+    )]
+    Unconfirmed,
     /// Get another token from the issuer.
     #[error("the token is not accepted: {0}")]
     NotVouched(&'static str),

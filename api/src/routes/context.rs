@@ -14,7 +14,7 @@ use crate::problem::RequestFault;
 use crate::query::QueryParameters;
 use crate::settings::ApiSettings;
 use crate::survey::DisputeSurveys;
-use api_types::access::{IssuedKey, LoginTokens, TokenIssuer};
+use api_types::access::{AccessToken, IssuedKey, LoginTokens, TokenIssuer};
 use api_types::admin::Versions;
 use api_types::answer::{NamedSource, PageMeta};
 use api_types::write_tokens::JoinedTokens;
@@ -115,8 +115,7 @@ impl HandlerState {
         self.inflight.are_scarce() || self.streams.are_scarce()
     }
 
-    /// Waits a moment for a node that may have missed the first key: mostly the others answer it
-    /// at once.
+    /// Waits a moment for a node that may have missed keys: mostly the others answer it at once.
     pub(crate) async fn until_keys_are_known(&self) {
         for _ in 0..KEYS_LOOKS_MAX {
             if !self.database.may_miss_keys() {
@@ -141,7 +140,16 @@ impl HandlerState {
             }
         });
         let now = self.database.wall_ms();
-        AdmittedAccess(self.database.key_ring().admit(token, now))
+        // Before the ring is taken: one from before the confirmation may lack a revocation.
+        let is_unconfirmed = token.is_some_and(|token| {
+            !self.database.has_cluster_keys()
+                && matches!(AccessToken::parse(token), Some(AccessToken::Key(..)))
+        });
+        let ring = self.database.key_ring();
+        if is_unconfirmed && !ring.is_open() {
+            return AdmittedAccess(Err(AccessDenied::Unconfirmed));
+        }
+        AdmittedAccess(ring.admit(token, now))
     }
 
     /// As [`crate::database::DatabaseKeys::issuer`].

@@ -1,7 +1,7 @@
 //! Access keys that come from files, so that a cluster is closed from its first second.
 //!
-//! A node accepts such a key at once, and has the control plane add it. It is added only once, so a
-//! revocation stands although the file is still there.
+//! A node accepts such a key once it has the keys of its cluster, and has the control plane add it.
+//! It is added only once, so a revocation stands although the file is still there.
 
 use crate::access::ClientAccess;
 use crate::settings::Settings;

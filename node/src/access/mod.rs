@@ -20,6 +20,7 @@ use ::cluster::{Millis, NodeId};
 use api::access::QuotaMeter;
 use api_types::access::{ClientKey, MachineToken};
 use proto::KeyUse;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 /// Issues and revokes keys, enrols agents, and publishes stored bytes, through the control plane.
@@ -31,6 +32,8 @@ pub(crate) struct ClientAccess {
     /// Held while an agent is enrolled.
     enrolling: tokio::sync::Mutex<()>,
     openness: Mutex<OpennessLease>,
+    /// Whether a majority, or this node's own disk, has given it a control state.
+    has_cluster_keys: AtomicBool,
 }
 
 impl ClientAccess {
@@ -46,6 +49,7 @@ impl ClientAccess {
             state,
             enrolling: tokio::sync::Mutex::default(),
             openness: Mutex::default(),
+            has_cluster_keys: AtomicBool::new(false),
         }
     }
 

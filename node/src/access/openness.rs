@@ -1,5 +1,8 @@
 //! Finds out whether the cluster is still open after this node was away. The rule is that of
 //! [`cluster::control::OpennessLease`].
+//!
+//! A node that starts without a control state confirms its keys in the same way. Until then it has
+//! those of its files, or of the early states through which the control log takes it.
 
 use crate::access::ClientAccess;
 use ::cluster::NodeId;
@@ -10,16 +13,17 @@ use futures_util::stream::FuturesUnordered;
 use host::lock;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// How soon the others are asked again at first. The pause doubles up to that between renewals.
 const RETRY_MIN: Duration = Duration::from_millis(10);
 
-/// Confirms that the cluster is open, and again after each pause, until it has a key.
+/// Confirms that the cluster is open, and again after each pause, until it has confirmed keys.
 pub(crate) async fn confirm_while_open(this: Arc<ClientAccess>) {
     this.node.first_table().await;
     let mut retry = RETRY_MIN;
-    while this.key_ring().is_open() {
+    while this.key_ring().is_open() || !this.has_cluster_keys.load(Ordering::Acquire) {
         let renew_every = Duration::from_millis(OpennessLease::RENEW_EVERY.0);
         let pause = if this.renew_lease() || this.confirm().await {
             retry = RETRY_MIN;
@@ -34,13 +38,26 @@ pub(crate) async fn confirm_while_open(this: Arc<ClientAccess>) {
 }
 
 impl ClientAccess {
-    /// Whether this node is in a cluster, knows no key, and may have missed the first one.
+    /// Whether this node has ever had the current keys of its cluster.
+    pub(crate) fn has_cluster_keys(&self) -> bool {
+        self.has_cluster_keys.load(Ordering::Acquire) || self.node.is_alone()
+    }
+
+    /// Notes that the control state is the one from this node's disk. Its keys count at once, so
+    /// that a member serves after a restart without a majority.
+    pub(crate) fn trust_kept_keys(&self) {
+        let is_member = self.node.member_ids().contains(&self.node.id);
+        self.has_cluster_keys.fetch_or(is_member, Ordering::Release);
+    }
+
+    /// Whether this node is in a cluster, and has never had its keys, or knows none and may have
+    /// missed the first one.
     pub(crate) fn may_miss_keys(&self) -> bool {
         let is_confirmed = lock(&self.openness).holds(self.node.now());
         !is_confirmed
             && self.node.control_state().table().is_some()
             && (!self.node.is_alone() || self.consensus.has_undecided_entry())
-            && self.key_ring().is_open()
+            && (self.key_ring().is_open() || !self.has_cluster_keys())
     }
 
     /// Whether the first key may be in this node's control log, and not in its state. That state
@@ -89,6 +106,7 @@ impl ClientAccess {
                 Err(_elapsed) => {}
             }
         }
+        self.has_cluster_keys.store(true, Ordering::Release);
         *lock(&self.openness) = OpennessLease::confirmed(self.node.now());
         true
     }

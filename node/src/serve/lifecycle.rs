@@ -62,6 +62,7 @@ impl ClusterLife {
         let last = last_decided(self.world.disk.as_ref(), &self.data_dir);
         if let Some(last) = last {
             this.learn(Arc::new(last)); // so that it can answer at once
+            self.services.access.trust_kept_keys();
         }
         let known = this
             .control_state()

@@ -21,7 +21,14 @@ pub trait DatabaseKeys: Send + Sync {
     /// Whether this node knows if there are keys at all.
     fn knows_keys(&self) -> bool;
 
-    /// Whether this node knows no key, but was away and may have missed the first one. Cheap.
+    /// Whether this node has ever had the current keys of its cluster. Until then any key in its
+    /// ring may have been revoked long ago. Cheap.
+    fn has_cluster_keys(&self) -> bool {
+        true
+    }
+
+    /// Whether this node is asking the others for keys: it is new, or it knows none and may have
+    /// missed the first one. Cheap.
     fn may_miss_keys(&self) -> bool {
         false
     }

@@ -29,6 +29,10 @@ impl DatabaseKeys for SharedDatabase {
         self.0.services.node.table().is_some()
     }
 
+    fn has_cluster_keys(&self) -> bool {
+        self.0.services.access.has_cluster_keys()
+    }
+
     fn may_miss_keys(&self) -> bool {
         self.0.services.access.may_miss_keys()
     }
