@@ -259,3 +259,27 @@ fn citing_a_source_shows_it_only_to_those_who_could_not_have_made_the_citation_u
         }
     }
 }
+
+#[test]
+fn a_team_audits_commands_on_its_subjects_without_the_claims_of_another() {
+    let node = SharedNode::start();
+    node.done("root", "key set a --audit");
+    let curator = node.id("root", "keygen");
+    node.done("root", &format!("curator add {curator}"));
+    let [ada, bob] = [ADA, BOB].map(|who| node.id("root", &format!("assert {who} grade 3")));
+    node.done("root", "key create visitor --read * --out visitor.key");
+    node.done("visitor", &format!("query {ADA} grade"));
+    node.done("root", &format!("alias {ADA} {BOB}"));
+    node.done("visitor", &format!("query {ADA} grade"));
+    node.get("visitor", "/v1/query?prefix=hr://a/&aliases=follow");
+    let audit = || node.get("a", "/v1/audit?key=visitor");
+    until("the team sees the last query", || {
+        audit().contains("prefix=").then_some(()).ok_or_else(audit)
+    });
+    let seen = audit();
+    assert!(seen.contains(&ada) && !seen.contains(&bob), "{seen}");
+    let probe = format!("/v1/audit?id={bob}&limit=1");
+    assert!(node.get("root", &probe).contains("visitor"));
+    assert!(node.get("a", &probe).contains(r#"[],"cursor":null"#));
+    assert!(node.done("a", "audit").contains("withheld"));
+}

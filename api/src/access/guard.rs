@@ -5,6 +5,7 @@
 //!
 //! A subject or record outside a key's prefixes is answered as if it did not exist.
 
+use super::audit;
 use super::ring::{Access, AccessDenied, KeyGrant, KeySigners};
 use super::write_limits::{in_order, unrefused};
 use crate::database::{
@@ -517,24 +518,13 @@ impl<'a> GuardedDatabase<'a> {
     }
 
     /// As [`crate::database::DatabaseAudit::audit`].
-    pub(crate) async fn audit(self, plan: AuditPlan) -> Result<AuditPage, RequestFault> {
+    pub(crate) async fn audit(self, mut plan: AuditPlan) -> Result<AuditPage, RequestFault> {
         self.must_have(&KeyScope::Audit)?;
         self.must_be_current()?;
         let scope = self.reads()?;
+        plan.within = scope.clone();
         let mut page = self.database.audit(plan).await?;
-        if *scope != SubjectScope::Every {
-            page.entries.retain(|asked| {
-                let subject = asked
-                    .subject
-                    .as_ref()
-                    .and_then(|text| Subject::new(text.as_str()).ok());
-                // A key that may see more was also answered from other names of the subject, or
-                // with the rules on subjects above it.
-                let is_of_one_name = !asked.question.contains("aliases=follow")
-                    && !asked.question.starts_with("/v1/constraints");
-                is_of_one_name && subject.is_some_and(|subject| scope.contains(&subject))
-            });
-        }
+        page.entries.retain_mut(|entry| audit::cut(entry, scope));
         Ok(page)
     }
 

@@ -1,6 +1,7 @@
 //! Types of the audit log: each question with its client and answer, and other requests with their
 //! clients.
 
+use api_types::access::SubjectScope;
 use api_types::admin::{AuditedAnswer, PrintedIds};
 use axum::body::Bytes;
 use model::{RecordId, Stamp, Timestamp};
@@ -30,6 +31,8 @@ pub struct AskedQuestion {
     pub ids: Vec<RecordId>,
     /// How many claims there are in it.
     pub claims: u64,
+    /// Whether it drew on other names of its subjects.
+    pub is_aliased: bool,
     /// `result` as it was sent, piece by piece.
     pub result: Vec<Bytes>,
     /// What is kept of that.
@@ -103,6 +106,8 @@ pub struct AuditPlan {
     pub key: Option<String>,
     /// With this claim in the answer, or with this record in the request.
     pub id: Option<RecordId>,
+    /// Only questions that a reader of these subjects [may see](AuditPlan::shows).
+    pub within: SubjectScope,
     /// The most to return.
     pub limit: usize,
     /// Only what was asked before this place.

@@ -4,6 +4,7 @@ use super::{QueryParameters, limit};
 use crate::database::{AuditPlan, AuditPosition};
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
+use api_types::access::SubjectScope;
 use api_types::request::push_encoded;
 use api_types::time;
 use model::{RecordId, RefusalCode, Stamp};
@@ -94,6 +95,7 @@ fn plan(
         subject: text("subject"),
         agent: text("agent"),
         key: text("key"),
+        within: SubjectScope::Every,
         id: parameters.get(
             "id",
             RefusalCode::BadHex,

@@ -29,6 +29,7 @@ pub(crate) use feed::{FeedQuery, feed};
 pub(crate) use gold::{GoldQuery, curator, gold};
 pub(crate) use parameters::{QueryParameters, refuse};
 pub(crate) use past::{ChangesRequest, changes, history};
+pub(crate) use redaction::{named_prefix, without_cursor};
 pub use redaction::{named_subjects, without_words};
 pub(crate) use search::{SearchRequest, count, search};
 

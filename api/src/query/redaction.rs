@@ -55,6 +55,23 @@ pub fn named_subjects(request: &str) -> Vec<String> {
     named.collect()
 }
 
+/// The parameter `prefix` of a request.
+pub(crate) fn named_prefix(request: &str) -> Option<String> {
+    let mut pairs = request.split(['?', '&']);
+    decoded(pairs.find_map(|pair| pair.strip_prefix("prefix="))?)
+}
+
+/// A request without the value of its cursor, which names a subject of the page before.
+pub(crate) fn without_cursor(request: &str) -> String {
+    match request
+        .split(['?', '&'])
+        .find(|pair| pair.starts_with("cursor="))
+    {
+        Some(pair) => request.replace(pair, &format!("cursor={HIDDEN}")),
+        None => request.to_owned(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -30,6 +30,7 @@ pub(crate) struct AnswerFacts {
     lens_version: Option<u32>,
     ids: Vec<RecordId>,
     claims: u64,
+    is_aliased: bool,
     /// Of the result, if others may have been sent the same.
     pub(crate) digest: ResultDigest,
 }
@@ -44,6 +45,7 @@ impl AnswerFacts {
             lens_version: self.lens_version,
             ids: self.ids,
             claims: self.claims.saturating_add(other.claims),
+            is_aliased: self.is_aliased || other.is_aliased,
             digest: ResultDigest::default(),
         }
     }
@@ -51,12 +53,18 @@ impl AnswerFacts {
     /// Of a page.
     pub(crate) fn of(page: &AnswerPage) -> Self {
         let lens_version = Some(page.lenses.version.number());
+        let is_aliased = page.names.len() > 1
+            || page.answers.iter().any(|answer| {
+                let mut claims = answer.claims.iter();
+                claims.any(|claim| claim.assertion.subject != answer.question.subject)
+            });
         if let Some(RelayedAnswer { ids, claims, .. }) = &page.relayed {
             return Self {
                 as_of: page.as_of,
                 lens_version,
                 ids: ids.clone(),
                 claims: *claims,
+                is_aliased,
                 digest: ResultDigest::default(),
             };
         }
@@ -71,6 +79,7 @@ impl AnswerFacts {
             lens_version,
             ids,
             claims,
+            is_aliased,
             digest: ResultDigest::default(),
         }
     }
@@ -104,6 +113,7 @@ pub(crate) fn noted(
         lens_version,
         ids,
         claims,
+        is_aliased,
         digest,
     } = facts;
     app.note_asked(AskedQuestion {
@@ -122,6 +132,7 @@ pub(crate) fn noted(
         as_of,
         ids,
         claims,
+        is_aliased,
         result,
         digest,
     });

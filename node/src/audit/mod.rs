@@ -465,6 +465,7 @@ fn audited(at: u64, asked: AskedQuestion) -> AuditedAnswer {
         as_of,
         ids,
         claims,
+        is_aliased,
         result,
         digest,
     } = asked;
@@ -491,6 +492,7 @@ fn audited(at: u64, asked: AskedQuestion) -> AuditedAnswer {
         ids: digested.ids.clone(),
         digest: digested.hash.clone(),
         lens_version,
+        aliased: Some(is_aliased),
     }
 }
 

@@ -111,6 +111,7 @@ impl AuditEntry for AuditedAnswer {
         is_among(plan, self.at, (&self.agent, &self.key))
             && is_named(&plan.subject, &self.subject)
             && plan.id.is_none_or(|id| self.ids.contains(&id))
+            && plan.shows(self)
     }
 }
 

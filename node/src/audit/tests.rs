@@ -37,6 +37,7 @@ fn asked(number: u64) -> AskedQuestion {
         as_of: Stamp::new(START_MS, 0).unwrap(),
         ids: vec![id],
         claims: 1,
+        is_aliased: false,
         result: vec![Bytes::from(number.to_string())],
         digest: ResultDigest::default(),
     }

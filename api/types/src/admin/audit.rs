@@ -85,13 +85,26 @@ pub struct AuditedAnswer {
     /// The ids of the first 64 claims.
     #[schema(value_type = Vec<String>)]
     pub ids: PrintedIds,
-    /// The BLAKE3 hash of `result`, exactly as it was sent, in hex.
+    /// The BLAKE3 hash of `result`, exactly as it was sent, in hex. It is `*` if the answer is
+    /// withheld, since it may be about subjects that the key may not read: `claims` is then 0.
     pub digest: String,
     /// The version of the answer's rules and fields; absent if an earlier release answered. The
     /// same claims have a different digest under another version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples(5))]
     pub lens_version: Option<u32>,
+    /// Whether the answer drew on other names of its subjects; absent if an earlier release
+    /// answered, or if it is withheld.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub aliased: Option<bool>,
+}
+
+impl AuditedAnswer {
+    /// Whether the entry tells only who asked what, and nothing of the answer.
+    pub fn is_withheld(&self) -> bool {
+        self.digest == HIDDEN
+    }
 }
 
 /// A request, as the audit log records it. Identical requests within a second are logged once, with

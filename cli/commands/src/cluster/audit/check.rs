@@ -49,7 +49,7 @@ pub(crate) fn ask_again(
     let is_erased = parameters
         .split_once('=')
         .is_some_and(|(_, value)| value == HIDDEN);
-    if UNREPEATABLE.contains(&path) || is_erased {
+    if UNREPEATABLE.contains(&path) || is_erased || audited.is_withheld() {
         return Ok(None);
     }
     let reply = client.get(&audited.question, &[])?;

@@ -240,12 +240,16 @@ fn show(
             ),
             Some(AuditVerdict::Different) => console.paint(TextTone::Warning, "another answer"),
         };
+        let claims = match question.is_withheld() {
+            true => "withheld".to_owned(),
+            false => grouped(question.claims),
+        };
         table.add_row([
             Cell::new(when),
             Cell::new(question.key.as_deref().map(harmless).unwrap_or_default()),
             Cell::new(who(&question.agent, &question.address)),
             Cell::new(harmless(&question.question)),
-            Cell::new(grouped(question.claims)).set_alignment(CellAlignment::Right),
+            Cell::new(claims).set_alignment(CellAlignment::Right),
             Cell::new(verdict),
         ]);
     }
