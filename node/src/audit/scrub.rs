@@ -4,6 +4,7 @@
 
 use api::{named_subjects, without_words};
 use api_types::admin::{AuditedAnswer, AuditedRequest, HIDDEN};
+use host::text_input::composed;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -12,6 +13,8 @@ use std::collections::BTreeSet;
 
 /// The context for deriving the digest of a subject.
 const DIGEST_CONTEXT: &str = "stemedb-v1 a subject that is to be erased";
+/// What stands between a subject and the names below it.
+const SEPARATORS: [char; 4] = ['/', '#', ':', '.'];
 
 /// Stands for a subject where its name must not be kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,6 +93,27 @@ fn scrub_request(request: &mut String, subjects: &ErasedSubjects) -> bool {
     std::mem::replace(request, left) != *request
 }
 
-fn is_among(name: &str, subjects: &ErasedSubjects) -> bool {
-    !subjects.is_empty() && subjects.contains(&SubjectDigest::of(name))
+/// Whether a text names one of the subjects: also as the prefix of what is below it, or with
+/// decomposed letters, as a query finds it.
+fn is_among(text: &str, subjects: &ErasedSubjects) -> bool {
+    let is_erased = |name: &str| subjects.contains(&SubjectDigest::of(name));
+    let mut names = [text].into_iter().chain(text.strip_suffix(SEPARATORS));
+    !subjects.is_empty()
+        && names.any(|name| is_erased(name) || (!name.is_ascii() && is_erased(&composed(name))))
+}
+
+#[test]
+fn a_subject_is_taken_out_as_a_prefix_and_in_another_spelling() {
+    let erased = [SubjectDigest::of("hr://zoë")].into();
+    for (parameter, is_scrubbed) in [
+        ("prefix=hr%3A%2F%2Fzo%C3%AB%2F", true),
+        ("prefix=hr://zo%C3%AB%23", true),
+        ("subject=hr://zoe%CC%88", true),
+        ("prefix=hr://zo%C3%ABy/", false),
+        ("prefix=hr://", false),
+    ] {
+        let mut request = format!("/v1/query?{parameter}");
+        scrub_request(&mut request, &erased);
+        assert_eq!(request == "/v1/query?subject=*", is_scrubbed, "{parameter}");
+    }
 }
