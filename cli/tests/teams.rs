@@ -283,3 +283,23 @@ fn a_team_audits_commands_on_its_subjects_without_the_claims_of_another() {
     assert!(node.get("a", &probe).contains(r#"[],"cursor":null"#));
     assert!(node.done("a", "audit").contains("withheld"));
 }
+
+#[test]
+fn a_team_lists_only_aliases_of_the_predicates_that_it_uses() {
+    let node = SharedNode::start();
+    let curator = node.id("root", "keygen");
+    node.done("root", &format!("curator add {curator}"));
+    node.done("root", &format!("assert {ADA} grade 3"));
+    node.done("root", &format!("assert {BOB} payoff 9"));
+    for pair in ["grade level", "level rank", "payoff severance"] {
+        node.done("root", &format!("alias add {pair} --predicate"));
+    }
+    let listed = |who: &str, limit: usize| {
+        let page = node.get(who, &format!("/v1/aliases?limit={limit}"));
+        assert!(page.contains(r#""cursor":null"#), "{page}");
+        ["grade", "rank", "payoff"].map(|name| page.contains(name))
+    };
+    assert_eq!(listed("root", 3), [true; 3]);
+    assert_eq!(listed("a", 2), [true, true, false]);
+    assert_eq!(listed("ab", 1), [false, false, true]);
+}

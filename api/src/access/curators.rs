@@ -4,9 +4,7 @@
 //! it may write on all of those subjects, or if the record would do the same without a curator.
 
 use super::guard::GuardedDatabase;
-use crate::database::{
-    AliasPlan, CountingAlias, DefinedPredicate, GoldPage, RecordError, SubmitError,
-};
+use crate::database::{DefinedPredicate, GoldPage, RecordError, SubmitError};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::admin::{DatedRuling, LearningMode, LearningOrder};
@@ -63,21 +61,6 @@ impl GuardedDatabase<'_> {
         let on = scopes.find(|scope| !scope.is_empty() && reads.includes(scope));
         let on = on.unwrap_or(reads).clone();
         Ok(self.database.predicates(on).await?)
-    }
-
-    /// As [`crate::database::DatabaseReads::aliases`], between subjects that the key may read.
-    pub(crate) async fn aliases(
-        self,
-        after: Option<RecordId>,
-        limit: usize,
-    ) -> Result<Vec<CountingAlias>, RequestFault> {
-        let within = self.reads()?.clone();
-        let plan = AliasPlan {
-            after,
-            limit,
-            within,
-        };
-        Ok(self.database.aliases(plan).await?)
     }
 
     /// As [`crate::database::DatabaseReads::gold_standards`]. For a `judge` only those

@@ -12,7 +12,8 @@ use axum::extract::RawQuery;
 /// List the aliases of subjects and of predicates.
 ///
 /// Anybody may sign an alias; it is listed if a curator did, and until it is retracted. A key with
-/// prefixes sees an alias of subjects only if it may read both.
+/// prefixes sees an alias of subjects only if it may read both, and one of predicates only if it
+/// may read a claim under one of their names.
 #[utoipa::path(
     get, path = "/v1/aliases", tag = "read", params(AliasesQuery),
     responses((status = 200, description = "One page of aliases.", body = Aliases), QueryProblems),

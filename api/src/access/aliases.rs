@@ -1,0 +1,63 @@
+//! The aliases that a key with prefixes may list: those that bear on answers which it may read.
+
+use super::guard::GuardedDatabase;
+use crate::database::{AliasPlan, AliasedNames, CountingAlias, QueryPlan, ValidAt};
+use crate::problem::RequestFault;
+use api_types::access::SubjectScope;
+use model::RecordId;
+use model::lens::Rule;
+use model::record::Predicate;
+
+impl GuardedDatabase<'_> {
+    /// As [`crate::database::DatabaseReads::aliases`]. Cost, for a key with prefixes: a query for
+    /// each alias of predicates.
+    pub(crate) async fn aliases(
+        self,
+        after: Option<RecordId>,
+        limit: usize,
+    ) -> Result<Vec<CountingAlias>, RequestFault> {
+        let mut plan = AliasPlan {
+            after,
+            limit,
+            within: self.reads()?.clone(),
+        };
+        if plan.within == SubjectScope::Every {
+            return Ok(self.database.aliases(plan).await?);
+        }
+        // A page is filled, since the cursor of a short one would be the id of a hidden alias.
+        let mut shown = Vec::new();
+        loop {
+            let listed = self.database.aliases(plan.clone()).await?;
+            let is_last = listed.len() < limit;
+            for alias in listed {
+                plan.after = Some(alias.id);
+                let is_shown = match &alias.names {
+                    AliasedNames::Subjects(..) => true,
+                    AliasedNames::Predicates(_, to) => self.reads_claims_with(to).await?,
+                };
+                shown.extend(is_shown.then_some(alias));
+                if shown.len() == limit {
+                    break;
+                }
+            }
+            if is_last || shown.len() == limit {
+                return Ok(shown);
+            }
+        }
+    }
+
+    /// Whether the key may read a claim with this predicate, under any of its names.
+    async fn reads_claims_with(self, predicate: &Predicate) -> Result<bool, RequestFault> {
+        let mut plan = QueryPlan::every(Rule::None.into()).unrelayed();
+        plan.selection.predicate = Some(predicate.clone());
+        plan.selection.follow_aliases = true;
+        plan.valid_at = ValidAt::Any;
+        loop {
+            let page = Box::pin(self.query(plan.clone())).await?;
+            if !page.answers.is_empty() || page.next.is_none() {
+                return Ok(!page.answers.is_empty());
+            }
+            plan.after = page.next;
+        }
+    }
+}
