@@ -389,6 +389,17 @@ fn a_closed_node_comes_back_closed_from_encrypted_backups_beside_those_of_anothe
     assert_eq!([kept, erased, only_tested].map(status), [200, 410, 404]);
     let open = [&place, &new, &path("live")].map(|folder| open_to_others(folder));
     assert_eq!(open.concat(), [] as [PathBuf; 0]);
+
+    // The key of the lost cluster is needed only until its successor has made a backup.
+    server.kill();
+    let new_key = path("new-backup.key");
+    stemedb(&["keygen", "--backup", "--out", &new_key], true);
+    let verify = ["verify", "--backup", &place, flags[2], &new_key];
+    stemedb(&verify, false);
+    let server = NodeServer::start(new.as_ref(), &[flags[0], &place, flags[2], &new_key]);
+    done(&server, &as_root, &["backup"]);
+    let said = String::from_utf8(stemedb(&verify, true).0.stdout).unwrap();
+    assert!(said.contains("1 former nodes"), "{said}");
 }
 
 #[test]

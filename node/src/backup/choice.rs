@@ -103,6 +103,14 @@ pub(crate) fn accept(
     }
 }
 
+/// Whether a restore does without a backup, unless it is named: its cluster has a successor, or has
+/// removed its node.
+pub(super) fn is_dispensable(backup: &FoundBackup, found: &[FoundBackup]) -> bool {
+    let mut clusters = found.iter().filter_map(|it| it.control.cluster.as_ref());
+    is_succeeded(backup, cluster_of(backup, found), found)
+        || clusters.any(|cluster| cluster.removed.contains(&backup.node))
+}
+
 /// The cluster that a backup names, or else the one that names its node.
 fn cluster_of<'f>(backup: &'f FoundBackup, found: &'f [FoundBackup]) -> Option<&'f str> {
     let knows_it = |other: &&FoundBackup| {

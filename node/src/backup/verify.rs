@@ -1,7 +1,9 @@
 //! Checks backups in place, without restoring them.
 
-use super::repository::{pieces, snapshots};
-use super::{BackupKeys, BackupRepository};
+use super::choice::is_dispensable;
+use super::fetch::find_all;
+use super::repository::pieces;
+use super::{BackupKeys, BackupRepository, RepositoryError};
 use crate::failure::NodeFailure;
 use host::chain;
 
@@ -15,23 +17,23 @@ pub struct VerifyReport {
 }
 
 /// Reads the newest backup of each node and checks every piece against its hash. Damaged objects
-/// are reported by name.
+/// are reported by name. A backup under another key is only counted if a restore does without it.
 ///
 /// # Errors
 ///
 /// [`NodeFailure::Failed`] if there is no backup, or the repository cannot be read.
 pub(crate) async fn verify(address: &str, keys: BackupKeys) -> Result<VerifyReport, NodeFailure> {
-    let failed =
-        |error: super::RepositoryError| NodeFailure::of("cannot verify the backup", &error);
+    let failed = |error: RepositoryError| NodeFailure::of("cannot verify the backup", &error);
     let repository = BackupRepository::existing(address, keys).map_err(failed)?;
     let mut nodes = 0;
     let mut read = 0;
     let mut bytes = 0;
     let mut records = 0;
+    let mut left_out = 0;
     let mut problems = Vec::new();
+    let newest = find_all(&repository).await.map_err(failed)?;
     for node in &repository.nodes().await.map_err(failed)? {
-        let names = repository.list(&snapshots(node)).await.map_err(failed)?;
-        let Some(name) = names.last() else {
+        let Some(backup) = newest.iter().find(|backup| backup.node == *node) else {
             if !repository
                 .list(&pieces(node))
                 .await
@@ -45,8 +47,12 @@ pub(crate) async fn verify(address: &str, keys: BackupKeys) -> Result<VerifyRepo
             continue;
         };
         nodes += 1;
-        let snapshot = match repository.snapshot(node, name).await {
+        let snapshot = match repository.snapshot(node, &backup.name).await {
             Ok(snapshot) => snapshot,
+            Err(RepositoryError::Encrypted { .. }) if is_dispensable(backup, &newest) => {
+                left_out += 1;
+                continue;
+            }
             Err(error) => {
                 problems.push(chain(&error));
                 continue;
@@ -68,11 +74,14 @@ pub(crate) async fn verify(address: &str, keys: BackupKeys) -> Result<VerifyRepo
             "there is no backup in {address}"
         )));
     }
-    let counts = vec![
-        ("nodes", nodes),
+    let mut counts = vec![
+        ("nodes", nodes - left_out),
         ("records", records),
         ("pieces", read),
         ("bytes", bytes),
     ];
+    if left_out > 0 {
+        counts.push(("former nodes under another key, not checked", left_out));
+    }
     Ok(VerifyReport { counts, problems })
 }
