@@ -141,6 +141,11 @@ pub(crate) fn start_text_index(
         reader: local.reader.clone(),
         clock: Arc::clone(&world.clock),
         folder,
+        reserve: DiskReserve::new(
+            Arc::clone(&world.disk),
+            vec![settings.data_dir.clone()],
+            settings.disk_free_bytes_min,
+        ),
         stored: local.state.watch_stored(),
         stop,
     };

@@ -6,6 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use storage::disk::Disk;
 
+/// With less free, an index may not get its next write onto the disk.
+const LAST_BYTES: u64 = 16 << 20;
+
 /// How much must be free, and where.
 #[derive(Debug)]
 pub(crate) struct DiskReserve {
@@ -27,10 +30,19 @@ impl DiskReserve {
     /// Whether less is free. If the system does not answer, it counts as enough: the write itself
     /// will fail. Cost: a system call for each folder.
     pub(crate) fn is_short(&self) -> bool {
+        self.has_less_than(self.free_bytes_min)
+    }
+
+    /// Whether the reserve itself is nearly gone, so that work which may draw on it has to wait.
+    pub(crate) fn is_used_up(&self) -> bool {
+        self.has_less_than(self.free_bytes_min.min(LAST_BYTES))
+    }
+
+    fn has_less_than(&self, bytes: u64) -> bool {
         self.folders.iter().any(|folder| {
             self.disk
                 .room(folder)
-                .is_ok_and(|room| room.free_bytes < self.free_bytes_min)
+                .is_ok_and(|room| room.free_bytes < bytes)
         })
     }
 }

@@ -1,7 +1,9 @@
 //! Keeps the text index up to date: takes over that of the last start, makes a new one where none
 //! can go on, and adds what is new once a second. It commits when a search misses claims, or when
 //! the writes pause: each commit makes a segment, which is merged again and again.
+//! On a full disk it writes nothing, and the last commit answers.
 
+use crate::store::reserve::DiskReserve;
 use crate::store::text_index::{IndexedClaims, TextIndex, TextIndexState};
 use crate::store::text_tail::{FollowingIndex, IndexFailure};
 use ::cluster::throttle::BackgroundWork;
@@ -40,6 +42,8 @@ pub(crate) struct TextIndexWorker {
     pub(crate) clock: Arc<dyn NodeClock>,
     /// No other task writes there. Each index has a numbered folder in it.
     pub(crate) folder: PathBuf,
+    /// Of the disk of that folder.
+    pub(crate) reserve: DiskReserve,
     /// Signals whenever a record was stored.
     pub(crate) stored: watch::Receiver<LogPosition>,
     pub(crate) stop: watch::Receiver<bool>,
@@ -56,6 +60,8 @@ struct FollowedIndexes {
     is_tidy: bool,
     /// How many more steps may defer their commit.
     deferrals_left: u8,
+    /// How many erasures the commit that answers reflects.
+    erased: u64,
 }
 
 impl TextIndexWorker {
@@ -77,7 +83,9 @@ impl TextIndexWorker {
                 Err(error) => Some(self.give_up(&mut indexes, &error)),
             };
             let took = self.clock.monotonic().saturating_sub(began);
-            if took < QUICK_STEP_MAX && indexes.whole.is_some() {
+            if self.waits_for_room(&indexes) {
+                self.index.is_lagging.store(true, Ordering::Relaxed);
+            } else if took < QUICK_STEP_MAX && indexes.whole.is_some() {
                 self.index.is_lagging.store(false, Ordering::Relaxed);
             }
             let (stored, wanted) = (&mut self.stored, &self.index.wanted);
@@ -107,11 +115,18 @@ impl TextIndexWorker {
         let erased = self.reader.counts().erased;
         if indexes.made.is_none() {
             self.take_over(indexes)?;
+            indexes.erased = erased;
+        }
+        if self.waits_for_room(indexes) {
+            return Ok(Some(FOLLOW_EVERY));
         }
         let mut is_swept = true;
         if let Some(whole) = &mut indexes.whole {
             let is_missed = self.index.is_missed.swap(false, Ordering::Relaxed);
             let is_committed = self.follow(whole, !is_missed && indexes.deferrals_left > 0)?;
+            if is_committed {
+                indexes.erased = erased;
+            }
             is_swept = is_committed && whole.index.sweep()?;
             indexes.deferrals_left = match is_committed {
                 true => DEFERRED_STEPS_MAX,
@@ -159,7 +174,15 @@ impl TextIndexWorker {
         self.follow(&mut next, false)?;
         tracing::info!(records = next.records, "the text index is complete");
         (indexes.whole, indexes.is_tidy) = (Some(next), false);
+        indexes.erased = erased;
         Ok(Some(Duration::ZERO))
+    }
+
+    /// Whether the index stays as it is, since the disk is full. An erasure does not wait.
+    fn waits_for_room(&self, indexes: &FollowedIndexes) -> bool {
+        indexes.whole.is_some()
+            && indexes.erased == self.reader.counts().erased
+            && self.reserve.is_used_up()
     }
 
     /// Goes on with the last index that an earlier start completed, if that fits the store.
@@ -179,6 +202,9 @@ impl TextIndexWorker {
                 self.publish(whole, 0);
                 break;
             }
+        }
+        if indexes.whole.is_none() {
+            self.index.state.send_replace(TextIndexState::Filling(0));
         }
         indexes.made = Some(numbers.last().copied().unwrap_or(0));
         Ok(())
@@ -212,6 +238,13 @@ impl TextIndexWorker {
 
     /// Drops the indexes and reports why. Returns how long to wait before another is made.
     fn give_up(&self, indexes: &mut FollowedIndexes, failure: &IndexFailure) -> Duration {
+        // The disk filled up during a step. The last commit is whole, and is taken over again.
+        if matches!(failure, IndexFailure::Search(_)) && self.waits_for_room(indexes) {
+            let error = failure as &dyn std::error::Error;
+            tracing::warn!(error, "the text index waits for room on its disk");
+            *indexes = FollowedIndexes::default();
+            return LOOK_EVERY;
+        }
         self.index.state.send_replace(TextIndexState::Filling(0));
         self.index.swept.send_replace(0); // a rebuilt store counts anew
         *indexes = FollowedIndexes {
@@ -256,33 +289,66 @@ mod tests {
     use super::*;
     use crate::read::answer_cache::tests::{WALL_MS, WrittenChange, open, record};
     use host::clock::SystemClock;
+    use storage::disk::{Disk as _, MemoryDisk};
+
+    const CLAIM: WrittenChange = WrittenChange::Claim {
+        author: 1,
+        subject: 0,
+        value: 0,
+        rests: false,
+        of_epoch: false,
+        follows: false,
+    };
+
+    /// A worker that takes the room on `disk` for that of its folder.
+    fn worker(reader: StoreReader, folder: &Path, disk: &MemoryDisk) -> TextIndexWorker {
+        disk.make_dirs(Path::new("/data")).unwrap();
+        TextIndexWorker {
+            index: Arc::new(TextIndex::new(true)),
+            reader,
+            clock: Arc::new(SystemClock::start()),
+            folder: folder.to_owned(),
+            reserve: DiskReserve::new(Arc::new(disk.clone()), vec!["/data".into()], 1),
+            stored: watch::channel(LogPosition::START).1,
+            stop: watch::channel(false).1,
+        }
+    }
+
+    #[test]
+    fn the_last_commit_answers_while_the_disk_is_full() {
+        let folder = tempfile::tempdir().unwrap();
+        let disk = MemoryDisk::new();
+        let (mut writer, reader) = open();
+        let worker = worker(reader, folder.path(), &disk);
+        let found = || worker.index.claims().unwrap().finder.documents();
+        let mut indexes = FollowedIndexes::default();
+        for number in 1..=2 {
+            let claim = record(CLAIM, number, &[]);
+            writer.append(Vec::from_iter(claim), WALL_MS).unwrap();
+            worker.step(&mut indexes).unwrap();
+            disk.set_capacity(Some(0));
+        }
+        let failure = SearchError::from(io::Error::from(io::ErrorKind::StorageFull));
+        worker.give_up(&mut indexes, &failure.into());
+        assert_eq!(found(), 1);
+        for (capacity, expected) in [(Some(0), 1), (None, 2)] {
+            disk.set_capacity(capacity);
+            worker.step(&mut indexes).unwrap();
+            assert_eq!(found(), expected);
+        }
+    }
 
     #[tokio::test]
     async fn steady_writes_are_committed_for_a_search_after_a_pause_or_at_the_limit() {
         let folder = tempfile::tempdir().unwrap();
         let (mut writer, reader) = open();
-        let worker = TextIndexWorker {
-            index: Arc::new(TextIndex::new(true)),
-            reader,
-            clock: Arc::new(SystemClock::start()),
-            folder: folder.path().to_owned(),
-            stored: watch::channel(LogPosition::START).1,
-            stop: watch::channel(false).1,
-        };
+        let worker = worker(reader, folder.path(), &MemoryDisk::new());
         let mut indexes = FollowedIndexes::default();
         let mut written = 0;
         // Returns how many claims searches find afterwards.
         let mut step = |writes: bool| {
-            let claim = WrittenChange::Claim {
-                author: 1,
-                subject: 0,
-                value: 0,
-                rests: false,
-                of_epoch: false,
-                follows: false,
-            };
             written += 1;
-            let claim = record(claim, written, &[]).filter(|_| writes);
+            let claim = record(CLAIM, written, &[]).filter(|_| writes);
             writer.append(Vec::from_iter(claim), WALL_MS).unwrap();
             worker.step(&mut indexes).unwrap();
             worker.index.claims().unwrap().finder.documents()

@@ -312,11 +312,14 @@ impl StoreWriterTask {
             return;
         }
         let (hints, replies): (Vec<_>, Vec<_>) = discharges.into_iter().unzip();
-        let discharged = self
-            .appender
-            .discharge(hints.into_iter().flatten().collect());
-        self.note(discharged.as_ref().err());
-        let discharged = discharged.map(drop).map_err(|error| refused(&error));
+        // An index that meets the end of its disk answers no more queries.
+        let discharged = if self.reserve.is_used_up() {
+            Err(SubmitError::DiskFull)
+        } else {
+            let discharged = self.appender.discharge(hints.concat());
+            self.note(discharged.as_ref().err());
+            discharged.map(drop).map_err(|error| refused(&error))
+        };
         self.workers.settle().await;
         for reply in replies {
             reply.send(discharged.clone()).ok(); // without a caller they are forgotten too

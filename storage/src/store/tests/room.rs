@@ -143,7 +143,7 @@ fn a_kill_while_a_file_is_replaced_leaves_nothing_that_the_next_start_needs() {
 #[test]
 fn an_index_without_room_answers_by_id_and_catches_up_when_there_is_some() {
     for sulks in [false, true] {
-        let world = TestStore::new();
+        let mut world = TestStore::new();
         let (mut appender, reader, _) = world.open();
         let full = Arc::new(AtomicBool::new(false));
         let inner = IndexEngine::Memory
@@ -167,6 +167,11 @@ fn an_index_without_room_answers_by_id_and_catches_up_when_there_is_some() {
             &appender.append(records(0..3), world.wall_ms).unwrap(),
         );
         full.store(true, Ordering::SeqCst);
+        let before = reader.applied();
+        world.wall_ms += 120_000;
+        appender.keep_time(world.wall_ms).unwrap();
+        assert!(reader.applied() > before, "a ceiling needs no room there");
+        assert_eq!(reader.state(), StoreState::Ready);
         assert!(matches!(
             appender.append(records(3..6), world.wall_ms),
             Err(AppendError::Index(_))

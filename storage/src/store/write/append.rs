@@ -239,6 +239,14 @@ impl StoreWriter {
         };
         let end = self.log.end();
         let applied_before = writer.summary.postings;
+        // A ceiling changes no entry, and ceilings go on when the disk is full. To note only the
+        // new position there would stop the engine, and all queries with it.
+        if matches!(frames, [Frame::Ceiling { .. }]) && end.segment == applied_before.segment {
+            writer.summary.ids = end;
+            writer.summary.postings = end;
+            shared.publish(&writer.summary);
+            return Ok(());
+        }
         let mut rewrites = 0;
         let mut discharges = 0;
         let mut concerned = Vec::new();
