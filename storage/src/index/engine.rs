@@ -88,7 +88,7 @@ pub struct IndexSettings {
     /// How many changes wait in memory for their pages in sled, at some 200 bytes each; up to four
     /// times as many in a large index. Default 100,000.
     pub sled_memtable_entries: usize,
-    /// How often sled writes unflushed changes by itself: milliseconds. Default 500, sled's own.
+    /// How long after a change sled's file is synced, in milliseconds. Default 500.
     /// `None`: never, so that the state after a kill depends on no clock.
     pub sled_flush_ms: Option<u64>,
 }

@@ -7,10 +7,11 @@
 //! came since the last round. The memtable grows with the number of pages, so that as many changes
 //! still share a write.
 //!
-//! sled writes to disk on [`Index::flush`] and each `sled_flush_ms`, never on each batch: entries
-//! lost in a crash are replayed from the log.
+//! sled writes to disk on [`Index::flush`] and `sled_flush_ms` after a change, never on each
+//! batch: entries lost in a crash are replayed from the log.
 
 mod block;
+mod flusher;
 mod journal;
 mod page;
 
@@ -19,6 +20,7 @@ mod tests;
 
 use super::guard::guarded;
 use super::{EntryVisitor, Index, IndexBatch, IndexEngine, IndexError, IndexSettings, scan_start};
+use flusher::DelayedFlusher;
 use journal::IndexJournal;
 use page::IndexPage;
 use std::fs::File;
@@ -26,6 +28,7 @@ use std::io;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::time::Duration;
 
 /// The file in sled's folder that it locks.
 const FILE: &str = "db";
@@ -53,7 +56,8 @@ const VISITS_PER_LOCK: usize = 256;
 /// can be opened again.
 #[derive(Debug)]
 pub(super) struct SledIndex {
-    /// Dropped first, as is `_database`.
+    /// Dropped first, as are `tree` and `_database`.
+    flusher: Option<DelayedFlusher>,
     tree: ::sled::Tree,
     _database: ::sled::Db,
     page_bytes_max: usize,
@@ -94,12 +98,15 @@ impl SledIndex {
             .path(folder)
             .cache_capacity(settings.cache_bytes)
             .segment_size(settings.sled_segment_bytes)
-            .flush_every_ms(settings.sled_flush_ms);
+            .flush_every_ms(None);
         guarded(IndexEngine::Sled, "open", || {
             let database = config.open().map_err(plain)?;
             let tree = database.open_tree(TREE).map_err(plain)?;
             let (journal, memtable) = IndexJournal::replay(&tree)?;
+            let delay = settings.sled_flush_ms.map(Duration::from_millis);
+            let flusher = delay.map(|delay| start_flusher(tree.clone(), folder, delay));
             Ok::<_, io::Error>(Self {
+                flusher: flusher.transpose()?,
                 tree,
                 _database: database,
                 page_bytes_max: (settings.sled_segment_bytes / PAGES_PER_SEGMENT).max(1),
@@ -125,6 +132,9 @@ impl SledIndex {
         }
         while self.memtable().len() > writer.memtable_capacity {
             self.sweep(&mut writer)?;
+        }
+        if let Some(flusher) = &self.flusher {
+            flusher.note_change();
         }
         Ok(())
     }
@@ -244,6 +254,18 @@ impl Index for SledIndex {
         })
         .map(|_bytes| ())
     }
+}
+
+fn start_flusher(tree: ::sled::Tree, folder: &Path, delay: Duration) -> io::Result<DelayedFlusher> {
+    let file = File::open(folder.join(FILE))?;
+    DelayedFlusher::start(delay, move || {
+        // sled's flush alone syncs ranges of the file, and not its length.
+        let flush = || tree.flush().map_err(plain).and_then(|_| file.sync_all());
+        if let Err(error) = guarded(IndexEngine::Sled, "flush", flush) {
+            let error = &error as &dyn std::error::Error;
+            tracing::warn!(error, "the latest changes of the index are not on its disk");
+        }
+    })
 }
 
 /// The least key after `key`.
