@@ -14,7 +14,9 @@ from pathlib import Path
 
 from release import ROOT, Release, fail, output, put
 
-LINE = re.compile(r"(?P<depth>\d+)(?P<name>\S+) v(?P<version>[^ |]+)[^|]*\|(?P<licence>.*)")
+LINE = re.compile(
+    r"(?P<depth>\d+)(?P<name>\S+) v(?P<version>[^ |]+)(?P<folder> \(/)?[^|]*\|(?P<licence>.*)"
+)
 NOTICES = re.compile(r"licen[sc]e|copying|copyright|notice", re.IGNORECASE)
 
 
@@ -23,11 +25,14 @@ class Crate:
     name: str
     version: str
     licence: str
+    is_ours: bool
     needs: set[str] = field(default_factory=set)
 
     @property
     def purl(self) -> str:
-        return f"pkg:cargo/{self.name}@{self.version.replace('+', '%2B')}"
+        # `pkg:cargo/api` would be a stranger's crate in the public registry, with its advisories.
+        kind = "generic/stemedb" if self.is_ours else "cargo"
+        return f"pkg:{kind}/{self.name}@{self.version.replace('+', '%2B')}"
 
 
 def sbom(release: Release) -> Path:
@@ -35,6 +40,9 @@ def sbom(release: Release) -> Path:
     locked = tomllib.loads((ROOT / "Cargo.lock").read_text())["package"]
     sums = {(it["name"], it["version"]): it.get("checksum") for it in locked}
     program, *libraries = linked()
+    for crate in linked():
+        if crate.purl.startswith("pkg:cargo/") != bool(sums[crate.name, crate.version]):
+            fail(f"{crate.purl} and Cargo.lock disagree on whether it comes from the registry")
     digest = hashlib.sha256(release.program.read_bytes()).hexdigest()
     document = {
         "bomFormat": "CycloneDX",
@@ -90,7 +98,7 @@ def linked() -> list[Crate]:
         found = LINE.fullmatch(line.removesuffix(" (*)")) or fail(f"cargo tree says: {line}")
         # Old crates write `MIT/Apache-2.0`, which is no SPDX expression.
         licence = re.sub(r"\s*/\s*", " OR ", found["licence"])
-        crate = Crate(found["name"], found["version"], licence)
+        crate = Crate(found["name"], found["version"], licence, is_ours=bool(found["folder"]))
         del path[int(found["depth"]) :]
         if path:
             path[-1].needs.add(crate.purl)
@@ -103,6 +111,7 @@ def component(crate: Crate, kind: str, sha256: str | None) -> dict[str, object]:
     return {
         "type": kind,
         "bom-ref": crate.purl,
+        **({"group": "stemedb"} if crate.is_ours else {}),
         "name": crate.name,
         "version": crate.version,
         "purl": crate.purl,
