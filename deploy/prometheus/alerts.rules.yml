@@ -55,16 +55,26 @@ groups:
           runbook: '{{ $externalLabels.runbooks }}/lost-quorum.md'
 
       # The delay allows for a restart, which takes seconds, or a reboot, which takes two minutes.
+      # A pending pod has no address, and so no `up`. It shows when a node misses a member, and
+      # knows of more nodes than Prometheus has targets.
       - alert: StemeDBNodeDown
         expr: |
-          (up{job="stemedb"} == 0 or stemedb_ready == 0)
-          unless on (instance) stemedb_findings{code="zone_cut_off"}
+          (
+            (up{job="stemedb"} == 0 or stemedb_ready == 0)
+            unless on (instance) stemedb_findings{code="zone_cut_off"}
+            or max(
+              count by (instance) (stemedb_findings{code=~"node_down|node_unheard"})
+              + on (instance) stemedb_members{state="alive"} + 1
+            ) > count(up{job="stemedb"})
+          )
           unless on () ALERTS{alertname="StemeDBNoLeader", alertstate="firing"}
         for: 3m
         labels:
           severity: page
         annotations:
-          summary: '{{ $labels.instance }} is down or not ready'
+          summary: >-
+            {{ or $labels.instance "A node without an address, such as a pending pod," }}
+            is down or not ready
           impact: >-
             The others answer for it. Some records have one copy less, and another failure may stop
             writes.

@@ -86,6 +86,64 @@ tests:
         eval_time: 8m
         exp_alerts: []
 
+  - name: a pod is pending, so its target is gone
+    interval: 15s
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x40
+      - series: 'up{job="stemedb", instance="node-2"}'
+        values: 1x40
+      - series: 'up{job="stemedb", instance="node-3"}'
+        values: 1x3 stale
+      - series: 'stemedb_members{instance="node-1", state="alive"}'
+        values: 2x3 1x36
+      - series: 'stemedb_findings{instance="node-1", code="node_down", node="c3"}'
+        values: _x4 1x36
+    alert_rule_test:
+      - alertname: StemeDBNodeDown
+        eval_time: 3m
+        exp_alerts: []
+      - alertname: StemeDBNodeDown
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: page }
+            exp_annotations:
+              summary: A node without an address, such as a pending pod, is down or not ready
+              impact: >-
+                The others answer for it. Some records have one copy less, and another failure may
+                stop writes.
+              runbook: docs/runbooks/server-wont-start.md
+
+  - name: a node that both Prometheus and its peers miss raises one alert
+    interval: 15s
+    external_labels: { runbooks: docs/runbooks }
+    input_series:
+      - series: 'up{job="stemedb", instance="node-1"}'
+        values: 1x40
+      - series: 'up{job="stemedb", instance="node-2"}'
+        values: 1x40
+      - series: 'up{job="stemedb", instance="node-3"}'
+        values: 1x3 0x36
+      - series: 'stemedb_members{instance="node-1", state="alive"}'
+        values: 2x3 1x36
+      - series: 'stemedb_findings{instance="node-1", code="node_down", node="c3"}'
+        values: _x4 1x36
+    alert_rule_test:
+      - alertname: StemeDBNodeDown
+        eval_time: 3m
+        exp_alerts: []
+      - alertname: StemeDBNodeDown
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { instance: node-3, job: stemedb, severity: page }
+            exp_annotations:
+              summary: node-3 is down or not ready
+              impact: >-
+                The others answer for it. Some records have one copy less, and another failure may
+                stop writes.
+              runbook: docs/runbooks/server-wont-start.md
+
   - name: a node is rebooted, which takes two minutes; later it stays away
     interval: 15s
     external_labels: { runbooks: docs/runbooks }
