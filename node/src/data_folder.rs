@@ -12,6 +12,8 @@ pub(crate) const FETCHED_BACKUPS: &str = "restoring";
 pub(crate) const NEXT_START: &str = "next-start";
 /// The folder with the files of the node that was here before.
 pub(crate) const SET_ASIDE: &str = "set-aside";
+/// What outlasts a node. The Helm chart keeps the keys of commands in `signing-keys`.
+const LASTING: [&str; 3] = [NEXT_START, SET_ASIDE, "signing-keys"];
 
 /// What a node keeps besides its log and its index. Its identity comes last, so a deletion that was
 /// interrupted can be repeated.
@@ -59,7 +61,7 @@ pub(crate) fn contents(folder: &Path) -> io::Result<Vec<OsString>> {
     };
     let names = entries.map(|entry| Ok(entry?.file_name()));
     let mut names = names.collect::<io::Result<Vec<_>>>()?;
-    names.retain(|name| !host::is_system_file(name) && name != NEXT_START && name != SET_ASIDE);
+    names.retain(|name| !host::is_system_file(name) && LASTING.iter().all(|it| name != it));
     Ok(names)
 }
 

@@ -2,9 +2,11 @@
 """Lints the Helm chart, renders it with several sets of values, and checks the result.
 
 It needs `helm` and no cluster, and takes a few seconds. run.py tries the chart in a real one.
+With UPDATE_EXPECT=1 it renews the chart's copies of the rules and dashboards.
 """
 
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -81,6 +83,7 @@ REFUSED: dict[str, Json] = {
 def main() -> None:
     if not shutil.which("helm"):
         sys.exit("there is no helm; conda-forge has it as kubernetes-helm")
+    check_copies()
     default, everything, least = map(checked, ({}, EVERYTHING, LEAST))
     check_versions(default)
     check_scaling(default)
@@ -95,6 +98,20 @@ def main() -> None:
         done = helm("template", CHART, "--values", "-", stdin=json.dumps(values), check=False)
         assert done.returncode != 0 and word in done.stderr, f"{values}: {done.stderr}"
     print(f"the chart renders {len(default)} objects by default, and {len(everything)} at most")
+
+
+def check_copies() -> None:
+    """The chart's folder is complete by itself: Flux leaves symbolic links out of a Git source."""
+    links = [path for path in CHART.rglob("*") if path.is_symlink()]
+    assert not links, links
+    for folder, pattern in (("prometheus", "*.rules.yml"), ("grafana", "dashboards/*.json")):
+        sources = ROOT / "deploy" / folder
+        for source in sources.glob(pattern):
+            copy = CHART / "files" / source.relative_to(sources)
+            if os.environ.get("UPDATE_EXPECT"):
+                shutil.copyfile(source, copy)
+            if not copy.exists() or copy.read_bytes() != source.read_bytes():
+                sys.exit(f"{copy} differs from {source}: run `UPDATE_EXPECT=1 just chart`")
 
 
 def checked(values: Json) -> Objects:
@@ -133,7 +150,7 @@ def check_pod(pod: Json) -> None:
     assert len(names) == len(set(names)), names
     mounts = [f"{mount['mountPath']}/" for mount in container.get("volumeMounts", [])]
     for variable in container.get("env", []):
-        if variable["name"].endswith(("_FILE", "_CA")):
+        if variable["name"].endswith(("_FILE", "_CA", "_KEY_DIR")):
             assert variable["value"].startswith(tuple(mounts)), variable
 
 
@@ -200,8 +217,8 @@ def check_network(default: Objects, everything: Objects) -> None:
     assert ADMIN_PORT not in ports(rules(default, "ingress"))
     assert ADMIN_PORT in ports(rules(everything, "ingress"))
     assert all(rule["from"] for rule in rules(everything, "ingress"))
-    assert ports(rules(default, "egress")) == {53, 443, 6443, 8443}
-    assert ports(rules(everything, "egress")) == {53, 443, 6443, 8443, 9000, 80}
+    assert ports(rules(default, "egress")) == {53, 5353, 443, 6443, 8443}
+    assert ports(rules(everything, "egress")) == {53, 5353, 443, 6443, 8443, 9000, 80}
 
 
 def check_monitoring(objects: Objects) -> None:

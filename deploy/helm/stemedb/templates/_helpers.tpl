@@ -114,6 +114,9 @@ resources:
 - ports:
     - {protocol: UDP, port: 53}
     - {protocol: TCP, port: 53}
+    {{- /* A policy sees the port of the pod behind the Service, which for OpenShift is this. */}}
+    - {protocol: UDP, port: 5353}
+    - {protocol: TCP, port: 5353}
     {{- range uniq $ports }}
     - {protocol: TCP, port: {{ . }}}
     {{- end }}

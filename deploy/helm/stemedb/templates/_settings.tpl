@@ -5,6 +5,10 @@ replicas, or scaling would restart every node.
 {{- define "stemedb.settings" -}}
 {{- $name := include "stemedb.name" . -}}
 STEMEDB_DATA_DIR: /var/lib/stemedb
+# For commands in the pod, whose root is read-only. An emptyDir would hold up `kubectl drain`.
+STEMEDB_KEY_DIR: /var/lib/stemedb/signing-keys
+TMPDIR: /dev/shm
+# A node reads these as [::] if its pod's address is IPv6.
 STEMEDB_BIND_ADDR: 0.0.0.0:18180
 STEMEDB_ADMIN_ADDR: 0.0.0.0:18181
 STEMEDB_RPC_ADDR: 0.0.0.0:18182
