@@ -33,6 +33,8 @@ struct WorkCosts {
     /// Memory of a node that holds nothing, and of each record, in bytes.
     memory_base: f64,
     memory_record: f64,
+    /// What buffers, caches and the text index add at the peak of an import.
+    memory_indexing: f64,
     /// What a record takes in the log and in the index besides its canonical bytes.
     log_record: f64,
     index_record: f64,
@@ -51,6 +53,7 @@ const MEASURED: WorkCosts = WorkCosts {
     query_us: 115.0,
     memory_base: 60.0 * MIB,
     memory_record: 110.0,
+    memory_indexing: 220.0 * MIB,
     log_record: 130.0,
     index_record: 190.0,
     disk_base: 200.0 * MIB,
@@ -205,11 +208,14 @@ impl SizingCommand {
             },
             SizingFigure {
                 what: "memory",
-                value: (costs.memory_base + records * costs.memory_record) / MIB,
+                value: (costs.memory_base + costs.memory_indexing + records * costs.memory_record)
+                    / MIB,
                 unit: "MiB",
                 formula: format!(
-                    "{} MiB + {} records x {} bytes; as much again lets the system cache the index",
+                    "{} MiB + {} MiB while indexing + {} records x {} bytes; as much again lets \
+                     the system cache the index",
                     costs.memory_base / MIB,
+                    costs.memory_indexing / MIB,
                     rounded(records),
                     costs.memory_record
                 ),
@@ -401,6 +407,22 @@ mod tests {
     }
 
     #[test]
+    fn the_memory_covers_the_peaks_of_the_growth_benchmark() {
+        for (claims, peak_mib) in [
+            (100_000, 183.0),
+            (200_000, 162.0),
+            (1_000_000, 345.0),
+            (2_000_000, 313.0),
+        ] {
+            let advised = value(&sizing(claims, 3), "memory");
+            assert!(
+                (peak_mib..2.0 * peak_mib).contains(&advised),
+                "{claims}: {advised}"
+            );
+        }
+    }
+
+    #[test]
     fn six_nodes_that_lose_one_of_three_zones_need_as_much_as_four() {
         let lost = sizing(10_000_000, 6).needs_without_a_zone(3, &MEASURED);
         assert_eq!(lost.len(), 3);
@@ -456,8 +478,12 @@ mod tests {
             wire_query,
             ..
         } = MEASURED;
-        let bases =
-            [MEASURED.memory_base, MEASURED.disk_base].map(|bytes| format!("{} MiB", bytes / MIB));
+        let bases = [
+            MEASURED.memory_base,
+            MEASURED.memory_indexing,
+            MEASURED.disk_base,
+        ]
+        .map(|bytes| format!("{} MiB", bytes / MIB));
         let bytes = [
             memory_record,
             log_record,
