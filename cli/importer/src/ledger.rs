@@ -34,8 +34,8 @@ pub struct ImportLedger {
 }
 
 impl ImportLedger {
-    /// Opens the ledger in `folder`, creating both; in a dry run, reads what is there and never
-    /// writes.
+    /// Opens the ledger in `folder`, creating both; in a dry run or a read-only folder, reads what
+    /// is there and never writes.
     ///
     /// # Errors
     ///
@@ -45,10 +45,9 @@ impl ImportLedger {
         let path = folder.join(FILE);
         let failed =
             |error: io::Error| CommandFailure::of(format!("cannot use {}", path.display()), &error);
-        let file = if dry_run {
-            None
-        } else {
-            Some(open_locked(folder, &path).map_err(failed)?)
+        let file = match (!dry_run).then(|| open_locked(folder, &path)) {
+            Some(Err(error)) if is_read_only(&error) => None,
+            opened => opened.transpose().map_err(failed)?,
         };
         if let Some(file) = &file {
             cut_torn_tail(file).map_err(failed)?;
@@ -61,6 +60,11 @@ impl ImportLedger {
             file,
             path,
         })
+    }
+
+    /// Whether new times are kept. If not, an import leaves no other notes in the folder either.
+    pub fn is_kept(&self) -> bool {
+        self.file.is_some()
     }
 
     /// Brings the index up to date, once. No time is known before that; new sources need none.
@@ -183,6 +187,13 @@ impl ImportLedger {
                 CommandFailure::of(format!("cannot write {}", self.path.display()), &error)
             })
     }
+}
+
+fn is_read_only(error: &io::Error) -> bool {
+    matches!(
+        error.kind(),
+        io::ErrorKind::ReadOnlyFilesystem | io::ErrorKind::PermissionDenied
+    )
 }
 
 fn open_locked(folder: &Path, path: &Path) -> io::Result<File> {

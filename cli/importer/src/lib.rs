@@ -169,9 +169,16 @@ impl ImportCommand {
             .transpose()?;
         // The ledger's lock keeps other imports from the note, too.
         let ledger = ImportLedger::open(keys, self.dry_run)?;
-        let resumed = match self.dry_run {
-            true => None,
-            false => resume::begin(keys, fingerprint, now)?,
+        if !ledger.is_kept() && !self.dry_run {
+            terminal::console::warn(&format!(
+                "{} is read-only: this import cannot be undone or resumed, and can make no key \
+                 for a new source. --key-dir names another folder",
+                keys.display()
+            ));
+        }
+        let resumed = match ledger.is_kept() {
+            true => resume::begin(keys, fingerprint, now)?,
+            false => None,
         };
         Ok(LineSigner {
             sources: sources.unwrap_or_default(),
@@ -203,6 +210,7 @@ impl ImportCommand {
         let stop = inputs.stop;
         let progress = ImportProgress::new(console.progress);
         let signer = self.signer(client, keys, inputs.fingerprint, console.now)?;
+        let keeps_notes = signer.ledger.is_kept();
         let is_one_file = inputs.others.is_empty();
         let name = if is_one_file {
             &inputs.first.0.name
@@ -222,7 +230,7 @@ impl ImportCommand {
             dry_run: self.dry_run,
             report: &report,
             stated: &stated,
-            journal: (!self.dry_run).then_some(&journal),
+            journal: keeps_notes.then_some(&journal),
             stop: &stop,
         };
         let mut run = ImportRun {
@@ -276,7 +284,7 @@ impl ImportCommand {
                 "stopped before the end; run the same command again to resume".to_owned(),
             ));
         }
-        if !self.dry_run {
+        if keeps_notes {
             resume::forget(keys)?;
         }
         if let Some(hint) = hint.filter(|_| !console.is_json && !self.dry_run) {
