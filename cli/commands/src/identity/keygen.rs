@@ -96,7 +96,8 @@ impl KeygenCommand {
         }
         if self.access {
             let path = self.out.clone().unwrap_or_else(|| "access.key".into());
-            write_new(&path, &format!("{}\n", new_access_key()?))?;
+            // No line end: the Prometheus Operator would put it into a header.
+            write_new(&path, &new_access_key()?)?;
             if console.is_json {
                 return Ok(console.json(&json!({"file": path}))?);
             }

@@ -397,7 +397,8 @@ impl KeyOutput {
             }
             return Ok(());
         };
-        let written = writeln!(file, "{token}").and_then(|()| file.finish());
+        // No line end: the Prometheus Operator would put it into a header.
+        let written = write!(file, "{token}").and_then(|()| file.finish());
         written.map_err(|error| {
             // It counts already, and would be lost.
             CommandFailure::Failed(format!(
