@@ -192,7 +192,7 @@ def test_a_seed_gives_each_name_the_same_key_on_every_machine(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.setenv("STEMEDB_KEY_DIR", str(tmp_path))
-    monkeypatch.setenv("STEMEDB_KEY_SEED", "01" * 32)
+    monkeypatch.setenv("STEMEDB_KEY_SEED", "01" * 32 + "\n")
     default, ann, again, bob = (Memory(name).key for name in (None, "ann", "Ann", "bob"))
     assert default.seed == b"\x01" * 32
     assert ann.id == again.id

@@ -121,7 +121,7 @@ def find_key(name: str | None) -> AgentKey:
     follow from it and their names. Else the default key has its file in `STEMEDB_KEY`, and a key
     that does not exist yet is made and kept.
     """
-    folder, seed = key_folder(), os.environ.get("STEMEDB_KEY_SEED")
+    folder, seed = key_folder(), os.environ.get("STEMEDB_KEY_SEED", "").strip()
     if seed:
         if not _SEED.fullmatch(seed):
             raise ValueError("STEMEDB_KEY_SEED is the secret of a key: 64 lower-case hex digits")

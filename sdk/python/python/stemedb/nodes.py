@@ -40,8 +40,8 @@ def default_nodes() -> list[str]:
 def default_access_key() -> str | None:
     """Return the access key in `STEMEDB_ACCESS_KEY`, or in the file that another variable names."""
     if file := os.environ.get("STEMEDB_ACCESS_KEY_FILE"):
-        return Path(file).read_text(encoding="ascii").strip()
-    return os.environ.get("STEMEDB_ACCESS_KEY")
+        return Path(file).read_text(encoding="utf-8-sig").strip()
+    return os.environ.get("STEMEDB_ACCESS_KEY", "").strip() or None
 
 
 class Nodes:
