@@ -18,6 +18,7 @@ use std::process::ExitCode;
 static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
+    static_nss::use_built_in_services();
     let build = ProgramBuild {
         commit: option_env!("STEMEDB_BUILD_COMMIT"),
         pages: pages::PAGES,

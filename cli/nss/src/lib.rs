@@ -1,0 +1,31 @@
+//! Keeps a static program from loading the machine's name service modules.
+//!
+//! A static glibc still loads the modules that `/etc/nsswitch.conf` lists, such as `myhostname`.
+//! They bring a second C library, and crash on its thread-local storage. `trials/static_nss.py`
+//! shows it. This crate holds the only unsafe code of the workspace.
+
+/// Has a static glibc use only the services that are built into it: files and DNS. In any other
+/// build it does nothing. Call it first in `main`.
+pub fn use_built_in_services() {
+    #[cfg(all(target_os = "linux", target_env = "gnu"))]
+    if cfg!(target_feature = "crt-static") {
+        configure(c"hosts", c"files dns");
+        configure(c"passwd", c"files");
+        configure(c"group", c"files");
+    }
+}
+
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+#[expect(
+    unsafe_code,
+    reason = "glibc has no variable or file of a process for this"
+)]
+fn configure(database: &'static std::ffi::CStr, services: &'static std::ffi::CStr) {
+    use std::ffi::{c_char, c_int};
+    unsafe extern "C" {
+        fn __nss_configure_lookup(database: *const c_char, services: *const c_char) -> c_int;
+    }
+    // SAFETY: the declaration is that of <nss.h>, and both strings end in NUL and are never freed.
+    let status = unsafe { __nss_configure_lookup(database.as_ptr(), services.as_ptr()) };
+    assert_eq!(status, 0, "glibc knows {database:?} and {services:?}");
+}
