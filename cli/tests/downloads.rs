@@ -6,13 +6,14 @@ use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use std::io::{Read, Write};
 use std::net::TcpListener;
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
 const FILE: &str = "HTTP/1.1 200 OK\r\ncontent-length: 17\r\n\r\nname,age\nAda,36\n\n";
 
 /// Answers one request, and returns its first line.
-fn answer(mut stream: impl Read + Write, response: &str) -> String {
+pub(crate) fn answer(mut stream: impl Read + Write, response: &str) -> String {
     let mut request = Vec::new();
     let mut byte = [0];
     while !request.ends_with(b"\r\n\r\n") {
@@ -28,18 +29,16 @@ fn answer(mut stream: impl Read + Write, response: &str) -> String {
         .to_owned()
 }
 
-fn listen() -> (TcpListener, String) {
+pub(crate) fn listen() -> (TcpListener, String) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     (listener, address)
 }
 
-#[test]
-fn a_download_goes_through_the_proxy_and_on_to_https_at_a_loopback_address() {
-    let folder = tempfile::tempdir().unwrap();
+/// TLS for a server on loopback. Its certificate is written to `authority`.
+pub(crate) fn self_signed(authority: &Path) -> Arc<ServerConfig> {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let authority = folder.path().join("authority.pem");
-    std::fs::write(&authority, pem("CERTIFICATE", made.cert.der())).unwrap();
+    std::fs::write(authority, pem("CERTIFICATE", made.cert.der())).unwrap();
     let key = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(made.signing_key.serialize_der()));
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ServerConfig::builder_with_provider(provider);
@@ -50,6 +49,14 @@ fn a_download_goes_through_the_proxy_and_on_to_https_at_a_loopback_address() {
     let config = config
         .with_single_cert(vec![made.cert.der().clone()], key)
         .unwrap();
+    Arc::new(config)
+}
+
+#[test]
+fn a_download_goes_through_the_proxy_and_on_to_https_at_a_loopback_address() {
+    let folder = tempfile::tempdir().unwrap();
+    let authority = folder.path().join("authority.pem");
+    let config = self_signed(&authority);
     let (proxy, proxy_address) = listen();
     let (origin, origin_address) = listen();
     let servers = std::thread::Builder::new().spawn(move || {
@@ -58,7 +65,7 @@ fn a_download_goes_through_the_proxy_and_on_to_https_at_a_loopback_address() {
              content-length: 0\r\n\r\n"
         );
         let first = answer(proxy.accept().unwrap().0, &moved);
-        let session = ServerConnection::new(Arc::new(config)).unwrap();
+        let session = ServerConnection::new(config).unwrap();
         [
             first,
             answer(StreamOwned::new(session, origin.accept().unwrap().0), FILE),

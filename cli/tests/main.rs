@@ -30,6 +30,7 @@ mod demo;
 mod disputes;
 mod downloads;
 mod editions;
+mod environment;
 mod erased_bytes;
 mod erasure;
 mod evidence;

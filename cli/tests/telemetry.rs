@@ -1,7 +1,7 @@
 //! Traces, and the audit on standard output.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
-use crate::support::{claim, client, get, key, post, program};
+use crate::support::{NodeServer, claim, client, get, key, post, program};
 use api_types::json::envelope_json;
 use axum::body::Bytes;
 use commands::demo::NodeProcess;
@@ -96,6 +96,28 @@ fn a_trace_follows_writes_and_questions_to_other_nodes() {
     assert_eq!(version, env!("CARGO_PKG_VERSION"));
     let exported = collector.exported.lock().unwrap();
     assert!(!String::from_utf8_lossy(&exported).contains("private"));
+}
+
+#[test]
+fn a_node_follows_the_variables_that_a_platform_sets_for_all_programs() {
+    let folder = tempfile::tempdir().unwrap();
+    let collector = TestCollector::start();
+    let endpoint = format!("{}/v1/traces\n", collector.url);
+    let variables = [
+        ("OTEL_EXPORTER_OTLP_ENDPOINT", "localhost:4317"),
+        ("OTEL_EXPORTER_OTLP_COMPRESSION", "gzip"),
+        ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", &endpoint),
+        ("OTEL_TRACES_SAMPLER", "always_on"),
+        ("OTEL_BSP_SCHEDULE_DELAY", "10"),
+        ("STEMEDB_VERSION", "1"),
+    ];
+    let node = NodeServer::try_start_in(folder.path(), &[], &variables).unwrap();
+    get(&client(), &format!("{}{QUESTION}", node.url));
+    until("the query is traced", || {
+        let spans = collector.spans();
+        let is_traced = spans.iter().any(|(_, span)| span.name == "GET /v1/query");
+        is_traced.then_some(()).ok_or(format!("{spans:?}"))
+    });
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use cluster::control::automatic::{Roster, RosterError};
 use host::chain;
-use host::proxy::ProxyRule;
-use reqwest::{Certificate, Client, Method, StatusCode};
+use host::outside::{AuthorityBundle, OutsideVariables, ProxyRule, read_secret};
+use reqwest::{Client, Method, StatusCode};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -50,14 +50,20 @@ impl KubernetesApi {
     ///
     /// [`KubernetesError::NoPod`].
     pub fn of_pod() -> Result<Self, KubernetesError> {
+        let variables = OutsideVariables::of_process();
         let variable = |name| {
-            std::env::var(name).or(Err(KubernetesError::NoPod(format!("{name} is not set"))))
+            variables
+                .get(name)
+                .ok_or_else(|| KubernetesError::NoPod(format!("{name} is not set")))
         };
         let host = variable("KUBERNETES_SERVICE_HOST")?;
         let port = variable("KUBERNETES_SERVICE_PORT")?;
         let unusable = |error: reqwest::Error| KubernetesError::NoPod(chain(&error));
-        let authority = Certificate::from_pem_bundle(credential("ca.crt")?.as_bytes());
-        let client = ProxyRule::direct().tls_certs_only(authority.map_err(unusable)?);
+        let file = Path::new(SERVICE_ACCOUNT).join("ca.crt");
+        let authorities = AuthorityBundle::read("its authority", Some(&file))
+            .and_then(|bundle| bundle.certificates())
+            .map_err(|error| KubernetesError::NoPod(chain(&error)))?;
+        let client = ProxyRule::direct().tls_certs_only(authorities);
         Ok(Self {
             client: client.timeout(CALL_DEADLINE).build().map_err(unusable)?,
             address: match host.contains(':') {
@@ -150,9 +156,8 @@ impl KubernetesApi {
 
 fn credential(name: &str) -> Result<String, KubernetesError> {
     let path = Path::new(SERVICE_ACCOUNT).join(name);
-    let text = std::fs::read_to_string(&path)
-        .map_err(|error| KubernetesError::NoPod(format!("{}: {error}", path.display())))?;
-    Ok(text.trim().to_owned())
+    read_secret(&path)
+        .map_err(|error| KubernetesError::NoPod(format!("{}: {error}", path.display())))
 }
 
 /// The names of the pods of a StatefulSet.

@@ -209,7 +209,7 @@ fn act(
         Agent(Tier(it)) | Former(Old::Tier(it)) => it.run(&admin()?, &keys, console),
 
         Demo(it) => it.run(console),
-        Serve(flags) => (node.serve)(node::config::load(&flags)?.settings),
+        Serve(flags) => (node.serve)(node::config::load_quietly(&flags)?.settings),
         Status(it) => it.run(&client()?, &admin()?, console),
         Node(Init(it)) | Former(Old::Init(it)) => it.run(node.init, node.undo_init, console),
         Node(NodeTaskCommand::Config(it)) | Former(Old::Config(it)) => it.run(console),

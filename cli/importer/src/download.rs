@@ -1,6 +1,6 @@
 //! Downloads the file at a URL, through the proxy that [`ProxyRule`] names.
 
-use host::proxy::ProxyRule;
+use host::outside::{AuthorityBundle, OutsideError, OutsideVariables, ProxyRule};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Response};
 use std::io::{self, Cursor, Read};
@@ -28,8 +28,8 @@ impl DownloadStream {
             .enable_all()
             .build();
         let runtime = runtime.map_err(|error| failed(error.to_string()))?;
-        let rule = ProxyRule::of_environment();
-        let client = client(&rule).map_err(failed)?;
+        let rule = ProxyRule::of(&OutsideVariables::of_process());
+        let client = client(&rule).map_err(|error| failed(host::chain(&error)))?;
         let response = runtime.block_on(async { client.get(address).send().await });
         let response = response.map_err(|error| {
             let hint = match error.is_connect() && rule.has_proxy() {
@@ -65,21 +65,12 @@ impl Read for DownloadStream {
     }
 }
 
-fn client(rule: &ProxyRule) -> Result<Client, String> {
-    let builder = || {
-        rule.client().map(|client| {
-            client
-                .redirect(Policy::limited(REDIRECTS_MAX))
-                .referer(false)
-                .user_agent(concat!("stemedb/", env!("CARGO_PKG_VERSION")))
-                .connect_timeout(CONNECT_MAX)
-                .read_timeout(SILENCE_MAX)
-        })
-    };
-    if let Ok(client) = builder()?.build() {
-        return Ok(client);
-    }
-    // A system without certificate authorities trusts no server, and can still use plain HTTP.
-    let client = builder()?.tls_certs_only([]).build();
-    client.map_err(|error| host::chain(&error))
+fn client(rule: &ProxyRule) -> Result<Client, OutsideError> {
+    rule.client(&AuthorityBundle::default(), |client| {
+        client
+            .redirect(Policy::limited(REDIRECTS_MAX))
+            .referer(false)
+            .connect_timeout(CONNECT_MAX)
+            .read_timeout(SILENCE_MAX)
+    })
 }

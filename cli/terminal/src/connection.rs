@@ -4,6 +4,7 @@
 use crate::console::tell;
 use crate::failure::CommandFailure;
 use clap::Args;
+use host::outside::{OutsideVariables, read_secret};
 use std::path::{Path, PathBuf};
 use std::sync::{LazyLock, Once};
 use stemedb_client::{
@@ -16,8 +17,6 @@ pub const VARIABLE: &str = "STEMEDB_ACCESS_KEY";
 pub const MACHINE_HINT: &str = "An operator on a node's machine needs no key: set \
                                        STEMEDB_DATA_DIR to the node's data folder, and unset \
                                        STEMEDB_ACCESS_KEY and STEMEDB_ACCESS_KEY_FILE";
-/// The longest file with a key that is read, in bytes.
-const FILE_BYTES_MAX: u64 = 4096;
 /// The warning for an answer that is marked `may_be_incomplete`.
 pub const INCOMPLETE: &str =
     "This may be incomplete: records are lost or out of reach; see `stemedb status`.";
@@ -83,7 +82,9 @@ impl NodeArguments {
     pub fn named_key(&self) -> Result<Option<AccessKey>, CommandFailure> {
         let given = match &self.access_key_file {
             Some(file) => Some(read(file)?),
-            None => std::env::var(VARIABLE).ok().filter(|text| !text.is_empty()),
+            None => OutsideVariables::of_process()
+                .get(VARIABLE)
+                .map(str::to_owned),
         };
         Ok(given.map(|text| text.parse()).transpose()?)
     }
@@ -159,18 +160,12 @@ fn warn_once(mark: AnswerMark) {
 }
 
 fn read(file: &Path) -> Result<String, CommandFailure> {
-    use std::io::Read as _;
-    let mut text = String::new();
-    let opened = std::fs::File::open(file);
-    opened
-        .and_then(|file| file.take(FILE_BYTES_MAX).read_to_string(&mut text))
-        .map_err(|error| {
-            CommandFailure::Usage(format!(
-                "cannot read the access key in {}: {error}. {MACHINE_HINT}",
-                file.display()
-            ))
-        })?;
-    Ok(text)
+    read_secret(file).map_err(|error| {
+        CommandFailure::Usage(format!(
+            "cannot read the access key in {}: {error}. {MACHINE_HINT}",
+            file.display()
+        ))
+    })
 }
 
 #[test]

@@ -1,9 +1,9 @@
-//! What a process takes from its host: clocks, signals, proxies and text that people saved.
+//! What a process takes from its host: clocks, signals, variables and text that people saved.
 //!
 //! The daemon and the commands share it. It knows nothing of claims or clusters.
 
 pub mod clock;
-pub mod proxy;
+pub mod outside;
 pub mod stop;
 pub mod text_input;
 pub mod units;

@@ -9,6 +9,7 @@
 //! This module never parses records, and never changes the log that it copies.
 
 mod archive;
+mod bucket;
 pub(crate) mod choice;
 mod erasure;
 pub(crate) mod fetch;

@@ -8,13 +8,12 @@ use super::layout::{self, LAYOUT, ListItem, ParsedRoot};
 use super::snapshot::SnapshotHead;
 use super::{BackupSnapshot, SnapshotPiece};
 use futures_util::TryStreamExt;
-use host::proxy::ProxyRule;
+use host::outside::OutsideVariables;
 use object_store::local::LocalFileSystem;
 use object_store::path::Path;
 use object_store::{ObjectMeta, ObjectStore, ObjectStoreExt, PutPayload};
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
-use std::ffi::OsString;
 use std::io;
 use std::path::PathBuf;
 
@@ -54,17 +53,17 @@ pub(crate) enum StoreKeys {
 /// Variables that give credentials. Without any of them the client asks the machine for the role
 /// that is assigned to it.
 const SAYING_WHO: [&str; 4] = [
-    "aws_access_key_id",
-    "aws_web_identity_token_file",
-    "aws_container_credentials_relative_uri",
-    "aws_container_credentials_full_uri",
+    "AWS_ACCESS_KEY_ID",
+    "AWS_WEB_IDENTITY_TOKEN_FILE",
+    "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
+    "AWS_CONTAINER_CREDENTIALS_FULL_URI",
 ];
 /// Variables by which other programs find credentials in files.
 const PROFILES: [&str; 4] = [
-    "aws_profile",
-    "aws_default_profile",
-    "aws_shared_credentials_file",
-    "aws_config_file",
+    "AWS_PROFILE",
+    "AWS_DEFAULT_PROFILE",
+    "AWS_SHARED_CREDENTIALS_FILE",
+    "AWS_CONFIG_FILE",
 ];
 
 /// Why a backup could not be written or read.
@@ -73,6 +72,9 @@ pub(crate) enum RepositoryError {
     /// The address is neither a folder nor a supported URL. Set another one.
     #[error("{0:?} is neither a folder nor an address like s3://bucket/folder")]
     Address(String, #[source] Box<dyn Error + Send + Sync>),
+    /// No client can be made for the store. Correct the variable that the cause names.
+    #[error("cannot open {0}")]
+    Client(String, #[source] Box<dyn Error + Send + Sync>),
     /// The folder does not exist, or cannot be made. Check its name and permissions.
     #[error("cannot use the folder {0}")]
     Folder(String, #[source] io::Error),
@@ -147,19 +149,14 @@ impl BackupRepository {
                 changes_left: usize::MAX.into(),
             });
         }
-        // The client needs a cryptography provider for the whole process; a second call changes
-        // nothing.
-        rustls::crypto::ring::default_provider()
-            .install_default()
-            .ok();
         let url = address
             .parse()
             .map_err(|error: url::ParseError| unknown(error.into()))?;
-        let mut variables = variables(std::env::vars_os());
-        ProxyRule::of_environment().add_to_store_options(&mut variables);
+        object_store::ObjectStoreScheme::parse(&url).map_err(|error| unknown(error.into()))?;
+        let variables = OutsideVariables::of_process();
         let keys = StoreKeys::among(&variables);
-        let (store, prefix) =
-            object_store::parse_url_opts(&url, variables).map_err(|error| unknown(error.into()))?;
+        let (store, prefix) = super::bucket::open(&url, &variables)
+            .map_err(|error| RepositoryError::Client(address.to_owned(), error))?;
         Ok(Self {
             store,
             prefix,
@@ -466,23 +463,9 @@ pub(super) fn pieces(node: &str) -> String {
     format!("{node}/pieces")
 }
 
-/// The variables for the store, with their names in lower case. Empty ones count as not set.
-fn variables(all: impl Iterator<Item = (OsString, OsString)>) -> Vec<(String, String)> {
-    let texts =
-        all.filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
-    let of_store = texts.filter(|(name, value)| name.starts_with("AWS_") && !value.is_empty());
-    of_store
-        .map(|(name, value)| (name.to_lowercase(), value))
-        .collect()
-}
-
 impl StoreKeys {
-    fn among(variables: &[(String, String)]) -> Self {
-        let has_one = |names: [&str; 4]| {
-            variables
-                .iter()
-                .any(|(name, _)| names.contains(&name.as_str()))
-        };
+    fn among(variables: &OutsideVariables) -> Self {
+        let has_one = |names: [&str; 4]| names.iter().any(|name| variables.get(name).is_some());
         match (has_one(SAYING_WHO), has_one(PROFILES)) {
             (true, _) => Self::Given,
             (false, true) => Self::InFiles,
@@ -509,17 +492,7 @@ impl StoreKeys {
 
 #[test]
 fn credentials_are_read_from_variables_only() {
-    use std::os::unix::ffi::OsStringExt as _;
-    let keys = |given: &[(&str, &str)]| {
-        let strange = (
-            OsString::from_vec(b"AWS_\xff".to_vec()),
-            OsString::from_vec(b"\xff".to_vec()),
-        );
-        let given = given
-            .iter()
-            .map(|(name, value)| (OsString::from(name), OsString::from(value)));
-        StoreKeys::among(&variables(given.chain([strange])))
-    };
+    let keys = |given: &[(&str, &str)]| StoreKeys::among(&OutsideVariables::of(given.to_vec()));
     assert_eq!(
         keys(&[("AWS_ACCESS_KEY_ID", "x"), ("AWS_PROFILE", "x")]),
         StoreKeys::Given

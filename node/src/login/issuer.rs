@@ -3,7 +3,7 @@
 
 use api::access::PersonClaims;
 use api::database::LoginError;
-use host::proxy::ProxyRule;
+use host::outside::{AuthorityBundle, OutsideVariables, ProxyRule};
 use jsonwebtoken::jwk::{Jwk, JwkSet};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -51,15 +51,15 @@ struct SaidKeys {
 
 impl IssuerClient {
     pub(super) fn of(issuer: &str) -> Self {
-        let http = ProxyRule::of_environment().client().and_then(|client| {
-            let client = client
+        let rule = ProxyRule::of(&OutsideVariables::of_process());
+        let http = rule.client(&AuthorityBundle::default(), |client| {
+            client
                 .timeout(ANSWER_WITHIN)
-                .redirect(reqwest::redirect::Policy::none());
-            client.build().map_err(|error| host::chain(&error))
+                .redirect(reqwest::redirect::Policy::none())
         });
         Self {
             issuer: issuer.to_owned(),
-            http,
+            http: http.map_err(|error| host::chain(&error)),
             known: Mutex::default(),
         }
     }

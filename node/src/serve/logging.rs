@@ -2,7 +2,8 @@
 
 use crate::failure::NodeFailure;
 use crate::serve::trace_export::TraceExport;
-use crate::settings::{LogFormat, Settings};
+use crate::settings::{LogFormat, Settings, TracePlan, unknown_variables};
+use host::outside::OutsideVariables;
 use std::io;
 use tracing_subscriber::EnvFilter;
 
@@ -31,7 +32,17 @@ pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, 
         LogFormat::Json => lines.json().try_init(),
     };
     started.map_err(|error| NodeFailure::Failed(format!("logging does not start: {error}")))?;
-    TraceExport::start(settings)
+    let variables = OutsideVariables::of_process();
+    let mut warnings = unknown_variables(&variables);
+    let plan = TracePlan::of(settings, &variables, &mut warnings);
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+    let export = plan.map(|plan| TraceExport::start(plan, settings, &variables));
+    Ok(export.transpose().unwrap_or_else(|error| {
+        tracing::warn!(error = host::chain(&*error), "no traces are sent");
+        None
+    }))
 }
 
 /// A target matches by its beginning, so `node` by itself covers all crates of the daemon.

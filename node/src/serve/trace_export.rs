@@ -3,10 +3,9 @@
 //! The SDK queues them for a thread of its own, and drops those that do not fit, so no request ever
 //! waits for the collector.
 
-use crate::failure::NodeFailure;
-use crate::settings::Settings;
+use crate::settings::{Settings, TracePlan};
 use host::chain;
-use host::proxy::ProxyRule;
+use host::outside::{OutsideVariables, ProxyRule};
 use node_transport::traces::install_tracer;
 use opentelemetry::KeyValue;
 use opentelemetry::trace::TracerProvider as _;
@@ -14,14 +13,12 @@ use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};
 use opentelemetry_otlp::{Protocol, SpanExporter, WithExportConfig as _, WithHttpConfig as _};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::resource::{EnvResourceDetector, TelemetryResourceDetector};
-use opentelemetry_sdk::trace::{Sampler, SdkTracerProvider};
+use opentelemetry_sdk::trace::SdkTracerProvider;
+use std::error::Error;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::runtime::Runtime;
-use url::Url;
 
-/// How long the collector may take for one batch of spans.
-const EXPORT_DEADLINE: Duration = Duration::from_secs(10);
 /// How long a process that ends waits for its last spans to leave.
 const FLUSH_DEADLINE: Duration = Duration::from_secs(1);
 
@@ -30,28 +27,26 @@ const FLUSH_DEADLINE: Duration = Duration::from_secs(1);
 pub(crate) struct TraceExport(SdkTracerProvider);
 
 impl TraceExport {
-    /// Starts the export, if the settings name a collector. Only nodes that start later are traced.
-    pub(crate) fn start(settings: &Settings) -> Result<Option<Self>, NodeFailure> {
-        let Some(endpoint) = &settings.tracing_otlp_endpoint else {
-            return Ok(None);
-        };
-        let unusable = |why| NodeFailure::Usage(format!("tracing.otlp_endpoint: {why}"));
+    /// Starts the export. Only nodes that start later are traced.
+    pub(crate) fn start(
+        plan: TracePlan,
+        settings: &Settings,
+        variables: &OutsideVariables,
+    ) -> Result<Self, Box<dyn Error>> {
         let exporter = SpanExporter::builder()
             .with_http()
             .with_protocol(Protocol::HttpBinary)
-            .with_endpoint(traces_url(endpoint))
-            .with_timeout(EXPORT_DEADLINE)
-            .with_http_client(CollectorClient::new(endpoint).map_err(unusable)?)
-            .build()
-            .map_err(|error| unusable(chain(&error)))?;
-        let share = Sampler::TraceIdRatioBased(settings.tracing_sample_percent as f64 / 100.0);
+            .with_endpoint(plan.url.as_str())
+            .with_timeout(plan.deadline)
+            .with_http_client(CollectorClient::new(&plan, variables)?)
+            .build()?;
         let provider = SdkTracerProvider::builder()
-            .with_resource(resource(settings))
-            .with_sampler(Sampler::ParentBased(Box::new(share)))
+            .with_resource(resource(settings, variables))
+            .with_sampler(plan.sampler)
             .with_batch_exporter(exporter)
             .build();
         install_tracer(provider.tracer("stemedb"));
-        Ok(Some(Self(provider)))
+        Ok(Self(provider))
     }
 }
 
@@ -63,24 +58,14 @@ impl Drop for TraceExport {
     }
 }
 
-/// The endpoint is the base for all signals, as in every other program that reads its variable.
-fn traces_url(endpoint: &Url) -> Url {
-    let mut url = endpoint.clone();
-    url.set_path(&format!(
-        "{}/v1/traces",
-        endpoint.path().trim_end_matches('/')
-    ));
-    url
-}
-
 /// What all spans say of this process. The standard variables override it.
-fn resource(settings: &Settings) -> Resource {
+fn resource(settings: &Settings, variables: &OutsideVariables) -> Resource {
     let named = (settings.node_name.as_ref()).or(settings.advertise_host.as_ref());
     let host = (named.map(ToString::to_string))
         .or_else(|| Some(rustix::system::uname().nodename().to_str().ok()?.to_owned()))
         .unwrap_or_else(|| settings.bind_addr.ip().to_string());
     let instance = format!("{}:{}", host.trim(), settings.bind_addr.port());
-    let service = (std::env::var("OTEL_SERVICE_NAME").ok()).filter(|name| !name.is_empty());
+    let service = variables.get("OTEL_SERVICE_NAME").map(str::to_owned);
     Resource::builder_empty()
         .with_attributes([
             KeyValue::new("service.name", "stemedb"),
@@ -103,22 +88,19 @@ struct CollectorClient {
 }
 
 impl CollectorClient {
-    fn new(endpoint: &Url) -> Result<Self, String> {
-        let mut http = (ProxyRule::of_environment().client()?)
-            .timeout(EXPORT_DEADLINE)
-            .redirect(reqwest::redirect::Policy::none())
+    fn new(plan: &TracePlan, variables: &OutsideVariables) -> Result<Self, Box<dyn Error>> {
+        let authorities = variables.authorities(&plan.authorities_variable)?;
+        let http = ProxyRule::of(variables).client(&authorities, |client| {
             // The runtime stands still between posts, and would miss that a connection was closed.
-            .pool_max_idle_per_host(0);
-        // Plain HTTP must work on a system without certificate authorities.
-        if endpoint.scheme() == "http" {
-            http = http.tls_certs_only([]);
-        }
+            let client = client.pool_max_idle_per_host(0).timeout(plan.deadline);
+            client.redirect(reqwest::redirect::Policy::none())
+        })?;
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
-            .build();
+            .build()?;
         Ok(Self {
-            http: http.build().map_err(|error| chain(&error))?,
-            runtime: runtime.map_err(|error| chain(&error))?,
+            http,
+            runtime,
             is_failing: AtomicBool::new(false),
         })
     }
@@ -156,16 +138,5 @@ impl HttpClient for CollectorClient {
             Err(error) => Some(chain(error)),
         });
         Ok(answer?)
-    }
-}
-
-#[test]
-fn traces_go_below_the_path_of_the_endpoint() {
-    for (endpoint, url) in [
-        ("http://collector:4318", "http://collector:4318/v1/traces"),
-        ("https://collector/otlp", "https://collector/otlp/v1/traces"),
-        ("https://collector/a/?b", "https://collector/a/v1/traces?b"),
-    ] {
-        assert_eq!(traces_url(&endpoint.parse().unwrap()).as_str(), url);
     }
 }

@@ -5,11 +5,14 @@
 
 use super::check::contradictions;
 use super::kind::SettingKind;
-use super::problem::nearest;
+use super::otel;
+use super::problem::{is_misspelt, nearest};
 use super::{ALL, RefusedSettings, SettingProblem, SettingRow, Settings};
+use host::outside::OutsideVariables;
 use host::text_input;
 use std::collections::BTreeMap;
 use std::fmt;
+use std::net::{Ipv4Addr, Ipv6Addr};
 use std::path::{Path, PathBuf};
 
 /// Variables that begin with `STEMEDB_` but belong to commands, not to the node.
@@ -22,6 +25,7 @@ pub const COMMAND_VARIABLES: &[&str] = &[
     "STEMEDB_ACCESS_KEY",
     "STEMEDB_ACCESS_KEY_FILE",
     "STEMEDB_KEY_DIR",
+    "STEMEDB_KEY_SEED",
     "STEMEDB_SCHEME_CLASSES",
 ];
 
@@ -54,8 +58,8 @@ impl fmt::Display for SettingOrigin {
 pub struct SettingSources {
     /// The settings file: its path, for messages, and its text.
     pub file: Option<(PathBuf, String)>,
-    /// The environment. Names without the prefix `STEMEDB_` are ignored unless a setting has them;
-    /// empty values count as not set.
+    /// The environment. A name that no setting has is ignored, unless it is a misspelt one. Values
+    /// are trimmed, and empty ones count as not set.
     pub variables: Vec<(String, String)>,
     /// Flags by the key of their setting.
     pub flags: Vec<(&'static str, String)>,
@@ -114,12 +118,8 @@ impl SettingSources {
         if let Some((path, text)) = &self.file {
             loading.file(path, text);
         }
-        let services = services(&self.variables);
-        for (name, value) in self
-            .variables
-            .iter()
-            .filter(|(name, _)| !is_for_others(name, &services))
-        {
+        let variables = OutsideVariables::of(self.variables.iter().cloned());
+        for (name, value) in for_the_node(&variables) {
             loading.variable(name, value);
         }
         for (key, value) in &self.flags {
@@ -136,6 +136,7 @@ impl SettingSources {
             mut problems,
         } = loading;
         listen_where_clients_are(&mut loaded);
+        listen_in_the_advertised_family(&mut loaded.settings);
         if problems.is_empty() {
             problems = contradictions(&loaded);
         }
@@ -145,6 +146,15 @@ impl SettingSources {
             Err(RefusedSettings(problems))
         }
     }
+}
+
+/// A warning for each variable that begins with `STEMEDB_` and means nothing. Images and install
+/// scripts leave such variables, and a later release may know them.
+pub fn unknown_variables(variables: &OutsideVariables) -> Vec<String> {
+    let names = for_the_node(variables).map(|(name, _)| name);
+    let unknown = names.filter(|name| ALL.iter().all(|setting| setting.variable() != *name));
+    let warning = |name| format!("{name} is no setting, and is ignored; see `stemedb node config`");
+    unknown.map(warning).collect()
 }
 
 /// Lets a node with a cluster key listen for other nodes on the interface on which it listens for
@@ -160,6 +170,26 @@ fn listen_where_clients_are(loaded: &mut LoadedSettings) {
     }
     if !loaded.origins.contains_key("gossip_addr") {
         loaded.settings.gossip_addr.set_ip(ip);
+    }
+}
+
+/// Reads `0.0.0.0` as `[::]` for a node that no other could reach otherwise. The image and the
+/// chart cannot know the family of a pod's address, and `[::]` fails on a kernel without IPv6.
+fn listen_in_the_advertised_family(settings: &mut Settings) {
+    let host = settings.advertise_host.as_ref();
+    let is_ipv6 = host.is_some_and(|host| host.as_str().parse::<Ipv6Addr>().is_ok());
+    if !is_ipv6 || settings.rpc_addr.ip() != Ipv4Addr::UNSPECIFIED {
+        return;
+    }
+    for address in [
+        &mut settings.bind_addr,
+        &mut settings.admin_addr,
+        &mut settings.rpc_addr,
+        &mut settings.gossip_addr,
+    ] {
+        if address.ip() == Ipv4Addr::UNSPECIFIED {
+            address.set_ip(Ipv6Addr::UNSPECIFIED.into());
+        }
     }
 }
 
@@ -230,8 +260,8 @@ impl SettingsLoader {
     fn variable(&mut self, name: &str, value: &str) {
         let origin = || SettingOrigin::Variable(name.to_owned());
         match ALL.iter().find(|setting| setting.variable() == name) {
-            Some(_) if value.is_empty() => {}
             Some(setting) => self.set(setting, value, origin()),
+            None if !is_misspelt(name) => {}
             None => self.problems.push(SettingProblem::Unknown {
                 name: name.to_owned(),
                 origin: origin(),
@@ -268,10 +298,19 @@ fn is_section(name: &str) -> bool {
     })
 }
 
+/// The variables that are not meant for other programs.
+fn for_the_node(variables: &OutsideVariables) -> impl Iterator<Item = (&str, &str)> {
+    let services = services(variables);
+    variables.iter().filter(move |(name, _)| match *name {
+        otel::ENDPOINT => otel::endpoint(name, variables).is_ok(),
+        _ => !is_for_others(name, &services),
+    })
+}
+
 /// The names with which the variables begin that Kubernetes sets in every container for each
 /// Service of the namespace: `STEMEDB_ADMIN` for one called `stemedb-admin`. Each Service has a
 /// variable for its host, by which it is found here.
-fn services(variables: &[(String, String)]) -> Vec<&str> {
+fn services(variables: &OutsideVariables) -> Vec<&str> {
     let hosts = variables
         .iter()
         .filter_map(|(name, _)| name.strip_suffix("_SERVICE_HOST"));

@@ -14,6 +14,7 @@ mod check;
 mod flags;
 mod kind;
 mod load;
+mod otel;
 mod place;
 mod print;
 mod problem;
@@ -21,13 +22,16 @@ mod redirect;
 
 pub use flags::GivenFlags;
 pub use kind::{Engine, LogFormat, MembershipMode, SettingKind};
-pub use load::{COMMAND_VARIABLES, LoadedSettings, SettingOrigin, SettingSources};
+pub use load::{
+    COMMAND_VARIABLES, LoadedSettings, SettingOrigin, SettingSources, unknown_variables,
+};
 pub use place::{HostAddress, SeedAddress, SeedAddresses, ZoneName};
 pub use print::{to_env, to_json, to_toml};
 pub use problem::{RefusedSettings, SettingProblem};
 pub use redirect::LoopbackRedirect;
 
 pub(crate) use kind::read_grants;
+pub(crate) use otel::TracePlan;
 
 use api_types::admin::REPAIR_RATES;
 use cluster::ClusterId;
@@ -411,7 +415,7 @@ impl SettingRow {
     pub fn variable(&self) -> String {
         match self.key {
             "logging.filter" => "RUST_LOG".to_owned(),
-            "tracing.otlp_endpoint" => "OTEL_EXPORTER_OTLP_ENDPOINT".to_owned(),
+            "tracing.otlp_endpoint" => otel::ENDPOINT.to_owned(),
             key => format!("STEMEDB_{}", key.replace('.', "_").to_uppercase()),
         }
     }

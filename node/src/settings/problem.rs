@@ -99,6 +99,15 @@ pub(super) fn nearest(name: &str, spelling: impl Fn(&SettingRow) -> String) -> O
         .map(|(_, known)| known)
 }
 
+/// Whether a variable is so close to that of a setting that it must be meant: one edit in five
+/// characters after the prefix, and two at most. Ignoring it could leave a node open, or empty.
+pub(super) fn is_misspelt(variable: &str) -> bool {
+    let edits_max = (variable.trim_start_matches("STEMEDB_").len() / 5).min(2);
+    let variable = variable.to_uppercase();
+    ALL.iter()
+        .any(|setting| distance(&variable, &setting.variable()) <= edits_max)
+}
+
 /// How many characters must be inserted, removed or replaced to make `b` of `a`. Levenshtein's
 /// distance.
 fn distance(a: &str, b: &str) -> usize {

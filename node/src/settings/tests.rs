@@ -1,6 +1,7 @@
 //! One `check`-like helper loads settings from three sources; the tests feed it.
 
 use super::*;
+use host::outside::OutsideVariables;
 
 fn load(
     file: &str,
@@ -224,8 +225,12 @@ fn variables_of_other_programs_are_ignored() {
         load("", &another, &[]).unwrap().settings,
         Settings::default()
     );
-    assert!(
-        load("", &another[2..], &[]).is_err(),
+    let warnings =
+        |given: &[(&str, &str)]| unknown_variables(&OutsideVariables::of(given.to_vec()));
+    assert!(warnings(&another).is_empty());
+    assert_eq!(
+        warnings(&another[2..]).len(),
+        2,
         "without a service it is a mistake"
     );
     let is_of_a_service = |name: &String| {
@@ -236,6 +241,36 @@ fn variables_of_other_programs_are_ignored() {
             .map(SettingRow::variable)
             .any(|name| is_of_a_service(&name))
     );
+}
+
+#[test]
+fn an_unknown_variable_is_a_warning_unless_it_is_a_misspelt_setting() {
+    for name in ["VERSION", "HOME", "IMAGE", "USER", "LOG_DIR", "SHA256"] {
+        let name = format!("STEMEDB_{name}");
+        let given = [(name.as_str(), "1"), ("STEMEDB_WRITE_QUEUE_MAX", "3\n")];
+        assert_eq!(load("", &given, &[]).unwrap().settings.write_queue_max, 3);
+        let warnings = unknown_variables(&OutsideVariables::of(given));
+        assert!(matches!(&warnings[..], [only] if only.starts_with(&name)));
+    }
+    let message = refusal("", &[("STEMEDB_ACESS_ROOT_KEYFILE", "/k")], &[]);
+    assert!(message.contains("did you mean STEMEDB_ACCESS_ROOT_KEY_FILE?"));
+}
+
+#[test]
+fn a_node_that_advertises_ipv6_listens_there() {
+    let listens = |host, rpc| {
+        let file = "bind_addr = '0.0.0.0:1'\ncluster_key_file = '/k'";
+        let flags = [("advertise_host", host), ("rpc_addr", rpc)];
+        let it = load(file, &[], &flags).unwrap().settings;
+        let addresses = [it.bind_addr, it.admin_addr, it.rpc_addr, it.gossip_addr];
+        addresses.map(|address| address.ip().to_string()).join(" ")
+    };
+    assert_eq!(listens("fd00::1", "0.0.0.0:2"), ":: 127.0.0.1 :: ::");
+    assert_eq!(
+        listens("10.0.0.1", "0.0.0.0:2"),
+        "0.0.0.0 127.0.0.1 0.0.0.0 0.0.0.0"
+    );
+    assert_eq!(listens("fd00::1", "[::]:2"), "0.0.0.0 127.0.0.1 :: 0.0.0.0");
 }
 
 #[test]

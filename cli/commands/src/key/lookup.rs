@@ -24,7 +24,7 @@ pub(crate) fn find_key(
         return Ok(Some(named));
     }
     // A machine without a node has no settings, and needs none.
-    let loaded = is_here(url).then(|| crate::node::config::load(&GivenFlags::default()));
+    let loaded = is_here(url).then(|| crate::node::config::load_quietly(&GivenFlags::default()));
     let own = loaded.and_then(Result::ok);
     let own = own.and_then(|loaded| machine_key(&loaded.settings.data_dir));
     Ok(own.or_else(|| super::login::kept(keys, url)))

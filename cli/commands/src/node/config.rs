@@ -1,7 +1,8 @@
 //! `stemedb node config`, and how commands load settings.
 
-use node::settings::{GivenFlags, LoadedSettings, to_env, to_json, to_toml};
-use terminal::console::CommandConsole;
+use host::outside::OutsideVariables;
+use node::settings::{GivenFlags, LoadedSettings, to_env, to_json, to_toml, unknown_variables};
+use terminal::console::{CommandConsole, warn};
 use terminal::failure::CommandFailure;
 
 /// Loads settings from the file that `--config` names, the process's environment and flags.
@@ -10,14 +11,19 @@ use terminal::failure::CommandFailure;
 ///
 /// [`CommandFailure::Usage`] with everything that is wrong.
 pub(crate) fn load(flags: &GivenFlags) -> Result<LoadedSettings, CommandFailure> {
-    // A variable that is not UTF-8 and not ours is of no interest; of ours, none can be.
-    let variables = std::env::vars_os();
-    let texts = variables.map(|(name, value)| {
-        (
-            name.to_string_lossy().into_owned(),
-            value.to_string_lossy().into_owned(),
-        )
-    });
+    let loaded = load_quietly(flags)?;
+    for warning in unknown_variables(&OutsideVariables::of_process()) {
+        warn(&warning);
+    }
+    Ok(loaded)
+}
+
+/// [`load`] without the warnings about unknown variables, which a node writes to its log.
+pub(crate) fn load_quietly(flags: &GivenFlags) -> Result<LoadedSettings, CommandFailure> {
+    let variables = OutsideVariables::of_process();
+    let texts = variables
+        .iter()
+        .map(|(name, value)| (name.to_owned(), value.to_owned()));
     flags
         .load(texts.collect())
         .map_err(|refused| CommandFailure::Usage(refused.to_string()))

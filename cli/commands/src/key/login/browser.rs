@@ -31,7 +31,7 @@ type BroughtBack = BTreeMap<String, String>;
 
 /// Has the person log in, and returns the tokens that the issuer gives for that.
 pub(crate) fn log_in(
-    issuer: &IssuerSession<'_>,
+    issuer: &IssuerSession,
     opens_browser: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<LoginTokens, CommandFailure> {

@@ -17,7 +17,7 @@ const WAIT_S_MAX: u64 = 1800;
 
 /// Shows the person a code, and returns the tokens that the issuer gives once they have entered it.
 pub(crate) fn log_in(
-    issuer: &IssuerSession<'_>,
+    issuer: &IssuerSession,
     console: &mut CommandConsole<'_>,
 ) -> Result<LoginTokens, CommandFailure> {
     let begun = issuer.ask_for_device_code()?;

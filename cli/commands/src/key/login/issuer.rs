@@ -1,6 +1,7 @@
 //! An `OpenID` Connect issuer as `stemedb key login` sees it: where its endpoints are, and the
 //! tokens that it gives. Whether they are genuine the node finds out.
 
+use super::connection::IssuerConnection;
 use api_types::access::{LoginTokens, TokenIssuer};
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;
@@ -9,10 +10,9 @@ use serde::Deserialize;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use std::path::Path;
-use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
-use url::{Position, Url};
+use url::Url;
 
 /// What is asked for unless the node names other scopes: who it is.
 const SCOPES: [&str; 2] = ["profile", "email"];
@@ -30,11 +30,10 @@ struct IssuerDescription {
 }
 
 /// One login at an issuer.
-pub(crate) struct IssuerSession<'a> {
+pub(crate) struct IssuerSession {
     client: TokenIssuer,
     about: IssuerDescription,
-    /// Those of the cluster, if the system does not trust the issuer.
-    authorities: Option<&'a Path>,
+    connection: IssuerConnection,
     /// Ties the tokens to this login (PKCE, RFC 7636): no other party knows it.
     verifier: String,
 }
@@ -46,29 +45,25 @@ pub(crate) struct IssuerAnswer {
     pub(crate) fields: Value,
 }
 
-impl<'a> IssuerSession<'a> {
+impl IssuerSession {
     /// Asks the issuer where its endpoints are.
     pub(crate) fn begin(
         client: TokenIssuer,
-        authorities: Option<&'a Path>,
+        authorities: Option<&Path>,
     ) -> Result<Self, CommandFailure> {
         let issuer = client.issuer.trim_end_matches('/');
-        let (server, path) = split(&format!("{issuer}/.well-known/openid-configuration"))?;
-        let ask = |authorities| {
-            let client = NodeClient::trusting(&server, authorities)?;
-            client.get(&path, &[])?.taken()
-        };
-        let (answer, authorities) = match ask(None) {
-            Err(_) if authorities.is_some() => (ask(authorities), authorities),
-            answer => (answer, None),
-        };
-        let answer = answer.map_err(|error| at_issuer(issuer, &error.into()))?;
-        let about = serde_json::from_value(answer)
+        let url = parse(&format!("{issuer}/.well-known/openid-configuration"))?;
+        let connection = IssuerConnection::new(authorities)?;
+        let answer = connection.ask(url, None)?;
+        if answer.status != 200 {
+            return Err(answer.lacks("description of itself"));
+        }
+        let about = serde_json::from_value(answer.fields)
             .map_err(|error| CommandFailure::of(format!("{issuer} is not an issuer"), &error))?;
         Ok(Self {
             client,
             about,
-            authorities,
+            connection,
             verifier: random()?,
         })
     }
@@ -143,15 +138,7 @@ impl<'a> IssuerSession<'a> {
         if !self.client.client_secret.is_empty() {
             form.append_pair("client_secret", &self.client.client_secret);
         }
-        let (server, path) = split(endpoint)?;
-        let kind = "application/x-www-form-urlencoded";
-        let client = NodeClient::trusting(&server, self.authorities)?;
-        let reply = client.post(&path, &[], kind, form.finish().as_bytes());
-        let reply = reply.map_err(|error| at_issuer(&server, &error.into()))?;
-        Ok(IssuerAnswer {
-            status: reply.status,
-            fields: serde_json::from_slice(&reply.body).unwrap_or_default(),
-        })
+        self.connection.ask(parse(endpoint)?, Some(form.finish()))
     }
 }
 
@@ -192,24 +179,4 @@ pub(crate) fn random() -> Result<String, CommandFailure> {
 fn parse(address: &str) -> Result<Url, CommandFailure> {
     Url::parse(address)
         .map_err(|error| CommandFailure::of(format!("{address:?} of the issuer"), &error))
-}
-
-/// The server of an address, and the path there with its query (RFC 6749, section 3.2).
-fn split(address: &str) -> Result<(String, String), CommandFailure> {
-    let address = parse(address)?;
-    let path = address[Position::BeforePath..Position::AfterQuery].to_owned();
-    Ok((address.origin().ascii_serialization(), path))
-}
-
-fn at_issuer(issuer: &str, error: &CommandFailure) -> CommandFailure {
-    CommandFailure::of(format!("the issuer {issuer} cannot be asked"), error)
-}
-
-#[test]
-fn an_endpoint_keeps_its_query() {
-    let (server, path) = split("https://example.com:8/token?p=signin#x").unwrap();
-    assert_eq!(
-        (&*server, &*path),
-        ("https://example.com:8", "/token?p=signin")
-    );
 }

@@ -5,6 +5,7 @@
 //! and sent to no other.
 
 mod browser;
+mod connection;
 mod device;
 mod issuer;
 
@@ -75,11 +76,11 @@ impl LoginCommand {
     ) -> Result<(), CommandFailure> {
         let tokens = match &self.token {
             Some(file) => {
-                let read = text_input::read(file).map_err(|error| {
+                let id_token = host::outside::read_secret(file).map_err(|error| {
                     CommandFailure::of(format!("cannot read {}", file.display()), &error)
                 })?;
                 LoginTokens {
-                    id_token: read.trim().to_owned(),
+                    id_token,
                     access_token: None,
                 }
             }

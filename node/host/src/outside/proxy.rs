@@ -5,6 +5,7 @@
 //! the proxy in `https_proxy` or `http_proxy`, or else in `all_proxy`, unless `no_proxy` names it.
 //! Each variable may be in upper case instead.
 
+use super::{AuthorityBundle, OutsideError, OutsideVariables};
 use reqwest::{Client, ClientBuilder, NoProxy, Proxy};
 
 const LOOPBACK: &str = "localhost,127.0.0.0/8,::1";
@@ -21,21 +22,14 @@ pub struct ProxyRule {
 }
 
 impl ProxyRule {
-    /// The rule of this process.
-    pub fn of_environment() -> Self {
-        Self::of(|name| std::env::var(name).ok())
-    }
-
-    fn of(variable: impl Fn(&str) -> Option<String>) -> Self {
+    /// The rule that these variables give.
+    pub fn of(variables: &OutsideVariables) -> Self {
         let set = |name: &str| {
-            let values = [variable(name), variable(&name.to_uppercase())];
-            values
-                .into_iter()
-                .flatten()
-                .find(|value| !value.trim().is_empty())
+            let value = variables.get(name).or(variables.get(&name.to_uppercase()));
+            value.map(str::to_owned)
         };
         let exceptions = match set("no_proxy") {
-            Some(hosts) if hosts.trim() == "*" => EVERY_HOST.to_owned(),
+            Some(hosts) if hosts == "*" => EVERY_HOST.to_owned(),
             Some(hosts) => format!("{hosts},{LOOPBACK}"),
             None => LOOPBACK.to_owned(),
         };
@@ -58,25 +52,46 @@ impl ProxyRule {
         rustls::crypto::ring::default_provider()
             .install_default()
             .ok();
-        Client::builder().no_proxy()
+        Client::builder()
+            .no_proxy()
+            .user_agent(concat!("stemedb/", env!("CARGO_PKG_VERSION")))
     }
 
-    /// A client that follows the rule, for each redirect anew.
+    /// A client that follows the rule, for each redirect anew, and trusts `authorities` besides
+    /// those of the system. `tune` sets its deadlines and the like.
     ///
     /// # Errors
     ///
-    /// If a variable is not a URL. The message leaves its value out, which may hold a password.
-    pub fn client(&self) -> Result<ClientBuilder, String> {
+    /// [`OutsideError`] if a proxy is not a URL, or an authority is malformed.
+    pub fn client(
+        &self,
+        authorities: &AuthorityBundle,
+        tune: impl Fn(ClientBuilder) -> ClientBuilder,
+    ) -> Result<Client, OutsideError> {
+        let own = authorities.certificates()?;
+        if let Ok(client) = tune(self.builder()?).tls_certs_merge(own.clone()).build() {
+            return Ok(client);
+        }
+        // A system without certificate authorities can still use plain HTTP.
+        let client = tune(self.builder()?).tls_certs_only(own).build();
+        client.map_err(OutsideError::Client)
+    }
+
+    fn builder(&self) -> Result<ClientBuilder, OutsideError> {
         let proxies = [
-            ("http_proxy", self.http.as_ref().map(Proxy::http)),
-            ("https_proxy", self.https.as_ref().map(Proxy::https)),
+            (
+                "http_proxy or all_proxy",
+                self.http.as_ref().map(Proxy::http),
+            ),
+            (
+                "https_proxy or all_proxy",
+                self.https.as_ref().map(Proxy::https),
+            ),
         ];
         let mut client = Self::direct();
         for (name, proxy) in proxies {
             let Some(proxy) = proxy else { continue };
-            let proxy = proxy.or(Err(format!(
-                "{name} or all_proxy is not the URL of a proxy"
-            )))?;
+            let proxy = proxy.or(Err(OutsideError::malformed(name, "the URL of a proxy")))?;
             client = client.proxy(proxy.no_proxy(NoProxy::from_string(&self.exceptions)));
         }
         Ok(client)
@@ -107,13 +122,12 @@ impl std::fmt::Debug for ProxyRule {
 
 #[test]
 fn an_object_store_gets_the_proxy_for_the_scheme_of_its_endpoint() {
-    let rule = ProxyRule::of(|name| match name {
-        "http_proxy" => Some("http://plain.test".to_owned()),
-        "https_proxy" => Some(String::new()),
-        "ALL_PROXY" => Some("http://any.test".to_owned()),
-        "NO_PROXY" => Some(".inside.test".to_owned()),
-        _ => None,
-    });
+    let rule = ProxyRule::of(&OutsideVariables::of([
+        ("http_proxy", "http://plain.test\n"),
+        ("https_proxy", ""),
+        ("ALL_PROXY", "http://any.test"),
+        ("NO_PROXY", ".inside.test"),
+    ]));
     let added = |name: &str, value: &str| {
         let mut options = vec![(name.to_owned(), value.to_owned())];
         rule.add_to_store_options(&mut options);
