@@ -3,6 +3,7 @@
 
 use super::change::{join, until_settled};
 use super::{LIVENESS_MAX, Scenario};
+use crate::client::Workload;
 use crate::cluster::ClusterShape;
 use crate::invariants::{AReadWithATokenSeesItsWrites, Invariant, of_a_cluster};
 use crate::run::{RunFailure, SimRun};
@@ -21,6 +22,13 @@ pub(super) const SCENARIO: Scenario = Scenario {
     shape: || ClusterShape {
         nodes: 5,
         founders: 4,
+        // Short answers, since many are read.
+        workload: Workload {
+            every: Duration::from_millis(50),
+            subjects: 400,
+            value_bytes_max: 20,
+            ..Workload::default()
+        },
         ..ClusterShape::default()
     },
     faults,
