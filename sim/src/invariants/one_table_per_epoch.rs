@@ -65,6 +65,7 @@ impl Invariant for OneTablePerEpoch {
         self.look(cluster)?;
         let up: Vec<_> = (0..cluster.nodes())
             .filter(|node| cluster.process(*node) == ProcessState::Up)
+            .filter(|node| !cluster.is_restored(*node))
             .collect();
         if self.under_way.is_none() && !up.is_empty() {
             self.asked += 1;

@@ -143,6 +143,7 @@ impl WhatIsStableStays {
     fn ask(&mut self, cluster: &SimCluster) {
         let nodes: Vec<_> = (0..cluster.nodes())
             .filter(|node| cluster.process(*node) == ProcessState::Up)
+            .filter(|node| !cluster.is_restored(*node))
             .collect();
         if cluster.elapsed() < self.next || nodes.is_empty() || self.subjects.is_empty() {
             return;
@@ -260,7 +261,7 @@ impl WhatIsStableStays {
         let home = Home::of(&subject);
         let is_sound = |node: usize| !cluster.was_stolen(node) && !cluster.disk(node).is_rotten();
         let sound: Vec<_> = (0..cluster.nodes())
-            .filter(|node| is_sound(*node))
+            .filter(|node| is_sound(*node) && !cluster.is_restored(*node))
             .collect();
         if sound.is_empty() {
             return Ok(());

@@ -4,7 +4,7 @@
 //! It acknowledges for ten seconds at most, and only the records of that time are lost. It also
 //! stops if other zones answer, but none takes its records.
 
-use super::change::set;
+use super::change::{set, until_shown};
 use super::keys::held;
 use super::regions::{
     cut_any_zone, destroy, make_lossy, must_answer, three_regions, until_it_survives, write,
@@ -47,6 +47,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     must_stop(run, &inside)?;
     run.cluster.heal();
     run.cluster.lose_calls(&[]);
+    until_shown(run, "zone_cut_off", false)?;
     run.until_ready(LIVENESS_MAX)?;
 
     run.pass_up_to_seconds(4)?;
