@@ -103,6 +103,35 @@ fn a_cluster_follows_its_roster_and_replaces_a_lost_disk_and_no_request_fails() 
 }
 
 #[test]
+fn files_that_were_set_aside_stay_until_a_day_has_passed_or_their_room_is_needed() {
+    let mut cluster = ProcessCluster::start(1);
+    let folder = cluster.data_dir(0).join("set-aside");
+    let start_with_files = |cluster: &mut ProcessCluster, since_ms: u64| {
+        cluster.terminate(0);
+        fs::create_dir_all(folder.join("wal")).unwrap();
+        let since = since_ms.to_le_bytes();
+        let sealed = [blake3::hash(&since).as_bytes().as_slice(), &since].concat();
+        fs::write(folder.join("since"), sealed).unwrap();
+        cluster.run(0);
+    };
+    let are_gone = || (!folder.exists()).then_some(()).ok_or("they are there");
+
+    start_with_files(&mut cluster, u64::MAX);
+    until("it is ready", || cluster.whole());
+    let status = ask(&cluster.admins[0], "/v1/admin/status").unwrap();
+    assert!(status.to_string().contains("data_set_aside"), "{status}");
+    assert!(folder.join("wal").exists());
+
+    start_with_files(&mut cluster, 1);
+    until("old files are deleted", are_gone);
+
+    until("it is ready", || cluster.whole());
+    cluster.set(0, "STEMEDB_DISK_FREE_BYTES_MIN", "900TiB");
+    start_with_files(&mut cluster, u64::MAX);
+    until("files on a full disk are deleted", are_gone);
+}
+
+#[test]
 fn a_node_that_the_roster_names_again_during_its_drain_is_started_again_and_kept() {
     let mut cluster = automatic(3);
     list(&cluster, 3);

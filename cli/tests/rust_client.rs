@@ -2,8 +2,8 @@
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{access_key, key, program};
-use model::Timestamp;
-use model::record::{Object, Text};
+use model::record::{Authors, Object, OpaqueKind as _, Predicate, PredicateAlias, Text};
+use model::{AgentId, RecordBody, Timestamp};
 use std::process::Command;
 use stemedb_client::api_types::answer::Answer;
 use stemedb_client::{ClientError, claim, sign};
@@ -57,5 +57,17 @@ fn a_rust_program_writes_at_one_node_and_reads_at_another_within_its_rights() {
         .unwrap_err();
     assert!(refused.is_refusal(), "{refused:?}");
     assert!(refused.to_string().starts_with("lens: "), "{refused}");
+
+    // This kind has no route of its own.
+    let alias = PredicateAlias {
+        authors: Authors::new(vec![AgentId(key(1).verifying_key().to_bytes())]).unwrap(),
+        timestamp: Timestamp::EPOCH,
+        from: Predicate::new("seat").unwrap(),
+        to: Predicate::new("capital").unwrap(),
+    };
+    let alias = sign(RecordBody::Opaque(Box::new(alias.into_opaque())), &key(1)).unwrap();
+    let writer = at(1);
+    assert_eq!(writer.submit(&alias).unwrap().status, "created");
+    assert!(writer.session().token().is_some());
     cluster.stop();
 }

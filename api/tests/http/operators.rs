@@ -459,7 +459,9 @@ async fn the_console_is_at_the_admin_listener_and_runs_only_its_own_script() {
         },
         ..ApiSettings::default()
     });
-    let sent_back = Request::get("/console?code=a").header("sec-fetch-site", "cross-site");
+    let sent_back = Request::get("/console?code=a")
+        .header("sec-fetch-site", "cross-site")
+        .header("sec-fetch-dest", "document");
     let page = http.send(&http.admin, sent_back.body(Body::empty()).unwrap());
     let page = page.await;
     assert!(page.text.contains("console/page.js"), "{}", page.text);

@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
-use stemedb_client::NodeClient;
+use stemedb_client::{NodeClient, WriteSession};
 
 /// The longest a cluster may take for anything before a test calls it lost.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
@@ -382,7 +382,11 @@ impl ProcessCluster {
 
     /// The ids of the records that a node has in its own store.
     pub fn own_records(&self, node: usize) -> BTreeSet<String> {
-        let lines = BufReader::new(self.clients[node].stream("/v1/records", &[]).unwrap()).lines();
+        // A write token would have the node fetch what it lacks.
+        let client = self.clients[node]
+            .clone()
+            .in_session(WriteSession::default());
+        let lines = BufReader::new(client.stream("/v1/records", &[]).unwrap()).lines();
         let id = |line: std::io::Result<String>| {
             let envelope = api_types::json::parse_envelope(line.unwrap().as_bytes(), None).unwrap();
             model::canonical::id_of(&model::canonical::canonical_bytes(envelope.body())).to_string()

@@ -180,6 +180,7 @@ def operate(generated: GeneratedClient) -> None:
         "status",
         "cluster",
         "nodes",
+        "ok_to_stop",
         "repair",
         "authorities",
         "compact",

@@ -93,12 +93,15 @@ impl LocalReplica {
             return Ok(());
         }
         let stored = self.store_at_owner(target, epoch, records, HINT_CALL_DEADLINE);
-        match stored.await?.verdicts.iter().all(StoreVerdict::is_synced) {
-            true => Ok(()),
-            false => Err(CallError::Refused(format!(
-                "node {target} refused a record"
-            ))),
-        }
+        let why = match stored.await {
+            Ok(reply) if reply.verdicts.iter().all(StoreVerdict::is_synced) => return Ok(()),
+            Ok(_) => "it refuses one of them".to_owned(),
+            Err(CallError::Refused(why)) => why,
+            Err(error) => return Err(error),
+        };
+        Err(CallError::Refused(format!(
+            "node {target} cannot store the records: {why}"
+        )))
     }
 }
 

@@ -16,7 +16,7 @@ use crate::replica::supply::synced;
 use crate::services::NodeServices;
 use ::cluster::NodeKey;
 use model::RecordId;
-use node_transport::rpc::{CallingNode, PageSink, RpcService, encoding};
+use node_transport::rpc::{CallError, CallingNode, PageSink, RpcService, encoding};
 use proto::limits::{FETCH_IDS_MAX, MESSAGE_BYTES_FULL};
 use proto::{
     AnswerReply, AnswerRequest, BequeathReply, BequeathRequest, BodiesPage, BodiesRequest,
@@ -185,8 +185,11 @@ impl RpcService for PeerService {
         caller: CallingNode,
         request: SupplyRequest,
     ) -> Result<SupplyReply, CallRefusal> {
-        let supplied = self.0.replica.supply(caller.epoch, request).await;
-        supplied.map_err(|error| CallRefusal::Refused(error.to_string()))
+        match self.0.replica.supply(caller.epoch, request).await {
+            Ok(reply) => Ok(reply),
+            Err(CallError::Refused(why)) => Err(CallRefusal::Refused(why)),
+            Err(error) => Err(CallRefusal::Refused(error.to_string())),
+        }
     }
 
     async fn fetch(
