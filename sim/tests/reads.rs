@@ -192,6 +192,25 @@ fn freshness_is_null_if_only_a_restarted_owner_can_answer() {
 }
 
 #[test]
+fn a_bound_on_staleness_is_met_where_both_owners_live_whichever_node_is_down() {
+    for dead in 0..3 {
+        let mut run = ready(3);
+        write_all(&mut run, "first");
+        run.cluster.kill(dead);
+        run.pass(15_000 * MS).unwrap();
+        let answered = [1, 2].map(|step| {
+            let is_answered = |number: &usize| {
+                let path = format!("/v1/query?max_staleness=8s&subject={}", subject(*number));
+                ask(&mut run, (dead + step) % 3, HttpRequest::get(path)).status == 200
+            };
+            Vec::from_iter((0..SUBJECTS).filter(is_answered))
+        });
+        assert!((1..SUBJECTS).contains(&answered[0].len()), "{answered:?}");
+        assert_eq!(answered[0], answered[1]);
+    }
+}
+
+#[test]
 fn a_node_whose_clock_the_others_find_wrong_takes_neither_writes_nor_queries() {
     let mut run = ready(4);
     write_all(&mut run, "first");

@@ -63,6 +63,11 @@ impl QueryCoordinator {
 
     /// Returns once this node has every acknowledged record of the global home.
     pub(super) async fn catch_up_with_all(&self) -> Result<(), ReadError> {
+        self.catch_up_with_all_but(0).await
+    }
+
+    /// The same for those with more than `silent_max` copies: so many nodes need not answer.
+    pub(super) async fn catch_up_with_all_but(&self, silent_max: usize) -> Result<(), ReadError> {
         let began = self.node.stamp_now();
         let homes = HomeSet::from_iter([Home::GLOBAL]);
         for _ in 0..ATTEMPTS_MAX {
@@ -74,10 +79,10 @@ impl QueryCoordinator {
                 until: Stamp::MAX,
             };
             let mut silent = self
-                .ask_suppliers(self.node.member_ids(), request, |_| false)
+                .ask_suppliers(self.node.member_ids(), request, |it| it.len() <= silent_max)
                 .await;
             silent.retain(|_, why| !is_earlier_release(why));
-            if silent.is_empty() {
+            if silent.len() <= silent_max {
                 self.replica.note_global_cutoff(began);
                 return Ok(());
             }

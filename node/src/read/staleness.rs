@@ -21,12 +21,8 @@ impl QueryCoordinator {
         if plan.consistency == Consistency::All && !self.node.is_alone() {
             self.replica.must_answer()?;
             Box::pin(self.catch_up_with_all()).await?;
-        } else if self.may_learn_global_age() {
-            // If this fails, the answer says that its age is unknown.
-            let deadline = self.node.settings.owner_deadline;
-            Box::pin(timeout(deadline, self.catch_up_with_all()))
-                .await
-                .ok();
+        } else if self.needs_global_age(bound_ms) {
+            Box::pin(self.renew_global_age(bound_ms)).await;
         }
         let mut page = self.query(&plan).await?;
         if let Some(silence) = self.node.zone_silence() {
@@ -50,11 +46,28 @@ impl QueryCoordinator {
         Box::pin(self.query(&plan)).await
     }
 
-    fn may_learn_global_age(&self) -> bool {
-        self.node.now() < self.started + STARTING_MAX
-            && self.replica.global_age_ms().is_none()
-            && self.replica.must_answer().is_ok()
-            && self.node.down().is_empty()
+    /// Whether anti-entropy leaves the global records too old: at a node that has just started, or
+    /// at their owner while the other one is down.
+    fn needs_global_age(&self, bound_ms: Option<u64>) -> bool {
+        let age_ms = || self.replica.global_age_ms();
+        let is_starting = self.node.now() < self.started + STARTING_MAX && age_ms().is_none();
+        let is_beyond = |bound_ms| age_ms().is_none_or(|age_ms| age_ms > bound_ms);
+        is_starting || (bound_ms.is_some_and(is_beyond) && self.node.zone_silence().is_none())
+    }
+
+    /// If this fails, the answer tells the old age.
+    async fn renew_global_age(&self, bound_ms: Option<u64>) {
+        // At least one other node must answer.
+        let silent_max = usize::from(self.node.member_ids().len() > 2);
+        if self.node.down().len() > silent_max || self.replica.must_answer().is_err() {
+            return;
+        }
+        let deadline = match bound_ms {
+            Some(_) => self.node.settings.read_deadline,
+            None => self.node.settings.owner_deadline,
+        };
+        let caught_up = self.catch_up_with_all_but(silent_max);
+        timeout(deadline, caught_up).await.ok();
     }
 }
 
