@@ -116,6 +116,25 @@ fn a_node_that_missed_writes_shows_them_though_another_is_down() {
 }
 
 #[test]
+fn feeds_that_end_show_the_writes_at_the_first_try_also_just_after_a_kill() {
+    let mut cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
+    let writer = at(&cluster, 0);
+    let reader = at(&cluster, 1).in_session(writer.session().clone());
+    let claims = claims();
+    let assert_feeds = |records: &[Record]| {
+        let reply = reader.get("/v1/feed?follow=false&from=start", &[]).unwrap();
+        let text = String::from_utf8(reply.body).unwrap();
+        let shows = |record: &Record| text.contains(&record.id().to_string());
+        assert!(records.iter().all(shows), "{text}");
+    };
+    write_all(&writer, &claims[..4], "default");
+    (0..20).for_each(|_| assert_feeds(&claims[..4]));
+    cluster.kill(2);
+    write_all(&writer, &claims[4..], "default");
+    assert_feeds(&claims);
+}
+
+#[test]
 fn writes_with_one_copy_are_read_while_a_node_is_down_and_never_missed_in_silence() {
     let mut cluster = ProcessCluster::start(3);
     let writer = at(&cluster, 0);

@@ -13,7 +13,8 @@ mod relays;
 mod subscriber_slots;
 
 pub(crate) use crate::feed::change_source::send_changes;
-pub(crate) use relays::{FeedRelays, RelayChoice};
+pub(crate) use relay::RelayKind;
+pub(crate) use relays::FeedRelays;
 
 use ::cluster::feed::FeedMarks;
 use model::{Home, Stamp};

@@ -220,8 +220,7 @@ impl FeedReader {
     }
 
     fn leave(&self) {
-        self.place.relay.held().window.leaves(self.place.number);
-        self.place.relay.taken.notify_waiters();
+        self.place.relay.leave(self.place.number);
     }
 }
 

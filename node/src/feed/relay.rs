@@ -39,11 +39,25 @@ const TABLES_MAX: usize = 3;
 pub(super) struct OwnerRelay {
     /// The homes whose records it has.
     pub(super) homes: BTreeSet<Home>,
+    kind: RelayKind,
     state: Mutex<RelayedHome>,
     /// Signals that there is something to read.
     pub(super) updates: watch::Sender<()>,
     /// Signals that a reader took something.
     pub(super) taken: Notify,
+}
+
+/// Whom a relay serves.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum RelayKind {
+    /// Every reader whose cursor it covers.
+    Shared,
+    /// One reader that must get its own writes, and does not follow. A shared relay counts as
+    /// caught up while records are on their way.
+    Private {
+        /// The nodes that may lack those writes.
+        avoided: BTreeSet<NodeId>,
+    },
 }
 
 /// The state of a relay, shared with its readers.
@@ -62,7 +76,7 @@ pub(super) struct RelayedHome {
 
 impl OwnerRelay {
     /// A relay for all records of `homes` above `from`.
-    pub(super) fn new(homes: BTreeSet<Home>, from: &FeedMarks) -> Self {
+    pub(super) fn new(homes: BTreeSet<Home>, from: &FeedMarks, kind: RelayKind) -> Self {
         let held = RelayedHome {
             window: FeedWindow::new(from.clone(), WINDOW_BYTES),
             reached: from.clone(),
@@ -72,6 +86,7 @@ impl OwnerRelay {
         };
         Self {
             homes,
+            kind,
             state: Mutex::new(held),
             updates: watch::channel(()).0,
             taken: Notify::new(),
@@ -80,6 +95,21 @@ impl OwnerRelay {
 
     pub(super) fn held(&self) -> MutexGuard<'_, RelayedHome> {
         lock(&self.state)
+    }
+
+    /// Takes a reader out. A private relay ends with it.
+    pub(super) fn leave(&self, reader: u64) {
+        self.held().window.leaves(reader);
+        self.taken.notify_waiters();
+        if self.kind != RelayKind::Shared {
+            self.end();
+        }
+    }
+
+    /// Returns once the relay has ended.
+    pub(super) async fn ended(&self) {
+        let mut updates = self.updates.subscribe();
+        while self.held().over.is_none() && updates.changed().await.is_ok() {}
     }
 
     /// Ends the relay.
@@ -168,7 +198,10 @@ impl RelayRun {
         let cluster = &self.cluster;
         let mut out = Vec::new();
         if let Some(table) = cluster.node.table() {
-            let down = cluster.node.down();
+            let mut down = cluster.node.down();
+            if let RelayKind::Private { avoided } = &self.relay.kind {
+                down.extend(avoided);
+            }
             let eligibility = |node, home| {
                 (!down.contains(&node)).then(|| cluster.replica.is_eligible(node, home))
             };

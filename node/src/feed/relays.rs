@@ -5,7 +5,7 @@
 //! their positions, so that up-to-date readers share one. Without readers there are no relays.
 
 use super::reader::FeedReader;
-use super::relay::{OwnerRelay, RelayRun};
+use super::relay::{OwnerRelay, RelayKind, RelayRun};
 use crate::feed::subscriber_slots::SubscriberSlots;
 use crate::services::NodeServices;
 use ::cluster::feed::{FeedMarks, WindowReader, cursor};
@@ -18,11 +18,15 @@ use model::{Home, RecordId, Stamp};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
-/// The most relays at once. Each has one window, so this bounds the memory that the feed takes.
+/// The most shared relays at once. Each has one window, so this bounds the memory that they take.
 const RELAYS_MAX: usize = 16;
+/// The same for private relays.
+const PRIVATE_RELAYS_MAX: usize = 8;
+/// How long a subscriber waits for a private relay.
+const TURN_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Records that are accepted from now on have stamps later than this many milliseconds ago,
 /// whichever node gives them: twice the default limit for the difference of clocks.
 const NOW_MS: u64 = 20_000;
@@ -47,6 +51,7 @@ pub(crate) struct FeedRelays(Arc<SharedRelays>);
 struct SharedRelays {
     cluster: NodeServices,
     subscriber_slots: Arc<SubscriberSlots>,
+    private_turns: Arc<Semaphore>,
     stop: watch::Receiver<bool>,
     open: Mutex<OpenRelay>,
 }
@@ -57,14 +62,6 @@ struct OpenRelay {
     runs: JoinSet<()>,
     /// How many readers there were so far; each gets a number.
     readers: u64,
-}
-
-/// Which relay a new subscriber may read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum RelayChoice {
-    Any,
-    /// One that begins now. An earlier one counts as caught up while records are on their way.
-    New,
 }
 
 /// The position of a reader in a relay.
@@ -86,6 +83,7 @@ impl FeedRelays {
         Self(Arc::new(SharedRelays {
             cluster,
             subscriber_slots: SubscriberSlots::new(readers_max),
+            private_turns: Arc::new(Semaphore::new(PRIVATE_RELAYS_MAX)),
             stop,
             open: Mutex::default(),
         }))
@@ -93,14 +91,14 @@ impl FeedRelays {
 
     /// Adds a subscriber.
     pub(crate) async fn subscribe(&self, plan: FeedPlan) -> Result<Box<dyn Feed>, FeedError> {
-        self.subscribe_in(plan, RelayChoice::Any).await
+        self.subscribe_in(plan, RelayKind::Shared).await
     }
 
-    /// The same, with a choice of its relay.
+    /// The same, in a relay of this kind.
     pub(crate) async fn subscribe_in(
         &self,
         plan: FeedPlan,
-        choice: RelayChoice,
+        kind: RelayKind,
     ) -> Result<Box<dyn Feed>, FeedError> {
         let shared = &self.0;
         shared.cluster.node.must_be_in_a_cluster()?;
@@ -131,8 +129,8 @@ impl FeedRelays {
         }
         let homes = homes_of(&plan.selection);
         let place = match cursor {
-            Some(cursor) if choice == RelayChoice::New => self.place_anew(&cursor, &homes)?,
-            Some(cursor) => self.place(&cursor, &homes, None)?,
+            Some(cursor) if kind == RelayKind::Shared => self.place(&cursor, &homes, None)?,
+            Some(cursor) => self.place_privately(&cursor, &homes, kind).await?,
             None => self.place_now().await?,
         };
         let stop = shared.stop.clone();
@@ -202,18 +200,25 @@ impl FeedRelays {
         open.enter(relay, cursor, homes, known)
     }
 
-    /// The same in a new relay. Half of the relays are left to subscribers that share theirs.
-    fn place_anew(
+    /// The same in a private relay, once there is room for one.
+    async fn place_privately(
         &self,
         cursor: &FeedMarks,
         homes: &BTreeSet<Home>,
+        kind: RelayKind,
     ) -> Result<RelayPlace, ReadError> {
-        let mut open = self.open();
-        if open.relays.len() >= RELAYS_MAX / 2 {
+        let turn = Arc::clone(&self.0.private_turns).acquire_owned();
+        let Ok(Ok(turn)) = tokio::time::timeout(TURN_WAIT_MAX, turn).await else {
             return Err(ReadError::Overloaded);
-        }
-        let relay = self.begin(&mut open, cursor, homes)?;
-        open.enter(relay, cursor, homes, None)
+        };
+        let relay = Arc::new(OwnerRelay::new(homes.clone(), cursor, kind));
+        let mut open = self.open();
+        let place = open.enter(Arc::clone(&relay), cursor, homes, None)?;
+        self.run(&mut open, Arc::clone(&relay), async move {
+            relay.ended().await;
+            drop(turn);
+        });
+        Ok(place)
     }
 
     /// A position for a reader that begins now. Returns once all records that are accepted from now
@@ -272,12 +277,9 @@ impl FeedRelays {
                 .for_each(|home| from.raise(home, recent.of(home)));
             about = homes().collect();
         }
-        let relay = Arc::new(OwnerRelay::new(about, &from));
+        let relay = Arc::new(OwnerRelay::new(about, &from, RelayKind::Shared));
         open.relays.push(Arc::clone(&relay));
-        while open.runs.try_join_next().is_some() {}
-        let run = RelayRun::new(self.0.cluster.clone(), Arc::clone(&relay));
         let relays = Arc::downgrade(&self.0);
-        let mut stop = self.0.stop.clone();
         let over = Arc::clone(&relay);
         let needless = async move {
             let mut idle = 0;
@@ -296,7 +298,20 @@ impl FeedRelays {
                 }
             }
         };
-        let ended = Arc::clone(&relay);
+        self.run(open, Arc::clone(&relay), needless);
+        Ok(relay)
+    }
+
+    /// Runs a relay until it is `needless`, or the node stops.
+    fn run(
+        &self,
+        open: &mut OpenRelay,
+        relay: Arc<OwnerRelay>,
+        needless: impl Future<Output = ()> + Send + 'static,
+    ) {
+        while open.runs.try_join_next().is_some() {}
+        let run = RelayRun::new(self.0.cluster.clone(), Arc::clone(&relay));
+        let mut stop = self.0.stop.clone();
         open.runs.spawn(async move {
             tokio::select! {
                 biased;
@@ -304,9 +319,8 @@ impl FeedRelays {
                 () = run.run() => {}
                 () = needless => {}
             }
-            ended.end();
+            relay.end();
         });
-        Ok(relay)
     }
 
     /// Removes a relay that is no longer needed, and returns whether it did. Either it has no

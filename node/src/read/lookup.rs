@@ -38,9 +38,7 @@ impl QueryCoordinator {
         self.node.must_be_in_a_cluster()?;
         let home = subject.as_ref().map(Home::of);
         let mut known = self.look_up(id, home).await;
-        if matches!(known, KnownRecord::Absent)
-            && self.token().is_some_and(|it| !it.gaps.is_empty())
-        {
+        if matches!(known, KnownRecord::Absent) && self.has_gaps() {
             // A hint may have moved from a node that was asked late to one that was asked early.
             known = self.look_up(id, home).await;
         }

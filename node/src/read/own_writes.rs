@@ -4,14 +4,18 @@
 //! has each of them [catch up](super::catch_up) before it is asked.
 
 use crate::read::QueryCoordinator;
+use crate::read::ask::AskError;
 use crate::read::catch_up::ClosedGaps;
-use ::cluster::Millis;
+use ::cluster::placement::homes;
 use ::cluster::replication::token::WriteToken;
+use ::cluster::{Millis, NodeId};
 use api::database::ReadError;
 use api_types::write_tokens::JoinedTokens;
-use futures_util::future::try_join_all;
+use futures_util::future::join_all;
 use model::Stamp;
+use node_transport::rpc::CallError;
 use proto::HomeSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -61,12 +65,29 @@ impl QueryCoordinator {
         self.catch_up(self.node.id, HomeSet::all()).await
     }
 
-    /// The same at every live node, for a read that does not choose its nodes.
-    pub(crate) async fn await_own_writes_everywhere(&self) -> Result<(), ReadError> {
-        self.await_own_writes().await?;
-        let live = self.replica.live_members().into_iter();
-        let caught_up = try_join_all(live.map(|node| self.catch_up(node, HomeSet::all())));
-        caught_up.await.map(drop)
+    /// Has every member catch up, for a read that chooses its nodes later. Returns those that have
+    /// not. Fails if they are all the readers of a home.
+    pub(crate) async fn catch_up_everywhere(&self) -> Result<BTreeSet<NodeId>, ReadError> {
+        let down = &self.node.down();
+        let has_gap = |node| {
+            self.token()
+                .is_some_and(|it| it.gaps_of(node).next().is_some())
+        };
+        let failure_at = |node| async move {
+            if down.contains(&node) && has_gap(node) {
+                let why = CallError::Unreachable("it is down".to_owned());
+                return Some((node, AskError::Call(why).into_read_error(node)));
+            }
+            Some((node, self.catch_up(node, HomeSet::all()).await.err()?))
+        };
+        let failures = join_all(self.node.member_ids().into_iter().map(failure_at)).await;
+        let (behind, mut errors): (BTreeSet<_>, Vec<_>) = failures.into_iter().flatten().unzip();
+        let table = self.node.table().ok_or_else(|| self.node.no_cluster())?;
+        let is_unread = |home| table.readers(home).all(|node| behind.contains(&node));
+        match errors.pop() {
+            Some(error) if homes().any(is_unread) => Err(error),
+            Some(_) | None => Ok(behind),
+        }
     }
 
     /// Whether an answer so far may lack one of the writes.
@@ -79,7 +100,12 @@ impl QueryCoordinator {
         self.token().is_some_and(|it| it.latest > self.settled_at())
     }
 
-    /// Whether a node missed such a write.
+    /// Whether a node missed one of the writes.
+    pub(crate) fn has_gaps(&self) -> bool {
+        self.token().is_some_and(|it| !it.gaps.is_empty())
+    }
+
+    /// Whether a node missed one of the recent writes.
     pub(crate) fn has_recent_gaps(&self) -> bool {
         let mut stamps = self.token().into_iter().flat_map(|it| it.gaps.values());
         stamps.any(|stamp| *stamp > self.settled_at())

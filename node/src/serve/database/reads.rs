@@ -1,7 +1,7 @@
 //! Answers queries, and finds records.
 
 use super::{NodeDatabase, SharedDatabase};
-use crate::feed::RelayChoice;
+use crate::feed::RelayKind;
 use crate::read::error::to_client_error;
 use api::database::{
     AliasPlan, AnswerPage, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
@@ -113,15 +113,16 @@ impl DatabaseReads for SharedDatabase {
 
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
         Box::pin(async move {
-            let mut choice = RelayChoice::Any;
+            let mut kind = RelayKind::Shared;
             // A feed that goes on gets every write in the end.
             if !plan.follow {
-                self.coordinator().await_own_writes_everywhere().await?;
-                if self.coordinator().has_recent_writes() {
-                    choice = RelayChoice::New;
+                let queries = self.queries().await?;
+                if queries.has_recent_writes() || queries.has_gaps() {
+                    let avoided = queries.catch_up_everywhere().await?;
+                    kind = RelayKind::Private { avoided };
                 }
             }
-            self.0.relays.subscribe_in(plan, choice).await
+            self.0.relays.subscribe_in(plan, kind).await
         })
     }
 
