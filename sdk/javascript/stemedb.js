@@ -847,6 +847,8 @@ class Nodes {
         });
         response = await unlessSilent(sent, end);
         if (!response.ok) throw await refusalOf(node, response);
+        const may_be_incomplete = response.headers.has("stemedb-may-be-incomplete");
+        for (const text of warningsOf({ may_be_incomplete })) this.#warn(text);
         for await (const line of linesOf(response, end)) {
           if (signal?.aborted) return;
           const item = JSON.parse(line);

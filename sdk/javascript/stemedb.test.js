@@ -244,3 +244,12 @@ test("a read carries the token of a write", { skip: !process.env.STEMEDB_URL }, 
   assert.match(memory.writeToken, /^p-/);
   assert.equal(mock.calls[0].arguments[1].headers["stemedb-write-token"], memory.writeToken);
 });
+
+test("a feed warns that it may lack writes", { skip: !process.env.STEMEDB_URL }, async () => {
+  const warnings = [];
+  const onWarning = (text) => warnings.push(text);
+  const memory = new Memory(process.env.STEMEDB_URL, await AgentKey.create(), { onWarning });
+  memory.addWriteToken("t-0000000000000001.0000000000000001");
+  await memory.feed("nothing://", { start: "start", follow: false }).next();
+  assert.match(warnings.join(), /may be incomplete/);
+});

@@ -25,3 +25,5 @@ def test_another_cluster_says_that_it_lacks_the_writes(start_node: Callable[...,
         bob.add_write_token(ann.write_token)
         with pytest.warns(UserWarning, match="may be incomplete"):
             bob.ask("geo://KR", "capital")
+        with pytest.warns(UserWarning, match="may be incomplete"):
+            assert not list(bob.feed("geo://", start="start", follow=False))

@@ -7,6 +7,7 @@ import json
 import os
 import random
 import ssl
+import warnings
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from weakref import WeakKeyDictionary
@@ -20,6 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Mapping, MutableMapping, Sequence
 
 DEFAULT_URL = "http://127.0.0.1:18180"
+INCOMPLETE = "the answer may be incomplete: records are lost or unreachable"
 _TRIES_MAX = 8
 _FIRST_PAUSE_S = 0.05
 _LONGEST_PAUSE_S = 2.0
@@ -121,6 +123,8 @@ class Nodes:
             if not response.is_success:
                 await response.aread()
                 raise _refusal(response)
+            if "stemedb-may-be-incomplete" in response.headers:
+                warnings.warn(INCOMPLETE, stacklevel=3)
             begun = b""
             async for piece in response.aiter_bytes():
                 *lines, begun = (begun + piece).split(b"\n")

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from stemedb.answers import Claim, Reader
 from stemedb.errors import RefusedError, UnavailableError
+from stemedb.nodes import INCOMPLETE
 from stemedb.values import nfc, to_time
 
 if TYPE_CHECKING:
@@ -91,7 +92,7 @@ class Reads:
 def warn_of_parts(reply: dict[str, Any]) -> None:
     """Warn of each answer that does not count, or does not list, all claims."""
     if reply["meta"].get("may_be_incomplete"):
-        warnings.warn("the answer may be incomplete: records are lost or unreachable", stacklevel=3)
+        warnings.warn(INCOMPLETE, stacklevel=3)
     if reply["meta"].get("stale"):
         warnings.warn("the answer may be stale: the node's zone is cut off", stacklevel=3)
     for name in reply["meta"].get("too_many_names", ()):
