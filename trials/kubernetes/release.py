@@ -42,8 +42,8 @@ class Release:
     def install(self, values: Json) -> None:
         self.helm("install", NAME, CHART, *flags(values))
 
-    def upgrade(self, values: Json, waits: bool = True) -> None:
-        self.helm("upgrade", NAME, CHART, "--reset-then-reuse-values", *flags(values, waits))
+    def upgrade(self, values: Json, *more: str, waits: bool = True) -> None:
+        self.helm("upgrade", NAME, CHART, "--reset-then-reuse-values", *flags(values, waits), *more)
 
     def delete(self, kills: bool = False) -> None:
         """Deletes the release, then its namespace with all Secrets and volume claims."""

@@ -154,7 +154,8 @@ def pending(trial: Trial) -> str:
     try:
         release.kubectl(*eviction(trial, first))
         wait_for("the first pod is pending", lambda: phase() != "Pending")
-        release.upgrade({"podAnnotations.trial": str(time.time())}, waits=False)
+        # The lab's only machine is cordoned, so the hook's pod would be pending too.
+        release.upgrade({"podAnnotations.trial": str(time.time())}, "--no-hooks", waits=False)
         wait_for("the last pod waits to stop", lacks_finding)
         time.sleep(PENDING_S)
         pods = release.pods()
