@@ -106,10 +106,10 @@ impl From<ClientError> for CommandFailure {
             }
             ClientError::NoListener { .. } => Self::Failed(format!(
                 "{message}: is a node running? Start one with `stemedb serve`, or name another \
-                 with --url"
+                 with --url or --admin-url"
             )),
             ClientError::UnknownHost { .. } => {
-                Self::Failed(format!("{error}; name another with --url"))
+                Self::Failed(format!("{error}; name another with --url or --admin-url"))
             }
             ClientError::Untrusted { fault, .. } => {
                 Self::Failed(format!("{message}. {}", remedy(*fault)))

@@ -69,7 +69,7 @@ pub enum StopObstacle {
     #[error("{0} partitions of this node do not have all their copies yet")]
     Copies(usize),
     /// This node has hints to deliver.
-    #[error("this node has yet to deliver {0} records to their owners")]
+    #[error("this node has yet to deliver records to their owners: {0}")]
     Hints(u64),
     /// The voters are about to change.
     #[error("the control plane does not have all its voters yet")]

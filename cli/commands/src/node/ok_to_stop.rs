@@ -4,8 +4,8 @@ use api_types::admin::StopAdvice;
 use host::stop::StopRequest;
 use serde_json::json;
 use std::time::Duration;
-use stemedb_client::NodeClient;
 use stemedb_client::typed::get;
+use stemedb_client::{ClientError, NodeClient};
 use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
@@ -63,7 +63,19 @@ impl OkToStop {
     ) -> Result<StopAdvice, CommandFailure> {
         let mut told = Vec::new();
         loop {
-            let advice: StopAdvice = get(admin, "/v1/admin/ok-to-stop")?;
+            let advice = match get(admin, "/v1/admin/ok-to-stop") {
+                // A node that has just started may not know its cluster's access keys yet.
+                Err(ClientError::Problem {
+                    status: 503,
+                    description,
+                    ..
+                }) => StopAdvice {
+                    ok: false,
+                    obstacles: vec![description],
+                    downtime: Vec::new(),
+                },
+                advice => advice?,
+            };
             if !self.wait || advice.obstacles.is_empty() || self.refuses(&advice) {
                 return Ok(advice);
             }

@@ -122,6 +122,9 @@ pub enum MembershipWait {
     /// The roster has a name that no member has: a node is yet to join, or a line is cut short.
     #[error("the cluster does not shrink while the roster names {0}, which is not a member")]
     UnknownName(String),
+    /// The roster has not stood for long enough yet.
+    #[error("the new roster leaves out {0}, which may be drained after `cluster.shrink_delay_ms`")]
+    NewlyLeftOut(String),
     /// The roster may have lost its end.
     #[error(
         "the cluster does not shrink while the roster leaves out {left_out} of {members} members; \
@@ -247,8 +250,14 @@ impl MembershipFacts<'_> {
         if roster.lists(name) && is_marked && is_draining(node) {
             return Ok(Some(MembershipStep::Keep(node)));
         }
-        if !roster.leaves_out(name) || self.is_roster_new {
+        if !roster.leaves_out(name) {
             return Ok(None);
+        }
+        if self.is_roster_new {
+            return match is_draining(node) || self.stopping.contains(&node) {
+                true => Ok(None),
+                false => Err(MembershipWait::NewlyLeftOut(name.to_owned())),
+            };
         }
         let stays = |node: &NodeId| self.unlisted_name(*node).is_none() && !is_draining(*node);
         let staying = self.members().filter(stays).count();

@@ -221,7 +221,7 @@ fn a_roster_that_is_new_or_looks_cut_short_drains_nobody() {
     let mut scene = LeaderScene::new("aaaaa", 2);
     scene.list(4);
     scene.is_roster_new = true;
-    assert_eq!(scene.settle(), (vec![], vec![]));
+    assert!(scene.wait().contains("the new roster leaves out db-5"));
     scene.is_roster_new = false;
     scene.roster = Roster::parse("db-1\ndb-2\ndb-3\ndb-").ok();
     assert!(scene.wait().contains("names db-, which is not a member"));
