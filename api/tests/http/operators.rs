@@ -36,7 +36,6 @@ fn nodes() -> (Cluster, Vec<NodeView>) {
         replication_lag_ms: 1500,
         hints_pending,
         under_replicated: Shortfall { records, is_exact },
-        #[cfg(feature = "next")]
         log_version: None,
     };
     let views = vec![

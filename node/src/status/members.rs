@@ -152,7 +152,6 @@ fn figures(report: &NodeReport, replication_lag_ms: u64) -> NodeFigures {
             records: report.shortfalls.iter().map(|home| home.records).sum(),
             is_exact: report.shortfalls.iter().all(|home| home.exact) && has_looked(report),
         },
-        #[cfg(feature = "next")]
         log_version: None,
     }
 }

@@ -235,7 +235,6 @@ pub struct NodeFigures {
     /// Records not yet on all their owners, in the partitions that this node counts.
     pub under_replicated: Shortfall,
     /// The version that its log was raised to, if it was asked for that and answered.
-    #[cfg(feature = "next")]
     pub log_version: Option<u16>,
 }
 
@@ -285,7 +284,6 @@ mod tests {
             replication_lag_ms: 0,
             hints_pending: 0,
             under_replicated,
-            #[cfg(feature = "next")]
             log_version: None,
         });
         let member = Member {

@@ -124,7 +124,6 @@ pub struct NodeReport {
     pub under_replicated: Option<Shortfall>,
     /// The version that its log was upgraded to; omitted until the queried node uses version 2, or
     /// if the listed node did not answer.
-    #[cfg(feature = "next")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log_version: Option<u16>,
 }
@@ -164,7 +163,6 @@ impl NodeReport {
             replication_lag_seconds: figures.as_ref().map(lag),
             hints_pending: figures.as_ref().map(|figures| figures.hints_pending),
             under_replicated: figures.as_ref().map(|figures| figures.under_replicated),
-            #[cfg(feature = "next")]
             log_version: figures.as_ref().and_then(|figures| figures.log_version),
             version: figures.map(|figures| figures.version),
         }
