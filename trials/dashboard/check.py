@@ -15,7 +15,7 @@ import operating
 import pictures
 import reading
 import writing
-from browser import Tab, launch
+from browser import INSECURE_HOST, Tab, launch
 from claims import MARKUP, SOURCES, write_imports
 from playwright.sync_api import sync_playwright
 from proxy import dashboard_port
@@ -83,6 +83,7 @@ def main() -> None:
     options = arguments.parse_args()
     login = {"ISSUER": start_issuer({"ann": "maps"}), "CLIENT_SECRET": "none", "GRANTS": GRANTS}
     settings = {f"STEMEDB_LOGIN_{name}": value for name, value in login.items()}
+    settings["STEMEDB_HTTP_HOSTS"] = INSECURE_HOST
     with (
         tempfile.TemporaryDirectory(prefix="stemedb-dashboard-") as work,
         Processes(Path(work)) as processes,
