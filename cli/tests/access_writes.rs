@@ -101,7 +101,7 @@ fn paths(client: &NodeClient, method: &str) -> Vec<String> {
 /// An answer without what differs between any two records.
 fn comparable(reply: &NodeReply) -> (u16, Value) {
     let mut answer: Value = serde_json::from_slice(&reply.body).unwrap();
-    for field in ["id", "received_at", "copies", "request_id"] {
+    for field in ["id", "received_at", "copies", "request_id", "write_token"] {
         answer.as_object_mut().unwrap().remove(field);
     }
     (reply.status, answer)

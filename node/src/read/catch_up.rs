@@ -93,7 +93,25 @@ impl QueryCoordinator {
         Err(ReadError::Overloaded)
     }
 
+    /// Begins again if the table changes meanwhile: nodes refuse calls by an older one.
     async fn close_gaps(
+        &self,
+        own: &OwnWrites,
+        token: &WriteToken,
+        target: NodeId,
+        wanted: HomeSet,
+    ) -> Result<(), ReadError> {
+        for _ in 0..ATTEMPTS_MAX {
+            let epoch = self.node.epoch();
+            let closed = self.close_gaps_once(own, token, target, wanted).await;
+            if closed.is_ok() || self.node.epoch() == epoch {
+                return closed;
+            }
+        }
+        Err(ReadError::Overloaded)
+    }
+
+    async fn close_gaps_once(
         &self,
         own: &OwnWrites,
         token: &WriteToken,
@@ -144,7 +162,12 @@ impl QueryCoordinator {
         request.after = match self.replica.supply_from(open.target, request).await {
             Ok(reply) => reply.stable_at.unwrap_or(Stamp::ZERO),
             Err(why) if is_earlier_release(&why) => Stamp::ZERO,
-            Err(why) => return Err(AskError::Call(why).into_read_error(open.target)),
+            Err(why) => {
+                if let CallError::StaleEpoch { theirs } = why {
+                    self.node.refetch(theirs, Some(open.target)).await;
+                }
+                return Err(AskError::Call(why).into_read_error(open.target));
+            }
         };
         let mut holders = match open.gap.node {
             Some(_) if open.latest <= request.after => return Ok(GapOutcome::ClosedForGood),
@@ -177,7 +200,9 @@ impl QueryCoordinator {
         let lately = self.ago(self.node.settings.write_deadline);
         let late_holders = token.holders_after(lately);
         silent.retain(|node, why| late_holders.contains(node) && !is_earlier_release(why));
-        if open.latest <= lately || suffices(silent.keys().copied().collect()) {
+        // Former members do not count here: no retry brings them back.
+        let awaited = silent.keys().copied().collect();
+        if open.latest <= lately || silent.is_empty() || open.gap.survives(&awaited, topology) {
             return Ok(GapOutcome::Unknown);
         }
         Err(unavailable(&silent))

@@ -188,6 +188,7 @@ impl RpcService for PeerService {
         match self.0.replica.supply(caller.epoch, request).await {
             Ok(reply) => Ok(reply),
             Err(CallError::Refused(why)) => Err(CallRefusal::Refused(why)),
+            Err(CallError::StaleEpoch { theirs }) => Err(CallRefusal::StaleEpoch(theirs.0)),
             Err(error) => Err(CallRefusal::Refused(error.to_string())),
         }
     }
