@@ -20,7 +20,7 @@ def test_the_largest_number_of_each_name_stays_and_the_oldest_parts_go() -> None
 
 
 def test_another_cluster_says_that_it_lacks_the_writes(start_node: Callable[..., OwnNode]) -> None:
-    with Memory("ann", url=start_node().url) as ann, Memory("bob", url=start_node().url) as bob:
+    with Memory("ann") as ann, Memory("bob", url=start_node().url) as bob:
         ann.say("geo://KR", "capital", "Seoul")
         bob.add_write_token(ann.write_token)
         with pytest.warns(UserWarning, match="may be incomplete"):
