@@ -35,4 +35,4 @@ pub use receipt::StorageProof;
 pub use record::{Alias, Assertion, Envelope, Record, RecordBody, RecordKind, Vote};
 pub use refusal::{InputRefusal, RefusalCode};
 pub use replica::{ErasedRecord, StoreRole};
-pub use time::{Stamp, Timestamp};
+pub use time::{Stamp, Timestamp, ValidTime};

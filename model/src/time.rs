@@ -54,6 +54,9 @@ impl Timestamp {
     }
 }
 
+/// A moment at which a claim may hold.
+pub type ValidTime = Timestamp;
+
 /// As seconds a day of 1973, as milliseconds the second day of 1970.
 const SECONDS_FROM: u64 = 100_000_000;
 /// As seconds a day of 2286, as milliseconds one of April 1970.

@@ -292,6 +292,17 @@ impl Validity {
         self.to
     }
 
+    /// Whether it has a beginning or an end.
+    pub fn is_bounded(self) -> bool {
+        self.from.or(self.to).is_some()
+    }
+
+    /// Its first moment, else its last one; nothing for all time.
+    pub fn moment(self) -> Option<Timestamp> {
+        let last = || Timestamp::from_ms(self.to?.ms().checked_sub(1)?);
+        self.from.or_else(last)
+    }
+
     /// Whether `moment` lies in it.
     pub fn contains(self, moment: Timestamp) -> bool {
         self.from.is_none_or(|from| from <= moment) && self.to.is_none_or(|to| moment < to)

@@ -3,6 +3,7 @@
 mod aliases;
 mod disputes;
 mod past;
+mod period;
 mod predicates;
 mod receipt;
 mod search;
@@ -13,6 +14,7 @@ mod values;
 pub use aliases::*;
 pub use disputes::*;
 pub use past::*;
+pub use period::*;
 pub use predicates::*;
 pub use receipt::*;
 pub use search::*;
