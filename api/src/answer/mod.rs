@@ -149,7 +149,7 @@ fn meta(lens: Lens, page: AnswerPage) -> Meta {
         .iter()
         .any(|one| one.resolution.summary.is_some());
     let version = if is_summed_up {
-        LensVersion::NEWEST
+        page.lenses.version.max(LensVersion::V5)
     } else {
         page.lenses.version
     };

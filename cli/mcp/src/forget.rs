@@ -92,7 +92,7 @@ impl ForgetJob {
             // Earlier releases do not tell the name under which a claim was made, and a retraction
             // must have it.
             let plain = with(&terms, "aliases", None);
-            if page.meta.lens_version < LensVersion::NEWEST.number() && plain != terms {
+            if page.meta.lens_version < LensVersion::V5.number() && plain != terms {
                 terms = plain;
                 continue;
             }

@@ -52,7 +52,7 @@ impl AuthorityRuling {
         let id = reserved_id(RESERVED, VERSION_5, Stamp::ZERO);
         match version {
             LensVersion::V4 => Self::Revoke(id),
-            LensVersion::V5 => Self::Grant(id, SourceClass::Anecdotal),
+            LensVersion::V5 | LensVersion::V6 => Self::Grant(id, SourceClass::Anecdotal),
         }
     }
 
@@ -112,7 +112,7 @@ pub(super) fn settings(rulings: &[TimedRuling]) -> LensSettings {
     }
     match settings.version {
         LensVersion::V4 => LensSettings::INHERITED,
-        LensVersion::V5 => settings,
+        LensVersion::V5 | LensVersion::V6 => settings,
     }
 }
 

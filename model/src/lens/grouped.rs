@@ -43,7 +43,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
     ) -> Self {
         let comparison = match version {
             LensVersion::V4 => ValueComparison::EXACT,
-            LensVersion::V5 => terms.comparison.over(context.policy.comparison),
+            LensVersion::V5 | LensVersion::V6 => terms.comparison.over(context.policy.comparison),
         };
         decisions::imply_units(&mut candidates, context);
         let has_unlike_units = {

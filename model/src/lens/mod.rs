@@ -110,7 +110,7 @@ pub fn resolve_chosen(
     // Earlier releases refuse these requests, so no answer of theirs has to be matched.
     let is_new = lens.rule == Rule::Evidence || terms.comparison != RequestedComparison::default();
     let version = match is_new {
-        true => LensVersion::NEWEST,
+        true => context.standing.lenses.version.max(LensVersion::V5),
         false => context.standing.lenses.version,
     };
     let mut appraisals = appraise(claims, context);
@@ -172,17 +172,17 @@ pub fn observe<'a>(
     terms: &LensTerms,
     context: &'a LensContext,
 ) -> ObservedQuestion<'a> {
+    let version = context.standing.lenses.version.max(LensVersion::V5);
     let question = QuestionClaims {
         claims,
         appraisals: &appraise(claims, context),
         terms,
         context,
         epoch_aware: false,
-        version: LensVersion::NEWEST,
+        version,
     };
     let candidates = (question.sift(&|_| true).candidates, claims.len());
-    GroupedCandidates::new(candidates, LensVersion::NEWEST, terms, context)
-        .observed(subject, predicate)
+    GroupedCandidates::new(candidates, version, terms, context).observed(subject, predicate)
 }
 
 fn appraise(claims: &[StoredClaim<'_>], context: &LensContext) -> Vec<ClaimAppraisal> {

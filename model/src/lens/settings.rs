@@ -15,17 +15,21 @@ pub enum LensVersion {
     /// Spellings of a value agree and numbers in different units do not, the number of authors
     /// breaks a tie before the id does, and answers group their claims by value.
     V5,
+    /// Values agree across units, aliases and precision, the order of a list counts, and no tier
+    /// changes which values agree in a stronger one.
+    V6,
 }
 
 impl LensVersion {
     /// The version of this release.
-    pub const NEWEST: Self = Self::V5;
+    pub const NEWEST: Self = Self::V6;
 
     /// The number that answers show as `lens_version`.
     pub const fn number(self) -> u32 {
         match self {
             Self::V4 => 4,
             Self::V5 => 5,
+            Self::V6 => 6,
         }
     }
 }
@@ -41,8 +45,8 @@ pub struct LensSettings {
 }
 
 impl LensSettings {
-    /// Of a cluster that this release founds.
-    pub const FOUNDED: Self = Self::new(LensVersion::NEWEST, Rule::Evidence);
+    /// Of a cluster at its founding. Version 6 comes with version 3 of the formats.
+    pub const FOUNDED: Self = Self::new(LensVersion::V5, Rule::Evidence);
     /// Of a cluster that an earlier release founded, until all its nodes are upgraded.
     pub const INHERITED: Self = Self::new(LensVersion::V4, Rule::Authority);
 

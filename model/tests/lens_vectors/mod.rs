@@ -102,7 +102,7 @@ fn lenses_answer_as_the_vector_file_says() {
     let file: Json = serde_json::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
     let kept = file["cases"].as_array().unwrap();
     let cases: Vec<_> = kept.iter().cloned().map(answered).collect();
-    let version = LensVersion::NEWEST.number();
+    let version = LensVersion::V5.number();
     if std::env::var_os("UPDATE_VECTORS").is_some() {
         let anew = json!({ "about": file["about"], "lens_version": version, "cases": cases });
         std::fs::write(&path, written(&anew)).unwrap();

@@ -86,7 +86,7 @@ impl ConsensusMember {
         let asked = match version {
             // The member of an earlier release answers already: as early as the marks allow.
             LensVersion::V4 => asked,
-            LensVersion::V5 => self.stamp_request().await?,
+            LensVersion::V5 | LensVersion::V6 => self.stamp_request().await?,
         };
         self.decide_ruling(ruling, asked).await?;
         tracing::info!(
