@@ -150,7 +150,8 @@ pub(crate) fn in_year(year: u64, author: u8, claim: Record) -> Record {
     let (RecordBody::Assertion(mut claim), _) = claim.into_envelope().into_parts() else {
         panic!("it is no claim");
     };
-    let [from, to] = [year, year + 1].map(|year| Timestamp::from_ms(year * YEAR_MS));
+    let [from, to] =
+        [year, year + 1].map(|year| Timestamp::from_ms(year * YEAR_MS).map(Into::into));
     claim.validity = Validity::new(from, to).unwrap();
     acceptance::sign(RecordBody::Assertion(claim), &[key(author)]).unwrap()
 }

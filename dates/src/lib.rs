@@ -81,6 +81,11 @@ pub fn day(text: &str, order: Option<DateOrder>) -> Option<ReadDay> {
     }
 }
 
+/// When a day begins in UTC, in milliseconds since the Unix epoch; negative before it.
+pub fn day_start_ms(day: Date) -> i64 {
+    day.duration_since(jiff::civil::date(1970, 1, 1)).as_secs() * 1000
+}
+
 /// A day that has one reading: with the English name of its month, or with its year first.
 fn plain_day(text: &str) -> Option<Date> {
     const FORMS: [&str; 8] = [

@@ -13,6 +13,7 @@ pub mod hex;
 pub mod home;
 pub mod id;
 pub mod learning;
+pub mod legacy;
 pub mod lens;
 pub mod near;
 mod prefix;

@@ -5,8 +5,7 @@ use std::fmt;
 use std::num::NonZeroU64;
 use std::str::FromStr;
 
-/// When an author claims something, or until when it holds: milliseconds since the Unix epoch, 0 to
-/// 2^53 - 1.
+/// When an author claims something: milliseconds since the Unix epoch, 0 to 2^53 - 1.
 ///
 /// Only in signed content and on displays; nothing is ordered or expired by it except through a
 /// lens.
@@ -54,8 +53,43 @@ impl Timestamp {
     }
 }
 
-/// A moment at which a claim may hold.
-pub type ValidTime = Timestamp;
+/// A moment at which a claim may hold: milliseconds since the Unix epoch, negative before it, from
+/// the year 0 to 2^53 - 1.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct ValidTime(pub(crate) i64);
+
+impl ValidTime {
+    /// The beginning of the year 0 in the proleptic Gregorian calendar.
+    pub const MIN: Self = Self(-62_167_219_200_000);
+    /// The beginning of 1970.
+    pub const EPOCH: Self = Self(0);
+    /// The last one.
+    pub const MAX: Self = Self(Timestamp::LIMIT.cast_signed() - 1);
+
+    /// The moment `ms` milliseconds after the Unix epoch; `None` outside the range.
+    pub fn from_ms(ms: i64) -> Option<Self> {
+        (Self::MIN.0..=Self::MAX.0)
+            .contains(&ms)
+            .then_some(Self(ms))
+    }
+
+    /// Milliseconds since the Unix epoch.
+    pub fn ms(self) -> i64 {
+        self.0
+    }
+}
+
+impl From<Timestamp> for ValidTime {
+    fn from(time: Timestamp) -> Self {
+        Self(time.ms().cast_signed())
+    }
+}
+
+impl From<Stamp> for ValidTime {
+    fn from(stamp: Stamp) -> Self {
+        Self(stamp.ms().cast_signed())
+    }
+}
 
 /// As seconds a day of 1973, as milliseconds the second day of 1970.
 const SECONDS_FROM: u64 = 100_000_000;

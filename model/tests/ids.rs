@@ -97,10 +97,8 @@ fn meta() -> impl Strategy<Value = Meta> {
 }
 
 fn validity() -> impl Strategy<Value = Validity> {
-    let moment = || {
-        proptest::option::of((0..Timestamp::LIMIT).prop_map(|ms| Timestamp::from_ms(ms).unwrap()))
-    };
-    (moment(), moment()).prop_map(|(from, to)| Validity::new(from, to).unwrap_or_default())
+    let moment = || proptest::option::of(prop_oneof![-999_999..999_999_i64, 0..1_i64 << 53]);
+    (moment(), moment()).prop_map(|(from, to)| Validity::from_signed(from, to).unwrap_or_default())
 }
 
 fn assertion() -> impl Strategy<Value = Assertion> {
@@ -214,12 +212,9 @@ fn assertion_json(assertion: &Assertion) -> Value {
     );
     optional(
         "valid_from",
-        assertion.validity.from().map(|moment| json!(moment.ms())),
+        assertion.validity.signed()[0].map(Value::from),
     );
-    optional(
-        "valid_to",
-        assertion.validity.to().map(|moment| json!(moment.ms())),
-    );
+    optional("valid_to", assertion.validity.signed()[1].map(Value::from));
     let vector: Vec<_> = assertion
         .vector
         .as_slice()

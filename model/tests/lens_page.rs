@@ -357,7 +357,7 @@ fn said(name: u8, value: &'static str, ms: u64) -> StoredClaim<'static> {
 fn hard_cases_come_out_as_the_page_says() {
     type CaseChange = fn(&mut HardCase);
     let moves_at_15: CaseChange = |case| {
-        let at = Timestamp::from_ms(15);
+        let at = model::ValidTime::from_ms(15);
         case.claims[0].validity = Validity::new(None, at).unwrap();
         case.claims[1].validity = Validity::new(at, None).unwrap();
     };
@@ -451,7 +451,7 @@ fn hard_cases_come_out_as_the_page_says() {
     for (moment, expected) in [(12, "x"), (15, "y")] {
         let mut case = HardCase::new();
         moves_at_15(&mut case);
-        case.terms.valid_at = Timestamp::from_ms(moment);
+        case.terms.valid_at = Timestamp::from_ms(moment).map(Into::into);
         assert_eq!(case.candidates(), [expected], "at {moment}");
     }
 }

@@ -405,7 +405,7 @@ mod tests {
             epoch: None,
             visual_hash: None,
             vector: Vector::new(&[0.375]).unwrap(),
-            validity: Validity::new(None, Timestamp::from_ms(TIME + 1)).unwrap(),
+            validity: Validity::new(None, Timestamp::from_ms(TIME + 1).map(Into::into)).unwrap(),
             meta: Meta::new(vec![
                 ("key one".into(), "x".into()),
                 ("key two".into(), "x".into()),

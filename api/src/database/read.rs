@@ -7,7 +7,7 @@ use model::lens::{
 };
 use model::near::SimilarityQuery;
 use model::record::{Assertion, Lifecycle, Predicate, PredicateDefinition, SourceClass, Subject};
-use model::{AgentId, Envelope, Question, RecordId, Stamp, Timestamp};
+use model::{AgentId, Envelope, Question, RecordId, Stamp, ValidTime};
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -81,7 +81,7 @@ pub enum ValidAt {
     /// At any, or at none.
     Any,
     /// At this one.
-    Moment(Timestamp),
+    Moment(ValidTime),
 }
 
 /// How much an answer says of each claim that did not win.
@@ -210,7 +210,7 @@ impl QueryPlan {
         LensTerms {
             as_of,
             valid_at: match self.valid_at {
-                ValidAt::AsOf => Timestamp::from_ms(as_of.ms()),
+                ValidAt::AsOf => Some(as_of.into()),
                 ValidAt::Any => None,
                 ValidAt::Moment(moment) => Some(moment),
             },

@@ -247,8 +247,7 @@ fn valid_at(text: &str) -> Option<ValidAt> {
     if text == "any" {
         return Some(ValidAt::Any);
     }
-    let named = dates::valid_at_ms(text).and_then(model::Timestamp::from_ms);
-    named.or_else(|| time::moment(text)).map(ValidAt::Moment)
+    time::valid_time(text).map(ValidAt::Moment)
 }
 
 fn selection(parameters: &QueryParameters) -> Result<QuestionSelection, RequestFault> {

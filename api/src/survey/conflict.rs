@@ -9,7 +9,7 @@ use api_types::answer::conflict_weight;
 use model::comparison::ConflictKind;
 use model::lens::{ConflictVerdict, ExclusionReason, Lens, LensOutcome, Rule};
 use model::record::Assertion;
-use model::{Question, Stamp, Timestamp};
+use model::{Question, Stamp, ValidTime};
 use std::collections::BTreeSet;
 
 /// Of a question with more periods only the latest are judged.
@@ -27,7 +27,7 @@ pub(crate) struct WorstConflict {
     /// As [`conflict_weight`].
     pub(crate) weight: u64,
     /// A moment of the period; none if no claim has a period.
-    pub(crate) moment: Option<Timestamp>,
+    pub(crate) moment: Option<ValidTime>,
     /// In how many other periods the question is contested.
     pub(crate) other_periods: usize,
 }
@@ -60,7 +60,7 @@ impl WorstConflict {
         }))
     }
 
-    fn of(answer: &ResolvedQuestion, moment: Option<Timestamp>) -> Option<Self> {
+    fn of(answer: &ResolvedQuestion, moment: Option<ValidTime>) -> Option<Self> {
         let summary = answer.resolution.summary.as_ref()?;
         let (LensOutcome::Conflict(conflict), Some(kind)) =
             (&answer.resolution.outcome, summary.kind)
@@ -97,7 +97,7 @@ impl WorstConflict {
 }
 
 /// One question under all its names, at a moment or else now.
-pub(crate) fn about(question: &Question, lens: Option<Lens>, at: Option<Timestamp>) -> QueryPlan {
+pub(crate) fn about(question: &Question, lens: Option<Lens>, at: Option<ValidTime>) -> QueryPlan {
     let mut plan = QueryPlan {
         valid_at: at.map_or(ValidAt::AsOf, ValidAt::Moment),
         ..QueryPlan::by_default(question.clone(), lens).unrelayed()
@@ -109,7 +109,7 @@ pub(crate) fn about(question: &Question, lens: Option<Lens>, at: Option<Timestam
 /// Whether a claim on the question has a period.
 pub(super) fn is_dated(answer: &ResolvedQuestion) -> bool {
     let mut claims = answer.claims.iter();
-    claims.any(|claim| period(&claim.assertion) != (0, u64::MAX))
+    claims.any(|claim| period(&claim.assertion) != (i64::MIN, i64::MAX))
 }
 
 /// The claims that may count at some time: what is outdated across periods may be the latest in its
@@ -126,36 +126,38 @@ pub(super) fn possible_claims(answer: &ResolvedQuestion) -> Vec<&Assertion> {
     claims.map(|claim| &claim.assertion).collect()
 }
 
-fn period(claim: &Assertion) -> (u64, u64) {
+fn period(claim: &Assertion) -> (i64, i64) {
     let (from, to) = (claim.validity.from(), claim.validity.to());
     (
-        from.map_or(0, Timestamp::ms),
-        to.map_or(u64::MAX, Timestamp::ms),
+        from.map_or(i64::MIN, ValidTime::ms),
+        to.map_or(i64::MAX, ValidTime::ms),
     )
 }
 
 /// A moment of each stretch of time in which claims are valid that differ, ascending. The stretches
 /// in which only claims without a period are valid count as one.
-fn moments_of_difference(claims: &[&Assertion]) -> Vec<Timestamp> {
+fn moments_of_difference(claims: &[&Assertion]) -> Vec<ValidTime> {
     let ends: BTreeSet<_> = (claims.iter().map(|claim| period(claim)))
-        .flat_map(<[u64; 2]>::from)
+        .flat_map(<[i64; 2]>::from)
         .collect();
     let ends = Vec::from_iter(ends);
     let mut has_undated = false;
     let mut moments = Vec::new();
     for stretch in ends.windows(2).rev().take(PERIODS_MAX) {
         let moment = match *stretch {
-            [0, to] if to != u64::MAX => to - 1,
+            [i64::MIN, to] if to != i64::MAX => to - 1,
             [from, _] => from,
             _ => continue,
         };
         let is_valid = |claim: &&&Assertion| (period(claim).0..period(claim).1).contains(&moment);
         let valid: Vec<_> = claims.iter().filter(is_valid).collect();
-        let is_undated = valid.iter().all(|claim| period(claim) == (0, u64::MAX));
+        let is_undated = valid
+            .iter()
+            .all(|claim| period(claim) == (i64::MIN, i64::MAX));
         let mut pairs = valid.iter().zip(valid.iter().skip(1));
         let differs = pairs.any(|(one, next)| !crate::answer::state_the_same(one, next));
         if differs && !(is_undated && std::mem::replace(&mut has_undated, true)) {
-            moments.extend(Timestamp::from_ms(moment));
+            moments.extend(ValidTime::from_ms(moment));
         }
     }
     moments.reverse();

@@ -7,7 +7,7 @@ use super::conflict::{WorstConflict, possible_claims};
 use crate::database::ResolvedQuestion;
 use model::learning::AuthorRecord;
 use model::lens::ConflictVerdict;
-use model::{AgentId, Question, RecordId, Timestamp};
+use model::{AgentId, Question, RecordId, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// About the most memory that the disputes take; further ones are left out.
@@ -298,7 +298,7 @@ impl DisputeLedger {
     pub(super) fn disputes_without_sides(
         &self,
         count: usize,
-    ) -> Vec<(Question, Option<Timestamp>)> {
+    ) -> Vec<(Question, Option<ValidTime>)> {
         let moment = |question| self.disputes.get(question)?.conflict.moment;
         let first = self.without_sides.iter().take(count);
         first.map(|it| (it.clone(), moment(it))).collect()

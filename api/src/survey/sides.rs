@@ -10,7 +10,7 @@ use crate::problem::RequestFault;
 use futures_util::future::{join_all, try_join_all};
 use model::learning::AuthorRecord;
 use model::lens::{LensOutcome, Rule};
-use model::{AgentId, Question, Timestamp};
+use model::{AgentId, Question, ValidTime};
 
 /// The most authors that are noted of one dispute, the strongest first.
 const SIDES_MAX: usize = 64;
@@ -55,7 +55,7 @@ async fn record(
 async fn sides(
     database: GuardedDatabase<'_>,
     question: &Question,
-    moment: Option<Timestamp>,
+    moment: Option<ValidTime>,
 ) -> Result<Vec<FoundSide>, RequestFault> {
     let mut page = Box::pin(database.query(about(question, None, moment))).await?;
     let answer = page.answers.pop();

@@ -1,9 +1,11 @@
 //! Times and durations as people write them in a query.
 
-use dates::ReadDay;
+use dates::{PeriodStyle, ReadDay, day_start_ms};
+use model::legacy;
 use model::lens::HalfLife;
+use model::record::Validity;
 use model::time::Duration;
-use model::{Stamp, Timestamp};
+use model::{Stamp, Timestamp, ValidTime};
 
 /// A stamp `<ms>.<counter>`, an RFC 3339 time, which means the end of its millisecond, or a day in
 /// UTC, which means its end.
@@ -23,6 +25,37 @@ pub fn moment(text: &str) -> Option<Timestamp> {
             .or_else(|| day_ms(text))
             .and_then(Timestamp::from_ms),
     }
+}
+
+/// The validity of a period in UTC: `1950`, `2019-Q1`, `2020-03`, `2015-2020`, or a day.
+pub fn period(text: &str) -> Option<Validity> {
+    let period = dates::period(text, PeriodStyle::default())?;
+    let start = |day| ValidTime::from_ms(day_start_ms(day));
+    Validity::new(Some(start(period.start)?), Some(start(period.end)?)).ok()
+}
+
+/// A [`period`], which means its beginning, or a [`moment`], also one before 1970.
+///
+/// Released clients ask for an early day by its day code, as a number or as a time.
+pub fn valid_time(text: &str) -> Option<ValidTime> {
+    let early = || {
+        let ms = match text.strip_prefix('-').and_then(whole) {
+            Some(before) => 0_i64.checked_sub_unsigned(before)?,
+            None => text.parse::<jiff::Timestamp>().ok()?.as_millisecond(),
+        };
+        ValidTime::from_ms(ms).filter(|time| *time <= ValidTime::EPOCH)
+    };
+    let later = || Some(legacy::decode_time(moment(text)?.into()));
+    period(text)
+        .and_then(Validity::from)
+        .or_else(early)
+        .or_else(later)
+}
+
+/// A moment in RFC 3339, or in milliseconds after the year 9999.
+pub fn valid_time_text(time: ValidTime) -> String {
+    let civil = jiff::Timestamp::from_millisecond(time.ms());
+    civil.map_or_else(|_| time.ms().to_string(), |civil| civil.to_string())
 }
 
 /// `off`, `class`, or a whole number and a unit: `s`, `m`, `h`, `d`, `w`, `y` (365 days).
@@ -61,10 +94,7 @@ const DAY_MS: u64 = 86_400_000;
 /// When a day begins in UTC; nothing if it may be one of two.
 fn day_ms(text: &str) -> Option<u64> {
     match dates::day(text, None)? {
-        ReadDay::Day(day) => {
-            let begin = day.to_zoned(jiff::tz::TimeZone::UTC).ok()?.timestamp();
-            u64::try_from(begin.as_millisecond()).ok()
-        }
+        ReadDay::Day(day) => day_start_ms(day).try_into().ok(),
         ReadDay::Either(..) => None,
     }
 }
@@ -73,6 +103,29 @@ fn rfc_3339_ms(text: &str) -> Option<u64> {
     text.parse::<jiff::Timestamp>()
         .ok()
         .and_then(|time| u64::try_from(time.as_millisecond()).ok())
+}
+
+#[test]
+fn an_early_day_is_asked_for_by_its_time_or_by_its_day_code() {
+    let ms = |text| valid_time(text).map(ValidTime::ms);
+    for text in [
+        "1960",
+        "1.1.1960",
+        "1960-01-01T00:00:00Z",
+        "-315619200000",
+        "715875",
+        "1970-01-01T00:11:55.875Z",
+    ] {
+        assert_eq!(ms(text), Some(-315_619_200_000), "{text}");
+    }
+    for text in ["1970", "1970-01-01", "1970-01-01T00:00:00Z", "719528"] {
+        assert_eq!(ms(text), Some(0), "{text}");
+    }
+    assert_eq!(ms("1969-12-31T23:00:00Z"), Some(-3_600_000));
+    assert_eq!(ms("2019-Q1"), Some(1_546_300_800_000));
+    for wrong in ["any", "-", "1785000000", "-62167219200001"] {
+        assert_eq!(ms(wrong), None, "{wrong}");
+    }
 }
 
 #[test]

@@ -33,8 +33,8 @@ impl ClaimPeriod {
 
     /// The period in which a claim is valid.
     pub fn of(claim: &Claim) -> Self {
-        let from = claim.valid_from.unwrap_or(0);
-        let period = Self::between(from, claim.valid_to.unwrap_or(u64::MAX));
+        let from = claim.valid_from.map_or(0, i64::cast_unsigned);
+        let period = Self::between(from, claim.valid_to.map_or(u64::MAX, i64::cast_unsigned));
         match claim
             .meta
             .get(PERIOD_META_KEY)

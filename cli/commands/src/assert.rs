@@ -140,7 +140,10 @@ impl AssertCommand {
             epoch: self.epoch,
             visual_hash: None,
             vector: Vector::default(),
-            validity: Validity::new(self.valid_from, self.valid_to)?,
+            validity: Validity::new(
+                self.valid_from.map(Into::into),
+                self.valid_to.map(Into::into),
+            )?,
             meta: if self.meta.is_empty() {
                 Meta::default()
             } else {

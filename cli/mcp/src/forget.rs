@@ -75,7 +75,7 @@ struct ForgetJob {
     /// The values retracted of each property, as the answer mentions them.
     forgotten: BTreeMap<String, String>,
     /// The timestamp of each statement that lost its last value, by property and validity.
-    emptied: BTreeMap<(String, Option<u64>, Option<u64>), u64>,
+    emptied: BTreeMap<(String, Option<i64>, Option<i64>), u64>,
 }
 
 impl ForgetJob {

@@ -149,7 +149,12 @@ pub(super) fn fate(excluded: &Excluded) -> String {
 /// only a claim that reaches into that period replaces it.
 fn is_replaced_by_other_period(excluded: &Excluded, answer: &Answer) -> bool {
     let claim = &excluded.claim;
-    let ends = |it: &Claim| (it.valid_from.unwrap_or(0), it.valid_to.unwrap_or(u64::MAX));
+    let ends = |it: &Claim| {
+        (
+            it.valid_from.unwrap_or(i64::MIN),
+            it.valid_to.unwrap_or(i64::MAX),
+        )
+    };
     let (from, to) = ends(claim);
     let outdated = answer
         .excluded()

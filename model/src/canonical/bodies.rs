@@ -54,13 +54,12 @@ spelt! {
         id(object, "source_hash", body.source_hash.as_ref());
         string(body.subject.as_str(), object.key("subject"));
         integer(body.timestamp.ms(), object.key("timestamp"));
-        integer(BODY_VERSION, object.key("v"));
         let validity: Validity = (&body.validity).into();
-        if let Some(from) = validity.from() {
-            integer(from.ms(), object.key("valid_from"));
-        }
-        if let Some(to) = validity.to() {
-            integer(to.ms(), object.key("valid_to"));
+        integer(validity.body_version(), object.key("v"));
+        for (key, bound) in ["valid_from", "valid_to"].into_iter().zip(validity.signed()) {
+            if let Some(bound) = bound {
+                write_number(bound as f64, object.key(key));
+            }
         }
         if body.vector.elements().len() > 0 {
             array(body.vector.elements(), object.key("vector"), |element, out| {

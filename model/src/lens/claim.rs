@@ -216,7 +216,7 @@ mod tests {
     fn a_claim_shows_the_fields_of_its_archive() {
         let authors = Authors::new(vec![AgentId([1; 32]), AgentId([2; 32])]).unwrap();
         let [parent, epoch] = [RecordId([3; 32]), RecordId([4; 32])];
-        let validity = Validity::new(Timestamp::from_ms(5), None).unwrap();
+        let validity = Validity::new(crate::ValidTime::from_ms(5), None).unwrap();
         let stored = StoredBody {
             body: Assertion {
                 authors,

@@ -4,7 +4,7 @@
 
 use super::RequestedComparison;
 use crate::record::SourceClass;
-use crate::time::{Duration, Stamp, Timestamp};
+use crate::time::{Duration, Stamp, ValidTime};
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 const YEAR_MS: u64 = 365 * DAY_MS;
@@ -15,7 +15,7 @@ pub struct LensTerms {
     /// A claim accepted later is not seen at all: neither candidate nor excluded.
     pub as_of: Stamp,
     /// If given, claims that do not hold at that moment are excluded.
-    pub valid_at: Option<Timestamp>,
+    pub valid_at: Option<ValidTime>,
     /// How fast a weight decays up to `as_of`.
     pub half_life: HalfLife,
     /// Whether `deprecated` and `rejected` claims are candidates too.

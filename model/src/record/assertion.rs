@@ -1,8 +1,7 @@
 //! Claims.
 
-use super::field::{
-    Authors, Confidence, FiniteNumber, Meta, Predicate, Subject, Text, Validity, Vector,
-};
+use super::Validity;
+use super::field::{Authors, Confidence, FiniteNumber, Meta, Predicate, Subject, Text, Vector};
 use super::word::word_enum;
 use crate::id::{RecordId, VisualHash};
 use crate::time::Timestamp;

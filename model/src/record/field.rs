@@ -2,7 +2,6 @@
 
 use crate::id::AgentId;
 use crate::refusal::{InputRefusal, RefusalCode};
-use crate::time::Timestamp;
 use rkyv::{Archive, Deserialize, Serialize};
 use std::fmt;
 
@@ -256,59 +255,6 @@ impl ArchivedAuthors {
     }
 }
 
-/// When a claim holds: from the first time (included) to the second (not included), either of them
-/// open.
-#[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, Default)]
-#[rkyv(derive(Debug))]
-pub struct Validity {
-    from: Option<Timestamp>,
-    to: Option<Timestamp>,
-}
-
-impl Validity {
-    /// The interval `[from, to)`.
-    ///
-    /// # Errors
-    ///
-    /// [`RefusalCode::OutOfRange`] if it is empty.
-    pub fn new(from: Option<Timestamp>, to: Option<Timestamp>) -> Result<Self, InputRefusal> {
-        match (from, to) {
-            (Some(from), Some(to)) if to <= from => Err(InputRefusal::new(
-                RefusalCode::OutOfRange,
-                "valid_to",
-                "a time after valid_from",
-            )),
-            _ => Ok(Self { from, to }),
-        }
-    }
-
-    /// The first moment, if there is one.
-    pub fn from(self) -> Option<Timestamp> {
-        self.from
-    }
-
-    /// The first moment after it, if there is one.
-    pub fn to(self) -> Option<Timestamp> {
-        self.to
-    }
-
-    /// Whether it has a beginning or an end.
-    pub fn is_bounded(self) -> bool {
-        self.from.or(self.to).is_some()
-    }
-
-    /// Its first moment, else its last one; nothing for all time.
-    pub fn moment(self) -> Option<Timestamp> {
-        let last = || Timestamp::from_ms(self.to?.ms().checked_sub(1)?);
-        self.from.or_else(last)
-    }
-
-    /// Whether `moment` lies in it.
-    pub fn contains(self, moment: Timestamp) -> bool {
-        self.from.is_none_or(|from| from <= moment) && self.to.is_none_or(|to| moment < to)
-    }
-}
-
 /// Two different subjects, in an order that counts: `from` and `to`.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[rkyv(derive(Debug))]
@@ -354,21 +300,6 @@ impl ArchivedSubjectPair {
     /// The second, in place.
     pub fn to(&self) -> &ArchivedSubject {
         &self.to
-    }
-}
-
-impl From<&Self> for Validity {
-    fn from(validity: &Self) -> Self {
-        *validity
-    }
-}
-
-impl From<&ArchivedValidity> for Validity {
-    fn from(archived: &ArchivedValidity) -> Self {
-        Self {
-            from: archived.from.as_ref().map(Timestamp::from),
-            to: archived.to.as_ref().map(Timestamp::from),
-        }
     }
 }
 

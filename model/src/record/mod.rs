@@ -24,6 +24,7 @@ mod predicate_alias;
 mod predicate_definition;
 mod retraction;
 mod source;
+mod validity;
 mod vote;
 mod well_formed;
 mod word;
@@ -33,7 +34,7 @@ pub use assertion::{ArchivedAssertion, ArchivedObject, Assertion, Lifecycle, Obj
 pub use epoch::{ArchivedEpoch, Epoch, EpochSuccession, Supersession};
 pub use field::{
     ArchivedVector, Authors, Brief, Confidence, Content, FiniteNumber, Meta, Predicate, Subject,
-    SubjectPair, Text, Validity, Vector, Weight,
+    SubjectPair, Text, Vector, Weight,
 };
 pub use gold_standard::{ArchivedGoldStandard, GoldStandard};
 pub use kind::RecordKind;
@@ -46,6 +47,7 @@ pub use predicate_alias::PredicateAlias;
 pub use predicate_definition::{ObjectType, PredicateDefinition};
 pub use retraction::{ArchivedRetraction, Retraction};
 pub use source::{ArchivedSource, Source};
+pub use validity::Validity;
 pub use vote::{ArchivedVote, Vote};
 pub use well_formed::WellFormed;
 
@@ -170,6 +172,26 @@ impl RecordBody {
             Self::Outcome(_) => Some(RecordKind::Outcome),
             Self::Opaque(_) => None,
         }
+    }
+
+    /// The format version that has to be active before a client may send it.
+    pub fn since(&self) -> u16 {
+        if let Self::Opaque(opaque) = self {
+            return KnownKind::read(&opaque.canonical).map_or(1, |(kind, _)| kind.since);
+        }
+        self.assertion().map_or(1, |claim| claim.validity.since())
+    }
+
+    /// The same statement as a format version spells it: the last step before signing.
+    ///
+    /// # Errors
+    ///
+    /// [`InputRefusal`] if that version has no spelling for it.
+    pub fn for_format(mut self, version: u16) -> Result<Self, InputRefusal> {
+        if let Self::Assertion(claim) = &mut self {
+            claim.validity = claim.validity.for_format(version)?;
+        }
+        Ok(self)
     }
 
     /// The word that stands in `kind`, if this release knows the kind; also of an opaque body.

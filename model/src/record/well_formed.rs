@@ -92,7 +92,6 @@ fn is_assertion(assertion: &ArchivedAssertion) -> bool {
         ..
     } = assertion;
     let validity: Validity = validity.into();
-    let bounds = [validity.from(), validity.to()];
     let pairs = || meta.pairs();
     is_object(object)
         && is_subject(subject.as_str())
@@ -100,11 +99,7 @@ fn is_assertion(assertion: &ArchivedAssertion) -> bool {
         && is_same(confidence.get(), |number| {
             Confidence::new(number).map(Confidence::get).ok()
         })
-        && bounds
-            .into_iter()
-            .flatten()
-            .all(|bound| bound.ms() < Timestamp::LIMIT)
-        && Validity::new(validity.from(), validity.to()).is_ok()
+        && validity.is_well_formed()
         && vector.elements().len() <= Vector::COUNT_MAX
         && vector.elements().all(|element| is_number(element.into()))
         && pairs().len() <= Meta::COUNT_MAX

@@ -55,9 +55,9 @@ pub(super) fn archive(claim: &Json) -> Vec<u8> {
             epoch: claim["epoch"].as_str().and_then(RecordId::from_hex),
             visual_hash: None,
             vector: Vector::default(),
-            validity: Validity::new(
-                timestamp(&claim["valid_from"]),
-                timestamp(&claim["valid_to"]),
+            validity: Validity::from_signed(
+                claim["valid_from"].as_i64(),
+                claim["valid_to"].as_i64(),
             )
             .unwrap(),
             meta: Meta::default(),
@@ -69,7 +69,8 @@ pub(super) fn archive(claim: &Json) -> Vec<u8> {
 pub(super) fn terms(json: &Json) -> LensTerms {
     LensTerms {
         as_of: text(json, "as_of").parse().unwrap(),
-        valid_at: timestamp(&json["valid_at"]),
+        valid_at: timestamp(&json["valid_at"])
+            .map(|number| model::legacy::decode_time(number.into())),
         half_life: match json["half_life"].as_str() {
             Some("off") => HalfLife::Off,
             Some("class") => HalfLife::Class,

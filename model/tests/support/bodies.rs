@@ -68,7 +68,7 @@ pub(crate) fn full(keys: &[SigningKey]) -> Assertion {
             f64::from(f32::MIN_POSITIVE),
         ])
         .unwrap(),
-        validity: Validity::new(Timestamp::from_ms(0), Timestamp::from_ms((1 << 53) - 1)).unwrap(),
+        validity: Validity::from_signed(Some(0), Some((1 << 53) - 1)).unwrap(),
         meta: Meta::new(
             meta.map(|(key, value)| (key.to_owned(), value.to_owned()))
                 .to_vec(),

@@ -20,7 +20,7 @@ use api_types::access::SubjectScope;
 use model::lens::Rule;
 use model::record::Subject;
 use model::search::SubjectPart;
-use model::{Home, Question, Stamp, Timestamp};
+use model::{Home, Question, Stamp};
 use proto::{HomeSet, ScanRequest, ValidMoments, VoteForm};
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -394,15 +394,10 @@ pub(crate) fn request(
 
 /// When claims must hold for an answer whose time lies between these.
 fn valid_moments(plan: &QueryPlan, now: Stamp, as_of: Stamp) -> ValidMoments {
-    let at = |stamp: Stamp| Timestamp::from_ms(stamp.ms());
     match plan.valid_at {
         ValidAt::Any => ValidMoments::Any,
         ValidAt::Moment(moment) => ValidMoments::Between(moment, moment),
-        ValidAt::AsOf => at(now.min(as_of))
-            .zip(at(as_of))
-            .map_or(ValidMoments::Unknown, |(first, last)| {
-                ValidMoments::Between(first, last)
-            }),
+        ValidAt::AsOf => ValidMoments::Between(now.min(as_of).into(), as_of.into()),
     }
 }
 

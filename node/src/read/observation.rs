@@ -14,7 +14,7 @@ use api::database::{QueryPlan, ReadError};
 use model::learning::ObservedQuestion;
 use model::lens::{self, AuthorStanding, LensContext, LensTerms, Rule, StoredClaim};
 use model::record::Subject;
-use model::{AgentId, Question, Stamp, Timestamp};
+use model::{AgentId, Question, Stamp, ValidTime};
 use proto::ValidMoments;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -231,8 +231,8 @@ fn show_one(
 /// with one of its months.
 fn other_periods<'a>(
     claims: &[StoredClaim<'a>],
-    now: Option<Timestamp>,
-) -> Vec<(Timestamp, Vec<StoredClaim<'a>>)> {
+    now: Option<ValidTime>,
+) -> Vec<(ValidTime, Vec<StoredClaim<'a>>)> {
     let holds = |claim: &StoredClaim<'_>| now.is_none_or(|now| claim.validity.contains(now));
     let period = |claim: &StoredClaim<'_>| (claim.validity.from(), claim.validity.to());
     let others = claims.iter().filter(|claim| !holds(claim));
@@ -248,8 +248,8 @@ fn other_periods<'a>(
             periods.entry(*period).or_default().push(*claim);
         }
     }
-    let with_moment = |((from, to), claims): ((Option<Timestamp>, Option<Timestamp>), _)| {
-        let last = || Timestamp::from_ms(to?.ms().checked_sub(1)?);
+    let with_moment = |((from, to), claims): ((Option<ValidTime>, Option<ValidTime>), _)| {
+        let last = || ValidTime::from_ms(to?.ms().checked_sub(1)?);
         Some((from.or_else(last)?, claims))
     };
     periods.into_iter().filter_map(with_moment).collect()

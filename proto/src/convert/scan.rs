@@ -13,7 +13,7 @@ use model::lens::VotePoll;
 use model::near::SimilarityQuery;
 use model::record::{Predicate, Subject, Vector};
 use model::search::QuestionScope;
-use model::{AgentId, Question, QuestionSelector, RecordId, Stamp, Timestamp};
+use model::{AgentId, Question, QuestionSelector, RecordId, Stamp, Timestamp, ValidTime, legacy};
 
 /// Which questions are asked for.
 #[derive(Clone, Debug, PartialEq)]
@@ -62,7 +62,7 @@ pub enum ValidMoments {
     /// At any time, or at none.
     Any,
     /// At a moment between these, both included.
-    Between(Timestamp, Timestamp),
+    Between(ValidTime, ValidTime),
 }
 
 /// In which form votes are wanted.
@@ -174,12 +174,16 @@ impl ValidMoments {
     fn ends(self) -> (u64, u64) {
         match self {
             Self::Unknown | Self::Any => (0, 0),
-            Self::Between(first, last) => (first.ms(), last.ms()),
+            // A moment without a day code is not told: the receiver then only leaves out less.
+            Self::Between(first, last) => legacy::encode_time(first)
+                .zip(legacy::encode_time(last))
+                .map_or((0, 0), |(first, last)| (first.ms(), last.ms())),
         }
     }
 
     fn from_wire(first: u64, last: u64, any: bool) -> Result<Self, MalformedMessage> {
-        let between = Timestamp::from_ms(first).zip(Timestamp::from_ms(last));
+        let time = |number| Some(legacy::decode_time(Timestamp::from_ms(number)?.into()));
+        let between = time(first).zip(time(last));
         match between.filter(|(first, last)| first <= last) {
             Some(_) if (first, last, any) == (0, 0, true) => Ok(Self::Any),
             Some(_) if (first, last, any) == (0, 0, false) => Ok(Self::Unknown),
@@ -532,7 +536,7 @@ mod tests {
             VoteForm::Newest(RecordId([7; 32])),
         ]);
         let between = (1..9_u64, 0..9_u64).prop_map(|(first, more)| {
-            let at = |ms| Timestamp::from_ms(ms).unwrap();
+            let at = |ms| legacy::decode_time(Timestamp::from_ms(ms).unwrap().into());
             ValidMoments::Between(at(first), at(first + more))
         });
         let valid = prop_oneof![

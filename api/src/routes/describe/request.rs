@@ -110,12 +110,12 @@ pub(crate) struct AssertionEnvelope {
     /// The claim's embedding: numbers that are exact 32-bit floats.
     #[schema(nullable = false, min_items = 1, max_items = 4096)]
     vector: Option<Vec<f32>>,
-    /// The first moment at which it holds.
+    /// The first moment at which it holds; negative before 1970, from format version 3 on.
     #[schema(nullable = false, maximum = 9007199254740991u64)]
-    valid_from: Option<u64>,
+    valid_from: Option<i64>,
     /// The first moment at which it no longer holds.
     #[schema(nullable = false, maximum = 9007199254740991u64)]
-    valid_to: Option<u64>,
+    valid_to: Option<i64>,
     /// Free-form metadata: at most 32 entries of at most 1,024 bytes, key and value together.
     #[schema(nullable = false)]
     meta: Option<BTreeMap<String, String>>,

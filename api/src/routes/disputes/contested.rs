@@ -150,11 +150,7 @@ async fn answered(
     let Some(answer) = page.answers.first() else {
         return Ok(None);
     };
-    let time = |ms: u64| jiff::Timestamp::from_millisecond(ms.try_into().ok()?).ok();
-    let valid_at = conflict.moment.map(|moment| match time(moment.ms()) {
-        Some(time) => time.to_string(),
-        None => moment.ms().to_string(),
-    });
+    let valid_at = conflict.moment.map(api_types::time::valid_time_text);
     let row = ListedConflict {
         subject: question.subject.to_string(),
         predicate: question.predicate.to_string(),

@@ -177,14 +177,10 @@ impl PastQuestion<'_> {
         };
         let is_meant = |claim: &&ClaimView| {
             let validity = claim.assertion.validity;
-            let is_valid_at = |ms: u64| {
-                validity.from().is_none_or(|from| from.ms() <= ms)
-                    && validity.to().is_none_or(|to| ms < to.ms())
-            };
             match self.plan.valid_at {
                 ValidAt::Any => true,
-                ValidAt::Moment(moment) => is_valid_at(moment.ms()),
-                ValidAt::AsOf => (validity.to()).is_none_or(|to| claim.received_at.ms() < to.ms()),
+                ValidAt::Moment(moment) => validity.contains(moment),
+                ValidAt::AsOf => (validity.to()).is_none_or(|to| to > claim.received_at.into()),
             }
         };
         let claims = all.claims.iter().filter(is_meant);

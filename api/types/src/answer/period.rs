@@ -1,6 +1,8 @@
 //! A period of validity as clients are told it.
 
+use crate::time::{period, valid_time, valid_time_text};
 use model::ValidTime;
+use model::legacy::AFTER_DAY_CODES;
 use model::record::Validity;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -8,7 +10,7 @@ use utoipa::ToSchema;
 /// A period of validity. Clients show its label, and send its other fields back as they are.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ShownPeriod {
-    /// For people: as a source wrote it, else by its ends.
+    /// For people: as a source wrote it, else its year or its ends.
     #[schema(examples("2019"))]
     pub label: String,
     /// Its first moment, in milliseconds since the Unix epoch; omitted if it has no beginning.
@@ -27,28 +29,71 @@ pub struct ShownPeriod {
 impl ShownPeriod {
     /// A validity under the name that a source gave it, if one did. Nothing for all time.
     pub fn of(validity: Validity, name: Option<&str>) -> Option<Self> {
-        let by_ends = match (validity.from().map(printed), validity.to().map(printed)) {
-            (None, None) => return None,
-            (None, Some(to)) => format!("before {to}"),
-            (Some(from), None) => format!("from {from}"),
-            (Some(from), Some(to)) => format!("from {from}, before {to}"),
-        };
         Some(Self {
-            label: name.map_or_else(|| by_ends.replace("T00:00:00Z", ""), str::to_owned),
-            valid_from: validity.from().map(|from| from.ms().cast_signed()),
-            valid_to: validity.to().map(|to| to.ms().cast_signed()),
-            valid_at: printed(validity.moment()?),
+            valid_at: moment_text(validity)?,
+            label: name.map_or_else(|| label(validity), str::to_owned),
+            valid_from: validity.from().map(ValidTime::ms),
+            valid_to: validity.to().map(ValidTime::ms),
         })
     }
 
-    /// The inverse of [`ShownPeriod::of`]; nothing if it ends before it begins.
+    /// The inverse of [`ShownPeriod::of`]; nothing if it is empty, or an end is out of range.
     pub fn validity(&self) -> Option<Validity> {
-        let time = |ms: i64| ValidTime::from_ms(ms.try_into().ok()?);
-        Validity::new(self.valid_from.and_then(time), self.valid_to.and_then(time)).ok()
+        let end = |ms: Option<i64>| ms.map_or(Some(None), |ms| ValidTime::from_ms(ms).map(Some));
+        Validity::new(end(self.valid_from)?, end(self.valid_to)?).ok()
     }
 }
 
-fn printed(time: ValidTime) -> String {
-    let civil = jiff::Timestamp::from_millisecond(time.ms().cast_signed());
-    civil.map_or_else(|_| time.ms().to_string(), |civil| civil.to_string())
+fn label(validity: Validity) -> String {
+    let text = |time| valid_time_text(time).replace("T00:00:00Z", "");
+    match (validity.from().map(text), validity.to().map(text)) {
+        (None, None) => String::new(),
+        (None, Some(to)) => format!("before {to}"),
+        (Some(from), None) => format!("from {from}"),
+        (Some(from), Some(to)) => match from.strip_suffix("-01-01") {
+            Some(year) if period(year) == Some(validity) => year.to_owned(),
+            Some(_) | None => format!("from {from}, before {to}"),
+        },
+    }
+}
+
+/// A text that `valid_at` reads as a moment of the period. It reads the first twelve minutes of
+/// 1970 as day codes, so a moment beside them is taken where there is one.
+fn moment_text(validity: Validity) -> Option<String> {
+    let moment = validity.moment()?;
+    let mut texts = [moment, ValidTime::EPOCH, AFTER_DAY_CODES]
+        .into_iter()
+        .map(valid_time_text);
+    let inside = texts.find(|text| valid_time(text).is_some_and(|read| validity.contains(read)));
+    Some(inside.unwrap_or_else(|| valid_time_text(moment)))
+}
+
+#[test]
+fn a_period_has_true_dates_and_a_moment_that_reads_back() {
+    let at = ValidTime::from_ms;
+    for (validity, label) in [
+        (period("1950").unwrap(), "1950"),
+        (period("1950").unwrap().for_format(2).unwrap(), "1950"),
+        (period("1970").unwrap(), "1970"),
+        (
+            period("1950-Q1").unwrap(),
+            "from 1950-01-01, before 1950-04-01",
+        ),
+        (Validity::new(None, at(0)).unwrap(), "before 1970-01-01"),
+        (
+            Validity::new(at(1000), None).unwrap(),
+            "from 1970-01-01T00:00:01Z",
+        ),
+    ] {
+        let shown = ShownPeriod::of(validity, None).unwrap();
+        assert_eq!(
+            (shown.label.as_str(), shown.validity()),
+            (label, Some(validity))
+        );
+        assert!(
+            validity.contains(valid_time(&shown.valid_at).unwrap()),
+            "{shown:?}"
+        );
+    }
+    assert_eq!(ShownPeriod::of(Validity::default(), Some("1950")), None);
 }

@@ -690,14 +690,14 @@ pub struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub received_at: Option<String>,
-    /// The first moment at which it holds.
+    /// The first moment at which it holds, as signed: a small number may be a day code.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub valid_from: Option<u64>,
-    /// The first moment at which it no longer holds.
+    pub valid_from: Option<i64>,
+    /// The first moment at which it no longer holds, as signed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
-    pub valid_to: Option<u64>,
+    pub valid_to: Option<i64>,
     /// The claim it follows.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -13,14 +13,14 @@ use model::id::VisualHash;
 #[cfg(feature = "next")]
 use model::record::Note;
 use model::record::{
-    Authors, Brief, Confidence, Content, Epoch, EpochSuccession, FiniteNumber, GoldStandard,
-    Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateAlias,
+    Authors, BODY_VERSION, Brief, Confidence, Content, Epoch, EpochSuccession, FiniteNumber,
+    GoldStandard, Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateAlias,
     PredicateDefinition, Retraction, Source, SourceClass, Subject, SubjectPair, Supersession, Text,
     Validity, Vector, Weight,
 };
 use model::{
     AgentId, Alias, Assertion, Envelope, InputRefusal, RecordBody, RecordId, RecordKind,
-    RefusalCode, Signature, Timestamp, Vote,
+    RefusalCode, Signature, Timestamp, ValidTime, Vote,
 };
 use std::borrow::Cow;
 
@@ -67,7 +67,8 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope
     let has_timestamp = fields.timestamp.is_some();
     fields.learned.all_belong_to(kind, has_timestamp)?;
     let (authors, signatures) = signed(fields.authors.take(), fields.signatures.take())?;
-    let body = match kind {
+    let version = fields.version.unwrap_or(BODY_VERSION);
+    let body: RecordBody = match kind {
         RecordKind::Assertion => fields.assertion(authors)?.into(),
         RecordKind::Vote => fields.vote(authors)?.into(),
         RecordKind::Alias => fields.alias(authors)?.into(),
@@ -92,13 +93,21 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope
         #[cfg(feature = "next")]
         RecordKind::Note => RecordBody::Opaque(Box::new(fields.note(authors)?.into_opaque())),
     };
+    // A body has one spelling, so `v` is 2 only where 1 would mean something else.
+    if version
+        != body
+            .assertion()
+            .map_or(BODY_VERSION, |claim| claim.validity.body_version())
+    {
+        return Err(JsonPath::Field("v").refuse(RefusalCode::UnknownValue, "1"));
+    }
     Envelope::new(body, signatures)
 }
 
 /// Every field of every kind, as far as it was met.
 #[derive(Default)]
 struct EnvelopeFields {
-    version: Option<()>,
+    version: Option<u64>,
     kind: Option<String>,
     authors: Option<Authors>,
     signatures: Option<Vec<(AgentId, Signature)>>,
@@ -114,8 +123,8 @@ struct EnvelopeFields {
     epoch: Option<RecordId>,
     visual_hash: Option<VisualHash>,
     vector: Option<Vector>,
-    valid_from: Option<Timestamp>,
-    valid_to: Option<Timestamp>,
+    valid_from: Option<ValidTime>,
+    valid_to: Option<ValidTime>,
     meta: Option<Meta>,
     target: Option<RecordId>,
     weight: Option<Weight>,
@@ -182,8 +191,8 @@ impl EnvelopeFields {
                 hex(reader, path, VisualHash::from_hex, HEX_16)
             }),
             "vector" => once(&mut self.vector, path, || vector(reader, path)),
-            "valid_from" => once(&mut self.valid_from, path, || time(reader, path)),
-            "valid_to" => once(&mut self.valid_to, path, || time(reader, path)),
+            "valid_from" => once(&mut self.valid_from, path, || bound(reader, path)),
+            "valid_to" => once(&mut self.valid_to, path, || bound(reader, path)),
             "meta" => once(&mut self.meta, path, || meta(reader, path)),
             "target" => once(&mut self.target, path, || {
                 hex(reader, path, RecordId::from_hex, HEX_64)
@@ -327,7 +336,15 @@ impl EnvelopeFields {
             epoch: self.epoch,
             visual_hash: self.visual_hash,
             vector: self.vector.unwrap_or_default(),
-            validity: Validity::new(self.valid_from, self.valid_to)?,
+            validity: match self.version {
+                Some(Validity::EXACT_BODY_VERSION) => {
+                    Validity::new(self.valid_from, self.valid_to)?
+                }
+                Some(_) | None => Validity::from_signed(
+                    self.valid_from.map(ValidTime::ms),
+                    self.valid_to.map(ValidTime::ms),
+                )?,
+            },
             meta: self.meta.unwrap_or_default(),
         })
     }
@@ -534,11 +551,11 @@ fn signed(
     }
 }
 
-fn version(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<(), InputRefusal> {
-    if number(reader, path)?.get() == 1.0 {
-        Ok(())
-    } else {
-        Err(path.refuse(RefusalCode::UnknownValue, "1"))
+fn version(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<u64, InputRefusal> {
+    match number(reader, path)?.get() {
+        1.0 => Ok(BODY_VERSION),
+        2.0 => Ok(Validity::EXACT_BODY_VERSION),
+        _ => Err(path.refuse(RefusalCode::UnknownValue, "1")),
     }
 }
 
@@ -707,6 +724,17 @@ pub(super) fn time(
     whole
         .and_then(Timestamp::from_ms)
         .ok_or_else(|| path.refuse(RefusalCode::OutOfRange, TIME))
+}
+
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "a whole number; one that saturates is refused"
+)]
+fn bound(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<ValidTime, InputRefusal> {
+    let number = number(reader, path)?.get();
+    ValidTime::from_ms(number as i64)
+        .filter(|_| number.fract() == 0.0)
+        .ok_or_else(|| path.refuse(RefusalCode::OutOfRange, Validity::EXPECTED))
 }
 
 fn vector(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Vector, InputRefusal> {

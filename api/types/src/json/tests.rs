@@ -265,8 +265,15 @@ fn assertion(authors: Authors) -> impl Strategy<Value = RecordBody> {
         prop::option::of(id()),
         prop::option::of(any::<[u8; 8]>()),
     );
-    let held = (prop::option::of(time()), prop::option::of(time()));
-    (said, placed, linked, held).prop_map(move |(said, placed, linked, (from, to))| {
+    let bound = || prop::option::of(prop_oneof![-999_999..999_999_i64, 0..1_i64 << 53]);
+    let held = (bound(), bound(), any::<bool>()).prop_map(|(from, to, is_exact)| {
+        let time = model::ValidTime::from_ms;
+        match is_exact {
+            true => Validity::new(from.and_then(time), to.and_then(time)),
+            false => Validity::from_signed(from, to),
+        }
+    });
+    (said, placed, linked, held).prop_map(move |(said, placed, linked, held)| {
         let (timestamp, subject, predicate, object, confidence, meta, vector) = said;
         let (source_hash, parent_hash, epoch, visual_hash) = linked;
         RecordBody::Assertion(Box::new(Assertion {
@@ -283,7 +290,7 @@ fn assertion(authors: Authors) -> impl Strategy<Value = RecordBody> {
             epoch,
             visual_hash: visual_hash.map(VisualHash),
             vector,
-            validity: Validity::new(from, to).unwrap_or_default(),
+            validity: held.unwrap_or_default(),
             meta,
         }))
     })

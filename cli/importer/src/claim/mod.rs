@@ -210,7 +210,10 @@ fn unsigned(mut fields: JsonFields<'_>) -> Result<UnsignedClaim, InputRefusal> {
             })
         })?,
         vector: fields.optional("vector", vector)?.unwrap_or_default(),
-        validity: Validity::new(valid_from, valid_to)?,
+        validity: Validity::from_signed(
+            valid_from.map(|it| it.ms().cast_signed()),
+            valid_to.map(|it| it.ms().cast_signed()),
+        )?,
         unread: fields.unread(),
         meta: meta(fields)?,
     })

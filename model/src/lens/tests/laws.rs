@@ -60,7 +60,7 @@ fn owned() -> impl Strategy<Value = OwnedClaim> {
                 parent: links.0,
                 source: links.1,
                 epoch: links.2,
-                validity: Validity::new(from, None).unwrap(),
+                validity: Validity::new(from.map(Into::into), None).unwrap(),
             },
         )
 }
@@ -153,7 +153,9 @@ fn terms() -> impl Strategy<Value = LensTerms> {
     )
         .prop_map(|(as_of, valid_at, half_life, include_inactive)| LensTerms {
             as_of: Stamp::end_of_ms(as_of * 100_000),
-            valid_at: valid_at.and_then(|time| Timestamp::from_ms(time * 100_000)),
+            valid_at: valid_at
+                .and_then(|time| Timestamp::from_ms(time * 100_000))
+                .map(Into::into),
             half_life,
             include_inactive,
             comparison: RequestedComparison::default(),

@@ -16,7 +16,7 @@
 use crate::id::{AgentId, ArchivedAgentId, RecordId};
 use crate::lens::*;
 use crate::record::{Confidence, Lifecycle, SourceClass, Validity};
-use crate::time::{Stamp, Timestamp};
+use crate::time::{Stamp, Timestamp, ValidTime};
 use expect_test::Expect;
 use std::fmt::Write;
 
@@ -55,8 +55,8 @@ pub(super) fn agent(name: &str) -> ArchivedAgentId {
     ArchivedAgentId(bytes)
 }
 
-fn moment(text: &str) -> Option<Timestamp> {
-    (!text.is_empty()).then(|| Timestamp::from_ms(text.parse().unwrap()).unwrap())
+fn moment(text: &str) -> Option<ValidTime> {
+    (!text.is_empty()).then(|| ValidTime::from_ms(text.parse().unwrap()).unwrap())
 }
 
 impl OwnedClaim {

@@ -2,7 +2,7 @@
 
 use super::scene::{check, check_under};
 use crate::lens::*;
-use crate::time::{Stamp, Timestamp};
+use crate::time::{Stamp, ValidTime};
 use expect_test::expect;
 
 #[test]
@@ -78,7 +78,7 @@ fn a_withdrawn_successor_does_not_bring_its_parent_back() {
     let moved = "a@10 ann blue 1\n b@20 ann red 1 parent=a valid=500..";
     check_under(
         LensTerms {
-            valid_at: Timestamp::from_ms(100),
+            valid_at: ValidTime::from_ms(100),
             ..LensTerms::at(Stamp::end_of_ms(1_000_000))
         },
         Rule::None,
@@ -150,7 +150,7 @@ fn as_of_hides_later_records() {
 fn valid_at_takes_the_first_moment_and_not_the_last() {
     let eras = "a@10 ann blue 1 valid=..100\n b@10 bob red 1 valid=100..200\n c@10 cid green 1";
     let valid_at = |ms| LensTerms {
-        valid_at: Timestamp::from_ms(ms),
+        valid_at: ValidTime::from_ms(ms),
         ..LensTerms::at(Stamp::end_of_ms(1_000_000))
     };
     check_under(

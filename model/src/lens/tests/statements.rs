@@ -2,7 +2,7 @@
 
 use super::scene::{check, check_under};
 use crate::lens::*;
-use crate::time::{Stamp, Timestamp};
+use crate::time::{Stamp, ValidTime};
 use expect_test::expect;
 
 #[test]
@@ -186,7 +186,7 @@ fn a_claim_valid_at_another_time_replaces_nothing() {
     let lines = "a@10 ann berlin 1 valid=1..50\n b@20 ann paris 1 valid=50..";
     for moment in [40, 50] {
         let terms = LensTerms {
-            valid_at: Timestamp::from_ms(moment),
+            valid_at: ValidTime::from_ms(moment),
             ..LensTerms::at(Stamp::MAX)
         };
         let expected = match moment {

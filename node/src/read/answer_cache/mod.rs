@@ -106,6 +106,7 @@ fn next_change(claims: &[ClaimView], now: Stamp) -> Option<Timestamp> {
     validity
         .flat_map(|validity| [validity.from(), validity.to()])
         .flatten()
+        .filter_map(|moment| Timestamp::from_ms(moment.ms().try_into().ok()?))
         .filter(|moment| moment.ms() > now.ms())
         .min()
 }

@@ -1,0 +1,54 @@
+//! How records spell what formats 1 and 2 have no type for.
+//!
+//! Signed records never change, and released clients still send these spellings, so every release
+//! reads them. They are written only for a cluster in which [`TYPED_SINCE`] is not active.
+//!
+//! | what | spelling |
+//! |---|---|
+//! | a bound of validity up to 1970-01-01 | its **day code**: the days since 0000-01-01 |
+//!
+//! Day codes take the place of the first twelve minutes of 1970. Decoding keeps the order, so a
+//! node that compares the numbers gives the same answers as one that compares the times.
+
+use crate::time::{Timestamp, ValidTime};
+
+/// The format version that has a type for each of these.
+pub const TYPED_SINCE: u16 = 3;
+
+/// The first moment whose milliseconds are no day code.
+pub const AFTER_DAY_CODES: ValidTime = ValidTime(-ValidTime::MIN.0 / DAY_MS + 1);
+
+const DAY_MS: i64 = 86_400_000;
+
+/// The moment that a number stands for: a day code, or else milliseconds.
+pub fn decode_time(number: ValidTime) -> ValidTime {
+    match (ValidTime::EPOCH..AFTER_DAY_CODES).contains(&number) {
+        true => ValidTime(ValidTime::MIN.0 + number.0 * DAY_MS),
+        false => number,
+    }
+}
+
+/// The unsigned number that [`decode_time`] reads as this moment; `None` for an early moment at
+/// which no day begins.
+pub fn encode_time(time: ValidTime) -> Option<Timestamp> {
+    let number = match time < AFTER_DAY_CODES {
+        true => (time.0 % DAY_MS == 0).then_some((time.0 - ValidTime::MIN.0) / DAY_MS)?,
+        false => time.0,
+    };
+    Timestamp::from_ms(number.cast_unsigned())
+}
+
+#[test]
+fn day_codes_are_frozen_keep_their_order_and_read_back() {
+    assert_eq!(decode_time(ValidTime(715_875)).ms(), -315_619_200_000); // 1960
+    assert_eq!(decode_time(ValidTime(719_528)), ValidTime::EPOCH);
+    let numbers = (0..720_000).map(ValidTime);
+    assert!(numbers.clone().map(decode_time).is_sorted_by(|a, b| a < b));
+    for number in numbers {
+        assert_eq!(
+            encode_time(decode_time(number)).map(ValidTime::from),
+            Some(number)
+        );
+    }
+    assert_eq!([-1, 1].map(ValidTime).map(encode_time), [None, None]);
+}
