@@ -27,6 +27,7 @@ pub mod set;
 pub mod sketch;
 pub mod time;
 pub mod tree;
+pub mod units;
 
 pub use home::{Home, HomeRange};
 pub use id::{AgentId, RecordId, Signature};

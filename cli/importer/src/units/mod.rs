@@ -3,31 +3,22 @@
 //! It never guesses: a unit that is ambiguous, unknown or of another quantity is kept and reported.
 //! A converted claim keeps its value and unit as they were written in `meta`.
 
-mod conversion;
 mod notes;
 mod plan;
-mod scale;
 mod stored;
-mod symbols;
 #[cfg(test)]
 mod tests;
-mod written;
 
 use super::claim::UnsignedClaim;
-use conversion::UnitConversion;
 use model::comparison::UNIT_META_KEY;
 use model::record::{FiniteNumber, Meta, Object};
+use model::units::{UnitConversion, WRITTEN_UNIT_META_KEY, WRITTEN_VALUE_META_KEY, WrittenUnit};
 use plan::{PredicateUnit, UnitPlan};
 use std::collections::BTreeMap;
 use stemedb_client::NodeClient;
 use stored::StoredUnits;
 use terminal::failure::CommandFailure;
-use written::WrittenUnit;
 
-/// The meta key of the number that a converted claim was written with.
-const WRITTEN_VALUE: &str = "written_value";
-/// The same for its unit.
-const WRITTEN_UNIT: &str = "written_unit";
 /// The most pairs of a predicate and a unit that are remembered. Further ones are converted only to
 /// the unit of a definition, or by their scale.
 const PAIRS_MAX: usize = 10_000;
@@ -138,14 +129,7 @@ impl UnitConverter {
 
 /// Whether a text beside a number is a unit, a scale or a currency, and nothing else.
 pub(crate) fn is_unit(text: &str) -> bool {
-    let WrittenUnit {
-        numerator,
-        denominators,
-        ..
-    } = WrittenUnit::read(text);
-    let is_sure = numerator.measure.is_some() || numerator.power != 0;
-    let is_bare = is_sure && numerator.words.is_empty() || symbols::is_currency(&numerator.words);
-    is_bare && denominators.iter().all(|term| term.words.is_empty())
+    WrittenUnit::read(text).is_bare()
 }
 
 /// A number and its `meta` in another unit; nothing if the number is out of range there, or `meta`
@@ -155,15 +139,15 @@ fn converted(
     meta: &Meta,
     (conversion, unit): &(UnitConversion, String),
 ) -> Option<(FiniteNumber, Meta)> {
-    let result = FiniteNumber::new(conversion.apply(number.get())?)?;
+    let result = FiniteNumber::new(conversion.restate(number.get())?)?;
     let mut pairs = meta.as_slice().to_vec();
     pairs.retain(|(key, _)| key != UNIT_META_KEY);
     if !pairs
         .iter()
-        .any(|(key, _)| key == WRITTEN_VALUE || key == WRITTEN_UNIT)
+        .any(|(key, _)| key == WRITTEN_VALUE_META_KEY || key == WRITTEN_UNIT_META_KEY)
     {
-        pairs.push((WRITTEN_VALUE.to_owned(), number.get().to_string()));
-        pairs.push((WRITTEN_UNIT.to_owned(), written.to_owned()));
+        pairs.push((WRITTEN_VALUE_META_KEY.to_owned(), number.get().to_string()));
+        pairs.push((WRITTEN_UNIT_META_KEY.to_owned(), written.to_owned()));
     }
     pairs.extend((!unit.is_empty()).then(|| (UNIT_META_KEY.to_owned(), unit.clone())));
     Some((result, Meta::new(pairs).ok()?))

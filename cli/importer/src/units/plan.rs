@@ -4,28 +4,11 @@
 //! else the first in the input, less any scale. An import adds claims only in the unit that it
 //! chose, so the same import chooses it again.
 
-use super::conversion::UnitConversion;
-use super::symbols::is_ambiguous;
-use super::written::WrittenUnit;
 use model::comparison::unit_key;
+use model::units::{UnitConversion, WrittenUnit};
 
 /// The most units of one predicate that others are converted to.
 pub(super) const UNITS_MAX: usize = 16;
-/// Words in the name of a predicate whose temperatures may be differences, which have no offset.
-const DIFFERENCES: [&str; 12] = [
-    "amplitude",
-    "anomaly",
-    "change",
-    "delta",
-    "deviation",
-    "diff",
-    "difference",
-    "error",
-    "increase",
-    "range",
-    "rise",
-    "warming",
-];
 
 /// What is known of a predicate's unit.
 #[derive(Debug)]
@@ -66,23 +49,19 @@ impl PredicateUnit {
     /// The plan for a unit as it is written. One that converts to none in use is in use after that.
     pub(super) fn plan(&mut self, predicate: &str, text: &str) -> UnitPlan {
         let written = WrittenUnit::read(text);
-        let conversion = |to: &WrittenUnit| {
-            let conversion = UnitConversion::between(&written, to)?;
-            (!conversion.has_offset() || !is_difference(predicate)).then_some(conversion)
-        };
+        let conversion = |to: &WrittenUnit| UnitConversion::between(&written, to, predicate);
         let planned = |conversion, unit: &str, doubt| UnitPlan {
             change: (unit_key(unit) != unit_key(text)).then(|| (conversion, unit.to_owned())),
             doubt,
             is_unlike: false,
             is_adopted: unit != written.unscaled,
         };
-        let unscaled = UnitConversion::by_power(written.numerator.power);
+        let unscaled = UnitConversion::by_power(written.scale());
         let unlike = match self {
             Self::Defined(unit) => {
                 let to = WrittenUnit::read(unit);
-                let by_scale = (written.is_scale_alone()).then(|| {
-                    UnitConversion::by_power(written.numerator.power - to.numerator.power)
-                });
+                let by_scale = (written.is_scale_alone())
+                    .then(|| UnitConversion::by_power(written.scale() - to.scale()));
                 if let Some(conversion) = by_scale.or_else(|| conversion(&to)) {
                     return planned(conversion, unit, None);
                 }
@@ -113,10 +92,10 @@ impl PredicateUnit {
         let is_unlike = unlike
             .as_ref()
             .is_some_and(|unlike| *unlike != UnitDoubt::UnlikeOthers(String::new()));
-        let is_known = written.is_understood() || written.numerator.power != 0;
-        let doubt = match written.numerator.measure {
-            None if is_ambiguous(&written.unscaled) => Some(UnitDoubt::Ambiguous),
-            None | Some(_) => unlike.or((!is_known).then_some(UnitDoubt::Unknown)),
+        let is_known = written.is_understood() || written.scale() != 0;
+        let doubt = match written.is_ambiguous() {
+            true => Some(UnitDoubt::Ambiguous),
+            false => unlike.or((!is_known).then_some(UnitDoubt::Unknown)),
         };
         UnitPlan {
             is_unlike: is_unlike
@@ -124,9 +103,4 @@ impl PredicateUnit {
             ..planned(unscaled, &written.unscaled, doubt)
         }
     }
-}
-
-fn is_difference(predicate: &str) -> bool {
-    let predicate = predicate.to_lowercase();
-    DIFFERENCES.iter().any(|word| predicate.contains(word))
 }

@@ -1,8 +1,6 @@
 //! What becomes of numbers in units as publishers write them.
 
-use super::conversion::UnitConversion;
 use super::plan::{PredicateUnit, UnitDoubt};
-use super::symbols;
 
 /// The number and its unit after an import, and `!` if that reports a doubt.
 fn imported(known: &mut PredicateUnit, predicate: &str, number: f64, unit: &str) -> String {
@@ -192,22 +190,6 @@ fn without_a_definition_the_unit_in_use_is_taken() {
     let doubt = in_use(&[""]).plan("p", "kg").doubt;
     assert_eq!(doubt, Some(UnitDoubt::UnlikeOthers(String::new())));
     assert_eq!(in_use(&[""]).plan("p", "thousand persons").doubt, None);
-}
-
-#[test]
-fn the_library_knows_every_listed_unit() {
-    for unit in symbols::expressions() {
-        let conversion = UnitConversion::of_measures(&unit, &unit);
-        assert_eq!(conversion, Some(UnitConversion::by_power(0)), "{unit}");
-    }
-}
-
-#[test]
-fn a_result_out_of_range_is_none() {
-    assert_eq!(UnitConversion::by_power(9).apply(1e300), None);
-    assert_eq!(UnitConversion::by_power(-30).apply(1e-300), None);
-    let to_pounds = UnitConversion::of_measures("kilogram", "pound").unwrap();
-    assert_eq!(to_pounds.apply(f64::MAX), None);
 }
 
 #[test]

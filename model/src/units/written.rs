@@ -1,8 +1,9 @@
 //! Reads the text of a unit as a numerator and its denominators: `thousand barrels per day`.
 
 use super::scale::{split_denominator, split_scale};
+use super::size::UnitSize;
 use super::symbols::{self, without_prefix};
-use model::comparison::unit_key;
+use crate::comparison::unit_key;
 
 /// A longer text is a description, and is not taken apart.
 const TEXT_BYTES_MAX: usize = 120;
@@ -20,11 +21,11 @@ const QUOTIENTS: [(&str, &str); 6] = [
 
 /// A unit, taken apart.
 #[derive(Clone, Debug)]
-pub(super) struct WrittenUnit {
+pub struct WrittenUnit {
     /// The text without the scale of its numerator.
     pub unscaled: String,
-    pub numerator: UnitTerm,
-    pub denominators: Vec<UnitTerm>,
+    pub(super) numerator: UnitTerm,
+    pub(super) denominators: Vec<UnitTerm>,
 }
 
 /// A numerator or a denominator: `1000 t of wheat`.
@@ -32,15 +33,15 @@ pub(super) struct WrittenUnit {
 pub(super) struct UnitTerm {
     /// The power of ten.
     pub power: i32,
-    /// The library's expression for the unit that it begins with.
-    pub measure: Option<String>,
+    /// The unit that it begins with.
+    pub measure: Option<UnitSize>,
     /// The other words, in one spelling. Terms convert only if these are equal.
     pub words: String,
 }
 
 impl WrittenUnit {
     /// Every text is a unit, if only one of its own.
-    pub(super) fn read(text: &str) -> Self {
+    pub fn read(text: &str) -> Self {
         let text = text.trim();
         let text = symbols::of_wikidata(text).unwrap_or(text);
         if text.len() > TEXT_BYTES_MAX || text.contains("://") {
@@ -91,13 +92,35 @@ impl WrittenUnit {
         }
     }
 
+    /// The power of ten of its scale: 3 for `thousand tonnes`.
+    pub fn scale(&self) -> i32 {
+        self.numerator.power
+    }
+
+    /// Whether it has several sizes, like `ton`.
+    pub fn is_ambiguous(&self) -> bool {
+        self.numerator.measure.is_none() && symbols::is_ambiguous(&self.unscaled)
+    }
+
+    /// Whether it is a measure, a scale or a currency, and nothing else.
+    pub fn is_bare(&self) -> bool {
+        let UnitTerm {
+            power,
+            measure,
+            words,
+        } = &self.numerator;
+        let is_sure = measure.is_some() || *power != 0;
+        (is_sure && words.is_empty() || symbols::is_currency(words))
+            && self.denominators.iter().all(|term| term.words.is_empty())
+    }
+
     /// Whether it says only how large the numbers are, and not of what.
-    pub(super) fn is_scale_alone(&self) -> bool {
+    pub fn is_scale_alone(&self) -> bool {
         self.unscaled.is_empty()
     }
 
     /// Whether it is a measure, a currency, a count or a rate.
-    pub(super) fn is_understood(&self) -> bool {
+    pub fn is_understood(&self) -> bool {
         let UnitTerm { measure, words, .. } = &self.numerator;
         measure.is_some() || words.is_empty() || words.split(' ').any(symbols::is_currency)
     }
@@ -116,8 +139,8 @@ impl UnitTerm {
         let words: Vec<_> = text.split_whitespace().collect();
         let measured = (1..=NAME_WORDS_MAX).rev().find_map(|count| {
             let (name, rest) = words.split_at_checked(count)?;
-            let measure = symbols::expression(&name.join(" "))?;
-            let stands_alone = measure == "ounce" || symbols::is_temperature(&measure);
+            let measure = symbols::size(&name.join(" "))?;
+            let stands_alone = measure == symbols::OUNCE || measure.is_temperature();
             let is_sure = !stands_alone || (is_alone && rest.is_empty());
             (is_sure && !rest.first().is_some_and(|next| is_power(next))).then_some((measure, rest))
         });
