@@ -3,12 +3,18 @@
 use super::{explain, values};
 use crate::database::{AnswerDetail, ClaimView, ClaimWindow, ResolvedQuestion};
 use api_types::answer::{
-    Claim, ClaimObject, Conflict, Constraint, Decimal, Excluded, Position, Tier, Votes, Word,
+    Claim, ClaimObject, Conflict, Constraint, Decimal, Excluded, HeldList, ListedValue, Position,
+    ShownPeriod, ShownStatement, Tier, Votes, Word, conflict_weight,
 };
 use model::comparison::{UNIT_META_KEY, unit_in_force};
-use model::lens::{self, ClaimAppraisal, Rule, ValueSummary, VotePoll, WinnerSupport, clamped};
+use model::lens::{
+    self, ClaimAppraisal, LensVersion, Rule, ValueSummary, VotePoll, WinnerSupport, clamped,
+};
 use model::{AgentId, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// The most values that a competing statement shows.
+const STATED_VALUES_MAX: usize = 1_000;
 
 /// The claims of one question, as a resolution numbers them.
 #[derive(Clone, Copy)]
@@ -20,6 +26,8 @@ pub(super) struct NumberedClaims<'a> {
     summary: Option<&'a ValueSummary>,
     pub(super) winning_source: Option<&'a str>,
     pub(super) rule: Rule,
+    pub(super) version: LensVersion,
+    tells_statements: bool,
     /// Of claims that did not win.
     detail: AnswerDetail,
     /// Of long lists.
@@ -36,6 +44,8 @@ impl<'a> NumberedClaims<'a> {
             summary: answer.resolution.summary.as_ref(),
             winning_source: answer.winning_source.as_deref(),
             rule: answer.resolution.lens.rule,
+            version: answer.resolution.version,
+            tells_statements: answer.resolution.tells_statements,
             detail,
             window: ClaimWindow::ALL,
         }
@@ -78,11 +88,6 @@ impl<'a> NumberedClaims<'a> {
         (!unit.is_empty()).then_some(unit)
     }
 
-    /// The most entries of a list.
-    pub(super) fn listed_max(&self) -> usize {
-        self.window.max
-    }
-
     pub(super) fn listed(&self, numbers: &[usize]) -> Vec<Claim> {
         let shown = self.window.of(numbers).iter();
         shown
@@ -97,6 +102,32 @@ impl<'a> NumberedClaims<'a> {
 
     pub(super) fn beside(&self, decision: &lens::WinningClaim) -> Vec<Claim> {
         self.others(&decision.beside)
+    }
+
+    /// The claims that hold, unless the winner and those beside it already stand in their order.
+    pub(super) fn list(&self, decision: &lens::WinningClaim) -> HeldList {
+        let list = &decision.list;
+        if !self.tells_statements || list.claims.is_empty() {
+            return HeldList::default();
+        }
+        let is_plain = decision.standing().map(|one| &one.claim).eq(&list.claims);
+        let held = (!is_plain).then(|| {
+            let ranked = decision.standing().chain(&decision.runners_up);
+            let ranked: BTreeMap<_, _> = ranked.map(|one| (one.claim, one)).collect();
+            let shown = |number: &usize| match *number == decision.winner.claim {
+                true => self.winner(decision),
+                false => self.other(self.ranked(ranked.get(number)?)),
+            };
+            self.window
+                .of(&list.claims)
+                .iter()
+                .filter_map(shown)
+                .collect()
+        });
+        HeldList {
+            held,
+            ordered: list.is_ordered,
+        }
     }
 
     pub(super) fn runners_up(&self, decision: &lens::WinningClaim) -> Vec<Claim> {
@@ -160,15 +191,32 @@ impl<'a> NumberedClaims<'a> {
             reason: layer.decision.reason.as_str().into(),
             explanation: explain::decision(Some(&layer.decision), *self),
             beside: self.beside(&layer.decision),
+            list: self.list(&layer.decision),
             runners_up: self.runners_up(&layer.decision),
             conflict: self.conflict(&layer.conflict),
         })
+    }
+
+    /// The conflict among all candidates, which has a kind.
+    pub(super) fn whole_conflict(&self, conflict: &lens::LensConflict) -> Conflict {
+        let shown = self.conflict(conflict);
+        let kind = self
+            .summary
+            .and_then(|summary| summary.kind)
+            .filter(|_| self.tells_statements);
+        let score = shown.score.map_or(0.0, Decimal::get);
+        Conflict {
+            kind: self.conflict_kind(),
+            severity: kind.map(|kind| conflict_weight(kind, score, shown.spread())),
+            ..shown
+        }
     }
 
     pub(super) fn conflict(&self, conflict: &lens::LensConflict) -> Conflict {
         Conflict {
             verdict: conflict.verdict.as_str().into(),
             kind: None,
+            severity: None,
             score: conflict.score.map(Decimal::of_millionths),
             explanation: explain::conflict(conflict, *self),
             values: conflict
@@ -176,15 +224,70 @@ impl<'a> NumberedClaims<'a> {
                 .iter()
                 .filter_map(|position| self.position(position))
                 .collect(),
+            statements: (conflict.statements.iter())
+                .filter(|_| self.tells_statements)
+                .map(|statement| self.statement(statement))
+                .collect(),
         }
+    }
+
+    fn statement(
+        &self,
+        lens::RivalStatement { list, support }: &lens::RivalStatement,
+    ) -> ShownStatement {
+        let values = self
+            .viewed(&list.claims)
+            .take(STATED_VALUES_MAX)
+            .map(|view| ListedValue {
+                object: object(&view.assertion.object),
+                unit: self.unit(view).map(str::to_owned),
+            });
+        let left_out = list.claims.len().saturating_sub(STATED_VALUES_MAX);
+        let claims = self.viewed(self.window.of(&support.claims));
+        ShownStatement {
+            values: values.collect(),
+            values_left_out: (left_out > 0).then_some(left_out),
+            ordered: list.is_ordered,
+            share: support.share.map(Decimal::of_millionths),
+            weight: Decimal::of_millionths(support.weight),
+            authors: texts(self.window.of(&support.authors)),
+            claims: claims.map(|view| view.id.to_string()).collect(),
+        }
+    }
+
+    fn viewed(&self, numbers: &[usize]) -> impl Iterator<Item = &'a ClaimView> {
+        numbers.iter().filter_map(|number| self.views.get(*number))
+    }
+
+    /// The values of the first of these claims, as many as a list shows.
+    pub(super) fn objects(&self, numbers: &[usize]) -> Vec<ClaimObject> {
+        let views = self.viewed(numbers).take(self.window.max);
+        views.map(|view| object(&view.assertion.object)).collect()
+    }
+
+    /// Their units, unless all have that of the claim `shown`.
+    pub(super) fn other_units(&self, shown: &'a ClaimView, numbers: &[usize]) -> Vec<String> {
+        let units = || {
+            self.viewed(numbers)
+                .take(self.window.max)
+                .map(|view| self.unit(view))
+        };
+        if self.version < LensVersion::V6 || units().all(|unit| unit == self.unit(shown)) {
+            return Vec::new();
+        }
+        units()
+            .map(|unit| unit.unwrap_or_default().to_owned())
+            .collect()
     }
 
     fn position(&self, position: &lens::HeldValue) -> Option<Position> {
         let (first, _) = self.get(*position.claims.first()?)?;
+        let variants = self.variants(&position.claims);
         Some(Position {
             object: object(&first.assertion.object),
             unit: self.unit(first).map(str::to_owned),
-            variants: self.variants(&position.claims),
+            variants: self.objects(&variants),
+            variant_units: self.other_units(first, &variants),
             share: position.share.map(Decimal::of_millionths),
             weight: Decimal::of_millionths(position.weight),
             authors: texts(self.window.of(&position.authors)),
@@ -192,14 +295,12 @@ impl<'a> NumberedClaims<'a> {
         })
     }
 
-    /// The spellings of these claims other than that of the first, each once.
-    fn variants(&self, claims: &[usize]) -> Vec<ClaimObject> {
+    /// One of these claims for each spelling other than that of the first.
+    fn variants(&self, claims: &[usize]) -> Vec<usize> {
         let variant = |claim: usize| *self.summary?.variants.get(claim)?;
         let mut seen = BTreeSet::new();
         let distinct = claims.iter().filter(|claim| seen.insert(variant(**claim)));
-        let others = distinct.skip(1).take(self.window.max);
-        let views = others.filter_map(|claim| self.views.get(*claim));
-        views.map(|view| object(&view.assertion.object)).collect()
+        distinct.skip(1).copied().collect()
     }
 
     /// The first claim of a row.
@@ -244,6 +345,14 @@ impl<'a> NumberedClaims<'a> {
         })
     }
 
+    fn period(&self, claim: &model::Assertion) -> Option<ShownPeriod> {
+        if !self.tells_statements || !claim.validity.is_bounded() {
+            return None;
+        }
+        let name = claim.meta.pairs().find(|(key, _)| *key == "period");
+        ShownPeriod::of(claim.validity, name.map(|(_, name)| name))
+    }
+
     fn claim(&self, number: usize) -> Option<Claim> {
         let (view, appraisal) = self.get(number)?;
         let assertion = &view.assertion;
@@ -279,8 +388,10 @@ impl<'a> NumberedClaims<'a> {
             received_at: Some(view.received_at.to_string()),
             valid_from: assertion.validity.signed()[0],
             valid_to: assertion.validity.signed()[1],
+            period: self.period(assertion),
             parent_hash: assertion.parent_hash.map(|id| id.to_string()),
             source_hash: assertion.source_hash.map(|id| id.to_string()),
+            cites: appraisal.cites && self.tells_statements,
             epoch: assertion.epoch.map(|id| id.to_string()),
             visual_hash: assertion.visual_hash.map(|hash| hash.to_string()),
             meta: assertion.meta.as_slice().iter().cloned().collect(),

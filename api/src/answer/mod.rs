@@ -18,8 +18,8 @@ pub(crate) use printed::{PrintedAnswer, into_pieces};
 use crate::database::{self, AnswerDetail, AnswerPage, ClaimWindow, QueryPlan};
 use crate::query::{QueryCursor, QueryDigest};
 use api_types::answer::{
-    Abridged, Answer, Candidates, Conflict, Contested, Decided, Decimal, Excluded, Layered, Meta,
-    MoreClaims, QueryAnswer, QueryResult, Ruled, Unanswered,
+    Abridged, Answer, Candidates, Contested, Decided, Decimal, Excluded, Layered, Meta, MoreClaims,
+    QueryAnswer, QueryResult, Ruled, Unanswered,
 };
 use claims::NumberedClaims;
 pub(crate) use constraints::render as render_constraints;
@@ -200,14 +200,27 @@ fn unanswered(damaged: database::DamagedQuestion) -> Unanswered {
 /// Where the lists of an answer go on, if they do.
 fn more(answer: &database::ResolvedQuestion, window: ClaimWindow) -> Option<MoreClaims> {
     let resolution = &answer.resolution;
-    let of_decision =
-        |decision: &WinningClaim| decision.runners_up.len().max(decision.beside.len());
+    let told = |length: usize| {
+        if resolution.tells_statements {
+            length
+        } else {
+            0
+        }
+    };
+    let of_decision = |decision: &WinningClaim| {
+        let others = decision.runners_up.len().max(decision.beside.len());
+        others.max(told(decision.list.claims.len()))
+    };
     let of_conflict = |conflict: &LensConflict| {
         let values = conflict
             .values
             .iter()
             .map(|value| value.claims.len().max(value.authors.len()));
-        values.max().unwrap_or(0)
+        let statements = conflict.statements.iter();
+        values
+            .chain(statements.map(|one| told(one.support.claims.len())))
+            .max()
+            .unwrap_or(0)
     };
     let longest = match &resolution.outcome {
         LensOutcome::All(all) => all.len(),
@@ -261,10 +274,7 @@ fn answer(
         LensOutcome::Conflict(conflict) => Answer::Conflict(Contested {
             subject,
             predicate,
-            conflict: Conflict {
-                kind: claims.conflict_kind(),
-                ..claims.conflict(conflict)
-            },
+            conflict: claims.whole_conflict(conflict),
             decision: values::decision(claims),
             excluded,
         }),
@@ -306,8 +316,12 @@ fn decided(
     let resolution = &answer.resolution;
     let beside = decision.map_or_else(Vec::new, |decision| claims.beside(decision));
     let runners_up = decision.map_or_else(Vec::new, |decision| claims.runners_up(decision));
+    let list = decision
+        .map(|decision| claims.list(decision))
+        .unwrap_or_default();
     let rows = beside
         .iter()
+        .chain(list.held.iter().flatten())
         .chain(&runners_up)
         .filter_map(|claim| claim.value_row);
     Decided {
@@ -323,6 +337,7 @@ fn decided(
         explanation: explain::decision(decision, claims),
         support: values::support(decision, rows.max().unwrap_or(0), claims),
         beside,
+        list,
         runners_up,
         excluded,
     }

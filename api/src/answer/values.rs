@@ -61,17 +61,17 @@ pub(super) fn decision(claims: NumberedClaims<'_>) -> Option<ShownDecision> {
 }
 
 fn value((place, row): (usize, &ValueRow), claims: NumberedClaims<'_>) -> Option<SupportedValue> {
-    let stated = |claim: &usize| Some(object(&claims.get(*claim)?.0.assertion.object));
-    let variants = row.variants.iter().take(claims.listed_max());
+    let (best, _) = claims.get(row.claim)?;
     Some(SupportedValue {
-        object: stated(&row.claim)?,
-        unit: claims.unit(claims.get(row.claim)?.0).map(str::to_owned),
+        object: object(&best.assertion.object),
+        unit: claims.unit(best).map(str::to_owned),
         stance: match (place, row.stands) {
             (0, _) => "winner".into(),
             (_, true) => "beside".into(),
             (_, false) => "opposed".into(),
         },
-        variants: variants.filter_map(stated).collect(),
+        variants: claims.objects(&row.variants),
+        variant_units: claims.other_units(best, &row.variants),
         sources: row.voices,
         weight: row.weight.map(|one| Decimal::of_millionths(one.weight)),
         share: (row.weight.and_then(|one| one.share)).map(Decimal::of_millionths),

@@ -127,6 +127,8 @@ pub struct QueryPlan {
     pub detail: AnswerDetail,
     /// Which part of long lists of claims is shown.
     pub claims: ClaimWindow,
+    /// Whether answers before lens version 6 tell of lists and citations too.
+    pub statements: bool,
 }
 
 /// The part of each list of claims that an answer shows.
@@ -195,6 +197,7 @@ impl QueryPlan {
             after: None,
             detail: AnswerDetail::Full,
             claims: ClaimWindow::ALL,
+            statements: false,
         }
     }
 
@@ -216,6 +219,7 @@ impl QueryPlan {
             },
             half_life: self.half_life,
             comparison: self.comparison,
+            statements: self.statements,
             include_inactive: self
                 .filter
                 .lifecycle

@@ -68,21 +68,21 @@ parameters_of! {
     Query: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
         "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "lens" "as_of" "valid_at"
         "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor"
-        "compare" "tolerance" "max_staleness";
+        "compare" "tolerance" "max_staleness" "statements";
     /// The parameters of `GET /v1/skeptic`.
     SkepticQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash"
         "bits" "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "verdict" "as_of"
         "valid_at" "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit"
-        "cursor" "compare" "tolerance" "kind" "dated" "max_staleness";
+        "cursor" "compare" "tolerance" "kind" "dated" "max_staleness" "statements";
     /// The parameters of reads whose path names the lens.
     LensedQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
         "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "as_of" "valid_at"
         "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit" "cursor"
-        "compare" "tolerance" "max_staleness";
+        "compare" "tolerance" "max_staleness" "statements";
     /// The parameters of `GET /v1/search`.
     SearchQuery: "q" "id" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "lens"
         "as_of" "valid_at" "half_life" "detail" "claims" "names" "limit" "cursor" "compare"
-        "tolerance" "aliases" "vector" "similarity" "wait";
+        "tolerance" "aliases" "vector" "similarity" "wait" "statements";
     /// The parameters of `GET /v1/terms`.
     CountQuery: "by" "q" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "after"
         "limit" "wait";
@@ -416,6 +416,12 @@ const PARAMETERS: &[Described] = &[
         takes: Takes::Place,
         what: "How many claims to skip in each list. Continues an answer that `claims` shortened; \
                pass its `as_of` too.",
+    },
+    Described {
+        name: "statements",
+        takes: Takes::Words(TRUTH),
+        what: "With `true`, answers before lens version 6 have `held`, `ordered`, `statements`, \
+               `severity`, and on claims `cites` and `period`. Later ones always do.",
     },
     Described {
         name: "names",

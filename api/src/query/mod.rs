@@ -208,6 +208,7 @@ fn plan(
             .map(|bound| bound.ms().get()),
         limit,
         after: None,
+        statements: parameters.is_wanted("statements")?,
         detail: parameters
             .get(
                 "detail",

@@ -173,6 +173,7 @@ fn page() -> api::database::AnswerPage {
         source_tier: None,
         granted_tier: Some(SourceClass::Expert),
         trust: TRUST_AT_START,
+        cites: false,
         votes: VotePoll {
             weight: -1_500_000,
             voters: 3,
@@ -182,6 +183,7 @@ fn page() -> api::database::AnswerPage {
         winner: ranked(0, 450_000),
         confidence: 900_000,
         beside: Vec::new(),
+        list: model::lens::ListedClaims::default(),
         runners_up: vec![ranked(1, 250_000)],
         reason: DecidingReason::HigherWeightInTier,
     };
@@ -193,6 +195,8 @@ fn page() -> api::database::AnswerPage {
     let resolution = Resolution {
         lens: model::lens::Rule::Authority.into(),
         summary: None,
+        version: model::lens::LensVersion::V4,
+        tells_statements: false,
         outcome: LensOutcome::Decision(Some(decision)),
         excluded,
         appraisals,

@@ -3,6 +3,7 @@
 use super::{Tolerance, ValueComparison, write_key};
 use crate::lens::ClaimValue;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// How near numbers are called near where nobody gave a tolerance: 1 %.
 const NEAR: Tolerance = Tolerance::Relative(10_000);
@@ -13,7 +14,7 @@ const YEAR_MAX: f64 = 10_000.0;
 /// How values differ, the slightest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ConflictKind {
-    /// They are spellings of one text or instant.
+    /// They are spellings of one text, date or amount, or names of one thing.
     Spelling,
     /// They are numbers within the tolerance or, without one, within 1 %.
     NearNumbers,
@@ -54,6 +55,8 @@ pub struct ValueGroups {
     pub groups: usize,
     /// How the values differ; nothing if all are equal.
     pub kind: Option<ConflictKind>,
+    /// Whether there are numbers in units that were not compared.
+    pub has_unlike_units: bool,
 }
 
 impl ValueGroups {
@@ -76,6 +79,7 @@ impl ValueGroups {
                 variant_of: vec![0; values.len()],
                 groups: values.len().min(1),
                 kind: None,
+                has_unlike_units: false,
             };
         }
         let (mut variants, variant_of) = variants_of(values);
@@ -98,7 +102,7 @@ impl ValueGroups {
             ConflictKind::Spelling
         } else if comparison
             .tolerance
-            .map_or_else(|| look_near(&variants), |_| groups == 1)
+            .map_or_else(|| are_near_numbers(&variants), |_| groups == 1)
         {
             ConflictKind::NearNumbers
         } else {
@@ -110,6 +114,7 @@ impl ValueGroups {
             variant_of,
             groups,
             kind: Some(kind),
+            has_unlike_units: false,
         }
     }
 
@@ -139,7 +144,20 @@ impl ValueGroups {
             variant_of,
             groups,
             kind: Some(ConflictKind::Substance),
+            has_unlike_units: true,
         }
+    }
+
+    /// Numbers the groups without gaps again, after some were joined or parted.
+    pub(crate) fn renumber(&mut self) {
+        let mut by_variant: Vec<_> = self.variant_of.iter().zip(&mut self.group_of).collect();
+        by_variant.sort_unstable();
+        let mut numbers = BTreeMap::new();
+        for (_, group) in by_variant {
+            let next = numbers.len();
+            *group = *numbers.entry(*group).or_insert(next);
+        }
+        self.groups = numbers.len();
     }
 }
 
@@ -278,12 +296,15 @@ fn number_groups(variants: &[ValueVariant<'_>]) -> (Vec<usize>, usize) {
     (group_of, groups)
 }
 
-/// Whether all variants are numbers that look like measurements of one quantity.
-fn look_near(variants: &[ValueVariant<'_>]) -> bool {
-    let numbers = || variants.iter().filter_map(ValueVariant::number);
-    let least = numbers().fold(f64::INFINITY, f64::min);
-    let greatest = numbers().fold(f64::NEG_INFINITY, f64::max);
-    numbers().count() == variants.len()
-        && NEAR.covers(least, greatest)
-        && !numbers().all(|number| number.fract() == 0.0 && number.abs() < YEAR_MAX)
+fn are_near_numbers(variants: &[ValueVariant<'_>]) -> bool {
+    let numbers = variants.iter().filter_map(ValueVariant::number);
+    numbers.clone().count() == variants.len() && look_near(numbers)
+}
+
+/// Whether numbers look like measurements of one quantity.
+pub(super) fn look_near(mut numbers: impl Iterator<Item = f64> + Clone) -> bool {
+    let least = numbers.clone().fold(f64::INFINITY, f64::min);
+    let greatest = numbers.clone().fold(f64::NEG_INFINITY, f64::max);
+    NEAR.covers(least, greatest)
+        && !numbers.all(|number| number.fract() == 0.0 && number.abs() < YEAR_MAX)
 }

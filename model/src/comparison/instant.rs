@@ -55,7 +55,7 @@ impl<'a> WrittenInstant<'a> {
 }
 
 /// The days since 1970 of the date at the start of `text`, and what follows it.
-fn read_day(text: &str) -> Option<(i64, &str)> {
+pub(super) fn read_day(text: &str) -> Option<(i64, &str)> {
     let (year, rest) = read_digits(text, 4, 9999)?;
     let (month, rest) = read_digits(rest.strip_prefix('-')?, 2, 12)?;
     let leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
@@ -92,7 +92,7 @@ fn read_offset(text: &str) -> Option<i64> {
 }
 
 /// The number, at most `max`, in the first `count` digits of `text`, and what follows them.
-fn read_digits(text: &str, count: usize, max: i64) -> Option<(i64, &str)> {
+pub(super) fn read_digits(text: &str, count: usize, max: i64) -> Option<(i64, &str)> {
     let (digits, rest) = text.split_at_checked(count)?;
     let number = digits.chars().try_fold(0, |number, digit| {
         Some(number * 10 + i64::from(digit.to_digit(10)?))

@@ -1,29 +1,49 @@
 //! Whether two values say the same, as people would judge it.
 //!
 //! Texts agree if they differ only in spelling, and numbers if they lie within a [`Tolerance`].
-//! Values of different types or units never agree, and where in doubt values stay apart: a false
-//! conflict is shown to somebody, a false agreement is not.
+//! From version 6 of the lenses on, so do equal amounts in different units and references to one
+//! thing, and a coarser value supports a finer one that it contains. Where in doubt values stay
+//! apart: a false conflict is shown to somebody, a false agreement is not.
 
+mod amount;
+mod centres;
+mod date;
 mod groups;
 mod instant;
+mod meaning;
+mod precision;
 mod spelling;
 #[cfg(test)]
 mod tests;
 mod tolerance;
 mod unit;
 
+pub(crate) use amount::CommonUnits;
+pub(crate) use date::{DatePrecision, WrittenDate};
 pub use groups::{ConflictKind, ValueGroups};
+pub(crate) use meaning::{ComparedValue, MeaningRules};
 pub use tolerance::Tolerance;
 pub use unit::{UNIT_META_KEY, unit_in_force, unit_key, unit_of_truth};
 
 use crate::lens::ClaimValue;
+use crate::record::SourceClass;
 use icu_normalizer::ComposingNormalizerBorrowed;
 use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+/// A value with its unit. Two are equal only if they are written alike.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Quantity<'a> {
+    /// The value.
+    pub value: ClaimValue<'a>,
+    /// Its [unit in force](unit_in_force), which counts only for a number. May be empty.
+    pub unit: &'a str,
+}
 
 /// How values are compared. The default is as people compare them, without a tolerance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ValueComparison {
-    /// Whether texts that are spelled differently stay apart.
+    /// Whether texts that are spelled differently stay apart, and numbers in different units.
     pub exact: bool,
     /// How far numbers may lie apart and agree, whatever `exact` says of texts.
     pub tolerance: Option<Tolerance>,
@@ -36,8 +56,51 @@ impl ValueComparison {
         tolerance: None,
     };
 
-    /// Whether two values agree. Symmetric; with a tolerance not transitive, so that more than two
-    /// values need [`ValueGroups`].
+    /// Whether two values of a predicate are the same but for their spelling, their units or the
+    /// tolerance. A tolerance that is a distance is in the unit of `one`.
+    pub fn same(self, predicate: &str, one: Quantity<'_>, other: Quantity<'_>) -> bool {
+        self.joins(predicate, [one, other], false)
+    }
+
+    /// Whether they are the [same](Self::same), or one contains the other, as a year does its days.
+    pub fn compatible(self, predicate: &str, one: Quantity<'_>, other: Quantity<'_>) -> bool {
+        self.joins(predicate, [one, other], !self.exact)
+    }
+
+    fn joins(self, predicate: &str, pair: [Quantity<'_>; 2], heeds_precision: bool) -> bool {
+        let pair @ [one, other] = pair.map(|Quantity { value, unit }| Quantity {
+            value,
+            unit: if value.is_number() {
+                unit_key(unit.trim())
+            } else {
+                ""
+            },
+        });
+        if one.unit == other.unit && self.agree(one.value, other.value) {
+            return true;
+        }
+        let rules = MeaningRules {
+            comparison: self,
+            heeds_precision,
+            predicate,
+            unit: one.unit,
+            referents: &BTreeMap::new(),
+        };
+        let values = pair.map(|quantity| ComparedValue {
+            quantity,
+            written: None,
+            tier: SourceClass::Anecdotal,
+            weight: 1,
+        });
+        rules.may_join(values.into_iter()) && {
+            let mut groups = ValueGroups::by_unit(&pair.map(|it| (it.unit, it.value)), Self::EXACT);
+            rules.join(&values, &mut groups);
+            groups.groups == 1
+        }
+    }
+
+    /// Whether two values of one unit agree by their spelling or the tolerance. Symmetric; with a
+    /// tolerance not transitive, so that more than two values need [`ValueGroups`].
     pub fn agree(self, one: ClaimValue<'_>, other: ClaimValue<'_>) -> bool {
         match (one, other, self.tolerance) {
             _ if one == other => true,

@@ -1,6 +1,6 @@
 //! The units of numbers, as lenses compare them.
 //!
-//! Units are compared as they are written. Nothing here converts a number: an import does.
+//! Nothing here converts a number: [`crate::units`] does.
 
 /// The meta key under which a claim names the unit of its number.
 pub const UNIT_META_KEY: &str = "unit";

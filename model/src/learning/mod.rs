@@ -24,6 +24,7 @@ pub(crate) use arithmetic::add_at;
 pub use learner::{LearningOutcome, ReliabilityLearner};
 pub use question::{ObservedQuestion, VoiceTestimony};
 pub use reliability::{AuthorRecord, ReliabilityModel};
+pub(crate) use weighing::weigh_alone;
 pub use weighing::{WeighedValues, stands, weigh};
 
 /// The name of the method, which is stored with what it learned.

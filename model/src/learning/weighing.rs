@@ -2,7 +2,7 @@
 
 use super::arithmetic::{scaled, times};
 use super::pools::{AuthorFooting, CountedTestimony, pool, sums};
-use super::reliability::LearnedAuthor;
+use super::reliability::{LearnedAuthor, LearnedPredicate};
 use super::tables::{ConfusionTables, odds};
 use super::{ObservedQuestion, ReliabilityModel, VoiceTestimony};
 use crate::comparison::comparison_key;
@@ -33,15 +33,8 @@ pub fn weigh(model: Option<&ReliabilityModel>, question: &ObservedQuestion<'_>) 
     };
     let predicate = model.predicates.get(question.predicate);
     let authors: Vec<_> = testimonies.iter().map(|t| model.find(&t.author)).collect();
-    let counted = testimonies.iter().zip(&authors).map(|(testimony, author)| {
-        let reliability = author.map_or(model.newcomer, |(number, author)| {
-            let own = predicate.and_then(|predicate| predicate.record(number));
-            own.unwrap_or(author.record).weight
-        });
-        let mut counted = unweighed(testimony, *author);
-        counted.weight = times(counted.weight, reliability);
-        counted
-    });
+    let counted = testimonies.iter().zip(&authors);
+    let counted = counted.map(|(testimony, author)| reliable(model, predicate, testimony, *author));
     let mut counted: Vec<_> = counted.collect();
     pool(&mut counted);
     let predicate = predicate.filter(|_| !question.many);
@@ -55,6 +48,19 @@ pub fn weigh(model: Option<&ReliabilityModel>, question: &ObservedQuestion<'_>) 
     let supports = sums(&counted, question.values.len());
     let probability = curve.map(|curve| curve.probability(vote_odds(&supports, counted.len())));
     weighed(supports, &counted, probability)
+}
+
+/// What a testimony on a predicate would weigh if it were the only one.
+pub(crate) fn weigh_alone(
+    model: Option<&ReliabilityModel>,
+    predicate: &str,
+    testimony: &VoiceTestimony,
+) -> Millionths {
+    let Some(model) = model else {
+        return unweighed(testimony, None).weight;
+    };
+    let author = model.find(&testimony.author);
+    reliable(model, model.predicates.get(predicate), testimony, author).weight
 }
 
 /// Whether a value of a list stands beside the best one, by the sums of their weights.
@@ -81,6 +87,22 @@ fn unweighed(testimony: &VoiceTestimony, author: KnownAuthor<'_>) -> CountedTest
         footing: author.map_or_else(AuthorFooting::default, |(_, author)| author.footing()),
         weight: scaled(testimony.confidence, trust, TRUST_AT_START),
     }
+}
+
+/// The same times the reliability of its author.
+fn reliable(
+    model: &ReliabilityModel,
+    predicate: Option<&LearnedPredicate>,
+    testimony: &VoiceTestimony,
+    author: KnownAuthor<'_>,
+) -> CountedTestimony {
+    let reliability = author.map_or(model.newcomer, |(number, author)| {
+        let own = predicate.and_then(|predicate| predicate.record(number));
+        own.unwrap_or(author.record).weight
+    });
+    let mut counted = unweighed(testimony, author);
+    counted.weight = times(counted.weight, reliability);
+    counted
 }
 
 /// `None` unless each stated value is a label of its own, and somebody has any confidence.

@@ -21,6 +21,8 @@ pub struct ClaimAppraisal {
     pub trust: Millionths,
     /// How it was voted on.
     pub votes: VotePoll,
+    /// Whether it names a source that none of its authors signed.
+    pub cites: bool,
 }
 
 impl ClaimAppraisal {
@@ -30,6 +32,7 @@ impl ClaimAppraisal {
         source_tier: None,
         granted_tier: None,
         trust: WHOLE,
+        cites: false,
         votes: VotePoll {
             weight: 0,
             voters: 0,
@@ -61,6 +64,7 @@ impl ClaimAppraisal {
             source_tier,
             granted_tier,
             trust: authors().map(trusted).min().unwrap_or(TRUST_AT_START),
+            cites: context.citations.contains(&claim.id),
             votes: context.polls.get(&claim.id).copied().unwrap_or_default(),
         }
     }

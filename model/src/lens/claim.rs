@@ -3,13 +3,15 @@
 //! A [`StoredClaim`] borrows from the archive: texts and authors stay where they are, and only
 //! words of fixed size are read out. It never decodes a record and never checks one again.
 
-use crate::comparison::UNIT_META_KEY;
+use super::lists::{ADDED_META_KEY, ANY_ORDER, ORDER_META_KEY, POSITION_META_KEY};
+use crate::comparison::{Quantity, UNIT_META_KEY};
 use crate::id::RecordId;
 use crate::record::{
-    ArchivedObject, ArchivedStoredBody, Assertion, Confidence, Lifecycle, Object, SourceClass,
-    Validity,
+    ArchivedObject, ArchivedStoredBody, Assertion, Confidence, FiniteNumber, Lifecycle, Object,
+    SourceClass, Validity,
 };
 use crate::time::{Stamp, Timestamp};
+use crate::units::{WRITTEN_UNIT_META_KEY, WRITTEN_VALUE_META_KEY};
 use icu_normalizer::ComposingNormalizerBorrowed;
 use std::cmp::Ordering;
 
@@ -150,6 +152,14 @@ pub struct StoredClaim<'a> {
     pub value: ClaimValue<'a>,
     /// The unit that its `meta` names, if the value is a number; else empty.
     pub unit: &'a str,
+    /// The number and the unit that an import has converted it from.
+    pub written: Option<Quantity<'a>>,
+    /// Its place in a list.
+    pub position: Option<u64>,
+    /// When it joined a list that was there, in milliseconds.
+    pub added: Option<u64>,
+    /// Whether its list says that its order means nothing.
+    pub is_of_a_set: bool,
     /// How sure they are, 0 to 1,000,000.
     pub confidence: u32,
     /// The class that the claim gives itself.
@@ -170,7 +180,7 @@ impl<'a> StoredClaim<'a> {
     /// The view of a stored assertion whose name is `id` and which a node accepted at
     /// `received_at`.
     ///
-    /// Cost: a few loads, and for a number a pass over the keys of `meta`. No allocation; the same
+    /// Cost: a few loads, and one pass over the keys of `meta`. No allocation; the same
     /// for every length of text and every number of authors.
     pub fn of(
         id: RecordId,
@@ -179,15 +189,17 @@ impl<'a> StoredClaim<'a> {
     ) -> Self {
         let assertion = &archived.body;
         let value = ClaimValue::from(&assertion.object);
-        let mut meta = assertion.meta.pairs();
-        let unit = (value.is_number()).then(|| meta.find(|(key, _)| *key == UNIT_META_KEY));
-        Self {
+        let mut claim = Self {
             id,
             received_at,
             authors: assertion.authors.as_slice(),
             timestamp: Timestamp::from(&assertion.timestamp),
             value,
-            unit: unit.flatten().map_or("", |(_, unit)| unit),
+            unit: "",
+            written: None,
+            position: None,
+            added: None,
+            is_of_a_set: false,
             confidence: Confidence::from(&assertion.confidence)
                 .millionths()
                 .unsigned_abs(),
@@ -197,7 +209,41 @@ impl<'a> StoredClaim<'a> {
             source: assertion.source_hash.as_ref().map(RecordId::from),
             epoch: assertion.epoch.as_ref().map(RecordId::from),
             validity: (&assertion.validity).into(),
+        };
+        claim.read_meta(assertion.meta.pairs());
+        claim
+    }
+
+    /// Anybody may write anything under these keys; what cannot be read counts as absent.
+    fn read_meta(&mut self, pairs: impl Iterator<Item = (&'a str, &'a str)>) {
+        let mut written_number = None;
+        let mut written_unit = None;
+        for (key, text) in pairs {
+            match key {
+                POSITION_META_KEY => self.position = text.parse().ok(),
+                ADDED_META_KEY => self.added = text.parse().ok(),
+                ORDER_META_KEY => self.is_of_a_set = text == ANY_ORDER,
+                _ if !self.value.is_number() => {}
+                UNIT_META_KEY => self.unit = text,
+                WRITTEN_VALUE_META_KEY => {
+                    written_number = text.parse().ok().and_then(FiniteNumber::new)
+                }
+                WRITTEN_UNIT_META_KEY => written_unit = Some(text),
+                _ => {}
+            }
         }
+        self.written = written_number
+            .zip(written_unit)
+            .map(|(number, unit)| Quantity {
+                value: ClaimValue::Number(number.get()),
+                unit,
+            });
+    }
+
+    /// Sorts the claims of one author into a list. A claim without a position is the value to which
+    /// the others were added.
+    pub fn list_order(&self) -> (Timestamp, Option<u64>, Option<u64>) {
+        (self.timestamp, self.position, self.added)
     }
 
     /// When the claim counts as made.

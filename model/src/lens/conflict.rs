@@ -100,6 +100,7 @@ pub(super) fn between(
         verdict: verdict(statements, score),
         score,
         values,
+        statements: Vec::new(),
     }
 }
 

@@ -10,7 +10,7 @@
 
 use super::conflict::part;
 use super::order::{OrderedClaim, tie};
-use super::resolution::{DecidingReason, WinningClaim};
+use super::resolution::{DecidingReason, ListedClaims, WinningClaim};
 use super::voices::held;
 use super::{Cardinality, LensContext, Millionths, RankedClaim, WHOLE};
 use std::cmp::Reverse;
@@ -95,6 +95,7 @@ pub(super) fn decide(
     }
     let total = rivals.iter().map(|camp| camp.support).sum::<u64>() + first.support;
     Some(WinningClaim {
+        list: ListedClaims::default(),
         winner: ranked(representative, first.support),
         confidence: part(first.support, total).unwrap_or(0), // votes may leave nothing
         reason: reason(

@@ -4,7 +4,10 @@
 //! decisions of the cluster's operators (curators, granted tiers). The caller gathers these and
 //! passes them as plain values; nothing here looks anything up.
 
-use super::{AgentAdmission, KnownGold, LensSettings, Millionths, PredicatePolicy};
+use super::{
+    AgentAdmission, KnownGold, LensSettings, LensTerms, LensVersion, Millionths, PredicatePolicy,
+};
+use crate::comparison::ValueComparison;
 use crate::id::{AgentId, RecordId};
 use crate::learning::ReliabilityModel;
 use crate::prefix::SubjectPrefix;
@@ -37,6 +40,11 @@ pub struct LensContext {
     pub retractions: Vec<ClaimRetraction>,
     /// The sources that the claims rest on, as far as they are known.
     pub sources: BTreeMap<RecordId, KnownSource>,
+    /// The claims that name a source which none of their authors signed.
+    pub citations: BTreeSet<RecordId>,
+    /// For subjects that claims refer to and that have aliases, a name that is equal for those of
+    /// one thing.
+    pub referents: BTreeMap<String, String>,
     /// Epochs that were superseded, each with one that supersedes it.
     pub superseded_epochs: BTreeMap<RecordId, RecordId>,
     /// How far agents are trusted, where outcomes changed it: what [`trust`](fn@super::trust) makes
@@ -45,6 +53,18 @@ pub struct LensContext {
     /// How claims on the question were voted on: what [`VoteCount`](super::VoteCount) make of the
     /// votes.
     pub polls: BTreeMap<RecordId, VotePoll>,
+}
+
+impl LensContext {
+    /// How values are compared under these terms, from version 5 on.
+    pub fn comparison(&self, terms: &LensTerms) -> ValueComparison {
+        terms.comparison.over(self.policy.comparison)
+    }
+
+    /// Whether the rules of version 6 are in force. No request brings them forward.
+    pub(super) fn has_version_6(&self) -> bool {
+        self.standing.lenses.version >= LensVersion::V6
+    }
 }
 
 /// How many values an author may hold on a question, over time.

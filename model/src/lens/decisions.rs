@@ -7,11 +7,13 @@
 use super::order::{OrderedClaim, number_units};
 use super::summary::CuratorDecision;
 use super::{Cardinality, ClaimValue, LensContext, clamped};
-use crate::comparison::{ValueComparison, unit_of_truth};
+use crate::comparison::{Quantity, ValueComparison, unit_of_truth};
 use crate::id::{AgentId, RecordId};
 use crate::record::GoldStandard;
 use crate::time::{Stamp, Timestamp};
+use std::cell::LazyCell;
 use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The meta key that makes a curator's claim a decision. Its value is the reason.
 pub const DECISION_META_KEY: &str = "decision";
@@ -50,8 +52,7 @@ struct CuratorStatement<'s> {
     received_at: Stamp,
     timestamp: Timestamp,
     authors: Vec<AgentId>,
-    value: ClaimValue<'s>,
-    unit: &'s str,
+    quantity: Quantity<'s>,
     stated_by: DecidedValue,
 }
 
@@ -71,10 +72,24 @@ pub(super) fn imply_units(candidates: &mut [OrderedClaim<'_, '_>], context: &Len
         one.claim.value.is_number() && one.claim.unit.trim().is_empty() && is_decision(one, context)
     };
     let others = candidates.iter().filter(|one| !lacks_unit(one));
-    let unit = unit_of_truth("", number_units(others));
+    let unit = unit_of_truth("", claimed_units(others, context));
     for decision in candidates.iter_mut().filter(|one| lacks_unit(one)) {
         decision.unit = unit;
     }
+}
+
+/// The units of the numbers that a curator decides between: from version 6 on, of the strongest
+/// tier that states any.
+fn claimed_units<'s, 'c: 's, 'a: 'c>(
+    candidates: impl Iterator<Item = &'s OrderedClaim<'c, 'a>> + Clone,
+    context: &LensContext,
+) -> impl Iterator<Item = &'c str> {
+    let numbers = candidates.clone().filter(|one| one.claim.value.is_number());
+    let strongest = numbers
+        .map(OrderedClaim::tier)
+        .min()
+        .filter(|_| context.has_version_6());
+    number_units(candidates.filter(move |one| strongest.is_none_or(|tier| one.tier() == tier)))
 }
 
 /// The decision among the candidates, whose values are grouped, and the gold of the context.
@@ -85,28 +100,40 @@ pub(super) fn find(
 ) -> Option<DecidedQuestion> {
     let counting = counting(candidates, context);
     let newest = counting.first()?;
-    let agree = |one: &CuratorStatement<'_>, other: &CuratorStatement<'_>| {
-        one.unit == other.unit && comparison.agree(one.value, other.value)
+    let agree = |one: Quantity<'_>, other: Quantity<'_>| match context.has_version_6() {
+        true => comparison.same(
+            &context.predicate,
+            referent(one, context),
+            referent(other, context),
+        ),
+        false => one.unit == other.unit && comparison.agree(one.value, other.value),
     };
+    // Groups tell which claims agree, but version 5 lets near numbers of two groups count as one.
+    let goes_by_groups = context.has_version_6() || comparison.tolerance.is_none();
+    let mut first_ranks = BTreeMap::new();
+    if !context.gold.is_empty() {
+        let ranks = candidates.iter().enumerate().rev();
+        first_ranks.extend(ranks.map(|(rank, one)| (one.quantity(), rank)));
+    }
     let mut values = Vec::new();
-    let mut groups = Vec::new();
+    let mut groups = BTreeSet::new();
     for (place, statement) in counting.iter().enumerate() {
-        let mut earlier = counting.iter().take(place);
-        if earlier.any(|other| agree(other, statement)) {
-            continue;
-        }
-        let stating = |agrees: &dyn Fn(ClaimValue<'_>) -> bool| {
-            let mut values = candidates.iter().map(OrderedClaim::quantity);
-            values.position(|(value, unit)| unit == statement.unit && agrees(value))
-        };
         let rank = match statement.stated_by {
             DecidedValue::Claimed(rank) => Some(rank),
-            DecidedValue::Unclaimed(_) => stating(&|value| value == statement.value)
-                .or_else(|| stating(&|value| comparison.agree(statement.value, value))),
+            DecidedValue::Unclaimed(_) => {
+                first_ranks.get(&statement.quantity).copied().or_else(|| {
+                    let agreeing = first_ranks
+                        .iter()
+                        .filter(|(claimed, _)| agree(statement.quantity, **claimed));
+                    agreeing.map(|(_, rank)| *rank).min()
+                })
+            }
         };
         let group = rank.and_then(|rank| Some(candidates.get(rank)?.group));
-        if group.is_none_or(|group| !groups.contains(&group)) {
-            groups.extend(group);
+        let mut earlier = counting.iter().take(place);
+        let is_repeated = (group.is_none() || !goes_by_groups)
+            && earlier.any(|other| agree(other.quantity, statement.quantity));
+        if !is_repeated && group.is_none_or(|group| groups.insert(group)) {
             values.push(rank.map_or(statement.stated_by, DecidedValue::Claimed));
         }
     }
@@ -121,6 +148,16 @@ pub(super) fn find(
         is_challenged: candidates.iter().any(challenges),
     };
     Some(DecidedQuestion { decision, values })
+}
+
+/// A reference by the name that stands for all its aliases; any other value as it is.
+fn referent<'s>(mut quantity: Quantity<'s>, context: &'s LensContext) -> Quantity<'s> {
+    if let ClaimValue::Reference(subject) = &mut quantity.value
+        && let Some(name) = context.referents.get(*subject)
+    {
+        *subject = name;
+    }
+    quantity
 }
 
 /// The statements that count, newest first.
@@ -138,21 +175,27 @@ fn counting<'s>(
                 received_at: claim.received_at,
                 timestamp: claim.timestamp,
                 authors: claim.authors.iter().map(AgentId::from).collect(),
-                value: claim.value,
-                unit,
+                quantity: Quantity {
+                    value: claim.value,
+                    unit,
+                },
                 stated_by: DecidedValue::Claimed(rank),
             },
         );
+    let gold_unit =
+        LazyCell::new(|| unit_of_truth(&context.unit, claimed_units(candidates.iter(), context)));
     let gold = context.gold.iter().enumerate();
     let gold = gold.map(|(place, gold)| CuratorStatement {
         id: gold.id,
         received_at: gold.received_at,
         timestamp: gold.standard.timestamp,
         authors: gold.standard.authors.as_slice().to_vec(),
-        value: ClaimValue::from(&gold.standard.object),
-        unit: match ClaimValue::from(&gold.standard.object).is_number() {
-            true => unit_of_truth(&context.unit, number_units(candidates.iter())),
-            false => "",
+        quantity: Quantity {
+            value: ClaimValue::from(&gold.standard.object),
+            unit: match ClaimValue::from(&gold.standard.object).is_number() {
+                true => *gold_unit,
+                false => "",
+            },
         },
         stated_by: DecidedValue::Unclaimed(place),
     });

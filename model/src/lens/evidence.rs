@@ -6,17 +6,18 @@
 //! for it. A further value stands beside the winner by its own weight: that of all its voices where
 //! a predicate has many values, else of those that state it together with the winner.
 
+use super::agreement::has_several_units;
 use super::conflict::part;
 use super::decay::WeightDecay;
 use super::decisions::{DecidedQuestion, DecidedValue};
-use super::median::{NumberSpread, weighted_median};
+use super::median::{NumberSpread, WeighedNumber, weighted_median};
 use super::order::{OrderedClaim, tie};
-use super::resolution::{DecidingReason, WinningClaim};
+use super::resolution::{DecidingReason, ListedClaims, WinningClaim};
 use super::summary::{ConfidenceKind, ValueWeight};
-use super::testimony::{HeardQuestion, hear};
+use super::testimony::{HeardQuestion, VoiceSpeaker, hear};
 use super::voices::{HeldClaim, held_among};
 use super::{Cardinality, ClaimValue, LensContext, Millionths, RankedClaim, WHOLE};
-use crate::comparison::unit_key;
+use crate::comparison::{CommonUnits, DatePrecision, ValueComparison, WrittenDate, unit_key};
 use crate::learning::{WeighedValues, add_at, stands, weigh};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -56,12 +57,25 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
     ) -> Self {
         let tier = candidates.iter().map(OrderedClaim::tier).min();
         let decides = |candidate: &OrderedClaim<'_, '_>| Some(candidate.tier()) == tier;
+        let has_spoken_twice = || {
+            let named: usize = candidates.iter().map(|one| one.claim.authors.len()).sum();
+            named > held.len() || held.array_windows().any(|[a, b]| a.author == b.author)
+        };
+        let may_span_tiers =
+            context.has_version_6() && !candidates.iter().all(decides) && has_spoken_twice();
         held.retain(|held| decides(held.candidate));
         // Its authors may state the same value in a weaker tier as well, and count by that claim.
-        if held.is_empty() {
+        if held.is_empty() || may_span_tiers {
             held = held_among(candidates, decides, context);
         }
-        let heard = hear(held, groups, &context.predicate, decay, context);
+        let heard = hear(
+            held,
+            groups,
+            VoiceSpeaker::Heaviest,
+            &context.predicate,
+            decay,
+            context,
+        );
         let weighed = weigh(context.reliability.as_deref(), &heard.question);
         let mut scale = Self {
             candidates,
@@ -73,7 +87,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             order: Vec::new(),
         };
         scale.add_up();
-        scale.order = scale.best_first();
+        scale.order = scale.best_first(context);
         scale
     }
 
@@ -83,6 +97,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         &self,
         decided: Option<&DecidedQuestion>,
         claims: usize,
+        comparison: ValueComparison,
         context: &LensContext,
     ) -> Option<WeighedEvidence> {
         let best = *self.order.first()?;
@@ -90,7 +105,9 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             return self.by_decision(decided, claims);
         }
         let takes_median = context.policy.takes_median && context.cardinality == Cardinality::One;
-        let median = takes_median.then(|| self.by_median(context)).flatten();
+        let median = takes_median
+            .then(|| self.by_median(comparison, context))
+            .flatten();
         median.or_else(|| self.by_support(best, context.cardinality))
     }
 
@@ -119,9 +136,9 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         self.weighed.supports.get(place).copied()
     }
 
-    /// The ranks by the support of their values, then by the weight of their spellings and their
-    /// own.
-    fn best_first(&self) -> Vec<usize> {
+    /// The ranks by the support of their values, then by their forms, the weight of their spellings
+    /// and their own.
+    fn best_first(&self, context: &LensContext) -> Vec<usize> {
         let mut strongest = vec![None; self.value_weights.len()];
         let mut variant_weights = vec![0; self.candidates.len()];
         let ranked = || self.candidates.iter().zip(&self.claim_weights).enumerate();
@@ -137,7 +154,11 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
                 Reverse(self.support(candidate.group)),
                 strongest.get(candidate.group).copied().flatten(),
             );
-            let variant = (at(&variant_weights, candidate.variant), candidate.variant);
+            let variant = (
+                form_rank(candidate, context),
+                at(&variant_weights, candidate.variant),
+                candidate.variant,
+            );
             (value, candidate.tier(), Reverse((variant, *weight)), rank)
         });
         let mut keyed: Vec<_> = keyed.collect();
@@ -196,32 +217,55 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         (weights.into_iter().map(|sum| sum.is_some_and(is_enough))).collect()
     }
 
-    /// The unit whose numbers a median is taken of: that of the predicate if a number has it, else
-    /// the one with the most weight.
-    fn median_unit(&self, context: &LensContext) -> Option<&'c str> {
-        let mut weights = BTreeMap::<&str, Millionths>::new();
-        for (held, weight) in self.testimonies() {
-            if held.candidate.claim.value.is_number() {
-                *weights.entry(held.candidate.unit).or_default() += weight;
+    /// The numbers with their weights and ranks, by their common units.
+    fn numbers<'u>(&'u self, mut units: CommonUnits<'u>) -> BTreeMap<&'u str, Vec<WeighedNumber>> {
+        let mut numbers = BTreeMap::<_, Vec<_>>::new();
+        let mut stated: Vec<_> = self
+            .testimonies()
+            .filter(|(held, _)| held.candidate.claim.value.is_number())
+            .collect();
+        stated.sort_by_key(|(held, _)| Reverse(held.rank));
+        for (held, weight) in stated {
+            if let Some(amount) = units.amount(held.candidate.quantity()) {
+                numbers
+                    .entry(amount.unit)
+                    .or_default()
+                    .push((amount.number, weight, held.rank));
             }
         }
-        let defined = context.unit.trim();
-        let is_defined = |unit| !defined.is_empty() && unit == unit_key(defined);
-        let ranked = weights.into_iter();
-        let (unit, _) = ranked.max_by_key(|(unit, weight)| (is_defined(*unit), *weight))?;
-        Some(unit)
+        numbers
     }
 
-    fn by_median(&self, context: &LensContext) -> Option<WeighedEvidence> {
-        let unit = self.median_unit(context)?;
-        let alike = (self.testimonies()).filter(|(held, _)| held.candidate.unit == unit);
-        let numbers = alike.filter_map(|(held, weight)| {
-            let ClaimValue::Number(number) = held.candidate.claim.value else {
-                return None;
-            };
-            Some((number, weight, held.rank))
-        });
-        let (rank, spread) = weighted_median(numbers.collect())?;
+    /// The median of the numbers in the predicate's unit if there are any, else in the unit with
+    /// the most weight. From version 6 on, those that convert to it count too.
+    fn by_median(
+        &self,
+        comparison: ValueComparison,
+        context: &LensContext,
+    ) -> Option<WeighedEvidence> {
+        let converts =
+            context.has_version_6() && !comparison.exact && has_several_units(self.candidates);
+        let defined = context.unit.trim();
+        let units = match converts {
+            true => CommonUnits::new(&context.predicate, defined),
+            false => CommonUnits::none(),
+        };
+        let (unit, numbers) = self
+            .numbers(units)
+            .into_iter()
+            .max_by_key(|(unit, numbers)| {
+                let weight: Millionths = numbers.iter().map(|(_, weight, _)| weight).sum();
+                (!defined.is_empty() && *unit == unit_key(defined), weight)
+            })?;
+        let (rank, mut spread) = weighted_median(numbers)?;
+        // The spread is shown beside the winner, and so in its unit.
+        let shown = self.candidates.get(rank)?.unit;
+        if shown != unit {
+            let numbers = self
+                .numbers(CommonUnits::new(&context.predicate, shown))
+                .remove(shown)?;
+            (_, spread) = weighted_median(numbers)?;
+        }
         let weight = at(&self.value_weights, self.candidates.get(rank)?.group);
         let confidence = (part(weight, self.total).unwrap_or(0), ConfidenceKind::Share);
         let winner = vec![self.ranked(rank)?];
@@ -264,6 +308,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         let mut chosen = chosen.into_iter();
         Some(WeighedEvidence {
             decision: WinningClaim {
+                list: ListedClaims::default(),
                 winner: chosen.next()?,
                 confidence,
                 beside: chosen.collect(),
@@ -279,6 +324,30 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
 
     fn ranked(&self, rank: usize) -> Option<RankedClaim> {
         Some((self.candidates.get(rank)?).ranked(at(&self.claim_weights, rank)))
+    }
+}
+
+/// How well a claim shows the value that it agrees on, the best greatest: by the finest date, the
+/// predicate's unit, and a number that no import has converted. Before version 6 all are alike.
+fn form_rank(
+    candidate: &OrderedClaim<'_, '_>,
+    context: &LensContext,
+) -> (Option<DatePrecision>, bool, bool) {
+    match candidate.claim.value {
+        ClaimValue::Text(text) if context.has_version_6() => (
+            WrittenDate::read(text).map(|date| date.precision),
+            false,
+            false,
+        ),
+        ClaimValue::Number(_) if context.has_version_6() => (
+            None,
+            candidate.unit == context.unit.trim(),
+            candidate.claim.written.is_none(),
+        ),
+        ClaimValue::Text(_)
+        | ClaimValue::Number(_)
+        | ClaimValue::Boolean(_)
+        | ClaimValue::Reference(_) => (None, false, false),
     }
 }
 

@@ -4,15 +4,16 @@ use super::consensus::SupportRule;
 use super::decay::WeightDecay;
 use super::decisions::{self, DecidedQuestion, DecidedValue};
 use super::evidence::EvidenceScale;
-use super::order::{OrderedClaim, number_units};
+use super::order::OrderedClaim;
 use super::summary::{ConfidenceKind, ValueSummary, ValueWeight, WinnerSupport, rows};
-use super::testimony::hear;
+use super::testimony::{VoiceSpeaker, hear};
 use super::voices::{VoiceCounts, held};
 use super::{
     ClaimValue, DecidingReason, LensContext, LensOutcome, LensTerms, LensVersion, Rule,
-    WinningClaim, authority, confidence, consensus, constraints, layered, none, recency, skeptic,
+    WinningClaim, agreement, authority, confidence, consensus, constraints, layered, lists, none,
+    recency, skeptic,
 };
-use crate::comparison::{ConflictKind, ValueComparison, ValueGroups};
+use crate::comparison::{ConflictKind, ValueComparison};
 use crate::id::AgentId;
 use crate::learning::{AuthorRecord, ObservedQuestion};
 use crate::record::SourceClass;
@@ -43,34 +44,20 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
     ) -> Self {
         let comparison = match version {
             LensVersion::V4 => ValueComparison::EXACT,
-            LensVersion::V5 | LensVersion::V6 => terms.comparison.over(context.policy.comparison),
+            LensVersion::V5 | LensVersion::V6 => context.comparison(terms),
         };
         decisions::imply_units(&mut candidates, context);
-        let has_unlike_units = {
-            let mut units = number_units(candidates.iter());
-            (units.next()).is_some_and(|first| units.any(|other| other != first))
-        };
-        let groups = if has_unlike_units {
-            let values = candidates.iter().map(|one| (one.unit, one.claim.value));
-            ValueGroups::by_unit(&values.collect::<Vec<_>>(), comparison)
-        } else {
-            let values: Vec<_> = candidates.iter().map(|one| one.claim.value).collect();
-            ValueGroups::of(&values, comparison)
-        };
-        let places = groups.group_of.iter().zip(&groups.variant_of);
-        for (candidate, (group, variant)) in candidates.iter_mut().zip(places) {
-            candidate.group = *group;
-            candidate.variant = *variant;
-        }
+        let decay = WeightDecay::new(terms);
+        let groups = agreement::group(&mut candidates, comparison, decay, context);
         Self {
             candidates,
             claims,
             groups: groups.groups,
             kind: groups.kind,
-            has_unlike_units,
+            has_unlike_units: groups.has_unlike_units,
             version,
             comparison,
-            decay: WeightDecay::new(terms),
+            decay,
             context,
         }
     }
@@ -78,7 +65,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
     /// What the rule makes of them, and from version 5 on the summary of that.
     pub(super) fn resolve(mut self, rule: Rule) -> (LensOutcome, Option<ValueSummary>) {
         if self.version == LensVersion::V4 {
-            return (self.outcome(rule), None);
+            return (self.listed(self.outcome(rule)), None);
         }
         let decided = rule.heeds_decisions().then(|| self.decided()).flatten();
         let (outcome, support) = if rule == Rule::Evidence {
@@ -103,14 +90,29 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             variants,
             support,
         };
-        (outcome, Some(summary))
+        (self.listed(outcome), Some(summary))
+    }
+
+    /// An outcome with the values that hold in the order of their list.
+    fn listed(&self, mut outcome: LensOutcome) -> LensOutcome {
+        if let LensOutcome::Decision(Some(decision)) = &mut outcome {
+            decision.list = lists::held(decision, &self.candidates, self.context);
+        }
+        outcome
     }
 
     /// The question as learning sees it: the voices of all tiers, and decisions as its gold.
     pub(super) fn observed(&self, subject: &'a str, predicate: &'a str) -> ObservedQuestion<'a> {
         let mut held = held(&self.candidates, self.context);
         held.retain(|held| !decisions::is_decision(held.candidate, self.context));
-        let heard = hear(held, self.groups, predicate, self.decay, self.context);
+        let heard = hear(
+            held,
+            self.groups,
+            VoiceSpeaker::Source,
+            predicate,
+            self.decay,
+            self.context,
+        );
         let mut question = ObservedQuestion {
             subject,
             ..heard.question
@@ -148,7 +150,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             self.decay,
             self.context,
         );
-        let evidence = scale.decide(decided, self.claims, self.context)?;
+        let evidence = scale.decide(decided, self.claims, self.comparison, self.context)?;
         let kind = evidence.confidence_kind;
         let support = WinnerSupport {
             is_tie: evidence.is_tie,

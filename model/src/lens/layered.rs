@@ -9,7 +9,7 @@ use super::conflict::{StatedValue, between};
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, newest_first};
 use super::resolution::{TierAnswer, TierAnswers};
-use super::{LensContext, LensVersion, authority, skeptic};
+use super::{LensContext, LensVersion, authority, lists, skeptic};
 
 /// The layers of the candidates, which stand newest first.
 pub(super) fn layers(
@@ -23,6 +23,7 @@ pub(super) fn layers(
     let tiers: Vec<_> = tiers
         .filter_map(|tier| layer(tier, decay, version, context))
         .collect();
+    candidates.sort_unstable_by_key(|one| one.at);
     let mut winners: Vec<_> = tiers
         .iter()
         .enumerate()
@@ -34,7 +35,8 @@ pub(super) fn layers(
                 .map(move |ranked| (voice, ranked))
         })
         .filter_map(|(voice, ranked)| {
-            let candidate = candidates.iter().find(|one| one.at == ranked.claim)?;
+            let place = candidates.binary_search_by_key(&ranked.claim, |one| one.at);
+            let candidate = candidates.get(place.ok()?)?;
             Some((voice, *candidate, ranked.weight))
         })
         .collect();
@@ -62,9 +64,11 @@ fn layer(
     version: LensVersion,
     context: &LensContext,
 ) -> Option<TierAnswer> {
+    let mut decision = authority::decide(tier, decay, (context.cardinality, version))?;
+    decision.list = lists::held(&decision, tier, context);
     Some(TierAnswer {
         tier: tier.first()?.tier(),
-        decision: authority::decide(tier, decay, (context.cardinality, version))?,
+        decision,
         conflict: skeptic::conflict(tier, decay, context),
     })
 }

@@ -20,11 +20,12 @@ pub struct NumberSpread {
 /// Claimed numbers are finite.
 impl Eq for NumberSpread {}
 
+/// A number, its weight, and the rank of its claim.
+pub(super) type WeighedNumber = (f64, Millionths, usize);
+
 /// Of numbers with their weights and ranks: the rank of the smallest number up to which half of
 /// the weight lies, and the spread. Without any weight, all count alike.
-pub(super) fn weighted_median(
-    mut numbers: Vec<(f64, Millionths, usize)>,
-) -> Option<(usize, NumberSpread)> {
+pub(super) fn weighted_median(mut numbers: Vec<WeighedNumber>) -> Option<(usize, NumberSpread)> {
     numbers.sort_unstable_by(|a, b| a.0.total_cmp(&b.0).then(a.2.cmp(&b.2)));
     if numbers.iter().all(|(_, weight, _)| *weight == 0) {
         numbers.iter_mut().for_each(|(_, weight, _)| *weight = 1);

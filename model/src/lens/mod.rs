@@ -6,14 +6,16 @@
 //!
 //! The way of a claim: [`StoredClaim::of`] views it in place, `appraisal` says what it counts for,
 //! `candidates` sifts it, with `statements`, which finds what its authors have said since. `voices`
-//! counts authors, and those who repeat one source as one. `grouped` puts values together that
-//! agree, a file per rule ranks the claims, and `summary` tells support from opposition.
+//! counts authors, and those who repeat one source as one. `agreement` groups the values, a file
+//! per rule ranks the claims, `lists` orders what holds, and `summary` tells support from
+//! opposition.
 //! Records that judge claims enter a context as follows: outcomes through [`trust`](fn@trust),
 //! votes through [`VoteCount`]. Invariants: each claim seen at `as_of` is either a candidate or
 //! excluded with a reason; an excluded claim changes nothing but the list of exclusions; ties go to
 //! the newer claim, then to the value of more authors, then to the smaller id.
 
 mod admission;
+mod agreement;
 mod appraisal;
 mod authority;
 mod ballots;
@@ -30,6 +32,7 @@ mod evidence;
 mod fixed;
 mod grouped;
 mod layered;
+mod lists;
 mod median;
 mod none;
 mod order;
@@ -58,11 +61,13 @@ pub use context::{
 };
 pub use decisions::{DECISION_META_KEY, KnownGold};
 pub use fixed::{EXP2_ONE, LOG2_ONE, exp2_neg, log2};
+pub use lists::{ADDED_META_KEY, ANY_ORDER, ORDER_META_KEY, POSITION_META_KEY};
 pub use median::NumberSpread;
 pub use policy::{PredicatePolicy, RequestedComparison, is_exact};
 pub use resolution::{
     ConflictVerdict, DecidingReason, ExcludedClaim, ExclusionReason, HeldValue, LensConflict,
-    LensOutcome, RankedClaim, Resolution, RuleValue, TierAnswer, TierAnswers, WinningClaim,
+    LensOutcome, ListedClaims, RankedClaim, Resolution, RivalStatement, RuleValue, TierAnswer,
+    TierAnswers, WinningClaim,
 };
 pub use rule::{Lens, Rule};
 pub use settings::{LensSettings, LensVersion};
@@ -137,6 +142,8 @@ pub fn resolve_chosen(
         excluded,
         appraisals,
         summary,
+        version,
+        tells_statements: terms.statements || context.has_version_6(),
     }
 }
 

@@ -5,7 +5,8 @@
 //! them stably by what it compares, so ties end the same way everywhere.
 
 use super::resolution::DecidingReason;
-use super::{ClaimAppraisal, ClaimValue, Millionths, RankedClaim, StoredClaim};
+use super::{ClaimAppraisal, Millionths, RankedClaim, StoredClaim};
+use crate::comparison::Quantity;
 use crate::record::SourceClass;
 use crate::time::Timestamp;
 use std::cmp::Ordering;
@@ -31,7 +32,7 @@ pub(super) struct OrderedClaim<'c, 'a> {
     pub voices: usize,
 }
 
-impl OrderedClaim<'_, '_> {
+impl<'c> OrderedClaim<'c, '_> {
     /// When the claim counts as made, and when it says so: of two that date themselves too far
     /// ahead the later is the newer.
     pub(super) fn moment(&self) -> (Timestamp, Timestamp) {
@@ -39,8 +40,11 @@ impl OrderedClaim<'_, '_> {
     }
 
     /// What it says: equal only for equal values in one unit.
-    pub(super) fn quantity(&self) -> (ClaimValue<'_>, &str) {
-        (self.claim.value, self.unit)
+    pub(super) fn quantity(&self) -> Quantity<'c> {
+        Quantity {
+            value: self.claim.value,
+            unit: self.unit,
+        }
     }
 
     /// The tier that counts.

@@ -3,7 +3,7 @@
 //! Plain values that name claims by their position in the slice that the lens was given. They never
 //! copy a claim.
 
-use super::{ClaimAppraisal, Lens, Millionths, ValueSummary};
+use super::{ClaimAppraisal, Lens, LensVersion, Millionths, ValueSummary};
 use crate::id::{AgentId, RecordId};
 use crate::record::{Lifecycle, SourceClass};
 
@@ -22,6 +22,32 @@ pub struct Resolution {
     pub appraisals: Vec<ClaimAppraisal>,
     /// The same value by value; none under the rules of version 4.
     pub summary: Option<ValueSummary>,
+    /// The rules that it went by.
+    pub version: LensVersion,
+    /// Whether its answer tells of lists and citations: from version 6 on, or if the terms ask.
+    pub tells_statements: bool,
+}
+
+impl Resolution {
+    /// The claims that hold, in the order of their list and with its repeats. Empty unless the lens
+    /// picks a winner.
+    pub fn held(&self) -> Vec<usize> {
+        self.winning().map_or_else(Vec::new, WinningClaim::held)
+    }
+
+    /// Whether the same values in another order would be another answer.
+    pub fn is_ordered(&self) -> bool {
+        self.winning()
+            .is_some_and(|winning| winning.list.is_ordered)
+    }
+
+    fn winning(&self) -> Option<&WinningClaim> {
+        match &self.outcome {
+            LensOutcome::Decision(decision) => decision.as_ref(),
+            LensOutcome::Layers(layers) => layers.overall(),
+            LensOutcome::All(_) | LensOutcome::Conflict(_) | LensOutcome::Constraints(_) => None,
+        }
+    }
 }
 
 /// What a lens decided.
@@ -102,6 +128,42 @@ pub struct WinningClaim {
     /// Which comparison decided between the winner and the first runner-up; of `consensus` and
     /// `evidence`, and where only the id parts it from one that agrees, the first that opposes.
     pub reason: DecidingReason,
+    /// The claims that hold as a list; empty if none of them has a position.
+    pub list: ListedClaims,
+}
+
+impl WinningClaim {
+    /// The claims that hold, in the order of their list and with its repeats; without a list, best
+    /// first.
+    pub fn held(&self) -> Vec<usize> {
+        match self.list.claims.is_empty() {
+            true => self.standing().map(|ranked| ranked.claim).collect(),
+            false => self.list.claims.clone(),
+        }
+    }
+
+    /// The winner, and the claims beside it.
+    pub fn standing(&self) -> impl Iterator<Item = &RankedClaim> {
+        [&self.winner].into_iter().chain(&self.beside)
+    }
+}
+
+/// Claims in the order of a list, with its repeats.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ListedClaims {
+    /// The claims.
+    pub claims: Vec<usize>,
+    /// Whether the order counts; else it is a set.
+    pub is_ordered: bool,
+}
+
+/// All that some authors state, where others may state something else.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RivalStatement {
+    /// The values, as one of these authors states them.
+    pub list: ListedClaims,
+    /// Who states them, and what they weigh. The claims stand list by list.
+    pub support: HeldValue,
 }
 
 /// A candidate with the numbers that placed it.
@@ -164,6 +226,9 @@ pub struct LensConflict {
     pub score: Option<Millionths>,
     /// In a word.
     pub verdict: ConflictVerdict,
+    /// The whole statements, heaviest first. Empty if each is one value, if the predicate has many
+    /// values, and between tiers.
+    pub statements: Vec<RivalStatement>,
 }
 
 /// One value and who holds it.

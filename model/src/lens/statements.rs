@@ -13,7 +13,7 @@
 
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, newest_first};
-use super::resolution::{DecidingReason, WinningClaim};
+use super::resolution::{DecidingReason, ListedClaims, WinningClaim};
 use super::{Cardinality, LensVersion, Millionths};
 use crate::id::{ArchivedAgentId, RecordId};
 use crate::record::Lifecycle;
@@ -235,6 +235,7 @@ impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
     ) -> WinningClaim {
         let ranked = |(weight, claim): &WeighedClaim<'_, '_, '_>| claim.ranked(*weight);
         WinningClaim {
+            list: ListedClaims::default(),
             winner: ranked(&self.winner),
             confidence: decay.confidence(self.winner.1),
             beside: self.beside.iter().map(ranked).collect(),

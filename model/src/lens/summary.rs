@@ -15,7 +15,7 @@ pub struct ValueSummary {
     pub kind: Option<ConflictKind>,
     /// The unit of the numbers that name none: that of the predicate. May be empty.
     pub unit: String,
-    /// Whether the candidates state numbers in several units, which are not compared.
+    /// Whether the candidates state numbers in units that are not compared.
     pub has_unlike_units: bool,
     /// The curators' decision, under `evidence` and `skeptic`.
     pub decision: Option<CuratorDecision>,
@@ -124,8 +124,7 @@ pub(super) fn rows(
     let mut row_of = vec![None; claims];
     let mut row_of_group = vec![None; voices.len()];
     let mut is_shown = vec![false; candidates.len()];
-    let standing = [&decision.winner].into_iter().chain(&decision.beside);
-    for (place, ranked) in standing.chain(&decision.runners_up).enumerate() {
+    for (place, ranked) in decision.standing().chain(&decision.runners_up).enumerate() {
         // A gold standard that nobody claims has no group.
         let (group, variant) = placed.get(ranked.claim).copied().flatten().unzip();
         let known = group.and_then(|group| row_of_group.get_mut(group));

@@ -22,6 +22,8 @@ pub struct LensTerms {
     pub include_inactive: bool,
     /// How values are compared, where that is not left to the predicate.
     pub comparison: RequestedComparison,
+    /// Whether an answer before version 6 tells of lists and citations too.
+    pub statements: bool,
 }
 
 impl LensTerms {
@@ -33,6 +35,7 @@ impl LensTerms {
             half_life: HalfLife::Off,
             include_inactive: false,
             comparison: RequestedComparison::default(),
+            statements: false,
         }
     }
 }

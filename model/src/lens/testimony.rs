@@ -1,13 +1,14 @@
 //! Turns candidates into testimonies: what each voice states of each value.
 //!
 //! `evidence` weighs them, and learning estimates reliabilities from them. Of authors who repeat
-//! one source, the one whose claim was accepted first speaks for the voice.
+//! one source, one speaks for the voice.
 
 use super::decay::WeightDecay;
 use super::voices::HeldClaim;
 use super::{Cardinality, LensContext, TRUST_AT_START};
 use crate::id::AgentId;
-use crate::learning::{ObservedQuestion, VoiceTestimony};
+use crate::learning::{ObservedQuestion, VoiceTestimony, weigh_alone};
+use std::cmp::Reverse;
 
 /// The testimonies on a question, and the claims behind them.
 pub(super) struct HeardQuestion<'s, 'c, 'a> {
@@ -18,15 +19,38 @@ pub(super) struct HeardQuestion<'s, 'c, 'a> {
     pub places: Vec<Option<usize>>,
 }
 
+/// Who speaks for authors who repeat one source. Among equals, and before version 6, it is the one
+/// whose claim was accepted first.
+#[derive(Clone, Copy)]
+pub(super) enum VoiceSpeaker {
+    /// The one who weighs most, so that no agreement weakens the voice.
+    Heaviest,
+    /// The one who signed the source, so that nobody earns its record by citing it.
+    Source,
+}
+
 /// Hears what is held of `groups` groups of values. The values stand in the order of their groups.
 pub(super) fn hear<'s, 'c, 'a>(
     mut claims: Vec<HeldClaim<'s, 'c, 'a>>,
     groups: usize,
+    speaker: VoiceSpeaker,
     predicate: &'a str,
     decay: WeightDecay,
     context: &LensContext,
 ) -> HeardQuestion<'s, 'c, 'a> {
     claims.sort_by_key(|held| (held.voice, held.value(), held.candidate.claim.received_at));
+    if context.has_version_6() {
+        let model = context.reliability.as_deref();
+        for alike in claims.chunk_by_mut(|a, b| a.voice == b.voice && a.value() == b.value()) {
+            match speaker {
+                VoiceSpeaker::Heaviest => alike.sort_by_cached_key(|held| {
+                    let weight = weigh_alone(model, predicate, &testimony(held, decay, context));
+                    (Reverse(weight), held.candidate.appraisal.cites)
+                }),
+                VoiceSpeaker::Source => alike.sort_by_key(|held| held.candidate.appraisal.cites),
+            }
+        }
+    }
     claims.dedup_by_key(|held| (held.voice, held.value()));
     let mut smallest = vec![None; groups];
     for held in &claims {
@@ -45,15 +69,9 @@ pub(super) fn hear<'s, 'c, 'a>(
         Some(values.len() - 1)
     };
     let places: Vec<_> = smallest.into_iter().map(place).collect();
-    let testimony = |held: &HeldClaim<'_, '_, '_>| {
-        let author = AgentId::from(held.author);
-        VoiceTestimony {
-            voice: held.voice,
-            author,
-            value: places.get(held.value()).copied().flatten().unwrap_or(0),
-            confidence: decay.confidence(held.candidate),
-            trust: (context.trust.get(&author).copied()).unwrap_or(TRUST_AT_START),
-        }
+    let placed = |held: &HeldClaim<'_, '_, '_>| VoiceTestimony {
+        value: places.get(held.value()).copied().flatten().unwrap_or(0),
+        ..testimony(held, decay, context)
     };
     HeardQuestion {
         question: ObservedQuestion {
@@ -61,10 +79,26 @@ pub(super) fn hear<'s, 'c, 'a>(
             predicate,
             many: context.cardinality == Cardinality::Many,
             values,
-            testimonies: claims.iter().map(testimony).collect(),
+            testimonies: claims.iter().map(placed).collect(),
             gold: Vec::new(),
         },
         claims,
         places,
+    }
+}
+
+/// What an author testifies by a claim. The value is its group.
+pub(super) fn testimony(
+    held: &HeldClaim<'_, '_, '_>,
+    decay: WeightDecay,
+    context: &LensContext,
+) -> VoiceTestimony {
+    let author = AgentId::from(held.author);
+    VoiceTestimony {
+        voice: held.voice,
+        author,
+        value: held.value(),
+        confidence: decay.confidence(held.candidate),
+        trust: (context.trust.get(&author).copied()).unwrap_or(TRUST_AT_START),
     }
 }

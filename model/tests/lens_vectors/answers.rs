@@ -108,8 +108,17 @@ pub(super) fn resolution(resolution: &Resolution) -> Json {
             rows.iter().map(row).collect()
         }
     };
-    json!({
+    let mut answer = json!({
         "outcome": outcome,
         "excluded": resolution.excluded.iter().map(excluded).collect::<Vec<_>>(),
-    })
+    });
+    if resolution.tells_statements {
+        answer["held"] = json!(resolution.held());
+        answer["ordered"] = json!(resolution.is_ordered());
+        if let LensOutcome::Conflict(found) = &resolution.outcome {
+            let lists = found.statements.iter().map(|one| json!(one.list.claims));
+            answer["statements"] = lists.collect();
+        }
+    }
+    answer
 }

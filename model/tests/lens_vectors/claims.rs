@@ -1,6 +1,7 @@
 //! Claims and terms, as the vector file writes them.
 
-use super::{list, text};
+use super::{entries, list, text};
+use model::comparison::Tolerance;
 use model::id::{AgentId, RecordId, Signature};
 use model::lens::{HalfLife, LensTerms, StoredClaim};
 use model::record::{
@@ -39,6 +40,8 @@ pub(super) fn id(record: &Json, key: &str) -> RecordId {
 /// The archive of a claim, as a node keeps it.
 pub(super) fn archive(claim: &Json) -> Vec<u8> {
     let authors = authors(claim);
+    let meta =
+        entries(&claim["meta"]).map(|(key, _)| (key.clone(), text(&claim["meta"], key).to_owned()));
     let stored = StoredBody {
         signatures: vec![Signature([0; 64]); authors.as_slice().len()],
         body: Assertion {
@@ -60,7 +63,7 @@ pub(super) fn archive(claim: &Json) -> Vec<u8> {
                 claim["valid_to"].as_i64(),
             )
             .unwrap(),
-            meta: Meta::default(),
+            meta: Meta::new(meta.collect()).unwrap(),
         },
     };
     rkyv::to_bytes::<Error>(&stored).unwrap().to_vec()
@@ -77,7 +80,11 @@ pub(super) fn terms(json: &Json) -> LensTerms {
             _ => HalfLife::Every(Duration::from_ms(json["half_life"].as_u64().unwrap()).unwrap()),
         },
         include_inactive: json["include_inactive"].as_bool().unwrap(),
-        comparison: model::lens::RequestedComparison::default(),
+        comparison: model::lens::RequestedComparison {
+            exact: None,
+            tolerance: json["tolerance"].as_str().and_then(Tolerance::from_word),
+        },
+        statements: false,
     }
 }
 

@@ -28,6 +28,9 @@ pub(super) fn context(json: &Json, claims: &[StoredClaim<'_>], as_of: Stamp) -> 
             .collect(),
         trust: trusted(&json["outcomes"], &standing, as_of),
         polls: polls(&json["votes"], claims),
+        referents: entries(&json["referents"])
+            .map(|(name, thing)| (name.clone(), thing.as_str().unwrap().to_owned()))
+            .collect(),
         standing,
         ..LensContext::default()
     }

@@ -1,4 +1,4 @@
-//! Checks the answers of lenses against `vectors/lenses.json`, which other languages must pass too.
+//! Checks the answers of lenses against `vectors/lenses*.json`, which other languages must pass.
 //!
 //! Each case holds claims, terms, their context, and one expected answer per lens; claims are named
 //! by their position. All but the expected answers is written by hand in the file.
@@ -31,7 +31,7 @@ fn entries(json: &Json) -> impl Iterator<Item = (&String, &Json)> {
 }
 
 /// The case with what this code answers.
-fn answered(mut case: Json) -> Json {
+fn answered(mut case: Json, version: LensVersion) -> Json {
     let archives: Vec<_> = list(&case["claims"]).map(claims::archive).collect();
     let claims: Vec<StoredClaim<'_>> = list(&case["claims"])
         .zip(&archives)
@@ -39,7 +39,8 @@ fn answered(mut case: Json) -> Json {
         .collect();
     let terms = claims::terms(&case["terms"]);
     let known = &case["context"];
-    let context = context::context(known, &claims, terms.as_of);
+    let mut context = context::context(known, &claims, terms.as_of);
+    context.standing.lenses.version = version;
     let lenses =
         Lens::all().filter(|lens| !lens.epoch_aware || known["superseded_epochs"].is_object());
     let answer = |lens: Lens| {
@@ -97,12 +98,20 @@ fn written(file: &Json) -> String {
 }
 
 #[test]
-fn lenses_answer_as_the_vector_file_says() {
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("vectors/lenses.json");
+fn lenses_answer_as_the_vector_files_say() {
+    check("vectors/lenses.json", LensVersion::V5);
+    check("vectors/lenses-6.json", LensVersion::V6);
+}
+
+fn check(file: &str, version: LensVersion) {
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(file);
     let file: Json = serde_json::from_str(&std::fs::read_to_string(&path).unwrap()).unwrap();
     let kept = file["cases"].as_array().unwrap();
-    let cases: Vec<_> = kept.iter().cloned().map(answered).collect();
-    let version = LensVersion::V5.number();
+    let cases: Vec<_> = kept
+        .iter()
+        .map(|case| answered(case.clone(), version))
+        .collect();
+    let version = version.number();
     if std::env::var_os("UPDATE_VECTORS").is_some() {
         let anew = json!({ "about": file["about"], "lens_version": version, "cases": cases });
         std::fs::write(&path, written(&anew)).unwrap();

@@ -37,7 +37,7 @@ pub(crate) struct ClaimContext<'a> {
     as_of: Stamp,
     sources: BTreeMap<RecordId, Option<KnownSource>>,
     epochs: BTreeMap<RecordId, Option<RecordId>>,
-    /// The titles of the sources that have one, with their authors.
+    /// The titles of the sources, which may be empty, with their authors.
     titles: BTreeMap<RecordId, (String, Vec<AgentId>)>,
     /// What the definition of each predicate says.
     definitions: BTreeMap<Predicate, PredicateRules>,
@@ -155,6 +155,8 @@ impl<'a> ClaimContext<'a> {
             standing,
             retractions,
             sources,
+            citations: self.citations(claims),
+            referents: BTreeMap::new(),
             superseded_epochs,
             trust,
             polls,
@@ -190,7 +192,22 @@ impl<'a> ClaimContext<'a> {
     pub(crate) fn title(&self, claim: &Assertion) -> Option<String> {
         let (title, authors) = self.titles.get(&claim.source_hash?)?;
         let is_own = |author| authors.contains(author);
-        (claim.authors.as_slice().iter().any(is_own)).then(|| title.clone())
+        (!title.is_empty() && claim.authors.as_slice().iter().any(is_own)).then(|| title.clone())
+    }
+
+    /// The claims whose source, which was looked up, none of their authors is known to have signed.
+    fn citations(&self, claims: &[StoredClaim<'_>]) -> BTreeSet<RecordId> {
+        let cites = |claim: &&StoredClaim<'_>| {
+            claim.source.is_some_and(|source| {
+                let signers = self
+                    .titles
+                    .get(&source)
+                    .map(|(_, signers)| signers.as_slice());
+                let mut authors = claim.authors.iter().map(AgentId::from);
+                !authors.any(|author| signers.unwrap_or_default().contains(&author))
+            })
+        };
+        claims.iter().filter(cites).map(|claim| claim.id).collect()
     }
 
     /// Forgets what was looked up, if a question has other curators than the one before.
@@ -245,7 +262,6 @@ impl<'a> ClaimContext<'a> {
             withdrawn_by,
         });
         let title = signed.map(|signed| signed.body.title.as_str());
-        let title = title.filter(|title| !title.is_empty());
         self.titles
             .extend(title.map(|title| (id, (title.to_owned(), authors))));
         self.sources.insert(id, known);

@@ -2,6 +2,7 @@
 
 mod aliases;
 mod disputes;
+mod lists;
 mod past;
 mod period;
 mod predicates;
@@ -13,6 +14,7 @@ mod values;
 
 pub use aliases::*;
 pub use disputes::*;
+pub use lists::*;
 pub use past::*;
 pub use period::*;
 pub use predicates::*;

@@ -1,5 +1,7 @@
 //! The answer to a query.
 
+use super::lists::{HeldList, ShownStatement};
+use super::period::ShownPeriod;
 use super::values::{AnswerSupport, ShownDecision, ShownReliability};
 use model::AgentId;
 use model::lens::ClaimValue;
@@ -318,6 +320,9 @@ pub struct Decided {
     #[serde(default)]
     #[schema(required = true)]
     pub beside: Vec<Claim>,
+    /// The order of the values that hold.
+    #[serde(flatten)]
+    pub list: HeldList,
     /// The other candidates, best first: those that support the winner, and those that oppose it.
     pub runners_up: Vec<Claim>,
     /// The claims that were not candidates.
@@ -378,6 +383,9 @@ pub struct Tier {
     #[serde(default)]
     #[schema(required = true)]
     pub beside: Vec<Claim>,
+    /// The order of the values that hold.
+    #[serde(flatten)]
+    pub list: HeldList,
     /// The other candidates of the tier, best first.
     pub runners_up: Vec<Claim>,
     /// The conflict inside the tier.
@@ -478,10 +486,19 @@ pub struct Conflict {
     /// different value, and all have equal weight); null if no author has any weight.
     #[schema(value_type = Option<f64>)]
     pub score: Option<Decimal>,
+    /// Sorts conflicts as `/v1/contested` does, the worst greatest; omitted without a `kind`. Before
+    /// lens version 6 only with `statements=true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub severity: Option<u64>,
     /// A human-readable explanation.
     pub explanation: String,
     /// One row per value, largest share first.
     pub values: Vec<Position>,
+    /// The whole statements that compete, heaviest first; omitted if each is one value or the
+    /// predicate has many. Before lens version 6 only with `statements=true`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub statements: Vec<ShownStatement>,
 }
 
 /// One value and who holds it.
@@ -496,6 +513,9 @@ pub struct Position {
     /// Its other spellings, or the numbers within the tolerance.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variants: Vec<ClaimObject>,
+    /// The unit of each variant, empty for none; omitted if all have that of the value.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub variant_units: Vec<String>,
     /// The weighted share of authors that state it, 0 to 1; null if no author has any weight.
     #[schema(value_type = Option<f64>)]
     pub share: Option<Decimal>,
@@ -698,6 +718,10 @@ pub struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub valid_to: Option<i64>,
+    /// When it holds, in true dates. Before lens version 6 only with `statements=true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub period: Option<ShownPeriod>,
     /// The claim it follows.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -706,6 +730,10 @@ pub struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub source_hash: Option<String>,
+    /// True if none of its authors signed that source: the claim is their word, not the source's.
+    /// Before lens version 6 only with `statements=true`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cites: bool,
     /// The epoch it belongs to.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -762,8 +790,10 @@ impl Claim {
             received_at: None,
             valid_from: None,
             valid_to: None,
+            period: None,
             parent_hash: None,
             source_hash: None,
+            cites: false,
             epoch: None,
             visual_hash: None,
             meta: BTreeMap::new(),

@@ -60,6 +60,9 @@ pub struct SupportedValue {
     /// Its other spellings, or the numbers within the tolerance.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variants: Vec<ClaimObject>,
+    /// The unit of each variant, empty for none; omitted if all have that of the value.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub variant_units: Vec<String>,
     /// How many sources state it; authors who repeat one source count once.
     pub sources: usize,
     /// Under `evidence`, the sum of confidence times reliability in the deciding tier.

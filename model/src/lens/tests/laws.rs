@@ -54,6 +54,9 @@ fn owned() -> impl Strategy<Value = OwnedClaim> {
                 received_at: received_at * 100_000,
                 value: value.to_owned(),
                 unit: String::new(),
+                written: None,
+                position: None,
+                is_of_a_set: false,
                 confidence,
                 source_class,
                 lifecycle,
@@ -76,8 +79,13 @@ fn context() -> impl Strategy<Value = LensContext> {
         btree_set(agents(), 0..2),
         btree_map(agents(), select(SourceClass::ALL), 0..3),
         any::<bool>(),
+        select(vec![LensVersion::V5, LensVersion::V6]),
     );
-    let standing = standing.prop_map(|(curators, tiers, tiers_open)| AuthorStanding {
+    let standing = standing.prop_map(|(curators, tiers, tiers_open, version)| AuthorStanding {
+        lenses: LensSettings {
+            version,
+            ..LensSettings::FOUNDED
+        },
         curators,
         tiers,
         tiers_open,
@@ -159,6 +167,7 @@ fn terms() -> impl Strategy<Value = LensTerms> {
             half_life,
             include_inactive,
             comparison: RequestedComparison::default(),
+            statements: false,
         })
 }
 

@@ -6,6 +6,8 @@ mod crowds;
 mod deciding;
 mod evidence;
 mod laws;
+mod meaning;
+mod meaning_laws;
 mod scene;
 mod sifting;
 mod statements;

@@ -3,16 +3,18 @@
 //! `a@10 ann+bob blue 0.9 expert rejected parent=b source=s epoch=e valid=5..9 received=20`: the
 //! claim whose id is all `a`, dated 10 ms and (unless told otherwise) received then. A value is
 //! `true`, `false`, a number, `>subject` or else a text. The fields after the confidence may be
-//! left out, in any order; the class is `community` then, the lifecycle `approved`.
+//! left out, in any order; the class is `community` then, the lifecycle `approved`. Others
+//! are `position=0`, `order=any` and `written=5:lb`. A `~` in a text is a space.
 //!
 //! Lines about other things begin with what they are: `retraction r of a by ann`,
 //! `quarantine q of a by cat`,
 //! `source s is expert`, `source s is expert at who.int`, `source s is expert withdrawn by r`,
 //! `many values`, `unit kg` (that of the predicate; `unit=kg` is that of a claim),
-//! `epoch e superseded by f`,
+//! `epoch e superseded by f`, `version 6`, `tolerance 1%`, `exact`, `median`, `alias a of b`,
 //! `curator cat`, `tier of ann is expert`, `tiers closed`, `trust in ann is 0.9`,
 //! `votes on a are -1.5 of 3`.
 
+use crate::comparison::{Quantity, Tolerance};
 use crate::id::{AgentId, ArchivedAgentId, RecordId};
 use crate::lens::*;
 use crate::record::{Confidence, Lifecycle, SourceClass, Validity};
@@ -36,6 +38,9 @@ pub(super) struct OwnedClaim {
     pub received_at: u64,
     pub value: String,
     pub unit: String,
+    pub written: Option<(f64, String)>,
+    pub position: Option<u64>,
+    pub is_of_a_set: bool,
     pub confidence: u32,
     pub source_class: SourceClass,
     pub lifecycle: Lifecycle,
@@ -71,8 +76,11 @@ impl OwnedClaim {
             authors: authors.split('+').map(agent).collect(),
             timestamp: time.parse().unwrap(),
             received_at: time.parse().unwrap(),
-            value: (*value).to_owned(),
+            value: value.replace('~', " "),
             unit: String::new(),
+            written: None,
+            position: None,
+            is_of_a_set: false,
             confidence: Confidence::new(confidence.parse().unwrap())
                 .unwrap()
                 .millionths()
@@ -91,6 +99,12 @@ impl OwnedClaim {
     fn option(&mut self, option: &str) {
         match option.split_once('=') {
             Some(("unit", unit)) => unit.clone_into(&mut self.unit),
+            Some(("written", written)) => {
+                let (number, unit) = written.split_once(':').unwrap();
+                self.written = Some((number.parse().unwrap(), unit.to_owned()));
+            }
+            Some(("position", position)) => self.position = position.parse().ok(),
+            Some(("order", "any")) => self.is_of_a_set = true,
             Some(("parent", name)) => self.parent = name.chars().next(),
             Some(("source", name)) => self.source = name.chars().next(),
             Some(("epoch", name)) => self.epoch = name.chars().next(),
@@ -122,6 +136,13 @@ impl OwnedClaim {
                 },
             },
             unit: &self.unit,
+            written: self.written.as_ref().map(|(number, unit)| Quantity {
+                value: ClaimValue::Number(*number),
+                unit,
+            }),
+            position: self.position,
+            added: None,
+            is_of_a_set: self.is_of_a_set,
             confidence: self.confidence,
             source_class: self.source_class,
             lifecycle: self.lifecycle,
@@ -188,6 +209,13 @@ impl LensScene {
                 context.sources.insert(named(name), source);
             }
             ["unit", unit] => unit.clone_into(&mut context.unit),
+            ["version", "6"] => context.standing.lenses.version = LensVersion::V6,
+            ["tolerance", word] => context.policy.comparison.tolerance = Tolerance::from_word(word),
+            ["exact"] => context.policy.comparison.exact = true,
+            ["median"] => context.policy.takes_median = true,
+            ["alias", from, "of", to] => context
+                .referents
+                .extend([from, to].map(|name| (name.into(), to.into()))),
             ["many", "values"] => context.cardinality = Cardinality::Many,
             ["epoch", name, "superseded", "by", by] => {
                 context.superseded_epochs.insert(named(name), named(by));

@@ -1,0 +1,96 @@
+//! Dates of any precision, as ISO 8601 writes them: `1999`, `1999-03`, `1999-03-04`, or an instant.
+
+use super::Quantity;
+use super::instant::{WrittenInstant, read_day, read_digits};
+use crate::lens::ClaimValue;
+
+/// How much a date tells, the least first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum DatePrecision {
+    Year,
+    Month,
+    Day,
+    Instant,
+}
+
+/// A date without its time of day. What it does not tell is 0.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct WrittenDate {
+    pub precision: DatePrecision,
+    year: i64,
+    month: i64,
+    day: i64,
+}
+
+impl WrittenDate {
+    /// The date that a value may be. Tables give a year as a number.
+    #[expect(
+        clippy::cast_possible_truncation,
+        reason = "it is whole and has four digits"
+    )]
+    pub(super) fn of(quantity: Quantity<'_>) -> Option<Self> {
+        match quantity.value {
+            ClaimValue::Text(text) => Self::read(text),
+            ClaimValue::Number(number) => {
+                let is_year = (1e3..1e4).contains(&number) && number.fract() == 0.0;
+                (is_year && quantity.unit.is_empty()).then(|| Self::of_year(number as i64))
+            }
+            ClaimValue::Boolean(_) | ClaimValue::Reference(_) => None,
+        }
+    }
+
+    /// The date, if the whole text is one that exists. An instant is on the day that it names.
+    pub(crate) fn read(text: &str) -> Option<Self> {
+        let text = text.trim();
+        let (year, rest) = read_digits(text, 4, 9999)?;
+        if rest.is_empty() {
+            return Some(Self::of_year(year));
+        }
+        let (month, rest) = read_digits(rest.strip_prefix('-')?, 2, 12)?;
+        if rest.is_empty() {
+            return (month > 0).then(|| Self::of_month(year, month));
+        }
+        let (day, _) = read_digits(rest.strip_prefix('-')?, 2, 31)?;
+        let precision = match read_day(text)? {
+            (_, "") => DatePrecision::Day,
+            _ => WrittenInstant::read(text).map(|_| DatePrecision::Instant)?,
+        };
+        Some(Self {
+            precision,
+            year,
+            month,
+            day,
+        })
+    }
+
+    /// The coarser dates that contain it.
+    pub(super) fn containers(self) -> impl Iterator<Item = Self> {
+        let day = Self {
+            precision: DatePrecision::Day,
+            ..self
+        };
+        [
+            Self::of_year(self.year),
+            Self::of_month(self.year, self.month),
+            day,
+        ]
+        .into_iter()
+        .filter(move |other| other.precision < self.precision)
+    }
+
+    fn of_year(year: i64) -> Self {
+        Self {
+            precision: DatePrecision::Year,
+            ..Self::of_month(year, 0)
+        }
+    }
+
+    fn of_month(year: i64, month: i64) -> Self {
+        Self {
+            precision: DatePrecision::Month,
+            year,
+            month,
+            day: 0,
+        }
+    }
+}

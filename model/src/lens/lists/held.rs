@@ -1,0 +1,98 @@
+//! Puts the values that hold in order. It never changes which values hold.
+//!
+//! A lens names the best claim of each value, and these may be of different authors. One list gives
+//! the order and the repeats: a curator's decision, else the fullest of the strongest tier. The
+//! values that it lacks follow in the order of the next lists.
+
+use super::{AuthorList, has_positions};
+use crate::lens::order::OrderedClaim;
+use crate::lens::{DecidingReason, LensContext, ListedClaims, WinningClaim};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// The list of what holds by a decision among the candidates. Cost: O(n log n).
+pub(in crate::lens) fn held(
+    decision: &WinningClaim,
+    candidates: &[OrderedClaim<'_, '_>],
+    context: &LensContext,
+) -> ListedClaims {
+    if !has_positions(candidates) {
+        return ListedClaims::default();
+    }
+    let by_number: BTreeMap<_, _> = candidates.iter().map(|one| (one.at, one)).collect();
+    let standing = decision
+        .standing()
+        .filter_map(|one| by_number.get(&one.claim).copied());
+    let mut unlisted: BTreeMap<_, _> = standing.map(|best| (best.group, best)).collect();
+    let ranked = decision.standing().chain(&decision.runners_up);
+    let ranked = ranked.filter_map(|one| by_number.get(&one.claim).copied());
+    let supporting = ranked.filter(|one| {
+        unlisted
+            .get(&one.group)
+            .is_some_and(|best| one.tier() <= best.tier())
+    });
+    let mut lists = by_author(supporting);
+    if !lists.iter().any(AuthorList::has_positions) {
+        return ListedClaims::default();
+    }
+    // Where one value holds, or a curator's, only the winner's own list can repeat it.
+    if decision.reason != DecidingReason::Decided && !decision.beside.is_empty() {
+        lists.sort_by_cached_key(|list| {
+            let tier = list.0.iter().map(|one| one.tier()).min();
+            (
+                tier,
+                Reverse((list.has_positions(), list.0.len(), list.is_ordered(context))),
+            )
+        });
+    }
+    let mut claims = Vec::new();
+    for list in &lists {
+        append(list, &mut unlisted, &mut claims);
+    }
+    // Gold standards that nobody claims.
+    let numbers = decision.standing().map(|one| one.claim);
+    claims.extend(numbers.filter(|number| !by_number.contains_key(number)));
+    let is_ordered = claims.len() > 1 && lists.first().is_some_and(|list| list.is_ordered(context));
+    ListedClaims { claims, is_ordered }
+}
+
+/// The lists of claims that stand best first, in the order of their best claims.
+fn by_author<'s, 'c, 'a>(
+    claims: impl Iterator<Item = &'s OrderedClaim<'c, 'a>>,
+) -> Vec<AuthorList<'s, 'c, 'a>> {
+    let mut first_ranks = BTreeMap::new();
+    let mut lists = BTreeMap::<usize, Vec<_>>::new();
+    for (rank, one) in claims.enumerate() {
+        let first = *first_ranks.entry(one.claim.authors).or_insert(rank);
+        lists.entry(first).or_default().push(one);
+    }
+    lists.into_values().map(AuthorList::new).collect()
+}
+
+/// Appends the values of a list that are not listed yet, each by its best claim, and their repeats.
+fn append(
+    list: &AuthorList<'_, '_, '_>,
+    unlisted: &mut BTreeMap<usize, &OrderedClaim<'_, '_>>,
+    claims: &mut Vec<usize>,
+) {
+    // For each value, the claim whose place the best one takes: that of its position, or the first.
+    let mut places = BTreeMap::new();
+    for one in &list.0 {
+        if let Some(best) = unlisted.get(&one.group)
+            && (one.claim.position == best.claim.position || !places.contains_key(&one.group))
+        {
+            places.insert(one.group, (one, best.at));
+        }
+    }
+    for one in &list.0 {
+        let Some((place, best)) = places.get(&one.group) else {
+            continue;
+        };
+        unlisted.remove(&one.group);
+        if one.at == place.at {
+            claims.push(*best);
+        } else if one.claim.timestamp == place.claim.timestamp {
+            claims.push(one.at);
+        }
+    }
+}

@@ -1,0 +1,112 @@
+//! Parts the values of lists that contradict each other by their order.
+//!
+//! Of the lists that have the same values, one order leads: the heaviest of the strongest tier.
+//! Sets of these values support it. Each other order gets groups of its own, so that every lens
+//! finds it opposed. So does each list of numbers: two points that share a coordinate do not agree
+//! in part.
+
+use super::AuthorList;
+use crate::comparison::{ConflictKind, ValueGroups};
+use crate::lens::order::OrderedClaim;
+use crate::lens::{LensContext, Millionths};
+use crate::record::SourceClass;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What some authors state at one moment, in one tier.
+struct SequencedStatement {
+    /// Those of its claims among the candidates.
+    ranks: Vec<usize>,
+    /// The groups of its values in their order; none for a set.
+    order: Option<Vec<usize>>,
+    is_point: bool,
+    tier: SourceClass,
+    weight: Millionths,
+}
+
+/// Parts the `groups` of the candidates, which stand newest first and have these `weights`.
+/// Cost: O(n log n).
+pub(in crate::lens) fn part_by_order(
+    candidates: &[OrderedClaim<'_, '_>],
+    weights: &[Millionths],
+    context: &LensContext,
+    groups: &mut ValueGroups,
+) {
+    let before = groups.groups;
+    let alike = by_values(candidates, weights, context);
+    let mut parted = BTreeMap::new();
+    let mut order_numbers = BTreeMap::new();
+    for statements in alike.values() {
+        let Some(leader) = leader(statements) else {
+            continue;
+        };
+        // A point does not change how a set of a stronger tier counts.
+        let is_point = leader.is_point && statements.iter().all(|one| one.tier >= leader.tier);
+        for statement in statements {
+            let order = statement.order.as_ref().or(leader.order.as_ref());
+            if !is_point && order == leader.order.as_ref() {
+                continue;
+            }
+            let next = order_numbers.len();
+            let order = *order_numbers.entry(order).or_insert(next);
+            for rank in &statement.ranks {
+                if let Some(group) = groups.group_of.get_mut(*rank) {
+                    let next = before + parted.len();
+                    *group = *parted.entry((order, *group)).or_insert(next);
+                }
+            }
+        }
+    }
+    groups.renumber();
+    if groups.groups > before {
+        groups.kind = Some(ConflictKind::Substance);
+    }
+}
+
+/// The statements of the candidates, by the groups of their values.
+fn by_values(
+    candidates: &[OrderedClaim<'_, '_>],
+    weights: &[Millionths],
+    context: &LensContext,
+) -> BTreeMap<BTreeSet<usize>, Vec<SequencedStatement>> {
+    let mut stated = BTreeMap::<_, Vec<_>>::new();
+    for (rank, one) in candidates.iter().enumerate() {
+        let key = (one.tier(), one.claim.timestamp, one.claim.authors);
+        stated.entry(key).or_default().push(rank);
+    }
+    let mut alike = BTreeMap::<_, Vec<_>>::new();
+    for ((tier, ..), ranks) in stated {
+        let list = AuthorList::new(
+            ranks
+                .iter()
+                .filter_map(|rank| candidates.get(*rank))
+                .collect(),
+        );
+        let values = || list.0.iter().map(|one| one.group);
+        let weight = ranks.iter().filter_map(|rank| weights.get(*rank)).max();
+        alike
+            .entry(values().collect())
+            .or_default()
+            .push(SequencedStatement {
+                order: list.is_ordered(context).then(|| values().collect()),
+                is_point: list.0.len() > 1 && list.0.iter().all(|one| one.claim.value.is_number()),
+                tier,
+                weight: weight.copied().unwrap_or(0),
+                ranks,
+            });
+    }
+    alike
+}
+
+/// A statement in the leading order; of orders that weigh the same, in the newer.
+fn leader(statements: &[SequencedStatement]) -> Option<&SequencedStatement> {
+    let ordered = || statements.iter().filter(|one| one.order.is_some());
+    let mut weights = BTreeMap::<_, Millionths>::new();
+    for one in ordered() {
+        *weights.entry((one.tier, &one.order)).or_default() += one.weight;
+    }
+    ordered().min_by_key(|one| {
+        let weight = weights.get(&(one.tier, &one.order)).copied();
+        (one.tier, Reverse(weight), one.ranks.first().copied())
+    })
+}
