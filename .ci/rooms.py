@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
 """Whether the modules in a folder import each other one way only.
 
-Each can then be read after those below it. Checks the crates `node` and `node-transport`, the
-store, and each folder of the store, and prints their modules from the lowest to the highest. Exits
-1 and names the imports that form a circle. An import through a folder's own re-export counts as a
-circle, since it could hide one.
+Each can then be read after those below it. Checks the crates `node` and `node-transport`, a
+node's reads, the store, and each folder of the store, and prints their modules from the lowest to
+the highest. Exits 1 and names the imports that form a circle. An import through a folder's own
+re-export counts as a circle, since it could hide one.
 """
 
 import re
@@ -69,7 +69,7 @@ def check(folder: Path) -> None:
 
 def main() -> None:
     store_folders = (path for path in STORE.iterdir() if path.is_dir() and path.name != "tests")
-    for folder in [NODE, TRANSPORT, STORE, *sorted(store_folders)]:
+    for folder in [NODE, NODE / "read", TRANSPORT, STORE, *sorted(store_folders)]:
         check(folder)
 
 

@@ -26,6 +26,7 @@ pub mod search;
 pub mod set;
 pub mod sketch;
 pub mod time;
+pub mod timeline;
 pub mod tree;
 pub mod units;
 

@@ -17,6 +17,11 @@ pub enum SubjectPart {
 }
 
 impl SubjectPart {
+    /// Whether some of it comes after a subject, or is that one.
+    pub fn ends_behind(&self, after: Option<&Subject>) -> bool {
+        after.is_none_or(|after| self.text() >= after.as_str() || self.contains(after))
+    }
+
     /// Whether a subject is among them.
     pub fn contains(&self, subject: &Subject) -> bool {
         match self {

@@ -166,6 +166,12 @@ impl Stamp {
         self.0.checked_add(1).map(Self)
     }
 
+    /// The stamp before it; that of [`Stamp::ZERO`] is itself.
+    #[must_use]
+    pub fn previous(self) -> Self {
+        Self(self.0.saturating_sub(1))
+    }
+
     /// As one number: milliseconds in the upper 48 bits, the counter in the lower 16.
     pub fn to_bits(self) -> u64 {
         self.0

@@ -8,7 +8,7 @@ use crate::erasure::Erasures;
 use crate::learning::LearningService;
 use crate::membership::newest_state::ControlStateObserver;
 use crate::membership::{LocalNode, NodeComponents};
-use crate::read::QueryCoordinator;
+use crate::read::query::QueryCoordinator;
 use crate::replica::LocalReplica;
 use crate::replica::health::ReplicaHealth;
 use crate::settings::Settings;
@@ -73,7 +73,7 @@ impl NodeServices {
         let writes = Arc::new(WriteCoordinator::new(
             Arc::clone(&node),
             Arc::clone(&replica),
-            Arc::clone(&queries),
+            Arc::clone(&queries.gatherer),
             secret.clone(),
         ));
         Self {
@@ -99,7 +99,7 @@ impl NodeServices {
             )),
             learning: Arc::new(LearningService::new(
                 (Arc::clone(&node), Arc::clone(&consensus)),
-                (Arc::clone(&queries), Arc::clone(&writes)),
+                (Arc::clone(&queries.gatherer), Arc::clone(&writes)),
                 secret,
                 settings.learn_memory_bytes_max,
             )),

@@ -11,8 +11,7 @@ use super::write_limits::{in_order, unrefused};
 use crate::database::{
     AnswerPage, AuditPage, AuditPlan, CountPage, CountPlan, Database, DatabaseFuture, DatabaseKeys,
     ExportPage, ExportPosition, Feed, FeedItem, FeedPlan, HiddenAncestors, QueryPlan, ReadError,
-    RecordTrace, SearchPage, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WholeList,
-    WriteReceipt,
+    RecordTrace, SearchPage, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WriteReceipt,
 };
 use crate::problem::RequestFault;
 use api_types::access::{ClientKey, KeyScope, SubjectScope};
@@ -303,30 +302,19 @@ impl<'a> GuardedDatabase<'a> {
         let mut page = None::<AnswerPage>;
         let mut left = plan.limit.get();
         let after = plan.after.as_ref().map(|after| &after.subject);
-        let mut parts = parts.into_iter().filter(|part| ends_behind(part, after));
+        let mut parts = parts.into_iter().filter(|part| part.ends_behind(after));
         while let Some(limit) = NonZeroUsize::new(left) {
             let Some(part) = parts.next() else { break };
             let mut one = plan.clone();
             one.limit = limit;
-            one.selection.part_of = plan.selection.follow_aliases.then(|| WholeList {
-                prefix: plan.selection.prefix.clone(),
-            });
+            one.selection.narrow(part);
             one.as_of = page.as_ref().map_or(plan.as_of, |page| Some(page.as_of));
-            (one.selection.subject, one.selection.prefix) = match part {
-                SubjectPart::One(subject) => (Some(subject), None),
-                SubjectPart::Beginning(prefix) => (None, Some(prefix)),
-            };
             let next = self.database.query(one).await?;
             left = left.saturating_sub(next.answers.len());
-            let rest = next.next.clone();
-            let whole = match page.take() {
+            let is_cut = next.next.is_some();
+            page = Some(match page.take() {
                 Some(before) => before.and(next),
                 None => next,
-            };
-            let is_cut = rest.is_some();
-            page = Some(AnswerPage {
-                next: rest,
-                ..whole
             });
             if is_cut {
                 return page.ok_or(RequestFault::Internal);
@@ -587,16 +575,6 @@ impl<'a> GuardedDatabase<'a> {
         let now = self.database.wall_ms();
         self.database.key_ring().still_admits(self.access, now)
     }
-}
-
-/// Whether some of a part comes after questions on `after`, or is one of them.
-fn ends_behind(part: &SubjectPart, after: Option<&Subject>) -> bool {
-    after.is_none_or(|after| match part {
-        SubjectPart::One(subject) => subject >= after,
-        SubjectPart::Beginning(prefix) => {
-            prefix >= after || after.as_str().starts_with(prefix.as_str())
-        }
-    })
 }
 
 impl Feed for GuardedFeed {

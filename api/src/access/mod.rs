@@ -19,6 +19,7 @@ mod quota;
 mod ring;
 mod sources;
 mod storage;
+mod timeline;
 mod write_limits;
 
 pub(crate) use guard::GuardedDatabase;
@@ -28,3 +29,4 @@ pub use quota::{KeyTotals, QuotaExceeded, QuotaMeter, QuotaUse};
 pub(crate) use quota::{QuotaHolder, QuotaLimit, QuotaPass, QuotaStanding};
 pub use ring::{Access, AccessDenied, KeyRing};
 pub use storage::{StorageMeter, StoredBytes, add, retraction_account};
+pub(crate) use timeline::PAGE_PERIODS;

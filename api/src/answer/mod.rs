@@ -46,6 +46,7 @@ pub(crate) fn render(
         QueryCursor {
             as_of: page.as_of,
             after,
+            rest: page.next_period,
         }
         .print(&digest())
     });
@@ -240,6 +241,7 @@ fn more(answer: &database::ResolvedQuestion, window: ClaimWindow) -> Option<More
     (claims_from < longest).then(|| MoreClaims {
         subject: answer.question.subject.to_string(),
         predicate: answer.question.predicate.to_string(),
+        period: shown_period(answer),
         claims_from,
         claims: answer.claims.len(),
     })
@@ -262,6 +264,7 @@ fn answer(
         LensOutcome::All(all) => Answer::Candidates(Candidates {
             subject,
             predicate,
+            period: shown_period(answer),
             candidates: claims.listed(all),
             excluded,
         }),
@@ -274,6 +277,7 @@ fn answer(
         LensOutcome::Conflict(conflict) => Answer::Conflict(Contested {
             subject,
             predicate,
+            period: shown_period(answer),
             conflict: claims.whole_conflict(conflict),
             decision: values::decision(claims),
             excluded,
@@ -281,6 +285,7 @@ fn answer(
         LensOutcome::Layers(layers) => Answer::Layers(Box::new(Layered {
             subject,
             predicate,
+            period: shown_period(answer),
             winner: layers
                 .overall()
                 .and_then(|decision| claims.winner(decision)),
@@ -300,6 +305,7 @@ fn answer(
             Answer::Constraints(Ruled {
                 subject,
                 predicate,
+                period: shown_period(answer),
                 constraints,
                 excluded,
             })
@@ -327,6 +333,7 @@ fn decided(
     Decided {
         subject: answer.question.subject.to_string(),
         predicate: answer.question.predicate.to_string(),
+        period: shown_period(answer),
         lens: resolution
             .summary
             .as_ref()

@@ -6,11 +6,13 @@
 mod aliases;
 mod audit;
 mod change;
+mod conflicts;
 mod feed;
 mod read;
 mod roles;
 mod search;
 mod status;
+mod timeline;
 mod trace;
 mod write;
 
@@ -19,6 +21,7 @@ pub use audit::{
     AskedQuestion, AuditPage, AuditPlan, AuditPosition, DigestedResult, ResultDigest, ServedRequest,
 };
 pub use change::{ChangeError, LoginError};
+pub use conflicts::ConflictFilter;
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
 pub use read::{
     AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,
@@ -29,6 +32,9 @@ pub use read::{
 pub use roles::*;
 pub use search::{CountPage, CountPlan, SearchPage, SearchPlan};
 pub use status::{HttpObservation, NodeIdentity};
+pub use timeline::{
+    AnswerChange, ChangesPage, ChangesPlan, HistoryPage, PastAnswer, hold_the_same,
+};
 pub use trace::{GoldPage, HiddenAncestors, JudgingRecord, NamedEvidence, RecordTrace};
 pub use write::{
     BackupCopies, DurableRecord, EraseError, ErasureReceipt, SubmitError, SubmitOutcome,

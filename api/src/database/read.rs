@@ -1,12 +1,15 @@
 //! Types of reads: requests, answers and errors.
 
-use super::ResultDigest;
+use super::{ConflictFilter, ResultDigest};
 use api_types::access::SubjectScope;
 use model::lens::{
     HalfLife, Lens, LensSettings, LensTerms, Millionths, RequestedComparison, Resolution, Rule,
 };
 use model::near::SimilarityQuery;
-use model::record::{Assertion, Lifecycle, Predicate, PredicateDefinition, SourceClass, Subject};
+use model::record::{
+    Assertion, Lifecycle, Predicate, PredicateDefinition, SourceClass, Subject, Validity,
+};
+use model::search::SubjectPart;
 use model::{AgentId, Envelope, Question, RecordId, Stamp, ValidTime};
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,8 +35,32 @@ pub struct QuestionSelection {
     pub part_of: Option<WholeList>,
     /// Only questions with a claim that a curator has set aside.
     pub quarantined: bool,
+    /// Only questions with such a conflict.
+    pub conflicts: Option<ConflictFilter>,
     /// Of all these only what is about such subjects.
     pub within: SubjectScope,
+}
+
+impl QuestionSelection {
+    /// Whether it names a subject and a predicate.
+    pub fn is_one_question(&self) -> bool {
+        self.subject.is_some() && self.predicate.is_some()
+    }
+
+    /// Whether the nearest questions come first, whatever their names.
+    pub fn is_ranked(&self) -> bool {
+        self.near.is_some() && self.subject.is_none()
+    }
+
+    /// Selects one part of the list.
+    pub fn narrow(&mut self, part: SubjectPart) {
+        let prefix = self.prefix.take();
+        self.part_of = self.follow_aliases.then_some(WholeList { prefix });
+        match part {
+            SubjectPart::One(subject) => self.subject = Some(subject),
+            SubjectPart::Beginning(prefix) => self.prefix = Some(prefix),
+        }
+    }
 }
 
 /// A list of questions that is read in several parts.
@@ -80,8 +107,19 @@ pub enum ValidAt {
     AsOf,
     /// At any, or at none.
     Any,
+    /// In each period of the question's timeline, with an answer for each.
+    Each,
+    /// As [`ValidAt::AsOf`]; if no claim counts then, in the latest period in which one does.
+    Latest,
     /// At this one.
     Moment(ValidTime),
+}
+
+impl ValidAt {
+    /// Whether the moments depend on the question.
+    pub fn needs_timeline(self) -> bool {
+        matches!(self, Self::Each | Self::Latest)
+    }
 }
 
 /// How much an answer says of each claim that did not win.
@@ -118,11 +156,13 @@ pub struct QueryPlan {
     pub consistency: Consistency,
     /// The greatest [`AnswerPage::freshness_ms`] that the client takes.
     pub max_staleness_ms: Option<u64>,
-    /// The most questions to answer.
+    /// The most answers.
     pub limit: NonZeroUsize,
     /// Only questions after this one: in ascending order of (subject, predicate), and where claims
     /// are searched by likeness, the nearest first.
     pub after: Option<Question>,
+    /// Of one question, only the periods from this one on: [`AnswerPage::next_period`].
+    pub first_period: Option<Validity>,
     /// How much is said of claims that did not win.
     pub detail: AnswerDetail,
     /// Which part of long lists of claims is shown.
@@ -175,6 +215,20 @@ impl QueryPlan {
         }
     }
 
+    /// The same terms for one question.
+    #[must_use]
+    pub fn on(&self, question: &Question) -> Self {
+        let mut plan = Self {
+            after: None,
+            ..self.clone()
+        };
+        plan.selection.subject = Some(question.subject.clone());
+        plan.selection.predicate = Some(question.predicate.clone());
+        plan.selection.prefix = None;
+        plan.selection.part_of = None;
+        plan
+    }
+
     /// The rule of the lens that is named.
     pub fn rule(&self) -> Option<Rule> {
         self.lens.map(|lens| lens.rule)
@@ -195,6 +249,7 @@ impl QueryPlan {
             max_staleness_ms: None,
             limit: NonZeroUsize::MIN,
             after: None,
+            first_period: None,
             detail: AnswerDetail::Full,
             claims: ClaimWindow::ALL,
             statements: false,
@@ -213,7 +268,7 @@ impl QueryPlan {
         LensTerms {
             as_of,
             valid_at: match self.valid_at {
-                ValidAt::AsOf => Some(as_of.into()),
+                ValidAt::AsOf | ValidAt::Each | ValidAt::Latest => Some(as_of.into()),
                 ValidAt::Any => None,
                 ValidAt::Moment(moment) => Some(moment),
             },
@@ -241,6 +296,8 @@ pub struct AnswerPage {
     pub relayed: Option<RelayedAnswer>,
     /// The last question answered, if there may be more after it.
     pub next: Option<Question>,
+    /// The first period of that question for which the page had no room.
+    pub next_period: Option<Validity>,
     /// Up to when accepted records were seen.
     pub as_of: Stamp,
     /// The rules in force at that time, and the default lens.
@@ -271,9 +328,22 @@ pub struct AnswerPage {
 }
 
 impl AnswerPage {
+    /// Whether a question of the page may have no claim that counts.
+    pub fn may_lack_candidates(&self) -> bool {
+        // In a text of a claim, each quotation mark has a backslash.
+        self.relayed
+            .iter()
+            .any(|it| !it.text.get().contains("\"winner\":{"))
+            || self
+                .answers
+                .iter()
+                .any(|it| it.claims.len() == it.resolution.excluded.len())
+    }
+
     /// Two pages of one moment as one: the answers of `other` follow, and the metadata holds for
     /// both.
-    pub(crate) fn and(mut self, other: Self) -> Self {
+    #[must_use]
+    pub fn and(mut self, other: Self) -> Self {
         self.answers.extend(other.answers);
         self.damaged.extend(other.damaged);
         self.may_be_incomplete |= other.may_be_incomplete;
@@ -284,7 +354,8 @@ impl AnswerPage {
         self.names.extend(names);
         self.too_many_names.extend(other.too_many_names);
         Self {
-            next: None,
+            next: other.next,
+            next_period: other.next_period,
             placement_epoch: self.placement_epoch.min(other.placement_epoch),
             copies_consulted: self.copies_consulted.min(other.copies_consulted),
             freshness_ms: self
@@ -320,6 +391,8 @@ pub struct DamagedQuestion {
 pub struct ResolvedQuestion {
     /// What was asked.
     pub question: Question,
+    /// The period of its timeline that it is about, if the plan left that to the question.
+    pub period: Option<Validity>,
     /// Every claim that the lens saw.
     pub claims: Vec<ClaimView>,
     /// What it made of them.
@@ -333,6 +406,13 @@ pub struct ResolvedQuestion {
 }
 
 impl ResolvedQuestion {
+    /// Whether one of its claims has a validity.
+    pub fn is_dated(&self) -> bool {
+        self.claims
+            .iter()
+            .any(|claim| claim.assertion.validity.is_bounded())
+    }
+
     /// The claims that are not excluded.
     pub fn candidates(&self) -> impl Iterator<Item = &ClaimView> {
         let excluded = self.resolution.excluded.iter();

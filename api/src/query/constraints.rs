@@ -75,7 +75,11 @@ pub(crate) fn constraints(query: Option<&str>) -> Result<ConstraintsRequest, Req
             "a subject with at most 31 others above it",
         ));
     }
-    let terms = plan(&parameters, Some(CONSTRAINTS_LENS), NonZeroUsize::MIN)?;
+    let terms = super::must_name_a_time(plan(
+        &parameters,
+        Some(CONSTRAINTS_LENS),
+        NonZeroUsize::MIN,
+    )?)?;
     let follow_aliases = follows_aliases(&parameters)?;
     let about = |subject: &Subject, binding: Binding| -> Result<QueryPlan, RequestFault> {
         let predicate = Some(Predicate::new(binding.as_str()).map_err(RequestFault::Parameter)?);

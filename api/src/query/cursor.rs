@@ -3,6 +3,8 @@
 //! ```text
 //! hex of: version 1 | as_of 8, big-endian | digest 8 | length of the subject 2, big-endian
 //!         | subject | predicate
+//! inside a question: version 3 | as_of 8 | digest 8 | beginning of the next period 8, signed
+//!         | length of the subject 2 | subject | predicate
 //! for a search: version 2 | as_of 8 | digest 8 | rank 45 | weights, if it has words
 //! ```
 //!
@@ -10,12 +12,14 @@
 //! parameters, so any other query refuses it. It is no secret and proves nothing: a forged cursor
 //! only starts the page somewhere else.
 
-use model::record::{Predicate, Subject};
+use crate::database::QueryPlan;
+use model::record::{Predicate, Subject, Validity};
 use model::search::{SearchRank, SearchWeights};
-use model::{Question, Stamp, canonical, hex};
+use model::{Question, Stamp, ValidTime, canonical, hex};
 
 const VERSION: u8 = 1;
 const SEARCH_VERSION: u8 = 2;
+const PERIOD_VERSION: u8 = 3;
 const DIGEST_BYTES: usize = 8;
 
 /// What a cursor holds.
@@ -25,16 +29,43 @@ pub(crate) struct QueryCursor {
     pub(crate) as_of: Stamp,
     /// The last question of the page before.
     pub(crate) after: Question,
+    /// The rest of its time, if that page had no room for all its periods.
+    pub(crate) rest: Option<Validity>,
 }
 
 impl QueryCursor {
+    /// Makes a plan go on from here. Inside a question, the page has only the rest of that one, which
+    /// is returned if others may follow it.
+    pub(crate) fn resume(self, plan: &mut QueryPlan) -> Option<Question> {
+        plan.as_of = Some(self.as_of);
+        if self.rest.is_none() {
+            plan.after = Some(self.after);
+            return None;
+        }
+        let is_list = !plan.selection.is_one_question();
+        *plan = QueryPlan {
+            first_period: self.rest,
+            ..plan.on(&self.after)
+        };
+        is_list.then_some(self.after)
+    }
+
     /// The text for a query with this digest.
     pub(crate) fn print(&self, digest: &QueryDigest) -> String {
         let subject = self.after.subject.as_str().as_bytes();
         let length = u16::try_from(subject.len()).unwrap_or(u16::MAX);
         let predicate = self.after.predicate.as_str().as_bytes();
         let place = [&length.to_be_bytes(), subject, predicate].concat();
-        printed(VERSION, self.as_of, digest, &place)
+        let Some(rest) = self.rest else {
+            return printed(VERSION, self.as_of, digest, &place);
+        };
+        let from = rest.from().map_or(i64::MIN, ValidTime::ms).to_be_bytes();
+        printed(
+            PERIOD_VERSION,
+            self.as_of,
+            digest,
+            &[from.as_slice(), &place].concat(),
+        )
     }
 
     /// The subject in the text of a cursor, whichever query it was printed for.
@@ -47,7 +78,15 @@ impl QueryCursor {
 
     /// Reads the text; `None` unless it was printed for a query with this digest.
     pub(crate) fn parse(text: &str, digest: &QueryDigest) -> Option<Self> {
-        let (as_of, place) = parsed(VERSION, text, digest)?;
+        let (as_of, rest, place) = match parsed(VERSION, text, digest) {
+            Some((as_of, place)) => (as_of, None, place),
+            None => {
+                let (as_of, place) = parsed(PERIOD_VERSION, text, digest)?;
+                let (from, place) = place.split_first_chunk()?;
+                let from = ValidTime::from_ms(i64::from_be_bytes(*from));
+                (as_of, Validity::new(from, None).ok(), place.to_vec())
+            }
+        };
         let (&length, bytes) = place.split_first_chunk::<2>()?;
         let (subject, predicate) =
             bytes.split_at_checked(usize::from(u16::from_be_bytes(length)))?;
@@ -56,6 +95,7 @@ impl QueryCursor {
         Some(Self {
             as_of,
             after: Question { subject, predicate },
+            rest,
         })
     }
 }
@@ -73,12 +113,17 @@ impl RankedCursor {
     /// The text for a list with this digest.
     pub(crate) fn print(self, digest: &QueryDigest) -> String {
         let (as_of, after) = (Stamp::from_bits(self.weight), self.after);
-        QueryCursor { as_of, after }.print(digest)
+        QueryCursor {
+            as_of,
+            after,
+            rest: None,
+        }
+        .print(digest)
     }
 
     /// Reads the text; `None` unless it was printed for a list with this digest.
     pub(crate) fn parse(text: &str, digest: &QueryDigest) -> Option<Self> {
-        let QueryCursor { as_of, after } = QueryCursor::parse(text, digest)?;
+        let QueryCursor { as_of, after, .. } = QueryCursor::parse(text, digest)?;
         let weight = as_of.to_bits();
         Some(Self { weight, after })
     }
@@ -164,6 +209,7 @@ fn a_cursor_reads_back_for_its_own_query_alone() {
     let cursor = QueryCursor {
         as_of: Stamp::from_bits(77),
         after: question,
+        rest: Validity::new(ValidTime::from_ms(-5), None).ok(),
     };
     let ours = QueryDigest::of("/v1/query", &[("lens", "none")]);
     let other = QueryDigest::of("/v1/query", &[("lens", "recency")]);

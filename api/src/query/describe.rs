@@ -27,7 +27,7 @@ pub(crate) const AS_OF: &str =
     "a stamp `<ms>.<counter>`, an RFC 3339 time, percent-encoded, or a day as in 2026-07-14";
 /// What `valid_at` takes.
 pub(crate) const VALID_AT: &str = "milliseconds since the Unix epoch, an RFC 3339 time, a day as \
-    in 2026-07-14, a period as in 2019 or 2019-Q2, or `any`";
+    in 2026-07-14, a period as in 2019 or 2019-Q2, `any`, `each` or `latest`";
 pub(crate) const MOMENT: &str =
     "milliseconds since the Unix epoch or an RFC 3339 time, percent-encoded";
 pub(crate) const RANGE_END: &str = "a number, an RFC 3339 time, or a day as in 2026-07-14";
@@ -381,7 +381,8 @@ const PARAMETERS: &[Described] = &[
         what: "Only claims that hold at that moment: milliseconds since the Unix epoch, an RFC \
                3339 time, or the beginning in UTC of a day, month, quarter or year. Defaults to \
                the time of `as_of`, which is now unless set; `any` includes claims regardless of \
-               when they hold.",
+               when they hold. In queries and searches, `each` gives an answer for each period, \
+               and `latest` that of the latest period if no claim counts now.",
     },
     Described {
         name: "half_life",

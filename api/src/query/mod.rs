@@ -34,7 +34,8 @@ pub use redaction::{named_subjects, without_words};
 pub(crate) use search::{SearchRequest, count, search};
 
 use crate::database::{
-    AnswerDetail, ClaimFilter, ClaimWindow, Consistency, QueryPlan, QuestionSelection, ValidAt,
+    AnswerDetail, ClaimFilter, ClaimWindow, ConflictFilter, Consistency, QueryPlan,
+    QuestionSelection, ValidAt,
 };
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
@@ -45,7 +46,7 @@ use model::id::VisualHash;
 use model::lens::{ConflictVerdict, HalfLife, Lens, RequestedComparison, Rule, is_exact};
 use model::near::SimilarityQuery;
 use model::record::{Confidence, Lifecycle, Predicate, SourceClass, Subject, Vector};
-use model::{AgentId, RecordId, RefusalCode};
+use model::{AgentId, Question, RecordId, RefusalCode};
 use std::num::NonZeroUsize;
 
 /// The least cosine of similar vectors unless the request says otherwise, in millionths.
@@ -57,12 +58,8 @@ const BITS_DEFAULT: u32 = 8;
 #[derive(Debug)]
 pub(crate) struct QueryRequest {
     pub(crate) plan: QueryPlan,
-    /// Only questions on which the conflict has this verdict.
-    pub(crate) verdict: Option<ConflictVerdict>,
-    /// Only those on which it is of this kind.
-    pub(crate) kind: Option<ConflictKind>,
-    /// Also those on which a claim has a validity period.
-    pub(crate) or_dated: bool,
+    /// The question whose last periods the plan asks for, if others follow it.
+    pub(crate) resumed: Option<Question>,
     /// As they came.
     pub(crate) parameters: QueryParameters,
 }
@@ -108,20 +105,39 @@ pub(crate) fn request(
         .map(|cursor| cursor.ok_or(RequestFault::Cursor))
         .transpose()?;
     let terms = plan(&parameters, lens, limit(&parameters, settings)?)?;
-    let plan = QueryPlan {
+    let mut plan = QueryPlan {
         selection: selection(&parameters)?,
         filter: filter(&parameters)?,
-        as_of: cursor.as_ref().map(|cursor| cursor.as_of).or(terms.as_of),
-        after: cursor.map(|cursor| cursor.after),
         ..terms
     };
-    Ok(QueryRequest {
-        plan,
+    let conflicts = ConflictFilter {
         verdict,
         kind,
         or_dated: parameters.is_wanted("dated")?,
+    };
+    plan.selection.conflicts = (verdict.is_some() || kind.is_some()).then_some(conflicts);
+    if plan.valid_at == ValidAt::Each && (plan.selection.is_ranked() || plan.selection.quarantined)
+    {
+        let expected = "no `each` together with `quarantined`, or in a list by similarity";
+        return Err(refuse(RefusalCode::UnknownValue, "valid_at", expected));
+    }
+    Ok(QueryRequest {
+        resumed: cursor.and_then(|cursor| cursor.resume(&mut plan)),
+        plan,
         parameters,
     })
+}
+
+/// Refuses `each` and `latest`, for a route that does not choose periods by the question.
+fn must_name_a_time(plan: QueryPlan) -> Result<QueryPlan, RequestFault> {
+    match plan.valid_at.needs_timeline() {
+        true => Err(refuse(
+            RefusalCode::UnknownValue,
+            "valid_at",
+            "a time, or `any`",
+        )),
+        false => Ok(plan),
+    }
 }
 
 fn digest(parameters: &QueryParameters, lens: Option<Lens>) -> QueryDigest {
@@ -209,6 +225,7 @@ fn plan(
         limit,
         after: None,
         statements: parameters.is_wanted("statements")?,
+        first_period: None,
         detail: parameters
             .get(
                 "detail",
@@ -245,8 +262,11 @@ fn place(text: &str) -> Option<usize> {
 }
 
 fn valid_at(text: &str) -> Option<ValidAt> {
-    if text == "any" {
-        return Some(ValidAt::Any);
+    match text {
+        "any" => return Some(ValidAt::Any),
+        "each" => return Some(ValidAt::Each),
+        "latest" => return Some(ValidAt::Latest),
+        _ => {}
     }
     time::valid_time(text).map(ValidAt::Moment)
 }
@@ -260,6 +280,7 @@ fn selection(parameters: &QueryParameters) -> Result<QuestionSelection, RequestF
         predicate: parameters.field("predicate", |text| Predicate::new(text))?,
         follow_aliases: follows_aliases(parameters)?,
         part_of: None,
+        conflicts: None,
         quarantined: parameters.is_wanted("quarantined")?,
         within: SubjectScope::default(),
     };

@@ -2,21 +2,21 @@
 
 use super::describe::{self, ChangesQuery, HistoryQuery};
 use super::{
-    QueryCursor, QueryDigest, QueryParameters, filter, limit_within, named_lens, plan, refuse,
-    selection,
+    QueryCursor, QueryDigest, QueryParameters, filter, limit_within, must_name_a_time, named_lens,
+    plan, refuse, selection,
 };
 use crate::database::QueryPlan;
 use crate::problem::RequestFault;
 use api_types::time;
 use model::{Question, RecordId, RefusalCode, Stamp};
-use std::num::NonZeroUsize;
 
 /// What both requests have.
 #[derive(Debug)]
 pub(crate) struct PastRequest {
     /// Which questions and how they are resolved; up to which time, and after which question.
     pub(crate) terms: QueryPlan,
-    pub(crate) limit: NonZeroUsize,
+    /// As in a query.
+    pub(crate) resumed: Option<Question>,
     pub(crate) digest: QueryDigest,
     pub(crate) parameters: QueryParameters,
 }
@@ -94,15 +94,12 @@ fn common(parameters: QueryParameters, limit: usize) -> Result<PastRequest, Requ
     let cursor = parameters.text("cursor");
     let cursor = cursor.map(|text| QueryCursor::parse(text, &digest).ok_or(RequestFault::Cursor));
     let cursor = cursor.transpose()?;
-    let terms = plan(&parameters, lens, NonZeroUsize::MIN)?.unrelayed();
+    let limit = limit_within(&parameters, limit, 1_000)?;
+    let mut terms = must_name_a_time(plan(&parameters, lens, limit)?)?;
+    terms.selection = selection(&parameters)?;
     Ok(PastRequest {
-        terms: QueryPlan {
-            selection: selection(&parameters)?,
-            as_of: cursor.as_ref().map(|cursor| cursor.as_of).or(terms.as_of),
-            after: cursor.map(|cursor| cursor.after),
-            ..terms
-        },
-        limit: limit_within(&parameters, limit, 1_000)?,
+        resumed: cursor.and_then(|cursor| cursor.resume(&mut terms)),
+        terms,
         digest,
         parameters,
     })

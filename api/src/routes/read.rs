@@ -6,7 +6,7 @@ use super::describe::{LongQueryProblems, QueryProblems, RecordProblems};
 use super::served::Requester;
 use super::{App, DescribedRoutes};
 use crate::answer;
-use crate::database::{AnswerPage, ClaimWindow, HttpObservation, QueryPlan, ResolvedQuestion};
+use crate::database::{AnswerPage, ClaimWindow, HttpObservation, QueryPlan};
 use crate::problem::RequestFault;
 use crate::query::{
     self, CONSTRAINTS_LENS, ConstraintsQuery, LensedQuery, Query, QueryBody, QueryParameters,
@@ -22,18 +22,15 @@ use axum::extract::{Path, RawQuery};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::{AppendHeaders, IntoResponse, Response};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use model::comparison::ConflictKind;
-use model::lens::{ConflictVerdict, LensOutcome, Resolution, Rule};
+
+use model::lens::Rule;
 use model::record::Subject;
 use model::{RecordId, RefusalCode};
-use std::num::NonZeroUsize;
-use std::sync::Arc;
+
 use utoipa_axum::routes;
 
 /// The most questions that one request for constraints has the database answer at once.
 const QUESTIONS_IN_FLIGHT_MAX: usize = 8;
-/// The most pages of questions with another verdict that one request goes over.
-const PASSED_OVER_MAX: usize = 16;
 /// Where a question may name its lens.
 pub(crate) const QUERY: &str = "/v1/query";
 /// The media types of a question in a body.
@@ -231,14 +228,14 @@ pub(crate) async fn resolve(
         let mut relayed = page.relayed.iter();
         relayed.any(|relayed| relayed.text.get().len() > bytes_max)
     };
-    let page = match (request.verdict, request.kind) {
-        (None, None) => match ask(app, request.plan.clone()).await? {
-            // An answer that another node rendered cannot be cut here.
-            page if is_long(&page) => ask(app, request.plan.clone().unrelayed()).await?,
-            page => page,
-        },
-        wanted => Box::pin(ask_for(app, &request.plan, wanted, request.or_dated)).await?,
+    let mut page = match ask(app, request.plan.clone()).await? {
+        // An answer that another node rendered cannot be cut here.
+        page if is_long(&page) => ask(app, request.plan.clone().unrelayed()).await?,
+        page => page,
     };
+    if request.plan.first_period.is_some() && page.next_period.is_none() {
+        page.next.clone_from(&request.resumed);
+    }
     let mut facts = AnswerFacts::of(&page);
     let lens = answer::lens_of(&request.plan, &page);
     let digest = match page.answers.as_slice() {
@@ -274,68 +271,6 @@ pub(crate) async fn resolve(
         facts,
         (answer::into_pieces(answer.result), &answer.meta),
     )
-}
-
-/// One page of the questions on which a conflict has this verdict and kind. Others are passed
-/// over, but no more than [`PASSED_OVER_MAX`] pages of them: then the page may be empty, and
-/// another one follow.
-async fn ask_for(
-    app: &App,
-    plan: &QueryPlan,
-    (verdict, kind): (Option<ConflictVerdict>, Option<ConflictKind>),
-    or_dated: bool,
-) -> Result<AnswerPage, RequestFault> {
-    let limit = plan.limit.get();
-    let wide = QueryPlan {
-        limit: NonZeroUsize::new(app.settings.page_max).unwrap_or(plan.limit),
-        ..plan.clone().unrelayed()
-    };
-    let is_meant = |answer: &Arc<ResolvedQuestion>| {
-        let summary = answer.resolution.summary.as_ref();
-        let mut periods = answer.claims.iter().map(|claim| claim.assertion.validity);
-        or_dated && periods.any(|period| period.from().or(period.to()).is_some())
-            || verdict.is_none_or(|verdict| has_verdict(&answer.resolution, verdict))
-                && (kind.is_none() || kind == summary.and_then(|summary| summary.kind))
-    };
-    let mut found: Option<AnswerPage> = None;
-    for _ in 0..PASSED_OVER_MAX {
-        let (as_of, after) = match &found {
-            Some(page) => (Some(page.as_of), page.next.clone()),
-            None => (wide.as_of, wide.after.clone()),
-        };
-        let next = QueryPlan {
-            as_of,
-            after,
-            ..wide.clone()
-        };
-        let mut page = ask(app, next).await?;
-        page.answers.retain(is_meant);
-        let next = page.next.clone();
-        let all = match found.take() {
-            Some(before) => before.and(page),
-            None => page,
-        };
-        let is_over = next.is_none();
-        let all = found.insert(AnswerPage { next, ..all });
-        if all.answers.len() > limit {
-            all.answers.truncate(limit);
-            all.next = all.answers.last().map(|last| last.question.clone());
-            break;
-        }
-        if is_over || all.answers.len() == limit {
-            break;
-        }
-    }
-    found.ok_or(RequestFault::Internal)
-}
-
-/// Whether a conflict has this verdict. A decision takes a question off the contested ones, until
-/// a claim challenges it.
-fn has_verdict(resolution: &Resolution, verdict: ConflictVerdict) -> bool {
-    let mut decisions = resolution.summary.iter().flat_map(|one| &one.decision);
-    let is_settled = decisions.any(|decision| !decision.is_challenged);
-    matches!(&resolution.outcome, LensOutcome::Conflict(conflict) if conflict.verdict == verdict)
-        && !(is_settled && verdict == ConflictVerdict::Contested)
 }
 
 /// Has the database answer, and counts it.

@@ -3,12 +3,13 @@
 //! A pass replaces entries as it goes, so the ledger can be read at any time. At its end it drops
 //! those that it has not met.
 
-use super::conflict::{WorstConflict, possible_claims};
+use super::conflict::WorstConflict;
 use crate::database::ResolvedQuestion;
 use model::learning::AuthorRecord;
 use model::lens::ConflictVerdict;
 use model::{AgentId, Question, RecordId, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// About the most memory that the disputes take; further ones are left out.
 const DISPUTE_BYTES_MAX: usize = 64 << 20;
@@ -175,23 +176,28 @@ impl DisputeLedger {
         self.unrated.retain(|id, _| self.numbers.contains_key(id));
     }
 
-    /// Enters a question, in the place of what was known of it.
-    pub(super) fn note(&mut self, answer: &ResolvedQuestion, conflict: Option<WorstConflict>) {
+    /// Enters a question by the answers on its periods, in the place of what was known of it.
+    pub(super) fn note(&mut self, periods: &[Arc<ResolvedQuestion>]) {
+        let Some(question) = periods.first().map(|first| &first.question) else {
+            return;
+        };
         self.checked += 1;
-        let question = &answer.question;
         let mut authors = BTreeSet::new();
-        for claim in answer.candidates().map(|claim| &claim.assertion) {
-            for author in claim.authors.as_slice() {
-                authors.extend(self.meet(*author, claim.source_hash, question));
+        for claim in periods.iter().flat_map(|answer| answer.candidates()) {
+            for author in claim.assertion.authors.as_slice() {
+                authors.extend(self.meet(*author, claim.assertion.source_hash, question));
             }
         }
-        let is_alone = authors.len() == 1 && {
-            let claims = possible_claims(answer);
-            let mut pairs = claims.iter().zip(claims.iter().skip(1));
-            pairs.all(|(one, next)| one.authors == next.authors)
-        };
-        self.set_lone_author(question, authors.first().copied().filter(|_| is_alone));
-        self.set_conflict(question, conflict);
+        self.set_lone_author(
+            question,
+            authors.first().copied().filter(|_| authors.len() == 1),
+        );
+        self.set_conflict(question, WorstConflict::among(periods));
+    }
+
+    /// Notes that a question was read only in part, or not at all.
+    pub(super) fn note_omission(&mut self) {
+        self.is_truncated = true;
     }
 
     fn set_conflict(&mut self, question: &Question, conflict: Option<WorstConflict>) {

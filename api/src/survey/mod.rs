@@ -15,15 +15,15 @@ mod sides;
 pub(crate) use conflict::{WorstConflict, about};
 pub(crate) use ledger::{AuthorTally, Dispute, DisputeLedger};
 
-use crate::access::GuardedDatabase;
-use crate::database::{AnswerPage, QueryPlan, ResolvedQuestion, ValidAt, WholeList};
+use crate::access::{GuardedDatabase, PAGE_PERIODS};
+use crate::database::{AnswerPage, QueryPlan, ValidAt, WholeList};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::answer::SurveyProgress;
 use futures_util::future::try_join_all;
 use model::lens::{LensSettings, Rule};
 use model::record::Subject;
-use model::{Question, RecordId, Stamp};
+use model::{Question, Stamp};
 use news::SurveyNews;
 use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -87,7 +87,7 @@ impl DisputeSurveys {
         let mut survey = Arc::clone(&shared).lock_owned().await;
         let is_current = Box::pin(survey.read_news(database)).await?;
         while survey.has_work(depth) {
-            Box::pin(survey.step(database, depth, deadline)).await?;
+            Box::pin(survey.step(database, depth)).await?;
             if database.monotonic() >= deadline {
                 break;
             }
@@ -146,7 +146,6 @@ impl DisputeSurvey {
         &mut self,
         database: GuardedDatabase<'_>,
         depth: SurveyDepth,
-        deadline: Duration,
     ) -> Result<(), RequestFault> {
         if self.news.has_subjects() {
             return self.revisit(database).await;
@@ -161,26 +160,16 @@ impl DisputeSurvey {
             self.ledger.begin_pass();
             self.pass = Some(SurveyPass::default());
         }
-        self.scan(database, deadline).await
+        self.scan(database).await
     }
 
-    /// Goes over the next page of all questions, or as much of it as the time allows.
-    async fn scan(
-        &mut self,
-        database: GuardedDatabase<'_>,
-        deadline: Duration,
-    ) -> Result<(), RequestFault> {
+    /// Goes over the next page of all questions.
+    async fn scan(&mut self, database: GuardedDatabase<'_>) -> Result<(), RequestFault> {
         let after = self.pass.as_ref().and_then(|pass| pass.after.clone());
-        let page = database.query(QueryPlan { after, ..listing() }).await?;
-        let mut chunks = page.answers.chunks(IN_FLIGHT_MAX);
-        while let Some(answers) = chunks.next() {
-            let took_queries = self.note(database, answers, page.as_of).await?;
-            let after = answers.last().map(|last| last.question.clone());
-            self.pass = Some(SurveyPass { after });
-            if took_queries && chunks.len() > 0 && database.monotonic() >= deadline {
-                return Ok(());
-            }
-        }
+        let page = database
+            .whole_timelines(QueryPlan { after, ..listing() })
+            .await?;
+        self.note(&page);
         self.pass = page.next.map(|next| SurveyPass { after: Some(next) });
         if self.pass.is_none() {
             self.ledger.end_pass();
@@ -192,43 +181,36 @@ impl DisputeSurvey {
     /// Asks again about some of the subjects that got a record.
     async fn revisit(&mut self, database: GuardedDatabase<'_>) -> Result<(), RequestFault> {
         let due = self.news.subjects(IN_FLIGHT_MAX);
-        let pages = due.iter().map(|(subject, _)| listed(database, subject));
-        let pages = try_join_all(pages).await?;
-        for ((subject, retracted), page) in due.iter().zip(pages) {
-            for answers in page.answers.chunks(IN_FLIGHT_MAX) {
-                self.note(database, answers, page.as_of).await?;
-            }
-            let claims = || page.answers.iter().flat_map(|answer| &answer.claims);
-            let is_claim = |id: &RecordId| claims().any(|claim| claim.id == *id);
-            // What else was retracted may be an alias.
-            if page.next.is_some() || !retracted.iter().all(is_claim) {
-                self.news.call_for_a_pass();
+        let pages = try_join_all(due.iter().map(|subject| listed(database, subject))).await?;
+        for (subject, page) in due.iter().zip(pages) {
+            match page.next {
+                Some(_) => self.news.call_for_a_pass(),
+                None => self.note(&page),
             }
             self.news.forget(subject);
         }
         Ok(())
     }
 
-    /// Enters questions in the ledger. Returns whether any took further queries.
-    async fn note(
-        &mut self,
-        database: GuardedDatabase<'_>,
-        answers: &[Arc<ResolvedQuestion>],
-        as_of: Stamp,
-    ) -> Result<bool, RequestFault> {
-        let worst = (answers.iter()).map(|answer| WorstConflict::find(database, answer, as_of));
-        for (answer, conflict) in answers.iter().zip(try_join_all(worst).await?) {
-            self.ledger.note(answer, conflict);
+    /// Enters the questions of a page in the ledger.
+    fn note(&mut self, page: &AnswerPage) {
+        for periods in page
+            .answers
+            .chunk_by(|one, next| one.question == next.question)
+        {
+            self.ledger.note(periods);
         }
-        Ok(answers.iter().any(|answer| conflict::is_dated(answer)))
+        if page.next_period.is_some() || !page.abridged.is_empty() || !page.damaged.is_empty() {
+            self.ledger.note_omission();
+        }
     }
 }
 
-/// All questions under their preferred names, with the claims of all periods.
+/// All questions under their preferred names, period by period.
 fn listing() -> QueryPlan {
     let mut plan = QueryPlan {
         limit: PAGE_QUESTIONS,
-        valid_at: ValidAt::Any,
+        valid_at: ValidAt::Each,
         ..QueryPlan::every(Rule::Skeptic.into()).unrelayed()
     };
     plan.selection.follow_aliases = true;
@@ -241,7 +223,10 @@ async fn listed(
     subject: &Subject,
 ) -> Result<AnswerPage, RequestFault> {
     let under = |name: &Subject, part_of| {
-        let mut plan = listing();
+        let mut plan = QueryPlan {
+            limit: PAGE_PERIODS,
+            ..listing()
+        };
         (plan.selection.subject, plan.selection.part_of) = (Some(name.clone()), part_of);
         database.query(plan)
     };

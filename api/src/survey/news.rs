@@ -6,7 +6,7 @@ use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use model::record::Subject;
 use model::{RecordBody, RecordId, Stamp};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -25,8 +25,7 @@ pub(super) struct SurveyNews {
     from: FeedStart,
     /// When the last pass began, in milliseconds since the Unix epoch.
     began_ms: u64,
-    /// Each with the records that were retracted there.
-    subjects: BTreeMap<Subject, Vec<RecordId>>,
+    subjects: BTreeSet<Subject>,
     /// The latest records come again at each reading. `true` for the erasure of one.
     seen: BTreeSet<(RecordId, bool)>,
     needs_pass: bool,
@@ -73,17 +72,17 @@ impl SurveyNews {
     }
 
     fn take_record(&mut self, record: &FeedRecord, scope: &SubjectScope) {
-        let (subject, retracted) = match record.envelope.body() {
-            RecordBody::Assertion(claim) => (Some(&claim.subject), None),
-            RecordBody::Vote(vote) => (Some(&vote.subject), None),
-            RecordBody::GoldStandard(gold) => (Some(&gold.subject), None),
-            RecordBody::Retraction(it) => (it.subject.as_ref(), Some(it.target)),
+        let subject = match record.envelope.body() {
+            RecordBody::Assertion(claim) => Some(&claim.subject),
+            RecordBody::Vote(vote) => Some(&vote.subject),
+            RecordBody::GoldStandard(gold) => Some(&gold.subject),
+            RecordBody::Retraction(it) => it.subject.as_ref(),
             // It comes before the claims that cite it.
             RecordBody::Source(_) => return,
             RecordBody::Alias(_)
             | RecordBody::Epoch(_)
             | RecordBody::Outcome(_)
-            | RecordBody::Opaque(_) => (None, None),
+            | RecordBody::Opaque(_) => None,
         };
         let accepted_ms = record.received_at.ms();
         match subject {
@@ -92,8 +91,7 @@ impl SurveyNews {
                     && accepted_ms + READABLE_AFTER_MS >= self.began_ms
                     && self.is_new((record.id, false));
                 if is_due {
-                    let targets = self.subjects.entry(subject.clone()).or_default();
-                    targets.extend(retracted);
+                    self.subjects.insert(subject.clone());
                 }
                 self.needs_pass |= self.subjects.len() > RECORDS_MAX;
             }
@@ -138,10 +136,9 @@ impl SurveyNews {
         !self.needs_pass && !self.subjects.is_empty()
     }
 
-    /// The first so many subjects that got a record, each with what was retracted there.
-    pub(super) fn subjects(&self, count: usize) -> Vec<(Subject, Vec<RecordId>)> {
-        let first = self.subjects.iter().take(count);
-        first.map(|(it, ids)| (it.clone(), ids.clone())).collect()
+    /// The first so many subjects that got a record.
+    pub(super) fn subjects(&self, count: usize) -> Vec<Subject> {
+        self.subjects.iter().take(count).cloned().collect()
     }
 
     /// Notes that a subject was revisited.

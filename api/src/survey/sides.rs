@@ -4,8 +4,8 @@ use super::IN_FLIGHT_MAX;
 use super::conflict::about;
 use super::ledger::{DisputeLedger, FoundSide};
 use crate::access::GuardedDatabase;
-use crate::answer::hold_the_same;
-use crate::database::{QueryPlan, ResolvedQuestion, ValidAt};
+
+use crate::database::{QueryPlan, ResolvedQuestion, ValidAt, hold_the_same};
 use crate::problem::RequestFault;
 use futures_util::future::{join_all, try_join_all};
 use model::learning::AuthorRecord;

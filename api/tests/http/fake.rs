@@ -34,7 +34,8 @@ pub(crate) struct FakeDatabase {
     pub(crate) erased: Mutex<Vec<RecordId>>,
     /// Answers to queries, each as far as it was asked for; none: the handler panics, as a faulty
     /// one would.
-    pub(crate) page: Mutex<Option<Result<AnswerPage, ReadError>>>,
+    pub(crate) page:
+        Mutex<Option<Result<AnswerPage, ChangesPage, ChangesPlan, HistoryPage, ReadError>>>,
     pub(crate) plans: Mutex<Vec<QueryPlan>>,
     pub(crate) refuse_writes: Mutex<Option<SubmitError>>,
     pub(crate) batches: Mutex<Vec<usize>>,
@@ -211,6 +212,20 @@ impl DatabaseReads for FakeDatabase {
         }
         self.plans.lock().unwrap().push(plan);
         Box::pin(async move { page.expect("no page was handed to the fake") })
+    }
+
+    fn history(
+        &self,
+        _: model::Question,
+        plan: QueryPlan,
+    ) -> DatabaseFuture<'_, Result<HistoryPage, ReadError>> {
+        self.plans.lock().unwrap().push(plan);
+        Box::pin(async { Ok(HistoryPage::default()) })
+    }
+
+    fn changes(&self, plan: ChangesPlan) -> DatabaseFuture<'_, Result<ChangesPage, ReadError>> {
+        self.plans.lock().unwrap().push(plan.terms);
+        Box::pin(async { Ok(ChangesPage::default()) })
     }
 
     fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>> {

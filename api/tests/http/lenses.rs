@@ -95,6 +95,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
             context,
         );
         Arc::new(ResolvedQuestion {
+            period: None,
             question: question(&claims[0]),
             claims: claims.to_vec(),
             resolution,
@@ -122,6 +123,7 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
         names: Vec::new(),
         too_many_names: std::collections::BTreeSet::new(),
         relayed: None,
+        next_period: None,
     }
 }
 

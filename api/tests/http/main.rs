@@ -203,6 +203,7 @@ fn page() -> api::database::AnswerPage {
     };
     api::database::AnswerPage {
         answers: vec![Arc::new(ResolvedQuestion {
+            period: None,
             question: question.clone(),
             claims,
             resolution,
@@ -224,5 +225,6 @@ fn page() -> api::database::AnswerPage {
         names: Vec::new(),
         too_many_names: BTreeSet::new(),
         relayed: None,
+        next_period: None,
     }
 }

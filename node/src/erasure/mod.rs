@@ -13,7 +13,7 @@ pub(crate) mod subject_orders;
 use crate::audit::AuditSender;
 use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
-use crate::read::QueryCoordinator;
+use crate::read::query::QueryCoordinator;
 use crate::set_aside::SetAsideData;
 use api::database::EraseError;
 use model::AgentId;

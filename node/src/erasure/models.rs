@@ -6,7 +6,8 @@
 
 use crate::erasure::Erasures;
 use crate::erasure::records::not_ready;
-use crate::read::learned::ALL_RUNS;
+use crate::read::curation::learned::ALL_RUNS;
+use crate::read::gather::lookup::find_record;
 use api::database::{ClaimView, EraseError, QueryPlan, ValidAt};
 use model::comparison::comparison_key;
 use model::learning::ReliabilityModel;
@@ -82,7 +83,7 @@ impl Erasures {
             return Ok(0);
         }
         // If it cannot be read, its erasure says why.
-        let Ok(record) = self.queries.record(id, None).await else {
+        let Ok(record) = find_record(&self.queries.gatherer, id, None).await else {
             return Ok(0);
         };
         let texts = ModelText::of(record.envelope.body()).into_iter().collect();

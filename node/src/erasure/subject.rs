@@ -6,7 +6,7 @@
 use crate::erasure::Erasures;
 use crate::erasure::models::{ErasedClaims, ModelText, statement};
 use crate::erasure::records::{OPERATOR_TIMEOUT, not_ready};
-use crate::read::aliases::composed_name;
+use crate::read::curation::aliases::composed_name;
 use ::cluster::NodeId;
 use api::database::{
     EraseError, Feed, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart, QuestionSelection,

@@ -6,7 +6,8 @@
 use super::{to_wire, wire_homes};
 use crate::feed::change_source::{FeedListener, SILENCE_MAX, send_changes};
 use crate::membership::reachability::MembershipView;
-use crate::read::lookup::KnownRecord;
+use crate::read::gather::lookup::KnownRecord;
+use crate::read::gather::lookup::look_up;
 use crate::services::NodeServices;
 use ::cluster::NodeId;
 use ::cluster::control::ControlState;
@@ -277,14 +278,16 @@ impl RelayRun {
                     self.wait_for_readers(0).await;
                     self.relay.held().window.erased(id);
                 }
-                FoundState::Damaged => match self.cluster.queries.look_up(id, None).await {
-                    KnownRecord::Record(record) => self.record(number, record).await,
-                    KnownRecord::Erased | KnownRecord::Absent => {}
-                    KnownRecord::Unsure(_) => {
-                        self.wait_for_readers(0).await;
-                        self.relay.held().window.missing(id);
+                FoundState::Damaged => {
+                    match look_up(&self.cluster.queries.gatherer, id, None).await {
+                        KnownRecord::Record(record) => self.record(number, record).await,
+                        KnownRecord::Erased | KnownRecord::Absent => {}
+                        KnownRecord::Unsure(_) => {
+                            self.wait_for_readers(0).await;
+                            self.relay.held().window.missing(id);
+                        }
                     }
-                },
+                }
                 FoundState::Absent => {}
             }
         }

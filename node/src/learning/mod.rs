@@ -1,5 +1,5 @@
 //! Learns which authors to believe: feeds [`model::learning`] the questions of the cluster, and
-//! stores the result as records. [`crate::read::learned`] finds them for queries.
+//! stores the result as records. [`crate::read::curation::learned`] finds them for queries.
 
 mod observers;
 mod report;
@@ -7,7 +7,9 @@ mod storing;
 
 use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;
-use crate::read::QueryCoordinator;
+use crate::read::gather::ClaimGatherer;
+use crate::read::views::observation::observe;
+use crate::read::views::observation::run_in_force;
 use crate::write::WriteCoordinator;
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{LearningMode, LearningOrder, LearningReport, LearningStatus};
@@ -34,7 +36,7 @@ const RECOUNTED_CLAIMS_MAX: u64 = 250_000;
 pub(crate) struct LearningService {
     node: Arc<LocalNode>,
     consensus: Arc<ConsensusMember>,
-    queries: Arc<QueryCoordinator>,
+    gatherer: Arc<ClaimGatherer>,
     writes: Arc<WriteCoordinator>,
     key: SigningKey,
     memory_bytes_max: u64,
@@ -53,14 +55,14 @@ impl LearningService {
     /// A service whose learner keeps at most `memory_bytes_max`.
     pub(crate) fn new(
         (node, consensus): (Arc<LocalNode>, Arc<ConsensusMember>),
-        (queries, writes): (Arc<QueryCoordinator>, Arc<WriteCoordinator>),
+        (gatherer, writes): (Arc<ClaimGatherer>, Arc<WriteCoordinator>),
         secret: &NodeSecret,
         memory_bytes_max: u64,
     ) -> Self {
         Self {
             node,
             consensus,
-            queries,
+            gatherer,
             writes,
             key: SigningKey::from_bytes(&secret.derived_key(KEY_CONTEXT)),
             memory_bytes_max,
@@ -101,7 +103,7 @@ impl LearningService {
             memory_bytes_max: self.memory_bytes_max,
         };
         let learned = self.compute(&terms, turn).await?;
-        let before = self.queries.run_in_force(terms.prefix.clone(), as_of);
+        let before = run_in_force(&self.gatherer, terms.prefix.clone(), as_of);
         let (before, is_uniform) = before.await.map_err(ChangeError::Read)?;
         let mut report = self.report(&terms, &learned, before.as_ref()).await?;
         // An empty run for a prefix would hide the wider one from claims that come later.
@@ -116,7 +118,7 @@ impl LearningService {
         report.answers_changed = None;
         if learned.claims_read <= RECOUNTED_CLAIMS_MAX {
             let counter = ChangedAnswers::under(Arc::clone(&learned.model));
-            let counted = self.queries.observe(terms.prefix.clone(), as_of, counter);
+            let counted = observe(&self.gatherer, terms.prefix.clone(), as_of, counter);
             report.answers_changed = Some(counted.await.map_err(ChangeError::Read)?.count);
         }
         report.status = LearningStatus::WouldStore;
@@ -136,7 +138,7 @@ impl LearningService {
         now: Stamp,
         turn: &Arc<OwnedMutexGuard<()>>,
     ) -> Result<LearningReport, ChangeError> {
-        let found = self.queries.run_in_force(prefix, now).await;
+        let found = run_in_force(&self.gatherer, prefix, now).await;
         let (found, _) = found.map_err(ChangeError::Read)?;
         let none = "no run is in force for these subjects: name the prefix of one, or learn first";
         let found = found.ok_or_else(|| refused(none))?;
@@ -180,9 +182,7 @@ impl LearningService {
     ) -> Result<FinishedLearning, ChangeError> {
         let room = usize::try_from(terms.memory_bytes_max).unwrap_or(usize::MAX);
         let observer = LearningObserver::new(room);
-        let observed = self
-            .queries
-            .observe(terms.prefix.clone(), terms.as_of, observer);
+        let observed = observe(&self.gatherer, terms.prefix.clone(), terms.as_of, observer);
         let observer = Box::pin(observed).await.map_err(ChangeError::Read)?;
         let turn = Arc::clone(turn);
         let finished = self.node.store.read(move |_| {

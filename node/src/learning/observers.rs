@@ -1,6 +1,6 @@
 //! The two passes over the questions: one learns, one counts the answers that change by it.
 
-use crate::read::observation::QuestionObserver;
+use crate::read::views::observation::QuestionObserver;
 use api_types::admin::ProposedTolerance;
 use model::learning::{ObservedQuestion, ReliabilityLearner, ReliabilityModel, stands, weigh};
 use model::lens::{LensContext, SourceIdentity, StoredClaim};

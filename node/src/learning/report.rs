@@ -2,7 +2,7 @@
 
 use crate::learning::observers::FinishedLearning;
 use crate::learning::{LearningService, RunTerms};
-use crate::read::learned::RunInForce;
+use crate::read::curation::learned::RunInForce;
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{LearningReport, LearningStatus, ReportedAuthor};
 use model::RecordId;

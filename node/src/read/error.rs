@@ -1,8 +1,37 @@
 //! Converts the error of a failed read into an error for the client.
 
 use api::database::ReadError;
+use search::SearchError;
 use std::error::Error;
 use storage::store;
+
+/// Why the context of a question is not known.
+#[derive(Debug)]
+pub(crate) enum ContextError {
+    /// A record that counts is damaged here, at this position.
+    Damaged(String),
+    /// The store did not answer.
+    Read(ReadError),
+}
+
+impl From<store::ReadError> for ContextError {
+    fn from(error: store::ReadError) -> Self {
+        Self::Read(to_client_error(&error))
+    }
+}
+
+impl From<ContextError> for ReadError {
+    fn from(error: ContextError) -> Self {
+        match error {
+            ContextError::Read(error) => error,
+            ContextError::Damaged(position) => Self::NotReady {
+                what: format!(
+                    "a record is damaged on disk at {position}; try again when it is repaired"
+                ),
+            },
+        }
+    }
+}
 
 /// What a client is told of a read of this node's own store that failed; the whole story goes to
 /// the log.
@@ -23,6 +52,19 @@ pub(crate) fn to_client_error(error: &store::ReadError) -> ReadError {
             ReadError::NotReady {
                 what: error.to_string(),
             }
+        }
+    }
+}
+
+/// The same for its text index.
+pub(crate) fn to_search_error(error: &SearchError) -> ReadError {
+    match error {
+        SearchError::TooManyVectors => ReadError::NotReady {
+            what: error.to_string(),
+        },
+        SearchError::Broken(_) => {
+            tracing::error!(error = error as &dyn Error, "a search failed");
+            ReadError::Fault
         }
     }
 }

@@ -10,7 +10,8 @@
 //! - The call of a removed node may lead to others, since removed nodes are never called.
 
 use crate::feed;
-use crate::read::ask::fetch;
+use crate::read::gather::ask::fetch;
+use crate::read::gather::find::find_here;
 use crate::read::scan;
 use crate::replica::supply::synced;
 use crate::services::NodeServices;
@@ -241,7 +242,7 @@ impl RpcService for PeerService {
 
     async fn find(&self, _: CallingNode, request: FindRequest) -> Result<FindReply, CallRefusal> {
         self.0.node.store.state.note_request();
-        let found = self.0.queries.find_here(request).await;
+        let found = find_here(&self.0.queries.gatherer, request).await;
         found.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
 
@@ -257,6 +258,7 @@ impl RpcService for PeerService {
         let scanned = self
             .0
             .queries
+            .gatherer
             .scan_here(request)
             .await
             .map_err(|error| CallRefusal::Refused(error.to_string()))?;

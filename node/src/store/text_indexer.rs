@@ -287,7 +287,7 @@ fn remove_indexes(folder: &Path, kept: Option<&Path>) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::read::answer_cache::tests::{WALL_MS, WrittenChange, open, record};
+    use crate::read::resolve::answer_cache::tests::{WALL_MS, WrittenChange, open, record};
     use host::clock::SystemClock;
     use storage::disk::{Disk as _, MemoryDisk};
 

@@ -5,6 +5,8 @@
 //! answer until every owner has the records, or a hint is kept for it. Dropping the future of the
 //! answer does not stop the write.
 
+use crate::read::gather::lookup::look_up;
+use crate::read::gather::lookup::vote_target;
 use crate::store::local::WritePermit;
 use crate::store::verifier::SubmitResults;
 use crate::write::WriteCoordinator;
@@ -450,8 +452,8 @@ impl WriteCoordinator {
 
     /// The answer to a dry run: what the write would do.
     async fn would_be(self: &Arc<Self>, record: &Record) -> Result<WriteReceipt, SubmitError> {
-        use crate::read::lookup::KnownRecord;
-        let outcome = match self.queries.look_up(record.id(), Some(record.home())).await {
+        use crate::read::gather::lookup::KnownRecord;
+        let outcome = match look_up(&self.gatherer, record.id(), Some(record.home())).await {
             KnownRecord::Absent => SubmitOutcome::WouldCreate,
             KnownRecord::Record(known) => SubmitOutcome::Exists(DurableRecord {
                 copies: 1,
@@ -481,7 +483,7 @@ impl WriteCoordinator {
     /// Whether the target of a vote is known.
     async fn knows(self: &Arc<Self>, vote: &model::Vote) -> bool {
         !matches!(
-            self.queries.target(vote).await,
+            vote_target(&self.gatherer, vote).await,
             api::database::VoteTarget::Unknown
         )
     }

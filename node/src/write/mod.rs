@@ -13,7 +13,7 @@ pub(crate) mod routing;
 mod token;
 
 use crate::membership::LocalNode;
-use crate::read::QueryCoordinator;
+use crate::read::gather::ClaimGatherer;
 use crate::replica::LocalReplica;
 use crate::write::group_commit::GroupCommit;
 use crate::write::routing::RoutingTable;
@@ -29,7 +29,7 @@ pub(crate) struct WriteCoordinator {
     node: Arc<LocalNode>,
     replica: Arc<LocalReplica>,
     /// Looks up the targets of votes, and for dry runs the records themselves.
-    queries: Arc<QueryCoordinator>,
+    gatherer: Arc<ClaimGatherer>,
     /// Signs receipts.
     secret: NodeSecret,
     /// Where records go, by the newest control state at the time of the last write.
@@ -47,13 +47,13 @@ impl WriteCoordinator {
     pub(crate) fn new(
         node: Arc<LocalNode>,
         replica: Arc<LocalReplica>,
-        queries: Arc<QueryCoordinator>,
+        gatherer: Arc<ClaimGatherer>,
         secret: NodeSecret,
     ) -> Self {
         Self {
             node,
             replica,
-            queries,
+            gatherer,
             secret,
             routing: Mutex::new(Arc::new(RoutingTable::of(Arc::default()))),
             owner_timeout: Mutex::default(),

@@ -1,13 +1,14 @@
 //! The role [`DatabaseReads`].
 
 use crate::database::{
-    AliasPlan, AnswerPage, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
-    DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, QueryPlan,
-    ReadError, RecordError, RecordTrace, SearchPage, SearchPlan, StoredEnvelope,
+    AliasPlan, AnswerPage, ChangesPage, ChangesPlan, CountPage, CountPlan, CountingAlias, Database,
+    DatabaseFuture, DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan,
+    GoldPage, HistoryPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPage, SearchPlan,
+    StoredEnvelope,
 };
 use api_types::write_tokens::JoinedTokens;
 use model::record::{Source, Subject};
-use model::{RecordId, Stamp};
+use model::{Question, RecordId, Stamp};
 use std::sync::Arc;
 
 /// Answers queries, and finds records.
@@ -32,6 +33,16 @@ pub trait DatabaseReads: Send + Sync {
     /// Answers a query: one page of questions, in ascending order of (subject, predicate), each
     /// resolved.
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>>;
+
+    /// One page of the history of a question, which is that of the plan.
+    fn history(
+        &self,
+        question: Question,
+        plan: QueryPlan,
+    ) -> DatabaseFuture<'_, Result<HistoryPage, ReadError>>;
+
+    /// One page of the answers that differ between two times.
+    fn changes(&self, plan: ChangesPlan) -> DatabaseFuture<'_, Result<ChangesPage, ReadError>>;
 
     /// Finds questions by what is claimed on them.
     fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>>;

@@ -1,6 +1,6 @@
 //! The contested questions, sorted and counted.
 
-use crate::answer::{PrintedAnswer, held_answer, print_part, supported_values};
+use crate::answer::{PrintedAnswer, held_answer, named_period, print_part, supported_values};
 use crate::database::ClaimWindow;
 use crate::problem::RequestFault;
 use crate::query::{self, AuthorRole, ContestedQuery, ContestedRequest, RankedCursor};
@@ -12,6 +12,7 @@ use crate::survey::{Dispute, DisputeLedger, SurveyDepth, WorstConflict, about};
 use api_types::answer::{
     ConflictCounts, ContestedList, ContestedMeta, ContestedResult, Decimal, ListedConflict,
 };
+use api_types::time::valid_time_text;
 use axum::extract::RawQuery;
 use axum::response::Response;
 use futures_util::future::try_join;
@@ -143,6 +144,7 @@ async fn answered(
     let ask = |lens, without| {
         let mut plan = about(question, lens, conflict.moment);
         plan.filter.without = without;
+        plan.statements = true;
         Box::pin(database.query(plan))
     };
     let (page, mut held) = try_join(ask(Some(Rule::Skeptic.into()), None), ask(None, None)).await?;
@@ -150,14 +152,16 @@ async fn answered(
     let Some(answer) = page.answers.first() else {
         return Ok(None);
     };
-    let valid_at = conflict.moment.map(api_types::time::valid_time_text);
     let row = ListedConflict {
         subject: question.subject.to_string(),
         predicate: question.predicate.to_string(),
         kind: conflict.kind.as_str().into(),
         score: Decimal(conflict.score),
         spread: Decimal((conflict.spread * 1e6).round() / 1e6),
-        valid_at,
+        period: conflict
+            .period
+            .and_then(|period| named_period(period, answer.candidates())),
+        valid_at: conflict.moment.map(valid_time_text),
         other_periods: conflict.other_periods,
         answer: print_part(answer, SHOWN_CLAIMS),
         holds: held_answer(held.as_deref()),

@@ -12,8 +12,3 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(history::history))
         .routes(routes!(changes::changes))
 }
-
-/// The last stamp before this one.
-fn just_before(stamp: model::Stamp) -> model::Stamp {
-    model::Stamp::from_bits(stamp.to_bits().saturating_sub(1))
-}

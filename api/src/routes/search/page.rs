@@ -6,6 +6,7 @@
 //! better claim counts, the question was on an earlier page.
 
 use super::IN_FLIGHT_MAX;
+use crate::access::PAGE_PERIODS;
 use crate::answer::{self, PrintedAnswer};
 use crate::database::{ClaimView, QueryPlan, ResolvedQuestion, SearchPage, SearchPlan, ValidAt};
 use crate::problem::RequestFault;
@@ -15,7 +16,9 @@ use crate::routes::audit::AnswerFacts;
 use crate::routes::read::ask;
 use api_types::answer::{Decimal, SearchHit};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use model::lens::ExclusionReason;
+use model::timeline::nearness;
+use std::sync::Arc;
+
 use model::search::{ClaimSearch, FoundClaim, SearchRank, SubjectPart};
 use model::{Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -133,15 +136,22 @@ impl PageRequest<'_> {
         found: &FoundClaim,
         is_first_page: bool,
     ) -> Result<Option<AnsweredMatch>, RequestFault> {
-        let mut question = self.terms.clone();
-        question.selection.subject = Some(found.question.subject.clone());
-        question.selection.predicate = Some(found.question.predicate.clone());
-        let page = ask(self.app, question.clone().unrelayed()).await?;
-        let candidates = page.answers.iter().flat_map(|answer| answer.candidates());
-        let earlier = (page.answers.iter()).filter(|_| question.valid_at == ValidAt::Any);
-        let candidates = candidates.chain(earlier.flat_map(|answer| of_other_periods(answer)));
-        let candidates: Vec<_> = candidates.filter(|claim| self.may_match(claim)).collect();
-        let ids: Vec<_> = candidates.iter().map(|claim| claim.id).collect();
+        let question = self.terms.on(&found.question);
+        let mut page = ask(self.app, question.clone().unrelayed()).await?;
+        let mut answers = page.answers.clone();
+        // Regardless of validity, each year outdates the one before. It still counts in its own.
+        if page.next_period.is_some()
+            || question.valid_at == ValidAt::Any && answers.iter().any(|it| it.is_dated())
+        {
+            let each = QueryPlan {
+                valid_at: ValidAt::Each,
+                as_of: Some(page.as_of),
+                limit: PAGE_PERIODS,
+                ..question.clone()
+            };
+            answers.extend(self.app.database()?.whole_timelines(each).await?.answers);
+        }
+        let ids = self.matching(&answers);
         let best = match ids.contains(&found.rank.id) && (is_first_page || ids.len() == 1) {
             true => Some(found.clone()),
             false => self.best_of(&found.question, &ids).await?,
@@ -149,7 +159,16 @@ impl PageRequest<'_> {
         let Some(best) = best.filter(|best| best.rank <= found.rank) else {
             return Ok(None);
         };
-        let claim = candidates.iter().find(|claim| claim.id == best.rank.id);
+        let mut shown = best.rank.id;
+        if question.valid_at == ValidAt::Each && answers.len() > 1 {
+            let period;
+            (shown, period) = self.period_to_show(&best, &answers, page.as_of).await?;
+            page.answers = Vec::from_iter(period.cloned());
+        }
+        let claim = answers
+            .iter()
+            .flat_map(|it| &it.claims)
+            .find(|claim| claim.id == shown);
         let near = self.plan.search.near.as_ref().zip(claim);
         let similarity = near.and_then(|(near, claim)| near.likeness(&claim.assertion));
         let (as_of, facts) = (page.as_of, AnswerFacts::of(&page));
@@ -168,13 +187,49 @@ impl PageRequest<'_> {
                 all_words: best.rank.is_whole,
                 guessed: best.is_guess,
                 similarity: similarity.map(|millionths| Decimal(millionths as f64 / 1e6)),
-                claim: best.rank.id.to_string(),
+                claim: shown.to_string(),
                 answer,
                 claims_from,
             },
             facts,
             as_of,
         }))
+    }
+
+    /// The claims that count in one of these answers and may match, each once: the latest first.
+    fn matching(&self, answers: &[Arc<ResolvedQuestion>]) -> Vec<RecordId> {
+        let mut known = BTreeSet::new();
+        let candidates = answers.iter().rev().flat_map(|answer| answer.candidates());
+        candidates
+            .filter(|it| self.may_match(it) && known.insert(it.id))
+            .map(|it| it.id)
+            .collect()
+    }
+
+    /// The present or else the latest period, with its best claim, if that has the words as well as
+    /// `best` has. Else `best`, in its latest period.
+    async fn period_to_show<'p>(
+        &self,
+        best: &FoundClaim,
+        periods: &'p [Arc<ResolvedQuestion>],
+        now: Stamp,
+    ) -> Result<(RecordId, Option<&'p Arc<ResolvedQuestion>>), RequestFault> {
+        let nearness = |it: &&Arc<ResolvedQuestion>| nearness(it.period, now.into());
+        if self.plan.search.near.is_none()
+            && let Some(latest) = periods.iter().max_by_key(nearness)
+        {
+            let ids = self.matching(std::slice::from_ref(latest));
+            let is_as_good = |it: &FoundClaim| it.rank.is_whole && (best.is_guess || !it.is_guess);
+            if !ids.contains(&best.rank.id)
+                && let Some(own) = self.best_of(&best.question, &ids).await?.filter(is_as_good)
+            {
+                return Ok((own.rank.id, Some(latest)));
+            }
+        }
+        let with_best = periods
+            .iter()
+            .filter(|it| it.candidates().any(|claim| claim.id == best.rank.id));
+        Ok((best.rank.id, with_best.max_by_key(nearness)))
     }
 
     /// Whether a claim meets the conditions that can be told here. An index compares only copies of
@@ -206,23 +261,6 @@ impl PageRequest<'_> {
         }
         Ok(best.into_iter().max_by_key(|found| found.rank))
     }
-}
-
-/// The claims that are outdated only across periods: each still counts in its own.
-fn of_other_periods(answer: &ResolvedQuestion) -> impl Iterator<Item = &ClaimView> {
-    let by_id: BTreeMap<_, _> = answer.claims.iter().map(|it| (it.id, it)).collect();
-    let ends_before = |one: &ClaimView, other: &ClaimView| {
-        let ends = (one.assertion.validity.to()).zip(other.assertion.validity.from());
-        ends.is_some_and(|(to, from)| to <= from)
-    };
-    let excluded = answer.resolution.excluded.iter();
-    excluded.filter_map(move |excluded| {
-        let ExclusionReason::Outdated(by) = excluded.reason else {
-            return None;
-        };
-        let (claim, newer) = (answer.claims.get(excluded.claim)?, by_id.get(&by)?);
-        (ends_before(claim, newer) || ends_before(newer, claim)).then_some(claim)
-    })
 }
 
 impl FoundPage {

@@ -1,7 +1,7 @@
 //! Lists of contested questions and of authors, and the order of conflicts.
 
 use super::{
-    Answer, ClaimObject, Conflict, Decimal, HeldAnswer, NamedSource, ShownReliability,
+    Answer, ClaimObject, Conflict, Decimal, HeldAnswer, NamedSource, ShownPeriod, ShownReliability,
     SupportedValue, Word,
 };
 use model::comparison::{ConflictKind, UNIT_META_KEY};
@@ -52,6 +52,10 @@ pub struct ListedConflict<A = Answer> {
     pub subject: String,
     /// The predicate.
     pub predicate: String,
+    /// The most contested period, unless that is of claims without one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub period: Option<ShownPeriod>,
     /// `spelling`, `near_numbers` or `substance`.
     #[schema(value_type = String, examples("substance"))]
     pub kind: Word,
@@ -115,7 +119,8 @@ pub struct SurveyProgress {
     pub passes: u32,
     /// How many questions it has read since the last pass began.
     pub questions_checked: u64,
-    /// Whether there are more disputes or authors than the node keeps.
+    /// Whether there are more disputes or authors than the node keeps, or a question was not read
+    /// whole.
     pub truncated: bool,
 }
 

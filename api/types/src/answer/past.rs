@@ -1,6 +1,6 @@
 //! The history of one answer, and the answers that changed between two times.
 
-use super::{ClaimObject, PageMeta, Word};
+use super::{ClaimObject, PageMeta, ShownPeriod, Word};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -18,6 +18,9 @@ pub struct AnswerHistory {
 pub struct HistoryResult {
     /// The latest first.
     pub steps: Vec<HistoryStep>,
+    /// True if the question has more than 100,000 claims or 32 MiB, so that steps may be missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub abridged: bool,
 }
 
 /// A moment at which a question got a statement or a retraction, or its answer changed.
@@ -74,6 +77,12 @@ pub struct ChangesResult {
     pub changes: Vec<ChangedAnswer>,
     /// How many of each kind.
     pub counts: ChangeCounts,
+    /// Without `valid_at`, the changes in other periods than the present one, in the same order.
+    #[serde(default)]
+    pub periods: Vec<ChangedAnswer>,
+    /// How many of these are of each kind.
+    #[serde(default)]
+    pub period_counts: ChangeCounts,
     /// How many questions were compared for this page.
     pub checked: u64,
 }
@@ -96,6 +105,10 @@ pub struct ChangedAnswer {
     pub subject: String,
     /// The predicate.
     pub predicate: String,
+    /// In `periods`, the one in which it changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub period: Option<ShownPeriod>,
     /// `new`, `changed` or `gone`.
     #[schema(value_type = String, examples("changed"))]
     pub kind: Word,
@@ -114,7 +127,8 @@ pub struct ChangesMeta {
     pub to: String,
     /// Where the next page begins; null on the last page. A page before that may be empty.
     pub cursor: Option<String>,
-    /// True if records are lost or out of reach, or if a search index lacks the latest claims.
+    /// True if records are lost, damaged, out of reach or too many on a question, or if a search
+    /// index lacks the latest claims.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
 }
@@ -122,8 +136,12 @@ pub struct ChangesMeta {
 /// What holds on a question, and why.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct HeldAnswer {
-    /// The winner's value, then up to 99 beside it; empty if nothing holds.
+    /// The first 100 values that hold, in the order of their list; empty if nothing holds.
     pub values: Vec<ClaimObject>,
+    /// How many more hold.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub values_left_out: Option<usize>,
     /// The unit of the winner's number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("kg"))]

@@ -180,6 +180,10 @@ pub struct MoreClaims {
     pub subject: String,
     /// The predicate.
     pub predicate: String,
+    /// The period of the answer, if it has one: pass its `valid_at`, too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub period: Option<ShownPeriod>,
     /// The `claims_from` that continues each list; pass it with the `as_of` of this answer.
     pub claims_from: usize,
     /// How many claims the answer is based on.
@@ -240,6 +244,17 @@ impl Answer {
         }
     }
 
+    /// The period, if `valid_at` left it to the question.
+    pub fn period(&self) -> Option<&ShownPeriod> {
+        match self {
+            Self::Candidates(answer) => answer.period.as_ref(),
+            Self::Decision(answer) => answer.period.as_ref(),
+            Self::Conflict(answer) => answer.period.as_ref(),
+            Self::Layers(answer) => answer.period.as_ref(),
+            Self::Constraints(answer) => answer.period.as_ref(),
+        }
+    }
+
     /// The claims that were not candidates.
     pub fn excluded(&self) -> &[Excluded] {
         match self {
@@ -284,6 +299,10 @@ pub struct Candidates {
     pub subject: String,
     /// The predicate.
     pub predicate: String,
+    /// The period that `valid_at=each` or `latest` chose.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub period: Option<ShownPeriod>,
     /// Newest first, then by id.
     pub candidates: Vec<Claim>,
     /// The claims that were not candidates.
@@ -297,6 +316,10 @@ pub struct Decided {
     pub subject: String,
     /// The predicate.
     pub predicate: String,
+    /// The period that `valid_at=each` or `latest` chose.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub period: Option<ShownPeriod>,
     /// The lens that resolved it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("evidence"))]
@@ -336,6 +359,10 @@ pub struct Contested {
     pub subject: String,
     /// The predicate.
     pub predicate: String,
+    /// The period that `valid_at=each` or `latest` chose.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub period: Option<ShownPeriod>,
     /// The conflict.
     pub conflict: Conflict,
     /// The curators' decision.
@@ -353,6 +380,10 @@ pub struct Layered {
     pub subject: String,
     /// The predicate.
     pub predicate: String,
+    /// The period that `valid_at=each` or `latest` chose.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub period: Option<ShownPeriod>,
     /// The winner of the strongest populated tier; null if there was no candidate.
     pub winner: Option<Claim>,
     /// The populated tiers, strongest first.
@@ -399,6 +430,10 @@ pub struct Ruled {
     pub subject: String,
     /// The predicate.
     pub predicate: String,
+    /// The period that `valid_at=each` or `latest` chose.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub period: Option<ShownPeriod>,
     /// One row per value, strongest tier first.
     pub constraints: Vec<Constraint>,
     /// The claims that were not candidates.

@@ -14,7 +14,8 @@ use crate::audit::AuditSender;
 use crate::backup::BackupOrder;
 use crate::feed::FeedRelays;
 use crate::login::ClientLogins;
-use crate::read::QueryCoordinator;
+use crate::read::gather::ClaimGatherer;
+use crate::read::query::QueryCoordinator;
 use crate::services::NodeServices;
 use crate::store::blocking_pool::BlockingPool;
 use crate::store::state::NodeState;
@@ -82,8 +83,13 @@ impl SharedDatabase {
 
     /// The coordinator, once it may answer.
     async fn queries(&self) -> Result<&Arc<QueryCoordinator>, ReadError> {
-        self.coordinator().await_own_writes().await?;
+        self.coordinator().gatherer.await_own_writes().await?;
         Ok(self.coordinator())
+    }
+
+    /// The same for reads that are no queries.
+    async fn gatherer(&self) -> Result<&Arc<ClaimGatherer>, ReadError> {
+        Ok(&self.queries().await?.gatherer)
     }
 
     /// Runs a short read in the blocking pool.

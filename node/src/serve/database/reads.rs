@@ -3,15 +3,25 @@
 use super::{NodeDatabase, SharedDatabase};
 use crate::feed::RelayKind;
 use crate::read::error::to_client_error;
+use crate::read::gather::lookup::find_record;
+use crate::read::gather::lookup::find_source;
+use crate::read::views::changes::changes;
+use crate::read::views::history::history;
+use crate::read::views::registers::list_aliases;
+use crate::read::views::registers::list_predicates;
+use crate::read::views::search::count_claims;
+use crate::read::views::search::search;
+use crate::read::views::trace::gold_standards;
+use crate::read::views::trace::trace;
 use api::database::{
-    AliasPlan, AnswerPage, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
-    DatabaseReads, DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan,
-    GoldPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPage, SearchPlan,
-    StoredEnvelope,
+    AliasPlan, AnswerPage, ChangesPage, ChangesPlan, CountPage, CountPlan, CountingAlias, Database,
+    DatabaseFuture, DatabaseReads, DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError,
+    FeedPlan, GoldPage, HistoryPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPage,
+    SearchPlan, StoredEnvelope,
 };
 use api_types::write_tokens::JoinedTokens;
 use model::record::{Source, Subject};
-use model::{Home, RecordId, Stamp};
+use model::{Home, Question, RecordId, Stamp};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use storage::log::LogPosition;
@@ -24,11 +34,11 @@ impl DatabaseReads for SharedDatabase {
     }
 
     fn may_miss_writes(&self) -> bool {
-        self.coordinator().may_miss_writes()
+        self.coordinator().gatherer.may_miss_writes()
     }
 
     fn has_recent_gaps(&self) -> bool {
-        self.coordinator().has_recent_gaps()
+        self.coordinator().gatherer.has_recent_gaps()
     }
 
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
@@ -60,13 +70,27 @@ impl DatabaseReads for SharedDatabase {
         })
     }
 
+    fn history(
+        &self,
+        question: Question,
+        plan: QueryPlan,
+    ) -> DatabaseFuture<'_, Result<HistoryPage, ReadError>> {
+        self.0.state.note_request();
+        Box::pin(async move { history(self.gatherer().await?, question, plan).await })
+    }
+
+    fn changes(&self, plan: ChangesPlan) -> DatabaseFuture<'_, Result<ChangesPage, ReadError>> {
+        self.0.state.note_request();
+        Box::pin(async move { changes(self.gatherer().await?, &plan).await })
+    }
+
     fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>> {
         self.0.state.note_request();
-        Box::pin(async move { self.queries().await?.search(plan).await })
+        Box::pin(async move { search(self.gatherer().await?, plan).await })
     }
 
     fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>> {
-        Box::pin(async move { self.queries().await?.count_claims(plan).await })
+        Box::pin(async move { count_claims(self.gatherer().await?, plan).await })
     }
 
     fn record(
@@ -74,11 +98,11 @@ impl DatabaseReads for SharedDatabase {
         id: RecordId,
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<StoredEnvelope, RecordError>> {
-        Box::pin(async move { self.queries().await?.record(id, subject).await })
+        Box::pin(async move { find_record(self.gatherer().await?, id, subject).await })
     }
 
     fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>> {
-        Box::pin(async move { self.queries().await.ok()?.source(id).await })
+        Box::pin(async move { find_source(self.gatherer().await.ok()?, id).await })
     }
 
     fn trace(
@@ -86,7 +110,7 @@ impl DatabaseReads for SharedDatabase {
         id: RecordId,
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<RecordTrace, RecordError>> {
-        Box::pin(async move { self.queries().await?.trace(id, subject).await })
+        Box::pin(async move { trace(self.gatherer().await?, id, subject).await })
     }
 
     fn gold_standards(
@@ -94,21 +118,21 @@ impl DatabaseReads for SharedDatabase {
         after: Stamp,
         limit: usize,
     ) -> DatabaseFuture<'_, Result<GoldPage, ReadError>> {
-        Box::pin(async move { self.queries().await?.gold_standards(after, limit).await })
+        Box::pin(async move { gold_standards(self.gatherer().await?, after, limit).await })
     }
 
     fn predicates(
         &self,
         on: api_types::access::SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
-        Box::pin(async move { self.queries().await?.predicates(on).await })
+        Box::pin(async move { list_predicates(self.gatherer().await?, on).await })
     }
 
     fn aliases(
         &self,
         plan: AliasPlan,
     ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
-        Box::pin(async move { self.queries().await?.aliases(plan).await })
+        Box::pin(async move { list_aliases(self.gatherer().await?, plan).await })
     }
 
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
@@ -116,9 +140,9 @@ impl DatabaseReads for SharedDatabase {
             let mut kind = RelayKind::Shared;
             // A feed that goes on gets every write in the end.
             if !plan.follow {
-                let queries = self.queries().await?;
-                if queries.has_recent_writes() || queries.has_gaps() {
-                    let avoided = queries.catch_up_everywhere().await?;
+                let gatherer = self.gatherer().await?;
+                if gatherer.has_recent_writes() || gatherer.has_gaps() {
+                    let avoided = gatherer.catch_up_everywhere().await?;
                     kind = RelayKind::Private { avoided };
                 }
             }
@@ -169,7 +193,7 @@ impl DatabaseReads for SharedDatabase {
             })
         };
         Box::pin(async move {
-            self.coordinator().await_own_writes_here().await?;
+            self.coordinator().gatherer.await_own_writes_here().await?;
             self.read(export).await
         })
     }

@@ -1,0 +1,89 @@
+//! Compares the timelines of one question as of two times.
+
+use super::{HeldValues, QuestionTimeline};
+use crate::record::Validity;
+
+/// A period in which other values hold than before.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeriodChange {
+    /// Without any end: the answers at the `valid_at` of each timeline.
+    pub validity: Validity,
+    /// The claims that counted, by their positions in the earlier timeline.
+    pub before: Vec<usize>,
+    /// Those that count in the later one.
+    pub after: Vec<usize>,
+}
+
+/// The change of the present answer, if there is one, and then those of other periods, ascending.
+/// With `first`, the rest from a change that was not the first.
+pub fn changed_periods<'t>(
+    earlier: &'t QuestionTimeline<'t>,
+    later: &'t QuestionTimeline<'t>,
+    first: Option<Validity>,
+) -> impl Iterator<Item = PeriodChange> {
+    let present = PeriodChange::of_present(earlier, later);
+    let head = first.is_none().then(|| present.clone());
+    let from = first.and_then(|first| first.from());
+    let mut ones = earlier.all_time_from(from).peekable();
+    let mut others = later.all_time_from(from).peekable();
+    let overlaps = std::iter::from_fn(move || {
+        let (one, other) = ones.peek().zip(others.peek())?;
+        let to = one
+            .validity
+            .to()
+            .into_iter()
+            .chain(other.validity.to())
+            .min();
+        let overlap = PeriodChange {
+            validity: Validity::new(one.validity.from().max(other.validity.from()), to).ok()?,
+            before: one.claims.clone(),
+            after: other.claims.clone(),
+        };
+        ones.next_if(|it| it.validity.to() == to);
+        others.next_if(|it| it.validity.to() == to);
+        Some(overlap)
+    });
+    let others =
+        overlaps.filter(move |it| it.before != present.before || it.after != present.after);
+    (head.into_iter().chain(others)).filter(|it| it.differs(earlier, later))
+}
+
+/// The change of the answer at `valid_at` alone, if there is one.
+pub fn changed_present(
+    earlier: &QuestionTimeline<'_>,
+    later: &QuestionTimeline<'_>,
+) -> Option<PeriodChange> {
+    Some(PeriodChange::of_present(earlier, later)).filter(|it| it.differs(earlier, later))
+}
+
+impl PeriodChange {
+    fn of_present(earlier: &QuestionTimeline<'_>, later: &QuestionTimeline<'_>) -> Self {
+        Self {
+            validity: Validity::default(),
+            before: earlier.present(),
+            after: later.present(),
+        }
+    }
+
+    fn differs(&self, earlier: &QuestionTimeline<'_>, later: &QuestionTimeline<'_>) -> bool {
+        !earlier
+            .held(&self.before)
+            .are_the_same(&later.held(&self.after))
+    }
+}
+
+impl QuestionTimeline<'_> {
+    fn held(&self, counting: &[usize]) -> HeldValues<'_> {
+        // Until its first claim a question has no answer, whatever a gold standard says.
+        if self.claims.is_empty() {
+            return HeldValues::default();
+        }
+        HeldValues::of(&self.resolve(counting), |number| {
+            match counting.get(number) {
+                Some(at) => self.claims.get(*at).map(|claim| (claim.value, claim.unit)),
+                None => (self.context.gold.get(number - counting.len()))
+                    .map(|gold| ((&gold.standard.object).into(), "")),
+            }
+        })
+    }
+}

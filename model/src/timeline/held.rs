@@ -1,0 +1,73 @@
+//! Whether two answers to a question say the same.
+
+use crate::comparison::{unit_in_force, unit_key};
+use crate::lens::{ClaimValue, Resolution};
+use std::collections::BTreeMap;
+
+/// A value, and the unit in force if it is a number.
+type HeldQuantity<'a> = (ClaimValue<'a>, String);
+
+/// The values that hold in an answer. By default none.
+#[derive(Debug, Default)]
+pub struct HeldValues<'a> {
+    /// In the order of their list.
+    values: Vec<HeldQuantity<'a>>,
+    is_ordered: bool,
+    /// These and their other spellings, each with a number for the value that it spells.
+    spellings: BTreeMap<HeldQuantity<'a>, usize>,
+}
+
+impl<'a> HeldValues<'a> {
+    /// Of a resolution by a lens that picks a winner. `stated` gives the value of a claim by its
+    /// number there, and the unit that the claim names.
+    pub fn of(
+        resolution: &Resolution,
+        stated: impl Fn(usize) -> Option<(ClaimValue<'a>, &'a str)>,
+    ) -> Self {
+        let summary = resolution.summary.as_ref();
+        let quantity = |claim| {
+            let (value, unit) = stated(claim)?;
+            let unit = unit_key(unit_in_force(unit, summary.map_or("", |it| &it.unit)));
+            Some((
+                value,
+                if value.is_number() {
+                    unit.to_owned()
+                } else {
+                    String::new()
+                },
+            ))
+        };
+        let values: Vec<_> = resolution.held().into_iter().filter_map(quantity).collect();
+        let mut spellings: BTreeMap<_, _> = values.iter().cloned().zip(0..).collect();
+        let rows = summary
+            .iter()
+            .flat_map(|it| &it.support)
+            .flat_map(|it| &it.rows);
+        for (row, number) in rows.filter(|row| row.stands).zip(values.len()..) {
+            let claims = row.variants.iter().copied().chain([row.claim]);
+            spellings.extend(claims.filter_map(quantity).map(|it| (it, number)));
+        }
+        Self {
+            values,
+            is_ordered: resolution.is_ordered(),
+            spellings,
+        }
+    }
+
+    /// Whether the same values hold in both. Another spelling is the same value if one of the
+    /// answers has both, and two ordered lists are the same only in the same order.
+    pub fn are_the_same(&self, other: &Self) -> bool {
+        let are_alike_in = |judge: &Self| {
+            let [ones, others] = [self, other].map(|held| {
+                let mut numbers =
+                    Vec::from_iter(held.values.iter().map(|it| judge.spellings.get(it)));
+                if !(self.is_ordered && other.is_ordered) {
+                    numbers.sort_unstable();
+                }
+                numbers
+            });
+            ones == others
+        };
+        are_alike_in(self) || are_alike_in(other)
+    }
+}

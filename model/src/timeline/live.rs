@@ -1,0 +1,81 @@
+//! The claims that are upheld and valid at the position of a sweep.
+//!
+//! An author who reports a state 5,000 times has 5,000 such claims, of which one counts. So they are
+//! kept by author and age, and the lens is spared those that are surely replaced.
+
+use super::QuestionTimeline;
+use crate::id::ArchivedAgentId;
+use crate::lens::Cardinality;
+use crate::record::Lifecycle;
+use crate::time::Timestamp;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// See the module.
+pub(super) struct LiveClaims<'t> {
+    timeline: &'t QuestionTimeline<'t>,
+    by_authors: BTreeMap<&'t [ArchivedAgentId], BTreeSet<LiveClaim>>,
+}
+
+/// Ordered as statements replace each other.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LiveClaim {
+    clamped: Timestamp,
+    timestamp: Timestamp,
+    at: usize,
+    replaces_earlier: bool,
+}
+
+impl<'t> LiveClaims<'t> {
+    pub(super) fn none(timeline: &'t QuestionTimeline<'t>) -> Self {
+        Self {
+            timeline,
+            by_authors: BTreeMap::new(),
+        }
+    }
+
+    /// Adds or removes a claim. Cost: O(log n).
+    pub(super) fn set(&mut self, at: usize, is_live: bool) {
+        let QuestionTimeline {
+            claims,
+            how,
+            context,
+            ..
+        } = self.timeline;
+        let Some(claim) = claims.get(at) else { return };
+        let entry = LiveClaim {
+            clamped: claim.clamped_timestamp(),
+            timestamp: claim.timestamp,
+            at,
+            replaces_earlier: context.cardinality == Cardinality::One
+                && !how.terms.include_inactive
+                && !matches!(claim.lifecycle, Lifecycle::Deprecated | Lifecycle::Rejected),
+        };
+        let own = self.by_authors.entry(claim.authors).or_default();
+        match is_live {
+            true => own.insert(entry),
+            false => own.remove(&entry),
+        };
+        if own.is_empty() {
+            self.by_authors.remove(claim.authors);
+        }
+    }
+
+    /// Those that count, ascending.
+    pub(super) fn counting(&self) -> Vec<usize> {
+        let mut recent = Vec::new();
+        for own in self.by_authors.values() {
+            let mut newest = None;
+            // Up to one claim of the statement before the newest: it replaces what has the newest
+            // timestamp but counts as older, being dated too far ahead.
+            for claim in own.iter().rev() {
+                recent.push(claim.at);
+                if claim.replaces_earlier
+                    && *newest.get_or_insert(claim.timestamp) != claim.timestamp
+                {
+                    break;
+                }
+            }
+        }
+        self.timeline.counting(&recent)
+    }
+}

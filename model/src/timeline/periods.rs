@@ -1,0 +1,186 @@
+//! The sweep over validity.
+//!
+//! The ends of all claims cut time into **stretches**. Neighbours in which the same claims count are
+//! one **period**.
+
+use super::QuestionTimeline;
+use super::live::LiveClaims;
+use crate::record::Validity;
+use crate::time::ValidTime;
+use std::collections::BTreeMap;
+
+/// A time throughout which the same claims count.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TimelinePeriod {
+    /// Without any end: wherever no other period of the question is.
+    pub validity: Validity,
+    /// The positions of the claims, ascending.
+    pub claims: Vec<usize>,
+}
+
+impl QuestionTimeline<'_> {
+    /// The periods, ascending: at least one. `valid_at` plays no part.
+    ///
+    /// Where only claims without a validity count, that is one period, which comes first and has no
+    /// ends. Where nothing counts or would count, there is none.
+    pub fn periods(&self) -> impl Iterator<Item = TimelinePeriod> {
+        let mut dated = self.periods_from(Validity::default()).peekable();
+        let undated = self.undated().filter(|claims| {
+            !claims.is_empty() || !self.context.gold.is_empty() || dated.peek().is_none()
+        });
+        let undated = undated.map(|claims| TimelinePeriod {
+            validity: Validity::default(),
+            claims,
+        });
+        undated.into_iter().chain(dated)
+    }
+
+    /// The rest of [`QuestionTimeline::periods`], from one that was not the first.
+    pub fn periods_from(&self, first: Validity) -> impl Iterator<Item = TimelinePeriod> {
+        let undated = self.undated();
+        (self.all_time_from(first.from())).filter(move |it| Some(&it.claims) != undated.as_ref())
+    }
+
+    /// The period to show to somebody who names no time: the latest that has begun and in which a
+    /// claim counts, else the first to come.
+    pub fn latest_period(&self, now: ValidTime) -> Option<TimelinePeriod> {
+        let mut sweep = ValiditySweep::new(self);
+        let present = sweep.stretch_of(Some(now));
+        let mut nearest_first = (0..=present).rev().chain(present + 1..=sweep.cuts.len());
+        let mut first = nearest_first.find(|stretch| !sweep.counting(*stretch).is_empty())?;
+        let claims = sweep.counting(first);
+        while first > 0 && sweep.counting(first - 1) == claims {
+            first -= 1;
+        }
+        sweep.into_periods(first).next()
+    }
+
+    /// The claims that count at `valid_at`, ascending.
+    pub fn present(&self) -> Vec<usize> {
+        let valid_at = self.how.terms.valid_at;
+        let valid = (self.upheld_claims())
+            .filter(|(_, it)| valid_at.is_none_or(|at| it.validity.contains(at)));
+        self.counting(&Vec::from_iter(valid.map(|(at, _)| at)))
+    }
+
+    /// Periods without gaps, from the stretch of a moment to the end of time.
+    pub(super) fn all_time_from(
+        &self,
+        from: Option<ValidTime>,
+    ) -> impl Iterator<Item = TimelinePeriod> {
+        let sweep = ValiditySweep::new(self);
+        let first = sweep.stretch_of(from);
+        sweep.into_periods(first)
+    }
+
+    /// What counts where no claim with a validity is valid; nothing if one always is.
+    fn undated(&self) -> Option<Vec<usize>> {
+        let (mut dated, undated): (Vec<_>, Vec<_>) =
+            (self.upheld_claims()).partition(|(_, claim)| claim.validity.is_bounded());
+        dated.sort_unstable_by_key(|(_, claim)| claim.validity.from());
+        let mut covered_to = None;
+        for (_, claim) in dated {
+            if claim.validity.from() > covered_to {
+                break;
+            }
+            covered_to = covered_to.max(Some(claim.validity.to()?));
+        }
+        Some(self.counting(&Vec::from_iter(undated.into_iter().map(|(at, _)| at))))
+    }
+}
+
+/// Orders the periods of a question as [`QuestionTimeline::latest_period`] prefers them: the greatest
+/// is the one to show. `None` is the period without ends.
+pub fn nearness(period: Option<Validity>, now: ValidTime) -> impl Ord {
+    let from = period.and_then(|it| it.from());
+    let has_begun = from <= Some(now);
+    let from_ms = from.map_or(i64::MIN, ValidTime::ms);
+    (
+        period.is_some_and(|it| it.contains(now)),
+        period.is_none(),
+        has_begun,
+        if has_begun { from_ms } else { -from_ms },
+    )
+}
+
+/// A moment in none of these periods, which ascend: one at which the period without ends holds.
+pub fn undated_moment(dated: impl IntoIterator<Item = Validity>) -> Option<ValidTime> {
+    let mut covered_to = None;
+    let mut latest_gap = None;
+    for period in dated {
+        if period.from() > covered_to {
+            latest_gap = Validity::new(covered_to, period.from()).ok()?.moment();
+        }
+        covered_to = period.to();
+    }
+    covered_to.or(latest_gap)
+}
+
+/// Moves between stretches, either way. Stretch `n` lies behind `n` cuts.
+struct ValiditySweep<'t> {
+    cuts: Vec<(ValidTime, ValidityCut)>,
+    stretch: usize,
+    live: LiveClaims<'t>,
+}
+
+#[derive(Default)]
+struct ValidityCut {
+    beginning: Vec<usize>,
+    ending: Vec<usize>,
+}
+
+impl<'t> ValiditySweep<'t> {
+    fn new(timeline: &'t QuestionTimeline<'t>) -> Self {
+        let mut cuts = BTreeMap::<_, ValidityCut>::new();
+        let mut live = LiveClaims::none(timeline);
+        for (at, claim) in timeline.upheld_claims() {
+            match claim.validity.from() {
+                Some(from) => cuts.entry(from).or_default().beginning.push(at),
+                None => live.set(at, true),
+            }
+            if let Some(to) = claim.validity.to() {
+                cuts.entry(to).or_default().ending.push(at);
+            }
+        }
+        Self {
+            cuts: cuts.into_iter().collect(),
+            stretch: 0,
+            live,
+        }
+    }
+
+    fn stretch_of(&self, moment: Option<ValidTime>) -> usize {
+        self.cuts.partition_point(|(cut, _)| Some(*cut) <= moment)
+    }
+
+    fn beginning_of(&self, stretch: usize) -> Option<ValidTime> {
+        self.cuts.get(stretch.checked_sub(1)?).map(|(cut, _)| *cut)
+    }
+
+    fn counting(&mut self, stretch: usize) -> Vec<usize> {
+        let is_forward = stretch > self.stretch;
+        while self.stretch != stretch {
+            let passed = self.stretch - usize::from(!is_forward);
+            if let Some((_, cut)) = self.cuts.get(passed) {
+                (cut.beginning.iter()).for_each(|at| self.live.set(*at, is_forward));
+                (cut.ending.iter()).for_each(|at| self.live.set(*at, !is_forward));
+            }
+            self.stretch = passed + usize::from(is_forward);
+        }
+        self.live.counting()
+    }
+
+    fn into_periods(mut self, mut stretch: usize) -> impl Iterator<Item = TimelinePeriod> {
+        let mut next = Some(self.counting(stretch));
+        std::iter::from_fn(move || {
+            let claims = next.clone()?;
+            let from = self.beginning_of(stretch);
+            while next.as_ref() == Some(&claims) {
+                stretch += 1;
+                next = (stretch <= self.cuts.len()).then(|| self.counting(stretch));
+            }
+            let validity = Validity::new(from, self.beginning_of(stretch)).ok()?;
+            Some(TimelinePeriod { validity, claims })
+        })
+    }
+}

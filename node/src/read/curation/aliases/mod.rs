@@ -1,0 +1,210 @@
+//! Finds the other names of subjects and predicates: aliases that curators have stated, and the
+//! other Unicode spelling of a subject.
+//!
+//! Only the coordinator of a read knows of them. It asks owners about each name as about any other,
+//! so an owner need not be of a release that follows aliases.
+
+mod graph;
+pub(crate) mod set;
+
+use crate::read::curation::aliases::set::AliasSet;
+use api::database::{AliasPlan, AliasedNames, CountingAlias, QuestionSelection, ReadError};
+use api_types::access::SubjectScope;
+use host::text_input::composed;
+use model::lens::AuthorStanding;
+use model::record::{Predicate, Subject};
+use model::search::SubjectPart;
+use model::{Question, Stamp};
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::Arc;
+use storage::reference::ReferenceKind;
+
+/// The aliases that one read follows. By default none.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FollowedAliases {
+    pub(crate) set: Arc<AliasSet>,
+    /// Other subjects do not exist for the read, and neither do their aliases.
+    pub(crate) within: SubjectScope,
+    /// The same for subjects that do not begin with this.
+    pub(crate) below: Option<Subject>,
+}
+
+/// The rows of a list of subjects: one for each thing, whatever its names.
+#[derive(Debug)]
+pub(crate) struct SubjectRows {
+    pub(crate) aliases: FollowedAliases,
+    /// The subjects of the list; empty for all.
+    listed: Vec<SubjectPart>,
+    known: BTreeMap<Subject, Arc<[Subject]>>,
+}
+
+/// Whether what is asked for may lie under another name, too.
+pub(crate) fn has_other_names(selection: &QuestionSelection) -> bool {
+    selection.follow_aliases
+        || selection
+            .subject
+            .as_ref()
+            .is_some_and(|subject| composed_name(subject).is_some())
+}
+
+/// The subject with its letters composed, as commands sign it, if it is another one then.
+pub(crate) fn composed_name(subject: &Subject) -> Option<Subject> {
+    let composed = Some(subject.as_str())
+        .filter(|name| !name.is_ascii())
+        .map(composed)?;
+    Subject::new(composed)
+        .ok()
+        .filter(|composed| composed != subject)
+}
+
+impl FollowedAliases {
+    /// No aliases, for a reader of these subjects.
+    pub(crate) fn none(within: &SubjectScope) -> Self {
+        Self {
+            within: within.clone(),
+            ..Self::default()
+        }
+    }
+
+    /// The stamp of the last record that may have changed them.
+    pub(crate) fn changed_at(&self) -> Stamp {
+        self.set.changed_at
+    }
+
+    /// A subject and its other names, the composed one included.
+    pub(crate) fn subjects(&self, subject: &Subject) -> Vec<Subject> {
+        let composed = composed_name(subject).filter(|name| self.sees(name));
+        let spellings = Vec::from_iter([subject.clone()].into_iter().chain(composed));
+        let names = (self.set.subjects).names(&spellings, &|name| self.sees(name));
+        names.unwrap_or(spellings)
+    }
+
+    /// The names of a predicate, the preferred one first.
+    pub(crate) fn predicates<'a>(&'a self, predicate: &'a Predicate) -> &'a [Predicate] {
+        let names = self.set.predicates.get(predicate);
+        names.map_or(std::slice::from_ref(predicate), |names| names)
+    }
+
+    /// The preferred name of a predicate.
+    pub(crate) fn preferred<'a>(&'a self, predicate: &'a Predicate) -> &'a Predicate {
+        self.predicates(predicate).first().unwrap_or(predicate)
+    }
+
+    /// The predicates that have an alias.
+    pub(crate) fn aliased_predicates(&self) -> impl Iterator<Item = &Predicate> {
+        self.set.predicates.keys()
+    }
+
+    /// The subjects of a part that have an alias, ascending from `first`.
+    pub(crate) fn aliased_subjects(
+        &self,
+        part: Option<&SubjectPart>,
+        first: Option<&Subject>,
+        max: usize,
+    ) -> Vec<Subject> {
+        let start = part.map(|(SubjectPart::One(start) | SubjectPart::Beginning(start))| start);
+        let is_in_part = |name: &Subject| part.is_none_or(|part| part.contains(name));
+        let is_seen = |name: &Subject| self.sees(name);
+        let names = (self.set.subjects).linked(first.max(start), is_in_part, &is_seen);
+        names.take(max).cloned().collect()
+    }
+
+    /// Whether an alias can change an answer on a part of all subjects, or on all, with this
+    /// predicate or with any.
+    pub(crate) fn concern(&self, part: Option<&SubjectPart>, only: Option<&Predicate>) -> bool {
+        let predicates = &self.set.predicates;
+        only.map_or(!predicates.is_empty(), |only| predicates.contains_key(only))
+            || !self.aliased_subjects(part, None, 1).is_empty()
+    }
+
+    /// A question under each of its names, itself among them.
+    pub(crate) fn questions(&self, question: &Question) -> Vec<Question> {
+        let subjects = match self.is_aliased(&question.subject) {
+            true => self.subjects(&question.subject),
+            false => vec![question.subject.clone()],
+        };
+        let of_subject = |subject: Subject| {
+            let predicates = self.predicates(&question.predicate).iter().cloned();
+            predicates.map(move |predicate| Question {
+                subject: subject.clone(),
+                predicate,
+            })
+        };
+        subjects.into_iter().flat_map(of_subject).collect()
+    }
+
+    /// The subject and the predicate of a question, as far as they have too many names to follow.
+    pub(crate) fn unfollowed(&self, question: &Question) -> impl Iterator<Item = String> {
+        let Question { subject, predicate } = question;
+        let names = || {
+            let subject = std::slice::from_ref(subject);
+            self.set.subjects.names(subject, &|name| self.sees(name))
+        };
+        let is_alone = |names: &Arc<[Predicate]>| names.len() == 1;
+        let of_predicate = self.set.predicates.get(predicate).is_some_and(is_alone);
+        let of_subject = self.is_aliased(subject) && names().is_none();
+        let subject = of_subject.then(|| subject.to_string());
+        (subject.into_iter()).chain(of_predicate.then(|| predicate.to_string()))
+    }
+
+    /// The rows of a list of these subjects, or of all if there are none.
+    pub(crate) fn rows(&self, listed: Vec<SubjectPart>) -> SubjectRows {
+        SubjectRows {
+            aliases: self.clone(),
+            listed,
+            known: BTreeMap::new(),
+        }
+    }
+
+    /// Whether a subject exists for the read.
+    pub(crate) fn sees(&self, subject: &Subject) -> bool {
+        let is_below = |prefix: &Subject| subject.as_str().starts_with(prefix.as_str());
+        self.within.contains(subject) && self.below.as_ref().is_none_or(is_below)
+    }
+
+    fn is_aliased(&self, subject: &Subject) -> bool {
+        (self.set.subjects).is_linked(subject, &|name| self.sees(name))
+    }
+}
+
+impl SubjectRows {
+    /// The names of the row that holds the claims on a subject, the shown one first; empty if no
+    /// row does.
+    pub(crate) fn of(&mut self, subject: &Subject) -> Arc<[Subject]> {
+        if !self.aliases.sees(subject) {
+            return Arc::default();
+        }
+        if !self.aliases.is_aliased(subject) {
+            let alone = self.lists(subject).then(|| subject.clone());
+            return alone.into_iter().collect();
+        }
+        if !self.known.contains_key(subject) {
+            let graph = &self.aliases.set.subjects;
+            let is_seen = |name: &Subject| self.aliases.sees(name);
+            let rows = graph.rows(subject, &is_seen, &|name| self.lists(name));
+            self.known.extend(rows);
+        }
+        self.known.get(subject).cloned().unwrap_or_default()
+    }
+
+    /// The question under which the list shows the claims on this one, if it does. A predicate
+    /// that is `asked` for keeps its name.
+    pub(crate) fn shown(
+        &mut self,
+        question: &Question,
+        asked: Option<&Predicate>,
+    ) -> Option<Question> {
+        let subject = self.of(&question.subject).first()?.clone();
+        let predicate = asked.unwrap_or_else(|| self.aliases.preferred(&question.predicate));
+        Some(Question {
+            subject,
+            predicate: predicate.clone(),
+        })
+    }
+
+    /// Whether a subject is one of the list.
+    pub(crate) fn lists(&self, subject: &Subject) -> bool {
+        self.listed.is_empty() || self.listed.iter().any(|part| part.contains(subject))
+    }
+}

@@ -1,0 +1,241 @@
+//! Reads all aliases that count as of a time, from this node's copy of the global home.
+//!
+//! The result is kept until an alias, a retraction or an opaque record arrives there.
+
+use crate::read::curation::aliases::graph::{AliasReach, NameGraph};
+use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
+use crate::read::error::to_client_error;
+use api::database::{AliasedNames, ReadError};
+use host::lock;
+use model::lens::AuthorStanding;
+use model::record::{OpaqueKind as _, Predicate, PredicateAlias, Subject};
+use model::{AgentId, RecordId, Stamp, SubjectPrefix};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{Arc, Mutex};
+use storage::log::ArchiveKind;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{self, GlobalMark, IdLookup, PostedRecords, StoreReader};
+use storage::stored::StoredRecord;
+
+/// The most aliases that count, of subjects and of predicates each. With more, whatever follows
+/// aliases is refused.
+const ALIASES_MAX: usize = 250_000;
+/// How many sets are kept: that of now, and those of earlier times that clients page through.
+const SETS_KEPT_MAX: usize = 4;
+pub(crate) const PREDICATE_ALIASES: ReferenceAnchor =
+    ReferenceAnchor::list(PredicateAlias::LIST.unwrap());
+
+/// The aliases that count at one time. By default none.
+#[derive(Debug, Default)]
+pub(crate) struct AliasSet {
+    pub(crate) by_id: BTreeMap<RecordId, AliasedNames>,
+    pub(crate) subjects: NameGraph<Subject>,
+    /// For each predicate with an alias all its names, the preferred one first.
+    pub(crate) predicates: BTreeMap<Predicate, Arc<[Predicate]>>,
+    /// The stamp of the last record that may have changed it.
+    pub(crate) changed_at: Stamp,
+}
+
+/// The time of a set, and whose aliases count in it.
+type AliasSetKey = (Stamp, Arc<AuthorStanding>);
+
+/// The sets that were asked for last.
+#[derive(Debug, Default)]
+pub(crate) struct AliasCache(Mutex<KeptAliases>);
+
+#[derive(Debug, Default)]
+struct KeptAliases {
+    mark: GlobalMark,
+    /// No record with a later stamp changes a set.
+    settled_at: Stamp,
+    /// By time and standing, the last used first.
+    sets: VecDeque<(AliasSetKey, Arc<AliasSet>)>,
+}
+
+impl AliasCache {
+    /// The aliases that count as of a time. Callers wait while another one reads them.
+    pub(crate) fn get(
+        &self,
+        reader: &StoreReader,
+        standing: Arc<AuthorStanding>,
+        as_of: Stamp,
+    ) -> Result<Arc<AliasSet>, ReadError> {
+        if has_none(reader, &standing).map_err(|error| to_client_error(&error))? {
+            return Ok(Arc::default());
+        }
+        let mut kept = lock(&self.0);
+        kept.catch_up(reader)
+            .map_err(|error| to_client_error(&error))?;
+        let key = (as_of.min(kept.settled_at), standing);
+        let place = kept.sets.iter().position(|(known, _)| *known == key);
+        let set = match place.and_then(|place| kept.sets.remove(place)) {
+            Some((_, set)) => set,
+            None => Arc::new(AliasSet::read(reader, &key.1, key.0)?),
+        };
+        kept.sets.push_front((key, Arc::clone(&set)));
+        kept.sets.truncate(SETS_KEPT_MAX);
+        Ok(set)
+    }
+}
+
+impl KeptAliases {
+    fn catch_up(&mut self, reader: &StoreReader) -> Result<(), store::ReadError> {
+        let mut changed_at = None;
+        let (mark, is_anew) = reader.follow_global(self.mark, &mut |element, kind| {
+            changed_at = changed_at.max(changes_aliases(kind).then_some(element.stamp));
+        })?;
+        self.mark = mark;
+        if is_anew || changed_at.is_some() {
+            self.settled_at = changed_at.unwrap_or(Stamp::ZERO);
+            self.sets.clear();
+        }
+        Ok(())
+    }
+}
+
+impl AliasSet {
+    /// Cost: a look at every record of the global home, and a read of each alias.
+    fn read(
+        reader: &StoreReader,
+        standing: &AuthorStanding,
+        as_of: Stamp,
+    ) -> Result<Self, ReadError> {
+        let mut set = Self::default();
+        let mut added = Ok(());
+        let visited = reader.visit_global(None, as_of, &mut |element, kind| {
+            if changes_aliases(kind) {
+                set.changed_at = element.stamp;
+            }
+            if kind == ArchiveKind::Alias && added.is_ok() {
+                added = set.add_subjects((reader, standing), &element.id, as_of);
+            }
+        });
+        visited.map_err(|error| to_client_error(&error))?;
+        added?;
+        set.add_predicates((reader, standing), as_of)?;
+        Ok(set)
+    }
+
+    /// Adds an alias of subjects, if it counts anywhere.
+    fn add_subjects(
+        &mut self,
+        (reader, standing): (&StoreReader, &AuthorStanding),
+        id: &RecordId,
+        as_of: Stamp,
+    ) -> Result<(), ReadError> {
+        let Some(alias) = whole(posted(reader, id))?.pop() else {
+            return Ok(());
+        };
+        let Some((from, to)) = subjects_of(&alias) else {
+            return Ok(());
+        };
+        let reach = reach_of((reader, standing), &alias, [&from, &to], as_of)?;
+        if reach.covers(&from) {
+            self.subjects.link(&from, &to, &reach);
+            self.by_id.insert(*id, AliasedNames::Subjects(from, to));
+        }
+        within_limit(self.by_id.len())
+    }
+
+    fn add_predicates(
+        &mut self,
+        (reader, standing): (&StoreReader, &AuthorStanding),
+        as_of: Stamp,
+    ) -> Result<(), ReadError> {
+        let said = whole(said_by(
+            (reader, standing),
+            (PREDICATE_ALIASES, ReferenceKind::Opaque),
+            &standing.curators,
+            (Stamp::ZERO, as_of),
+            ALIASES_MAX + 1,
+        ))?;
+        within_limit(said.len())?;
+        let mut graph = NameGraph::default();
+        for record in upheld(reader, said, standing, as_of)? {
+            if let Some(PredicateAlias { from, to, .. }) = record.view() {
+                graph.link(&from, &to, &AliasReach::EVERYWHERE);
+                let names = AliasedNames::Predicates(from, to);
+                self.by_id.insert(record.id(), names);
+            }
+        }
+        for name in graph.linked(None, |_| true, &|_| true) {
+            if !self.predicates.contains_key(name) {
+                let rows = graph.rows(name, &|_| true, &|_| true);
+                self.predicates.extend(rows);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Where an alias counts: it changes the answers on both its names, and that on the name that was
+/// asked for. So a curator must cover all three, to state it and to retract it.
+fn reach_of(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    alias: &StoredRecord,
+    names: [&Subject; 2],
+    as_of: Stamp,
+) -> Result<AliasReach, ReadError> {
+    let authors = alias.agents();
+    let counts = |standing: &AuthorStanding| {
+        let is_stated = standing.has_curator::<AgentId>(&authors)
+            && standing.admission.bar(&authors, alias.stamp()).is_none();
+        let withdrawn = || whole(withdrawals(reader, (alias.id(), &authors), standing, as_of));
+        Ok::<_, ReadError>(is_stated && withdrawn()?.is_empty())
+    };
+    let [from, to] = names.map(Subject::as_str);
+    let covers_both = |prefixes: &&BTreeSet<SubjectPrefix>| {
+        let covers = |name| prefixes.iter().any(|prefix| prefix.covers(name));
+        covers(from) && covers(to)
+    };
+    let mut under = BTreeMap::new();
+    let concerned = standing.prefix_curators.values().filter(covers_both);
+    for prefix in concerned.flatten() {
+        let standing = standing.on(&[from, to, prefix.as_str()]);
+        under.insert(prefix.clone(), counts(&standing)?);
+    }
+    Ok(AliasReach {
+        under,
+        elsewhere: counts(standing)?,
+    })
+}
+
+fn has_none(reader: &StoreReader, standing: &AuthorStanding) -> Result<bool, store::ReadError> {
+    let relation = ReferenceKind::Opaque;
+    Ok(reader.has_none(ReferenceKind::Alias)?
+        && !reader.may_be_referred_to(PREDICATE_ALIASES, relation, &standing.curators)?)
+}
+
+fn changes_aliases(kind: ArchiveKind) -> bool {
+    matches!(
+        kind,
+        ArchiveKind::Alias | ArchiveKind::Retraction | ArchiveKind::Opaque
+    )
+}
+
+fn posted(reader: &StoreReader, id: &RecordId) -> Result<PostedRecords, store::ReadError> {
+    let mut posted = PostedRecords::default();
+    match reader.get(id)? {
+        IdLookup::Found(record) => posted.records.push(record),
+        IdLookup::Damaged(position) => posted.damaged.push(position),
+        IdLookup::Erased(_) | IdLookup::Absent => {}
+    }
+    Ok(posted)
+}
+
+fn subjects_of(alias: &StoredRecord) -> Option<(Subject, Subject)> {
+    let pair = &alias.alias()?.body.pair;
+    let from = Subject::new(pair.from().as_str()).ok()?;
+    Some((from, Subject::new(pair.to().as_str()).ok()?))
+}
+
+fn within_limit(aliases: usize) -> Result<(), ReadError> {
+    if aliases <= ALIASES_MAX {
+        return Ok(());
+    }
+    let what = format!(
+        "curators have stated more than {ALIASES_MAX} aliases; retract some, or ask without \
+         following aliases"
+    );
+    Err(ReadError::NotReady { what })
+}

@@ -1,0 +1,308 @@
+//! Reads the statements that count on sources, epochs, agents and subjects, from this node's own
+//! copy of the global home.
+//!
+//! Statements are looked up by their author, so no number of statements by strangers can crowd them
+//! out.
+
+use crate::read::curation::incremental_cache::{IncrementalCache, IncrementalValue};
+use crate::read::curation::judgements::is_global;
+use crate::read::error::to_client_error;
+use model::lens::{AgentFindings, AuthorStanding, Millionths, StoredOutcome};
+use model::{AgentId, RecordId, Stamp};
+use std::collections::{BTreeMap, BTreeSet};
+use storage::log::LogPosition;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{PostedRecords, PostingsEnd, ReadError, StoreReader};
+use storage::stored::StoredRecord;
+
+/// With fewer outcomes than this, reading them again costs less than keeping what they come to.
+const OUTCOMES_MIN: usize = 256;
+/// The most outcomes in all that are kept; each takes some 100 bytes.
+const OUTCOMES_MAX: usize = 500_000;
+
+/// What curators found of agents, by [`ReferenceAnchor::by_agent`].
+#[derive(Debug)]
+pub(crate) struct CuratedOutcomes(IncrementalCache<ReferenceAnchor, CuratorFinding>);
+
+/// What one curator found of one agent.
+#[derive(Debug, Default)]
+struct CuratorFinding {
+    findings: AgentFindings,
+    /// From where in the log on outcomes are not taken yet.
+    from: LogPosition,
+    damaged: BTreeSet<LogPosition>,
+}
+
+impl IncrementalValue for CuratorFinding {
+    fn size(&self) -> usize {
+        self.findings.len()
+    }
+}
+
+impl Default for CuratedOutcomes {
+    fn default() -> Self {
+        Self::with(OUTCOMES_MIN)
+    }
+}
+
+impl CuratedOutcomes {
+    /// Keeps what so many outcomes and more come to.
+    pub(crate) fn with(outcomes_min: usize) -> Self {
+        Self(IncrementalCache::with(outcomes_min, OUTCOMES_MAX))
+    }
+
+    /// How far an agent is trusted as of a time, if outcomes changed it; or where one lies that
+    /// cannot be read. Cost: that of reading the outcomes that are new since it was asked last, if
+    /// there are many; else of all.
+    pub(crate) fn trust(
+        &self,
+        reader: &StoreReader,
+        agent: AgentId,
+        standing: &AuthorStanding,
+        as_of: Stamp,
+    ) -> Result<Result<Option<Millionths>, LogPosition>, ReadError> {
+        let about = ReferenceAnchor::from(&agent);
+        let mut all = AgentFindings::default();
+        if !reader.may_be_referred_to(about, ReferenceKind::Outcome, &standing.curators)? {
+            return Ok(Ok(None));
+        }
+        for curator in &standing.curators {
+            let signed = about.by_agent(curator);
+            let go_on = |found: &mut CuratorFinding, reader: &StoreReader| {
+                let mut take = |record: StoredRecord| {
+                    let outcome = record.outcome();
+                    let judgement = outcome
+                        .map(|outcome| StoredOutcome::of(record.id(), record.stamp(), outcome));
+                    judgement
+                        .into_iter()
+                        .for_each(|judgement| found.findings.take(&judgement));
+                };
+                // Of any time: an outcome that is too late does not count.
+                let visited = reader.visit_referring(
+                    signed,
+                    ReferenceKind::Outcome,
+                    found.from,
+                    Stamp::MAX,
+                    &mut take,
+                )?;
+                found.from = visited.next;
+                found.damaged.extend(visited.damaged);
+                Ok(())
+            };
+            let until = standing.admission.blocked.get(curator).copied();
+            let say = |found: &CuratorFinding| {
+                let findings = match until {
+                    Some(until) => found.findings.until(until),
+                    None => found.findings.clone(),
+                };
+                (findings, found.damaged.first().copied())
+            };
+            let (findings, damaged) = self.0.ask(
+                reader,
+                &signed,
+                (|_: &CuratorFinding| true, |_: &CuratorFinding| false),
+                go_on,
+                say,
+            )?;
+            if let Some(position) = damaged {
+                return Ok(Err(position));
+            }
+            all.join(findings);
+        }
+        Ok(Ok(all.trust(as_of)))
+    }
+}
+
+/// How many records of one signer are gone through for one that counts, where not everybody does.
+const BARRED_MAX: usize = 100;
+
+/// What `signers` say of something in this relation, if their word counts, after one stamp and up
+/// to another: of each the first `limit` records, and those of one stamp with the last. In the
+/// order of stamp and id, each once.
+pub(crate) fn said_by<'a>(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    (to, relation): (ReferenceAnchor, ReferenceKind),
+    signers: impl IntoIterator<Item = &'a AgentId> + Clone,
+    (after, as_of): (Stamp, Stamp),
+    limit: usize,
+) -> Result<PostedRecords, ReadError> {
+    let mut said = PostedRecords::default();
+    if !reader.may_be_referred_to(to, relation, signers.clone())? {
+        return Ok(said);
+    }
+    // If admission is restricted, records that count may come after barred ones.
+    let admission = &standing.admission;
+    let limit = match admission.is_open() {
+        true => limit,
+        false => limit.max(BARRED_MAX),
+    };
+    let counts = |record: &StoredRecord| admission.bar(&record.agents(), record.stamp()).is_none();
+    let mut records = BTreeMap::new();
+    for signer in signers {
+        let to = to.by_agent(signer);
+        let found =
+            reader.some_referring(to, relation, PostingsEnd::OldestAfter(after), as_of, limit)?;
+        said.damaged.extend(found.damaged);
+        records.extend(
+            found
+                .records
+                .into_iter()
+                .filter(counts)
+                .map(|record| ((record.stamp(), record.id()), record)),
+        );
+    }
+    said.records = records.into_values().collect();
+    Ok(said)
+}
+
+/// What was said, if all of it can be read: without a part of it an answer might be another one.
+pub(crate) fn whole(
+    said: Result<PostedRecords, ReadError>,
+) -> Result<Vec<StoredRecord>, api::database::ReadError> {
+    let said = said.map_err(|error| to_client_error(&error))?;
+    let Some(position) = said.damaged.first() else {
+        return Ok(said.records);
+    };
+    let what = format!(
+        "a curator's record is damaged on this node, at {position}, and is being fetched; ask \
+         another node"
+    );
+    Err(api::database::ReadError::NotReady { what })
+}
+
+/// How many retractions of one record by one agent are read.
+pub(crate) const RETRACTIONS_MAX: usize = 100;
+
+/// The retractions of a record of the global home, with these authors, that count up to `as_of`: no
+/// authorized agent has taken them back.
+pub(crate) fn withdrawals(
+    reader: &StoreReader,
+    (id, authors): (RecordId, &[AgentId]),
+    standing: &AuthorStanding,
+    as_of: Stamp,
+) -> Result<PostedRecords, ReadError> {
+    let counts = |record: &StoredRecord| is_global(record, standing);
+    retractions((reader, standing), (id, authors), as_of, &counts)
+}
+
+/// The same for any record, where `is_in_place` tells the retractions that are filed with it.
+pub(crate) fn retractions(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    (id, authors): (RecordId, &[AgentId]),
+    as_of: Stamp,
+    is_in_place: &dyn Fn(&StoredRecord) -> bool,
+) -> Result<PostedRecords, ReadError> {
+    let retractions_of = |id: RecordId, judges: &[AgentId]| {
+        let about = (ReferenceAnchor::from(&id), ReferenceKind::Retraction);
+        let judges = standing.curators.iter().chain(judges);
+        let times = (Stamp::ZERO, as_of);
+        let mut said = said_by((reader, standing), about, judges, times, RETRACTIONS_MAX)?;
+        said.records.retain(is_in_place);
+        Ok::<_, ReadError>(said)
+    };
+    let mut counting = retractions_of(id, authors)?;
+    let mut records = Vec::new();
+    for retraction in std::mem::take(&mut counting.records) {
+        let signers = retraction.agents();
+        let others = retractions_of(retraction.id(), &signers)?;
+        counting.damaged.extend(others.damaged);
+        let undoes = |other: &StoredRecord| standing.may_undo(&other.agents(), &signers, authors);
+        if !others.records.iter().any(undoes) {
+            records.push(retraction);
+        }
+    }
+    Ok(PostedRecords {
+        records,
+        ..counting
+    })
+}
+
+/// What curators said, but for what they or its authors took back up to `as_of`.
+pub(crate) fn upheld(
+    reader: &StoreReader,
+    said: Vec<StoredRecord>,
+    standing: &AuthorStanding,
+    as_of: Stamp,
+) -> Result<Vec<StoredRecord>, api::database::ReadError> {
+    let mut upheld = Vec::with_capacity(said.len());
+    for record in said {
+        let authors = record.agents();
+        let about = (record.id(), authors.as_slice());
+        if whole(withdrawals(reader, about, standing, as_of))?.is_empty() {
+            upheld.push(record);
+        }
+    }
+    Ok(upheld)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::read::curation::curated::*;
+    use crate::read::resolve::answer_cache::tests::{WALL_MS, WrittenChange, agent, open, record};
+    use model::lens::TRUST_AT_START;
+
+    /// More than a reader would ever hold in memory to find one among them.
+    const STRANGERS: usize = 10_001;
+
+    #[test]
+    fn a_statement_that_counts_is_found_among_any_number_of_others() {
+        let (mut appender, reader) = open();
+        let stranger = 0;
+        let curator = 1;
+        let judged = 2;
+        let standing = AuthorStanding {
+            curators: [agent(curator)].into(),
+            ..AuthorStanding::default()
+        };
+        let mut write = |written, numbers: std::ops::Range<usize>| {
+            for number in numbers {
+                appender
+                    .append(vec![record(written, number, &[]).unwrap()], WALL_MS)
+                    .unwrap();
+            }
+        };
+        write(
+            WrittenChange::Outcome {
+                author: stranger,
+                agent: judged,
+            },
+            0..STRANGERS,
+        );
+        let outcomes = CuratedOutcomes::default();
+        let now = || reader.last_stamp();
+        let trust = || {
+            outcomes
+                .trust(&reader, agent(judged), &standing, now())
+                .unwrap()
+                .unwrap()
+        };
+        assert_eq!(trust(), None);
+        write(
+            WrittenChange::Outcome {
+                author: curator,
+                agent: judged,
+            },
+            0..1,
+        );
+        assert!(trust().is_some_and(|trust| trust < TRUST_AT_START));
+        let about = (
+            ReferenceAnchor::from(&agent(judged)),
+            ReferenceKind::Outcome,
+        );
+        let said = said_by(
+            (&reader, &standing),
+            about,
+            &standing.curators,
+            (Stamp::ZERO, Stamp::MAX),
+            2,
+        )
+        .unwrap();
+        assert_eq!(
+            said.records
+                .iter()
+                .map(StoredRecord::agents)
+                .collect::<Vec<_>>(),
+            [[agent(curator)]]
+        );
+    }
+}

@@ -1,0 +1,180 @@
+//! Finds when the context of a question changed, for its history.
+//!
+//! It errs on one side only: it may name a time at which nothing changed.
+
+use crate::read::curation::aliases::FollowedAliases;
+use crate::read::curation::aliases::set::PREDICATE_ALIASES;
+use crate::read::curation::curated::{said_by, whole};
+use crate::read::curation::learned::ALL_RUNS;
+use crate::read::error::to_client_error;
+use api::database::ReadError;
+use model::lens::{AuthorStanding, ClaimValue, StoredClaim};
+use model::record::{PredicateAlias, Subject};
+use model::timeline::HistoryEvents;
+use model::{AgentId, Question, RecordId, Stamp};
+use std::collections::{BTreeMap, BTreeSet};
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{IdLookup, StoreReader};
+use storage::stored::StoredRecord;
+
+/// The most records of one signer on one thing that are read: no fewer than any lens reads.
+const RECORDS_MAX: usize = 500_000;
+
+/// Where the records are looked up, and up to when.
+#[derive(Clone, Copy)]
+pub(crate) struct ContextPast<'a> {
+    pub(crate) reader: &'a StoreReader,
+    pub(crate) standing: &'a AuthorStanding,
+    /// Nothing if aliases are not followed.
+    pub(crate) aliases: Option<&'a FollowedAliases>,
+    pub(crate) as_of: Stamp,
+}
+
+impl ContextPast<'_> {
+    /// When a question last gained or lost a name, if it ever did.
+    pub(crate) fn renamed_at(self, question: &Question) -> Result<Option<Stamp>, ReadError> {
+        let Some(aliases) = self.aliases else {
+            return Ok(None);
+        };
+        let names = aliases.predicates(&question.predicate);
+        let mut said = self.said(PREDICATE_ALIASES, ReferenceKind::Opaque, &[])?;
+        said.retain(|record| {
+            let alias = record.view::<PredicateAlias>();
+            alias.is_some_and(|it| names.contains(&it.from) || names.contains(&it.to))
+        });
+        let of_predicate = self.with_retractions(said)?.into_iter().max();
+        Ok(of_predicate.max(self.subject_renamed_at(&question.subject)?))
+    }
+
+    /// Adds all else that bears on these claims.
+    pub(crate) fn add(
+        self,
+        events: &mut HistoryEvents,
+        question: &Question,
+        claims: &[StoredClaim<'_>],
+    ) -> Result<(), ReadError> {
+        let mut sifting = Vec::new();
+        let names = self
+            .aliases
+            .map_or_else(|| vec![question.clone()], |it| it.questions(question));
+        for Question { subject, predicate } in &names {
+            sifting
+                .extend(self.times(ReferenceAnchor::predicate(predicate), ReferenceKind::Opaque)?);
+            let gold = ReferenceAnchor::question(subject, predicate);
+            events
+                .reweighed
+                .extend(self.times(gold, ReferenceKind::GoldStandard)?);
+        }
+        events
+            .reweighed
+            .extend(self.times(ALL_RUNS, ReferenceKind::Opaque)?);
+        let authors = claims
+            .iter()
+            .flat_map(|claim| claim.authors)
+            .map(AgentId::from);
+        for author in BTreeSet::from_iter(authors) {
+            let outcomes = self.said((&author).into(), ReferenceKind::Outcome, &[])?;
+            events
+                .reweighed
+                .extend(outcomes.iter().map(StoredRecord::stamp));
+        }
+        for value in BTreeSet::from_iter(claims.iter().map(|claim| claim.value)) {
+            if let ClaimValue::Reference(name) = value
+                && let Ok(subject) = Subject::new(name)
+            {
+                sifting.extend(self.subject_renamed_at(&subject)?);
+            }
+        }
+        let mut withdrawal = None;
+        for ((id, relation), first_named) in named_evidence(claims) {
+            let record = self.record(id)?;
+            let authors = record
+                .as_ref()
+                .map(StoredRecord::agents)
+                .unwrap_or_default();
+            sifting.extend(record.map(|it| it.stamp()).filter(|at| *at > first_named));
+            let said = self.said((&id).into(), relation, &authors)?;
+            let last = said
+                .last()
+                .filter(|_| relation == ReferenceKind::Retraction);
+            withdrawal = withdrawal.max(last.map(|last| (last.stamp(), id)));
+            sifting.extend(self.with_retractions(said)?);
+        }
+        events.since = sifting.into_iter().fold(events.since, Stamp::max);
+        events.withdrawn = withdrawal
+            .filter(|(at, _)| *at == events.since)
+            .map(|(_, id)| id);
+        Ok(())
+    }
+
+    fn subject_renamed_at(self, subject: &Subject) -> Result<Option<Stamp>, ReadError> {
+        let mut times = Vec::new();
+        for name in self.aliases.iter().flat_map(|it| it.subjects(subject)) {
+            times.extend(self.times(ReferenceAnchor::subject(&name), ReferenceKind::Alias)?);
+        }
+        Ok(times.into_iter().max())
+    }
+
+    /// When curators said something of a thing, or that was retracted, or a retraction was.
+    fn times(self, to: ReferenceAnchor, relation: ReferenceKind) -> Result<Vec<Stamp>, ReadError> {
+        self.with_retractions(self.said(to, relation, &[])?)
+    }
+
+    fn with_retractions(self, said: Vec<StoredRecord>) -> Result<Vec<Stamp>, ReadError> {
+        let retractions = |of: &StoredRecord| {
+            self.said((&of.id()).into(), ReferenceKind::Retraction, &of.agents())
+        };
+        let mut times = Vec::new();
+        for record in said {
+            times.push(record.stamp());
+            for retraction in retractions(&record)? {
+                times.push(retraction.stamp());
+                times.extend(retractions(&retraction)?.iter().map(StoredRecord::stamp));
+            }
+        }
+        Ok(times)
+    }
+
+    fn said(
+        self,
+        to: ReferenceAnchor,
+        relation: ReferenceKind,
+        authors: &[AgentId],
+    ) -> Result<Vec<StoredRecord>, ReadError> {
+        let signers = self.standing.curators.iter().chain(authors);
+        whole(said_by(
+            (self.reader, self.standing),
+            (to, relation),
+            signers,
+            (Stamp::ZERO, self.as_of),
+            RECORDS_MAX,
+        ))
+    }
+
+    fn record(self, id: RecordId) -> Result<Option<StoredRecord>, ReadError> {
+        Ok(
+            match self
+                .reader
+                .get(&id)
+                .map_err(|error| to_client_error(&error))?
+            {
+                IdLookup::Found(record) => Some(record).filter(|it| it.stamp() <= self.as_of),
+                IdLookup::Damaged(_) | IdLookup::Erased(_) | IdLookup::Absent => None,
+            },
+        )
+    }
+}
+
+/// The sources and epochs of claims, each with what ends one, and with when it was first named.
+fn named_evidence(claims: &[StoredClaim<'_>]) -> BTreeMap<(RecordId, ReferenceKind), Stamp> {
+    let mut named = BTreeMap::new();
+    for claim in claims {
+        let source = claim.source.map(|id| (id, ReferenceKind::Retraction));
+        let epoch = claim.epoch.map(|id| (id, ReferenceKind::Supersedes));
+        for key in source.into_iter().chain(epoch) {
+            let first = named.entry(key).or_insert(claim.received_at);
+            *first = claim.received_at.min(*first);
+        }
+    }
+    named
+}

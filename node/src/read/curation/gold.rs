@@ -1,0 +1,83 @@
+//! Reads the curators' gold standards on a question, and shows one as a claim.
+
+use crate::read::curation::curated::{said_by, withdrawals};
+use crate::read::error::ContextError;
+use api::database::ClaimView;
+use model::lens::{AuthorStanding, KnownGold};
+use model::record::{Assertion, Confidence, Lifecycle, Meta, SourceClass, Validity, Vector};
+use model::{Question, RecordBody, Stamp};
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{PostedRecords, StoreReader};
+use storage::stored::StoredRecord;
+
+/// The most gold standards of one curator on one question that are read.
+const GOLD_MAX: usize = 1_000;
+
+/// The gold standards on a question that stand as of a time, in the order of their acceptance.
+pub(crate) fn gold_on(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    question: &Question,
+    as_of: Stamp,
+) -> Result<Vec<KnownGold>, ContextError> {
+    if standing.curators.is_empty() {
+        return Ok(Vec::new());
+    }
+    let anchor = ReferenceAnchor::question(&question.subject, &question.predicate);
+    let said = said_by(
+        (reader, standing),
+        (anchor, ReferenceKind::GoldStandard),
+        &standing.curators,
+        (Stamp::ZERO, as_of),
+        GOLD_MAX,
+    )?;
+    let mut gold = Vec::new();
+    for record in intact(said)? {
+        let authors = record.agents();
+        let withdrawn = withdrawals(reader, (record.id(), &authors), standing, as_of)?;
+        if intact(withdrawn)?.is_empty()
+            && let Some(envelope) = record.to_envelope()
+            && let (RecordBody::GoldStandard(standard), _) = envelope.into_parts()
+        {
+            gold.push(KnownGold {
+                id: record.id(),
+                received_at: record.stamp(),
+                standard: *standard,
+            });
+        }
+    }
+    Ok(gold)
+}
+
+fn intact(said: PostedRecords) -> Result<Vec<StoredRecord>, ContextError> {
+    match said.damaged.first() {
+        Some(position) => Err(ContextError::Damaged(position.to_string())),
+        None => Ok(said.records),
+    }
+}
+
+/// A gold standard as the claim that an answer shows where nobody else states its value.
+pub(crate) fn as_claim(gold: &KnownGold) -> Option<ClaimView> {
+    let standard = gold.standard.clone();
+    Some(ClaimView {
+        id: gold.id,
+        received_at: gold.received_at,
+        likeness: None,
+        assertion: Assertion {
+            authors: standard.authors,
+            timestamp: standard.timestamp,
+            subject: standard.subject,
+            predicate: standard.predicate,
+            object: standard.object,
+            confidence: Confidence::new(1.0).ok()?,
+            source_class: SourceClass::Regulatory,
+            lifecycle: Lifecycle::Approved,
+            source_hash: None,
+            parent_hash: None,
+            epoch: None,
+            visual_hash: None,
+            vector: Vector::default(),
+            validity: Validity::default(),
+            meta: Meta::default(),
+        },
+    })
+}

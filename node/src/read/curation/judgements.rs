@@ -1,0 +1,107 @@
+//! Decides whether a vote or a retraction was made under the subject of its target.
+//!
+//! A key is checked against the subject that a record names. So a record that names another subject
+//! than its target has must not count, or any key could judge any claim.
+
+use model::lens::{AuthorStanding, LensVersion};
+use model::record::Subject;
+use model::{Home, RecordId};
+use std::collections::BTreeMap;
+use storage::stored::StoredRecord;
+
+/// Whether a vote or a retraction can count for a target on this subject. Version 4 compares only
+/// their homes.
+pub(crate) fn is_under(
+    record: &StoredRecord,
+    subject: &Subject,
+    standing: &AuthorStanding,
+) -> bool {
+    match standing.lenses.version {
+        LensVersion::V4 => record.home() == Home::of(subject),
+        LensVersion::V5 | LensVersion::V6 => subject_of(record) == Some(subject.as_str()),
+    }
+}
+
+/// Whether a retraction can count for a target in the global home.
+pub(crate) fn is_global(record: &StoredRecord, standing: &AuthorStanding) -> bool {
+    standing.lenses.version == LensVersion::V4 || record.home() == Home::GLOBAL
+}
+
+/// Of the records on a question, the votes and retractions that can count. The records may come
+/// from hints, which no owner has sifted, and from several names of a subject.
+pub(crate) fn under_their_targets<'r>(
+    records: impl Iterator<Item = &'r StoredRecord> + Clone,
+    standing: &AuthorStanding,
+) -> Vec<&'r StoredRecord> {
+    let mut judgements: Vec<_> = (records.clone())
+        .filter(|record| target_of(record).is_some())
+        .collect();
+    if standing.lenses.version > LensVersion::V4 && !judgements.is_empty() {
+        let subjects = records.map(|record| (record.id(), subject_of(record)));
+        let subjects: BTreeMap<_, _> = subjects.collect();
+        judgements.retain(|record| {
+            target_of(record).and_then(|target| subjects.get(&target)) == Some(&subject_of(record))
+        });
+    }
+    judgements
+}
+
+/// The subject that a claim, a vote or a retraction names.
+pub(crate) fn subject_of(record: &StoredRecord) -> Option<&str> {
+    let claim = || Some(record.assertion()?.body.subject.as_str());
+    let vote = || Some(record.vote()?.body.subject.as_str());
+    let retraction = || Some(record.retraction()?.body.subject.as_ref()?.as_str());
+    claim().or_else(vote).or_else(retraction)
+}
+
+fn target_of(record: &StoredRecord) -> Option<RecordId> {
+    let vote = || Some(&record.vote()?.body.target);
+    let retraction = || Some(&record.retraction()?.body.target);
+    vote().or_else(retraction).map(RecordId::from)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::read::resolve::answer_cache::tests::{WALL_MS, WrittenChange, open, record};
+    use model::lens::LensSettings;
+    use storage::store::IdLookup;
+
+    #[test]
+    fn a_judgement_under_another_subject_counts_only_by_the_rules_of_earlier_releases() {
+        let (mut appender, reader) = open();
+        let mut write = |change, number, target: &[(RecordId, usize)]| {
+            let record = record(change, number, target).unwrap();
+            let id = record.id();
+            appender.append(vec![record], WALL_MS).unwrap();
+            let IdLookup::Found(stored) = reader.get(&id).unwrap() else {
+                panic!("it was written");
+            };
+            stored
+        };
+        let claim = WrittenChange::Claim {
+            author: 0,
+            subject: 0,
+            value: 0,
+            rests: false,
+            of_epoch: false,
+            follows: false,
+        };
+        let mut records = vec![write(claim, 1, &[])];
+        let claim = records[0].id();
+        for subject in [0, 1] {
+            let vote = WrittenChange::Vote { author: 1, back: 0 };
+            let retraction = WrittenChange::Retraction { author: 0, back: 0 };
+            records.extend([vote, retraction].map(|one| write(one, 2, &[(claim, subject)])));
+        }
+        let counting = |lenses| {
+            let standing = AuthorStanding {
+                lenses,
+                ..AuthorStanding::default()
+            };
+            under_their_targets(records.iter(), &standing)
+        };
+        assert_eq!(counting(LensSettings::FOUNDED), [&records[1], &records[2]]);
+        assert_eq!(counting(LensSettings::INHERITED).len(), 4);
+    }
+}

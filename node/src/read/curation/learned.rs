@@ -1,0 +1,328 @@
+//! Finds the learned model that is in force for a subject, in this node's copy of the global home.
+//!
+//! A run counts as of a time if a curator signed it, nobody took it back, and it and all its parts
+//! were accepted by then. Of those whose prefix the subject begins with, the newest is in force.
+//!
+//! Each curator's runs and the decoded models are kept until the store reports a change under them.
+//! So a look-up reads no run and no part, however many runs there were.
+
+use crate::read::curation::curated::withdrawals;
+use crate::read::error::ContextError;
+use host::lock;
+use lru::LruCache;
+use model::learning::ReliabilityModel;
+use model::lens::{AuthorStanding, LensVersion};
+use model::record::{LearnedPart, LearnedRun, OpaqueKind as _};
+use model::{AgentId, RecordId, Stamp};
+use std::cmp::Reverse;
+use std::collections::hash_map::DefaultHasher;
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::BuildHasherDefault;
+use std::num::NonZeroUsize;
+use std::sync::{Arc, Mutex};
+use storage::log::LogPosition;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{IdLookup, ReadWatch, StoreReader};
+use storage::stored::StoredRecord;
+
+pub(crate) const ALL_RUNS: ReferenceAnchor = ReferenceAnchor::list(LearnedRun::LIST.unwrap());
+/// The most curators whose runs are kept, and the most models.
+const KEPT_MAX: NonZeroUsize = NonZeroUsize::new(1_024).expect("it is not zero");
+/// The most bytes of the kept models as they are encoded; the last one used is kept in any case.
+const MODEL_BYTES_MAX: usize = 64 << 20;
+
+/// The hasher is the same in every run, as the simulation wants it.
+type KeptValues<Key, T> = Mutex<LruCache<Key, Arc<T>, BuildHasherDefault<DefaultHasher>>>;
+
+/// What is kept from one query to the next.
+#[derive(Debug)]
+pub(crate) struct LearnedCache {
+    runs: KeptValues<AgentId, CuratorRuns>,
+    models: KeptValues<RecordId, LoadedModel>,
+    /// Held while a model is decoded, so that queries do not all decode a new one at once.
+    loading: Mutex<()>,
+}
+
+/// A run that is in force, with its model.
+#[derive(Clone, Debug)]
+pub(crate) struct RunInForce {
+    pub(crate) listed: Arc<ListedRun>,
+    pub(crate) model: Arc<ReliabilityModel>,
+}
+
+/// A run, and how it came here.
+#[derive(Debug)]
+pub(crate) struct ListedRun {
+    pub(crate) id: RecordId,
+    pub(crate) run: LearnedRun,
+    received_at: Stamp,
+}
+
+/// The look-ups for one page of answers, all as of one time. Each run is judged once.
+#[derive(Debug, Default)]
+pub(crate) struct LearnedLookup {
+    curators: Option<Vec<Arc<CuratorRuns>>>,
+    judged: BTreeMap<RecordId, Option<Arc<ReliabilityModel>>>,
+}
+
+/// Where runs are looked up, and as of when.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LearnedView<'a> {
+    pub(crate) reader: &'a StoreReader,
+    pub(crate) cache: &'a LearnedCache,
+    pub(crate) standing: &'a AuthorStanding,
+    pub(crate) as_of: Stamp,
+}
+
+/// All runs that one agent signed.
+#[derive(Debug)]
+struct CuratorRuns {
+    /// Each list ascends by [`ListedRun::rank`].
+    by_prefix: BTreeMap<String, Vec<Arc<ListedRun>>>,
+    /// The lengths of the prefixes in bytes.
+    lengths: BTreeSet<usize>,
+    watch: Arc<ReadWatch>,
+}
+
+#[derive(Debug)]
+struct LoadedModel {
+    /// With the time by which all its parts were accepted. None if one is missing, or if together
+    /// they are no model.
+    whole: Option<(Stamp, Arc<ReliabilityModel>)>,
+    bytes: usize,
+    watch: Arc<ReadWatch>,
+}
+
+impl LearnedLookup {
+    /// The run in force for a subject. Watches of the reader see whatever would change that.
+    pub(crate) fn in_force(
+        &mut self,
+        view: LearnedView<'_>,
+        subject: &str,
+    ) -> Result<Option<RunInForce>, ContextError> {
+        let curators = match &mut self.curators {
+            Some(known) => known,
+            unknown @ None => unknown.insert(view.curators()?),
+        };
+        let lists = curators.iter();
+        let lists = lists.flat_map(|runs| runs.covering(subject, view.as_of));
+        let mut lists: Vec<_> = lists.collect();
+        while let Some(listed) = take_newest(&mut lists) {
+            let model = match self.judged.get(&listed.id) {
+                Some(known) => known.clone(),
+                None => {
+                    let model = view.model_if_counts(listed)?;
+                    self.judged.insert(listed.id, model.clone());
+                    model
+                }
+            };
+            if let Some(model) = model {
+                let listed = Arc::clone(listed);
+                return Ok(Some(RunInForce { listed, model }));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Whether one and the same run is in force for all subjects that begin so, or none is.
+    pub(crate) fn is_uniform(
+        &mut self,
+        view: LearnedView<'_>,
+        prefix: &str,
+    ) -> Result<bool, ContextError> {
+        let id = |found: Option<RunInForce>| found.map(|found| found.listed.id);
+        let outer = id(self.in_force(view, prefix)?);
+        let curators = self.curators.clone().unwrap_or_default();
+        for inner in curators.iter().flat_map(|runs| runs.by_prefix.keys()) {
+            if inner.starts_with(prefix) && id(self.in_force(view, inner)?) != outer {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+impl LearnedView<'_> {
+    fn curators(self) -> Result<Vec<Arc<CuratorRuns>>, ContextError> {
+        let curators = &self.standing.curators;
+        if self.standing.lenses.version == LensVersion::V4
+            || curators.is_empty()
+            || !self
+                .reader
+                .may_be_referred_to(ALL_RUNS, ReferenceKind::Opaque, curators)?
+        {
+            return Ok(Vec::new());
+        }
+        let runs = curators.iter();
+        runs.map(|curator| self.cache.runs_of(self.reader, curator))
+            .collect()
+    }
+
+    fn model_if_counts(
+        self,
+        listed: &ListedRun,
+    ) -> Result<Option<Arc<ReliabilityModel>>, ContextError> {
+        let authors = listed.run.authors.as_slice();
+        let barred = self.standing.admission.bar(authors, listed.received_at);
+        if listed.received_at > self.as_of || barred.is_some() {
+            return Ok(None);
+        }
+        let withdrawn = withdrawals(self.reader, (listed.id, authors), self.standing, self.as_of)?;
+        if let Some(position) = withdrawn.damaged.first() {
+            return Err(ContextError::Damaged(position.to_string()));
+        }
+        if !withdrawn.records.is_empty() {
+            return Ok(None);
+        }
+        for part in &listed.run.parts {
+            self.reader.watch_record(part);
+        }
+        let whole = self.cache.model_of(self.reader, listed)?.whole.clone();
+        Ok(whole.and_then(|(since, model)| (since <= self.as_of).then_some(model)))
+    }
+}
+
+impl Default for LearnedCache {
+    fn default() -> Self {
+        Self {
+            runs: Mutex::new(LruCache::with_hasher(KEPT_MAX, BuildHasherDefault::new())),
+            models: Mutex::new(LruCache::with_hasher(KEPT_MAX, BuildHasherDefault::new())),
+            loading: Mutex::default(),
+        }
+    }
+}
+
+impl LearnedCache {
+    fn runs_of(
+        &self,
+        reader: &StoreReader,
+        curator: &AgentId,
+    ) -> Result<Arc<CuratorRuns>, ContextError> {
+        let kept = lock(&self.runs).get(curator).cloned();
+        if let Some(kept) = kept.filter(|kept| kept.watch.is_current()) {
+            return Ok(kept);
+        }
+        let runs = Arc::new(CuratorRuns::read(reader, curator)?);
+        lock(&self.runs).put(*curator, Arc::clone(&runs));
+        Ok(runs)
+    }
+
+    fn model_of(
+        &self,
+        reader: &StoreReader,
+        listed: &ListedRun,
+    ) -> Result<Arc<LoadedModel>, ContextError> {
+        let kept = || {
+            let kept = lock(&self.models).get(&listed.id).cloned();
+            kept.filter(|kept| kept.watch.is_current())
+        };
+        if let Some(kept) = kept() {
+            return Ok(kept);
+        }
+        let _turn = lock(&self.loading);
+        if let Some(kept) = kept() {
+            return Ok(kept);
+        }
+        let loaded = Arc::new(LoadedModel::read(reader, &listed.run)?);
+        let mut models = lock(&self.models);
+        models.put(listed.id, Arc::clone(&loaded));
+        let mut bytes: usize = models.iter().map(|(_, model)| model.bytes).sum();
+        while bytes > MODEL_BYTES_MAX && models.len() > 1 {
+            bytes -= models.pop_lru().map_or(0, |(_, model)| model.bytes);
+        }
+        Ok(loaded)
+    }
+}
+
+impl ListedRun {
+    /// The run that saw more is the newer one, also after an import has given both new stamps. A
+    /// run cannot have seen what came after it.
+    fn rank(&self) -> (Stamp, Stamp, Reverse<RecordId>) {
+        let seen = self.run.as_of.min(self.received_at);
+        (seen, self.received_at, Reverse(self.id))
+    }
+}
+
+impl CuratorRuns {
+    fn read(reader: &StoreReader, curator: &AgentId) -> Result<Self, ContextError> {
+        let (reader, watch) = reader.watched();
+        let mut by_prefix = BTreeMap::<String, Vec<_>>::new();
+        let mut take = |record: StoredRecord| {
+            if let Some(run) = record.view::<LearnedRun>() {
+                let list = by_prefix.entry(run.beginning().to_owned()).or_default();
+                list.push(Arc::new(ListedRun {
+                    id: record.id(),
+                    received_at: record.stamp(),
+                    run,
+                }));
+            }
+        };
+        let visited = reader.visit_referring(
+            ALL_RUNS.by_agent(curator),
+            ReferenceKind::Opaque,
+            LogPosition::START,
+            Stamp::MAX,
+            &mut take,
+        )?;
+        if let Some(position) = visited.damaged.first() {
+            return Err(ContextError::Damaged(position.to_string()));
+        }
+        for list in by_prefix.values_mut() {
+            list.sort_by_key(|listed| listed.rank());
+        }
+        Ok(Self {
+            lengths: by_prefix.keys().map(String::len).collect(),
+            by_prefix,
+            watch,
+        })
+    }
+
+    /// For each prefix that the subject begins with, the runs that may be there by `as_of`.
+    fn covering<'r>(
+        &'r self,
+        subject: &'r str,
+        as_of: Stamp,
+    ) -> impl Iterator<Item = &'r [Arc<ListedRun>]> {
+        self.lengths.iter().filter_map(move |length| {
+            let list = self.by_prefix.get(subject.get(..*length)?)?;
+            list.get(..list.partition_point(|listed| listed.rank().0 <= as_of))
+        })
+    }
+}
+
+impl LoadedModel {
+    fn read(reader: &StoreReader, run: &LearnedRun) -> Result<Self, ContextError> {
+        let (reader, watch) = reader.watched();
+        let mut loaded = Self {
+            whole: None,
+            bytes: 0,
+            watch,
+        };
+        let mut encoded = Vec::new();
+        let mut since = Stamp::ZERO;
+        for id in &run.parts {
+            let record = match reader.get(id)? {
+                IdLookup::Found(record) => record,
+                IdLookup::Damaged(position) => {
+                    return Err(ContextError::Damaged(position.to_string()));
+                }
+                IdLookup::Erased(_) | IdLookup::Absent => return Ok(loaded),
+            };
+            let Some(part) = record.view::<LearnedPart>() else {
+                return Ok(loaded);
+            };
+            encoded.extend(part.data);
+            since = since.max(record.stamp());
+        }
+        loaded.whole = ReliabilityModel::decode(&encoded).map(|model| (since, Arc::new(model)));
+        loaded.bytes = encoded.len();
+        Ok(loaded)
+    }
+}
+
+/// Takes the newest run of all these lists off its end.
+fn take_newest<'r>(lists: &mut [&'r [Arc<ListedRun>]]) -> Option<&'r Arc<ListedRun>> {
+    let lists = lists.iter_mut();
+    let newest = lists.max_by_key(|list| list.last().map(|listed| listed.rank()))?;
+    newest.split_off_last()
+}

@@ -1,0 +1,125 @@
+//! Reads curators' descriptions of predicates: their number of values, meaning, type and unit.
+
+use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
+use api::database::{DefinedPredicate, ReadError};
+use api_types::access::SubjectScope;
+use model::lens::{AuthorStanding, Cardinality, LensVersion, PredicatePolicy, clamped};
+use model::record::{OpaqueKind as _, Predicate, PredicateDefinition};
+use model::{RecordId, Stamp, SubjectPrefix, Timestamp};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{self, StoreReader};
+use storage::stored::StoredRecord;
+
+/// The most definitions by one curator that are looked at.
+const DEFINITIONS_MAX: usize = 10_000;
+const ALL_DEFINITIONS: ReferenceAnchor = ReferenceAnchor::list(PredicateDefinition::LIST.unwrap());
+
+/// How many values an author may hold of a predicate, how lenses resolve it, and its unit.
+pub(crate) type PredicateRules = (Cardinality, PredicatePolicy, String);
+
+/// The rules of a predicate as of a time: what curators said last.
+/// Rules for agents stand side by side unless a curator says otherwise.
+pub(crate) fn defined(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    predicate: &Predicate,
+    as_of: Stamp,
+) -> Result<PredicateRules, store::ReadError> {
+    let about = (ReferenceAnchor::predicate(predicate), ReferenceKind::Opaque);
+    let times = (Stamp::ZERO, as_of);
+    let said = said_by(
+        (reader, standing),
+        about,
+        &standing.curators,
+        times,
+        DEFINITIONS_MAX,
+    )?;
+    let mut newest: Option<(Rank, PredicateRules)> = None;
+    for record in &said.records {
+        let Some(definition) = record.view::<PredicateDefinition>() else {
+            continue;
+        };
+        // Earlier releases cannot read a definition with a policy.
+        if standing.lenses.version == LensVersion::V4
+            && definition.policy != PredicatePolicy::default()
+        {
+            continue;
+        }
+        let rank = rank(record, definition.timestamp);
+        let is_newest = newest.as_ref().is_none_or(|(before, _)| rank > *before);
+        if is_newest && !is_taken_back(reader, record, standing, as_of)? {
+            let unit = definition.unit.to_string();
+            newest = Some((rank, (definition.cardinality, definition.policy, unit)));
+        }
+    }
+    let undefined = || {
+        (
+            by_itself(predicate),
+            PredicatePolicy::default(),
+            String::new(),
+        )
+    };
+    Ok(newest.map_or_else(undefined, |(_, defined)| defined))
+}
+
+/// Of predicates that mean something to the product.
+fn by_itself(predicate: &Predicate) -> Cardinality {
+    match predicate.as_str() {
+        "must_use" | "forbidden" => Cardinality::Many,
+        _ => Cardinality::One,
+    }
+}
+
+/// The newer counts, then the smaller id.
+type Rank = (Timestamp, Reverse<RecordId>);
+
+fn rank(record: &StoredRecord, timestamp: Timestamp) -> Rank {
+    (clamped(timestamp, record.stamp()), Reverse(record.id()))
+}
+
+fn is_taken_back(
+    reader: &StoreReader,
+    record: &StoredRecord,
+    standing: &AuthorStanding,
+    as_of: Stamp,
+) -> Result<bool, store::ReadError> {
+    let authors = record.agents();
+    let about = (record.id(), authors.as_slice());
+    let said = withdrawals(reader, about, standing, as_of)?;
+    Ok(!said.records.is_empty())
+}
+
+/// The definitions that count now, in the order of their predicates.
+pub(crate) fn definitions(
+    reader: &StoreReader,
+    standing: &AuthorStanding,
+) -> Result<Vec<DefinedPredicate>, ReadError> {
+    let all = (ALL_DEFINITIONS, ReferenceKind::Opaque);
+    let times = (Stamp::ZERO, Stamp::MAX);
+    let said = whole(said_by(
+        (reader, standing),
+        all,
+        &standing.curators,
+        times,
+        DEFINITIONS_MAX,
+    ))?;
+    let mut newest = BTreeMap::<Predicate, (Rank, DefinedPredicate)>::new();
+    for record in upheld(reader, said, standing, Stamp::MAX)? {
+        let Some(definition) = record.view::<PredicateDefinition>() else {
+            continue;
+        };
+        let rank = rank(&record, definition.timestamp);
+        let defined = DefinedPredicate {
+            id: record.id(),
+            definition,
+        };
+        let predicate = defined.definition.predicate.clone();
+        let known = newest.get(&predicate);
+        if known.is_none_or(|(before, _)| rank > *before) {
+            newest.insert(predicate, (rank, defined));
+        }
+    }
+    Ok(newest.into_values().map(|(_, defined)| defined).collect())
+}

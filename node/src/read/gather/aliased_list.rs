@@ -1,0 +1,297 @@
+//! Pages through a list of questions in which each thing appears once, whatever its names.
+//!
+//! A stretch of the list is scanned as ever. Subjects that are shown under another name drop out of
+//! it, and those that others are shown under get the claims of all their names. So the order is
+//! that of the shown names, and a cursor needs nothing but the last question.
+
+use crate::read::curation::aliases::{FollowedAliases, SubjectRows};
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::by_name::gather_by;
+use crate::read::gather::by_name::{NamedThing, ThingRequest};
+use crate::read::gather::owners::GatheredAnswers;
+use crate::read::scan::{SCAN_BYTES_MAX, ScannedQuestion};
+use api::database::{QueryPlan, QuestionSelection, ReadError};
+use futures_util::future::try_join_all;
+use model::record::{Predicate, Subject};
+use model::search::SubjectPart;
+use model::{Question, QuestionSelector};
+use proto::{ScanRequest, ScanSelector, VoteForm};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The fewest questions of the first stretch of a page. Each further one is twice as long, since
+/// all of a stretch may be shown elsewhere.
+const STRETCH_QUESTIONS_MIN: u32 = 32;
+/// The most questions that a stretch grows to.
+const STRETCH_QUESTIONS_MAX: u32 = 2_048;
+/// The most subjects with aliases in one stretch.
+const STRETCH_ALIASES_MAX: usize = 2_048;
+/// How many things are read at once.
+const THINGS_IN_FLIGHT_MAX: usize = 8;
+/// A page ends early, with a cursor, after so many questions were scanned for it.
+const PAGE_QUESTIONS_MAX: usize = 20_000;
+/// The same for names that were read one by one.
+const PAGE_NAMES_MAX: usize = 2_048;
+
+/// One page of a list, while it is gathered.
+#[derive(Debug)]
+pub(crate) struct AliasedList {
+    rows: SubjectRows,
+    /// The subjects that this page is about, of those of the list; none for all.
+    part: Option<SubjectPart>,
+    stretch_questions: u32,
+    questions_scanned: usize,
+    names_read: usize,
+}
+
+/// What a scan of a stretch found, under the names that the claims have.
+struct ScannedStretch {
+    by_subject: BTreeMap<Subject, Vec<ScannedQuestion>>,
+    after: Option<Question>,
+    end: Option<Question>,
+    /// Whether questions can be joined as they were found. A scan by author or source finds only
+    /// some, and votes must not be counted by name.
+    is_joinable: bool,
+}
+
+impl AliasedList {
+    /// The list that is selected, if aliases can change it.
+    pub(crate) fn of(selection: &QuestionSelection, aliases: &FollowedAliases) -> Option<Self> {
+        let prefix = selection.prefix.clone().map(SubjectPart::Beginning);
+        let (listed, part) = match (&selection.part_of, &selection.subject) {
+            (None, Some(_)) => return None,
+            (None, None) => (prefix.clone(), prefix),
+            (Some(whole), subject) => (
+                whole.prefix.clone().map(SubjectPart::Beginning),
+                subject.clone().map(SubjectPart::One).or(prefix),
+            ),
+        };
+        let is_concerned = aliases.concern(part.as_ref(), selection.predicate.as_ref());
+        is_concerned.then(|| Self {
+            rows: aliases.rows(Vec::from_iter(listed)),
+            part,
+            stretch_questions: STRETCH_QUESTIONS_MIN,
+            questions_scanned: 0,
+            names_read: 0,
+        })
+    }
+
+    /// Whether the page has taken as much work as one may.
+    pub(crate) fn is_spent(&self) -> bool {
+        self.questions_scanned >= PAGE_QUESTIONS_MAX || self.names_read >= PAGE_NAMES_MAX
+    }
+
+    /// The subjects that may be shown in a stretch, and whether it had to be shortened for them.
+    fn subjects(&self, stretch: &ScannedStretch) -> (BTreeSet<Subject>, bool) {
+        let first = stretch.after.as_ref().map(|after| &after.subject);
+        let aliases = &self.rows.aliases;
+        let aliased = aliases.aliased_subjects(self.part.as_ref(), first, STRETCH_ALIASES_MAX);
+        let end = stretch.end.as_ref().map(|end| &end.subject);
+        let last =
+            (aliased.get(STRETCH_ALIASES_MAX - 1)).filter(|last| end.is_none_or(|end| *last < end));
+        let subjects = stretch.by_subject.keys().chain(&aliased).chain(first);
+        let is_due = |subject: &&Subject| {
+            self.is_in_part(subject) && last.or(end).is_none_or(|last| *subject <= last)
+        };
+        (subjects.filter(is_due).cloned().collect(), last.is_some())
+    }
+
+    /// The thing that is shown under a subject, if one is.
+    fn thing(&mut self, shown: &Subject, stretch: &ScannedStretch) -> Option<NamedThing> {
+        let names = self.rows.of(shown);
+        if names.first() != Some(shown) {
+            return None;
+        }
+        let is_scanned = |name: &&Subject| {
+            self.is_in_part(name)
+                && (stretch.after.as_ref()).is_none_or(|after| after.subject < **name)
+                && (stretch.end.as_ref()).is_none_or(|end| **name < end.subject)
+        };
+        let (scanned, mut unread): (Vec<_>, Vec<_>) = names.iter().partition(is_scanned);
+        let read = scanned
+            .iter()
+            .flat_map(|name| stretch.by_subject.get(*name));
+        let mut read: Vec<_> = read.flatten().cloned().collect();
+        let has_aliases = |found: &ScannedQuestion| {
+            let names = self.rows.aliases.predicates(&found.question.predicate);
+            names.len() > 1
+        };
+        let is_joined = names.len() > 1 || read.iter().any(has_aliases);
+        if !stretch.is_joinable && is_joined && !(read.is_empty() && unread.is_empty()) {
+            read.clear();
+            unread.extend(scanned);
+        }
+        self.names_read += unread.len();
+        Some(NamedThing {
+            shown: shown.clone(),
+            unread: unread.into_iter().cloned().collect(),
+            read,
+        })
+    }
+
+    fn is_in_part(&self, subject: &Subject) -> bool {
+        self.part.as_ref().is_none_or(|part| part.contains(subject))
+    }
+}
+
+/// The next questions of a list, each with the claims under all its names.
+pub(crate) async fn gather_list(
+    gatherer: &Arc<ClaimGatherer>,
+    list: &mut AliasedList,
+    plan: &QueryPlan,
+    scan: ScanRequest,
+) -> Result<GatheredAnswers, ReadError> {
+    let aliases = list.rows.aliases.clone();
+    let wanted = ThingRequest::of(plan, &aliases, &scan);
+    let mut all = GatheredAnswers::nothing();
+    let stretch = scan_stretch(gatherer, list, wanted, &mut all).await?;
+    let (subjects, is_shortened) = list.subjects(&stretch);
+    let mut end = match subjects.last().filter(|_| is_shortened) {
+        Some(last) => Some(somewhere_on(last)?),
+        None => stretch.end.clone(),
+    };
+    let mut subjects = subjects.iter();
+    let mut bytes = 0;
+    'subjects: while subjects.len() > 0 {
+        let mut reads = Vec::new();
+        for subject in subjects.by_ref().take(THINGS_IN_FLIGHT_MAX) {
+            if let Some(thing) = list.thing(subject, &stretch) {
+                reads.push(gather_by(gatherer, thing, wanted));
+            }
+        }
+        for gathered in try_join_all(reads).await? {
+            let united = all.count_in(gathered);
+            bytes += united.found.iter().map(ScannedQuestion::bytes).sum::<u64>();
+            all.united.found.extend(united.found);
+            if united.looked_to.is_some() {
+                end = united.looked_to;
+                break 'subjects;
+            }
+            if all.united.found.len() > scan.limit as usize || bytes > SCAN_BYTES_MAX {
+                end = all.united.found.last().map(|last| last.question.clone());
+                break 'subjects;
+            }
+        }
+    }
+    // The subject in which the stretch ends was read to its own end.
+    let last = all.united.found.last().map(|last| last.question.clone());
+    all.united.looked_to = end.and_then(|end| Some(end).max(last));
+    all.united.cut(scan.limit);
+    Ok(all)
+}
+
+/// Questions that were found in no order of names, each once and with the claims under all its
+/// names.
+pub(crate) async fn gather_again(
+    gatherer: &Arc<ClaimGatherer>,
+    list: &mut AliasedList,
+    found: Vec<ScannedQuestion>,
+    wanted: ThingRequest<'_>,
+) -> Result<GatheredAnswers, ReadError> {
+    let mut all = GatheredAnswers::nothing();
+    let mut known = BTreeSet::new();
+    for found in found {
+        let shown = list.rows.shown(&found.question, wanted.predicate);
+        let Some(shown) = shown.filter(|shown| known.insert(shown.clone())) else {
+            continue;
+        };
+        if wanted.aliases.questions(&shown).len() == 1 {
+            all.united.found.push(found);
+            continue;
+        }
+        let thing = NamedThing {
+            unread: list.rows.of(&shown.subject).to_vec(),
+            shown: shown.subject,
+            read: Vec::new(),
+        };
+        let predicate = Some(&shown.predicate);
+        let gathered = gather_by(
+            gatherer,
+            thing,
+            ThingRequest {
+                predicate,
+                ..wanted
+            },
+        );
+        let united = all.count_in(gathered.await?);
+        all.united.found.extend(united.found);
+    }
+    Ok(all)
+}
+
+/// Scans the next stretch, once for each name of the predicate that is asked for.
+async fn scan_stretch(
+    gatherer: &Arc<ClaimGatherer>,
+    list: &mut AliasedList,
+    wanted: ThingRequest<'_>,
+    heard: &mut GatheredAnswers,
+) -> Result<ScannedStretch, ReadError> {
+    let scan = wanted.scan;
+    // Two more reach the end of a list that just fills the page.
+    let limit = (scan.limit + 2).max(list.stretch_questions);
+    list.stretch_questions = (limit * 2).min(STRETCH_QUESTIONS_MAX);
+    let is_by_origin = matches!(
+        scan.selector,
+        ScanSelector::Indexed(QuestionSelector::Origin(_))
+    );
+    let scans = match wanted.predicate.filter(|_| !is_by_origin) {
+        Some(only) => (wanted.aliases.predicates(only).iter())
+            .map(|name| with_predicate(scan, name))
+            .collect(),
+        None => vec![scan.clone()],
+    };
+    let subject = match &list.part {
+        Some(SubjectPart::One(subject)) => Some(subject.clone()),
+        Some(SubjectPart::Beginning(_)) | None => None,
+    };
+    let mut stretch = ScannedStretch {
+        by_subject: BTreeMap::new(),
+        after: scan.after.clone(),
+        end: None,
+        is_joinable: !is_by_origin && scan.votes != VoteForm::Counted,
+    };
+    for scan in scans {
+        let scan = ScanRequest { limit, ..scan };
+        let gathered = Box::pin(gatherer.gather(wanted.consistency, &subject, scan)).await?;
+        let united = heard.count_in(gathered);
+        stretch.end = stretch.end.into_iter().chain(united.looked_to).min();
+        list.questions_scanned += united.found.len();
+        for found in united.found {
+            let subject = found.question.subject.clone();
+            stretch.by_subject.entry(subject).or_default().push(found);
+        }
+    }
+    Ok(stretch)
+}
+
+/// The same scan for another predicate, from the next subject on.
+fn with_predicate(scan: &ScanRequest, name: &Predicate) -> ScanRequest {
+    let mut scan = scan.clone();
+    if let ScanSelector::Indexed(
+        QuestionSelector::Predicate(predicate)
+        | QuestionSelector::Prefix {
+            predicate: Some(predicate),
+            ..
+        }
+        | QuestionSelector::Subject {
+            predicate: Some(predicate),
+            ..
+        },
+    ) = &mut scan.selector
+    {
+        *predicate = name.clone();
+    }
+    if let Some(after) = &mut scan.after {
+        after.predicate = name.clone();
+    }
+    scan
+}
+
+/// A place in the list for a page that ends with a subject: the next page looks at the rest of the
+/// subject again, and finds nothing new.
+fn somewhere_on(subject: &Subject) -> Result<Question, ReadError> {
+    Ok(Question {
+        subject: subject.clone(),
+        predicate: Predicate::new("~").or(Err(ReadError::Fault))?,
+    })
+}

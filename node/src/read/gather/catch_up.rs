@@ -1,0 +1,273 @@
+//! Has other nodes supply a node with acknowledged writes before it answers.
+//!
+//! [`cluster::replication::token`] says which node may lack some, and which suppliers are enough.
+
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::ask::AskError;
+use crate::read::gather::own_writes::OwnWrites;
+use crate::read::gather::owners::ATTEMPTS_MAX;
+use ::cluster::NodeId;
+use ::cluster::replication::token::{WriteGap, WriteToken};
+use api::database::ReadError;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use host::lock;
+use model::{Home, Stamp};
+use node_transport::rpc::CallError;
+use node_transport::traces::TraceParents;
+use proto::{HomeSet, SupplyRequest};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
+
+/// Beyond so many entries, closed gaps are forgotten, and looked at again.
+const CLOSED_GAPS_MAX: usize = 65_536;
+
+/// Up to which stamp a node has the writes of a gap, in each home.
+#[derive(Debug, Default)]
+pub(crate) struct ClosedGaps(Mutex<BTreeMap<(NodeId, WriteGap, Home), Stamp>>);
+
+/// A gap of a token, as far as it concerns one read at one node.
+#[derive(Clone, Copy, Debug)]
+struct OpenGap {
+    gap: WriteGap,
+    latest: Stamp,
+    target: NodeId,
+    homes: HomeSet,
+}
+
+/// What came of closing a gap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum GapOutcome {
+    ClosedForGood,
+    /// A later write may get an earlier stamp, and leave the client's token as it is.
+    ClosedForNow,
+    /// Its holders do not answer, and to try again soon is of no use.
+    Unknown,
+}
+
+/// The nodes that have not supplied their records, each with the reason.
+type SilentSuppliers = BTreeMap<NodeId, CallError>;
+
+impl ClaimGatherer {
+    /// Returns once `target` has this request's own writes in these homes and in the global one,
+    /// or the answer is marked. Without a gap at that node it does nothing.
+    pub(crate) async fn catch_up(&self, target: NodeId, homes: HomeSet) -> Result<(), ReadError> {
+        match self.own_writes.as_deref().zip(self.token()) {
+            Some((own, token)) if token.gaps_of(target).next().is_some() => {
+                Box::pin(self.close_gaps(own, token, target, homes)).await
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Returns once this node has every acknowledged record of the global home.
+    pub(crate) async fn catch_up_with_all(&self) -> Result<(), ReadError> {
+        self.catch_up_with_all_but(0).await
+    }
+
+    /// The same for those with more than `silent_max` copies: so many nodes need not answer.
+    pub(crate) async fn catch_up_with_all_but(&self, silent_max: usize) -> Result<(), ReadError> {
+        let began = self.node.stamp_now();
+        let homes = HomeSet::from_iter([Home::GLOBAL]);
+        for _ in 0..ATTEMPTS_MAX {
+            let epoch = self.node.epoch();
+            let request = SupplyRequest {
+                target: self.node.id.0,
+                homes,
+                after: self.replica.stable_at(&homes).unwrap_or(Stamp::ZERO),
+                until: Stamp::MAX,
+            };
+            let mut silent = self
+                .ask_suppliers(self.node.member_ids(), request, |it| it.len() <= silent_max)
+                .await;
+            silent.retain(|_, why| !is_earlier_release(why));
+            if silent.len() <= silent_max {
+                self.replica.note_global_cutoff(began);
+                return Ok(());
+            }
+            if self.node.epoch() == epoch {
+                return Err(unavailable(&silent));
+            }
+        }
+        Err(ReadError::Overloaded)
+    }
+
+    /// Begins again if the table changes meanwhile: nodes refuse calls by an older one.
+    async fn close_gaps(
+        &self,
+        own: &OwnWrites,
+        token: &WriteToken,
+        target: NodeId,
+        wanted: HomeSet,
+    ) -> Result<(), ReadError> {
+        for _ in 0..ATTEMPTS_MAX {
+            let epoch = self.node.epoch();
+            let closed = self.close_gaps_once(own, token, target, wanted).await;
+            if closed.is_ok() || self.node.epoch() == epoch {
+                return closed;
+            }
+        }
+        Err(ReadError::Overloaded)
+    }
+
+    async fn close_gaps_once(
+        &self,
+        own: &OwnWrites,
+        token: &WriteToken,
+        target: NodeId,
+        wanted: HomeSet,
+    ) -> Result<(), ReadError> {
+        let state = self.node.control_state();
+        let table = state.table().ok_or_else(|| self.node.no_cluster())?;
+        let is_read = |home: &Home| *home != Home::GLOBAL && table.reads(target, *home);
+        for (gap, latest) in token.gaps_of(target) {
+            let homes = match gap.is_global {
+                true => HomeSet::from_iter([Home::GLOBAL]),
+                false => wanted.iter().filter(is_read).collect(),
+            };
+            let mut open = OpenGap {
+                gap,
+                latest,
+                target,
+                homes,
+            };
+            self.closed_gaps.narrow(&mut open);
+            own.closed_gaps.narrow(&mut open);
+            if open.homes.is_empty() {
+                continue;
+            }
+            match self.close_gap(token, open).await? {
+                GapOutcome::ClosedForGood => self.closed_gaps.add(open),
+                GapOutcome::ClosedForNow => {}
+                GapOutcome::Unknown => own.may_be_missing.store(true, Ordering::Relaxed),
+            }
+            own.closed_gaps.add(open);
+        }
+        Ok(())
+    }
+
+    async fn close_gap(&self, token: &WriteToken, open: OpenGap) -> Result<GapOutcome, ReadError> {
+        let closed = match open.latest <= self.settled_at() {
+            true => GapOutcome::ClosedForGood,
+            false => GapOutcome::ClosedForNow,
+        };
+        // First the target alone: it takes its own hints, and tells its stable time.
+        let mut request = SupplyRequest {
+            target: open.target.0,
+            homes: open.homes,
+            after: Stamp::MAX,
+            until: Stamp::MAX,
+        };
+        request.after = match self.replica.supply_from(open.target, request).await {
+            Ok(reply) => reply.stable_at.unwrap_or(Stamp::ZERO),
+            Err(why) if is_earlier_release(&why) => Stamp::ZERO,
+            Err(why) => {
+                if let CallError::StaleEpoch { theirs } = why {
+                    self.node.refetch(theirs, Some(open.target)).await;
+                }
+                return Err(AskError::Call(why).into_read_error(open.target));
+            }
+        };
+        let mut holders = match open.gap.node {
+            Some(_) if open.latest <= request.after => return Ok(GapOutcome::ClosedForGood),
+            Some(_) => {
+                request.until = open.latest;
+                token.holders_after(request.after)
+            }
+            None => token.holders_after(Stamp::ZERO),
+        };
+        holders.remove(&open.target);
+
+        // A holder that has left the cluster either handed its records over, or lost them.
+        let former = &holders - &self.node.member_ids();
+        let down = &(&holders - &former) & &self.node.down();
+        let topology = &self.node.zones().topology;
+        let suffices = |silent: BTreeSet<NodeId>| {
+            silent.is_empty() || open.gap.survives(&(&silent | &former), topology)
+        };
+        let live = &(&holders - &former) - &down;
+        let mut silent = self
+            .ask_suppliers(live, request, |it| suffices(it | &down))
+            .await;
+        let is_down = CallError::Unreachable("it is down".to_owned());
+        silent.extend(down.iter().map(|node| (*node, is_down.clone())));
+        if suffices(silent.keys().copied().collect()) {
+            return Ok(closed);
+        }
+
+        // Clients send their tokens for ever, so only the newest writes may keep them from reading.
+        let lately = self.ago(self.node.settings.write_deadline);
+        let late_holders = token.holders_after(lately);
+        silent.retain(|node, why| late_holders.contains(node) && !is_earlier_release(why));
+        // Former members do not count here: no retry brings them back.
+        let awaited = silent.keys().copied().collect();
+        if open.latest <= lately || silent.is_empty() || open.gap.survives(&awaited, topology) {
+            return Ok(GapOutcome::Unknown);
+        }
+        Err(unavailable(&silent))
+    }
+
+    /// Asks nodes at once, until all have answered, or those that have not `are_dispensable`. Their
+    /// calls run to the end: HTTP/2 closes a connection on which many calls are cancelled.
+    async fn ask_suppliers(
+        &self,
+        nodes: BTreeSet<NodeId>,
+        request: SupplyRequest,
+        are_dispensable: impl Fn(&BTreeSet<NodeId>) -> bool,
+    ) -> SilentSuppliers {
+        let mut silent = SilentSuppliers::new();
+        let mut calls = FuturesUnordered::new();
+        for node in nodes {
+            let replica = Arc::clone(&self.replica);
+            let call = async move { (node, replica.supply_from(node, request).await) };
+            calls.push(tokio::spawn(TraceParents::current().scope(call)));
+            silent.insert(node, CallError::Deadline);
+        }
+        while !are_dispensable(&silent.keys().copied().collect())
+            && let Some(Ok((node, reply))) = calls.next().await
+        {
+            if let Err(CallError::StaleEpoch { theirs }) = reply {
+                self.node.refetch(theirs, Some(node)).await;
+            }
+            match reply {
+                Ok(_) => silent.remove(&node),
+                Err(why) => silent.insert(node, why),
+            };
+        }
+        silent
+    }
+}
+
+impl ClosedGaps {
+    /// Takes the homes out of `open` in which it is closed.
+    fn narrow(&self, open: &mut OpenGap) {
+        let closed = lock(&self.0);
+        let is_open =
+            |home: &Home| closed.get(&(open.target, open.gap, *home)) < Some(&open.latest);
+        open.homes = open.homes.iter().filter(is_open).collect();
+    }
+
+    fn add(&self, open: OpenGap) {
+        let mut closed = lock(&self.0);
+        if closed.len() > CLOSED_GAPS_MAX {
+            closed.clear();
+        }
+        let keys = open.homes.iter().map(|home| (open.target, open.gap, home));
+        closed.extend(keys.map(|key| (key, open.latest)));
+    }
+}
+
+fn is_earlier_release(why: &CallError) -> bool {
+    matches!(why, CallError::Malformed(_))
+}
+
+fn unavailable(silent: &SilentSuppliers) -> ReadError {
+    let names = silent
+        .iter()
+        .map(|(node, why)| format!("node {node} ({why})"));
+    ReadError::Unavailable {
+        who: Vec::from_iter(names).join(", "),
+        retry_after_s: 1,
+    }
+}

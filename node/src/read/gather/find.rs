@@ -1,0 +1,182 @@
+//! Asks the text indexes of a cluster: few owners that hold all homes between them, each about
+//! homes of its own.
+
+use crate::read::curation::curated::retractions;
+use crate::read::curation::judgements::is_under;
+use crate::read::error::to_search_error;
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::owners::ATTEMPTS_MAX;
+use ::cluster::NodeId;
+use ::cluster::replication::read::cover;
+use api::database::ReadError;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
+use model::lens::AuthorStanding;
+use model::record::Subject;
+use model::{Home, RecordId, Stamp};
+use node_transport::rpc::CallError;
+use proto::{FindReply, FindRequest, FindTask};
+use search::{SearchError, SearchScope};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{IdLookup, StoreReader};
+use storage::stored::StoredRecord;
+
+/// A node of an earlier release cannot go on below a rank. It is asked for so many of its best.
+const EARLIER_RELEASE_FOUND: u32 = 1_024;
+
+/// The replies that together cover the homes of a request.
+pub(crate) async fn find_everywhere(
+    gatherer: &Arc<ClaimGatherer>,
+    request: FindRequest,
+) -> Result<Vec<FindReply>, ReadError> {
+    gatherer.replica.must_answer()?;
+    if gatherer.node.is_alone() {
+        return Ok(vec![find_here(gatherer, request).await?]);
+    }
+    let mut replies = Vec::new();
+    let mut why = None;
+    let mut left: BTreeSet<Home> = request.homes.iter().collect();
+    let mut failed: BTreeSet<NodeId> = BTreeSet::new();
+    for _ in 0..ATTEMPTS_MAX {
+        let table = gatherer
+            .node
+            .table()
+            .ok_or_else(|| gatherer.node.no_cluster())?;
+        let down = gatherer.node.down();
+        let eligibility = |node: NodeId, home| {
+            let can_be_asked = !failed.contains(&node) && !down.contains(&node);
+            can_be_asked.then(|| gatherer.replica.is_eligible(node, home))
+        };
+        let covered = cover(&table, left.iter().copied(), eligibility, |node| {
+            gatherer.node.latency_us(node)
+        });
+        if let Some(home) = covered.left.first() {
+            return Err(gatherer.nobody(*home, why));
+        }
+        let asks = covered.asks.into_iter().map(|(node, homes)| {
+            let request = FindRequest {
+                homes: homes.iter().copied().collect(),
+                ..request.clone()
+            };
+            async move { (node, homes, find_at(gatherer, node, request).await) }
+        });
+        let mut asks: FuturesUnordered<_> = asks.collect();
+        while let Some((node, homes, reply)) = asks.next().await {
+            match reply {
+                Ok(mut reply) => {
+                    let is_eligible = |home: &Home| gatherer.replica.is_eligible(node, *home);
+                    reply.is_behind |= !homes.iter().all(is_eligible);
+                    left.retain(|home| !homes.contains(home));
+                    replies.push(reply);
+                }
+                Err(error) => {
+                    failed.insert(node);
+                    why = Some(error);
+                }
+            }
+        }
+        if left.is_empty() {
+            return Ok(replies);
+        }
+    }
+    Err(why.unwrap_or(ReadError::Overloaded))
+}
+
+async fn find_at(
+    gatherer: &Arc<ClaimGatherer>,
+    node: NodeId,
+    request: FindRequest,
+) -> Result<FindReply, ReadError> {
+    gatherer.catch_up(node, request.homes).await?;
+    if node == gatherer.node.id {
+        return find_here(gatherer, request).await;
+    }
+    let unavailable = |why: String| ReadError::Unavailable {
+        who: format!("the text index of node {node} ({why})"),
+        retry_after_s: 1,
+    };
+    let ask = async |request| {
+        let deadline = gatherer.node.settings.read_deadline;
+        let reply = gatherer.node.peers.find(node, request, deadline).await;
+        reply.map_err(|why: CallError| unavailable(why.to_string()))
+    };
+    let mut reply = ask(request.clone()).await?;
+    if reply.latest.is_some() {
+        return Ok(reply);
+    }
+    if request.search.near.is_some() {
+        return Err(unavailable(
+            "its release takes no vector; upgrade it".to_owned(),
+        ));
+    }
+    if let Some(below) = request.search.below {
+        let limit = EARLIER_RELEASE_FOUND;
+        reply = ask(FindRequest { limit, ..request }).await?;
+        reply.found.retain(|found| found.rank < below);
+    }
+    Ok(reply)
+}
+
+/// Finds claims in this node's own text index.
+pub(crate) async fn find_here(
+    gatherer: &ClaimGatherer,
+    request: FindRequest,
+) -> Result<FindReply, ReadError> {
+    let store = &gatherer.node.store;
+    if request.search.has_words() || request.search.near.is_none() {
+        store.text.must_have_words()?;
+    }
+    let since_ms = request.fresh_since_ms;
+    let is_behind = !store.text.catch_up(store.reader(), since_ms).await;
+    let finder = store.text.claims()?.finder;
+    let as_of = request.search.until.unwrap_or(Stamp::MAX);
+    let standing = gatherer.node.standing(as_of);
+    let found = store.read(move |reader| {
+        let scope = SearchScope {
+            homes: &|home| request.homes.contains(home),
+            is_retracted: &|id| is_retracted((reader, &standing), id, as_of) == Some(true),
+        };
+        let search = (&request.search, request.weights.as_ref());
+        let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
+        let mut reply = FindReply {
+            latest: Some(finder.latest()),
+            is_behind,
+            ..FindReply::default()
+        };
+        match &request.task {
+            FindTask::Rank => reply.found = finder.find(search, scope, limit)?,
+            FindTask::Weigh => reply.statistics = finder.statistics(search.0, scope)?,
+            FindTask::Count(field, after) => {
+                reply.counts = finder.count(search, scope, (*field, after, limit))?;
+            }
+        }
+        Ok(reply)
+    });
+    let found: Result<_, SearchError> = found.await.or(Err(ReadError::Fault))?;
+    found.map_err(|error| to_search_error(&error))
+}
+
+/// Whether a claim of this store was retracted up to a time; nothing if it cannot be read.
+fn is_retracted(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    id: &RecordId,
+    as_of: Stamp,
+) -> Option<bool> {
+    let anchor = ReferenceAnchor::from(id);
+    if !reader
+        .may_be_referred_to(anchor, ReferenceKind::Retraction, &[])
+        .ok()?
+    {
+        return Some(false);
+    }
+    let IdLookup::Found(claim) = reader.get(id).ok()? else {
+        return None;
+    };
+    let subject = Subject::new(claim.assertion()?.body.subject.as_str()).ok()?;
+    let standing = standing.on(&[subject.as_str()]);
+    let counts = |record: &StoredRecord| is_under(record, &subject, &standing);
+    let said = retractions((reader, &standing), (*id, &claim.agents()), as_of, &counts);
+    Some(!said.ok()?.records.is_empty())
+}

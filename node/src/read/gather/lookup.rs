@@ -1,0 +1,171 @@
+//! Reads by id alone: from the owners if the subject is known, else from every node.
+//!
+//! A record is reported as absent only if every node that may own it, or hold a hint of it, has
+//! answered.
+
+use crate::read::curation::judgements::subject_of;
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::ask::AskError;
+use ::cluster::NodeId;
+use api::database::{ReadError, RecordError, StoredEnvelope, VoteTarget};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use model::record::{Source, Subject};
+use model::{Home, RecordBody, RecordId, Vote};
+use node_transport::rpc::encoding;
+use node_transport::traces::TraceParents;
+use proto::FoundState;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use storage::store::IdLookup;
+
+/// What is known of an id in the cluster.
+pub(crate) enum KnownRecord {
+    Record(proto::WireRecord),
+    Erased,
+    Absent,
+    /// No node that answered has it whole, and these did not answer, or hold it damaged.
+    Unsure(Vec<String>),
+}
+
+/// The envelope of one record. `subject`, if the caller knows it, says where to look first.
+pub(crate) async fn find_record(
+    gatherer: &Arc<ClaimGatherer>,
+    id: RecordId,
+    subject: Option<Subject>,
+) -> Result<StoredEnvelope, RecordError> {
+    gatherer.node.must_be_in_a_cluster()?;
+    let home = subject.as_ref().map(Home::of);
+    let mut known = look_up(gatherer, id, home).await;
+    if matches!(known, KnownRecord::Absent) && gatherer.has_gaps() {
+        // A hint may have moved from a node that was asked late to one that was asked early.
+        known = look_up(gatherer, id, home).await;
+    }
+    match known {
+        KnownRecord::Record(record) => {
+            let stored = encoding::from_wire(&record).or(Err(ReadError::Fault))?;
+            let envelope = stored.to_envelope().ok_or(ReadError::Fault)?;
+            let target = match envelope.body().vote() {
+                Some(vote) => Some(vote_target(gatherer, vote).await),
+                None => None,
+            };
+            Ok(StoredEnvelope {
+                envelope,
+                received_at: record.stamp,
+                target,
+            })
+        }
+        KnownRecord::Erased => Err(RecordError::Erased),
+        KnownRecord::Absent => Err(RecordError::NotFound),
+        KnownRecord::Unsure(who) => Err(ReadError::Unavailable {
+            who: who.join(", "),
+            retry_after_s: 1,
+        }
+        .into()),
+    }
+}
+
+/// A source from this node's copy of the global home, which is also what lenses go by. Claims
+/// may name a source that never came, and to ask for it would be to wait for the slowest node.
+pub(crate) async fn find_source(gatherer: &ClaimGatherer, id: RecordId) -> Option<Source> {
+    let found = gatherer
+        .node
+        .store
+        .read(move |reader| reader.get(&id))
+        .await;
+    let Ok(Ok(IdLookup::Found(record))) = found else {
+        return None;
+    };
+    let envelope = record.to_envelope()?;
+    let RecordBody::Source(source) = envelope.body() else {
+        return None;
+    };
+    Some(Source::clone(source))
+}
+
+/// What is known of an id. Asks this node, then the owners of `home`, then everybody else.
+pub(crate) async fn look_up(
+    gatherer: &Arc<ClaimGatherer>,
+    id: RecordId,
+    home: Option<Home>,
+) -> KnownRecord {
+    look_up_among(gatherer, gatherer.node.member_ids(), id, home).await
+}
+
+async fn look_up_among(
+    gatherer: &Arc<ClaimGatherer>,
+    members: BTreeSet<NodeId>,
+    id: RecordId,
+    home: Option<Home>,
+) -> KnownRecord {
+    let table = gatherer.node.table();
+    let owners: BTreeSet<NodeId> = match (home, table.as_ref()) {
+        (Some(home), Some(table)) => table.holders(home).collect(),
+        (None, _) | (_, None) => BTreeSet::new(),
+    };
+    let me: BTreeSet<_> = [gatherer.node.id].into();
+    let first = &(&owners & &members) - &me;
+    let last = &(&members - &owners) - &me;
+    let mut unsure = Vec::new();
+    for nodes in [me, first, last] {
+        match ask_for(gatherer, id, nodes, &mut unsure).await {
+            KnownRecord::Absent | KnownRecord::Unsure(_) => {}
+            known @ (KnownRecord::Record(_) | KnownRecord::Erased) => return known,
+        }
+    }
+    if unsure.is_empty() {
+        KnownRecord::Absent
+    } else {
+        KnownRecord::Unsure(unsure)
+    }
+}
+
+/// Asks some nodes at once; the first that knows it counts. The other calls run to their end,
+/// and their replies are dropped: HTTP/2 closes a connection on which many calls are cancelled.
+async fn ask_for(
+    gatherer: &Arc<ClaimGatherer>,
+    id: RecordId,
+    nodes: BTreeSet<NodeId>,
+    unsure: &mut Vec<String>,
+) -> KnownRecord {
+    let ask = |node| {
+        let this = Arc::clone(gatherer);
+        let fetch = async move { this.fetch_at(node, id).await };
+        let asked = tokio::spawn(TraceParents::current().scope(fetch));
+        async move { (node, asked.await) }
+    };
+    let mut calls: FuturesUnordered<_> = nodes.into_iter().map(ask).collect();
+    while let Some((node, state)) = calls.next().await {
+        match state {
+            Ok(Ok(FoundState::Held(held))) => return KnownRecord::Record(held.record),
+            Ok(Ok(FoundState::Erased(_))) => return KnownRecord::Erased,
+            Ok(Ok(FoundState::Absent)) => {}
+            Ok(Ok(FoundState::Damaged)) => {
+                unsure.push(format!("node {node}, where the record is damaged on disk"))
+            }
+            Ok(Err(AskError::Own(error))) => unsure.push(format!("this node ({error})")),
+            Ok(Err(AskError::Call(_))) | Err(_) => unsure.push(format!("node {node}")),
+        }
+    }
+    KnownRecord::Absent
+}
+
+/// What is known of the target of a vote. A receipt waits for this, so members that left their
+/// last call unanswered are not asked.
+pub(crate) async fn vote_target(gatherer: &Arc<ClaimGatherer>, vote: &Vote) -> VoteTarget {
+    let home = Home::of(&vote.subject);
+    let mut members = gatherer.node.member_ids();
+    members.retain(|node| !gatherer.node.reachability().is_silent(*node));
+    match look_up_among(gatherer, members, vote.target, Some(home)).await {
+        KnownRecord::Record(record) if record.home != home => VoteTarget::Misrouted,
+        KnownRecord::Record(record) => {
+            let target = encoding::from_wire(&record).ok();
+            match target.as_ref().and_then(subject_of) {
+                Some(subject) if subject != vote.subject.as_str() => VoteTarget::Misrouted,
+                Some(_) | None => VoteTarget::Known,
+            }
+        }
+        KnownRecord::Erased => VoteTarget::Erased,
+        KnownRecord::Absent | KnownRecord::Unsure(_) => VoteTarget::Unknown,
+    }
+}

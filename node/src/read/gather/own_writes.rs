@@ -1,0 +1,134 @@
+//! Reads for a request with a write token: they show its writes, or say that they cannot.
+//!
+//! Such a request gets a [`ClaimGatherer`] of its own. That chooses nodes like any other, and
+//! has each of them [catch up](super::catch_up) before it is asked.
+
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::ask::AskError;
+use crate::read::gather::catch_up::ClosedGaps;
+use ::cluster::placement::homes;
+use ::cluster::replication::token::WriteToken;
+use ::cluster::{Millis, NodeId};
+use api::database::ReadError;
+use api_types::write_tokens::JoinedTokens;
+use futures_util::future::join_all;
+use model::Stamp;
+use node_transport::rpc::CallError;
+use proto::HomeSet;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// The writes that the answers to one request must show.
+#[derive(Debug)]
+pub(crate) struct OwnWrites {
+    /// `None` if they went to another cluster, such as the one from which this was restored.
+    pub(crate) token: Option<WriteToken>,
+    /// The gaps that this request has dealt with.
+    pub(crate) closed_gaps: ClosedGaps,
+    pub(crate) may_be_missing: AtomicBool,
+}
+
+impl ClaimGatherer {
+    /// The gatherer for one request with these tokens.
+    pub(crate) fn after_writes(&self, tokens: &JoinedTokens) -> Self {
+        let cluster = self.node.credentials.cluster();
+        let token = cluster.and_then(|cluster| WriteToken::from_parts(cluster, tokens.parts()));
+        let own_writes = OwnWrites {
+            may_be_missing: token.is_none().into(),
+            closed_gaps: ClosedGaps::default(),
+            token,
+        };
+        Self {
+            own_writes: Some(Arc::new(own_writes)),
+            ..self.clone()
+        }
+    }
+
+    /// Gets this node what every answer depends on: the token's table, and its global records.
+    pub(crate) async fn await_own_writes(&self) -> Result<(), ReadError> {
+        let Some(token) = self.token() else {
+            return Ok(());
+        };
+        if self.node.epoch() < token.epoch && !Box::pin(self.node.refetch(token.epoch, None)).await
+        {
+            let what = "cluster: the write token names a newer placement table than this node has";
+            return Err(ReadError::NotReady { what: what.into() });
+        }
+        self.catch_up(self.node.id, HomeSet::NONE).await
+    }
+
+    /// The same for all records that this node keeps.
+    pub(crate) async fn await_own_writes_here(&self) -> Result<(), ReadError> {
+        self.await_own_writes().await?;
+        self.catch_up(self.node.id, HomeSet::all()).await
+    }
+
+    /// Has every member catch up, for a read that chooses its nodes later. Returns those that have
+    /// not. Fails if they are all the readers of a home.
+    pub(crate) async fn catch_up_everywhere(&self) -> Result<BTreeSet<NodeId>, ReadError> {
+        let down = &self.node.down();
+        let has_gap = |node| {
+            self.token()
+                .is_some_and(|it| it.gaps_of(node).next().is_some())
+        };
+        let failure_at = |node| async move {
+            if down.contains(&node) && has_gap(node) {
+                let why = CallError::Unreachable("it is down".to_owned());
+                return Some((node, AskError::Call(why).into_read_error(node)));
+            }
+            Some((node, self.catch_up(node, HomeSet::all()).await.err()?))
+        };
+        let failures = join_all(self.node.member_ids().into_iter().map(failure_at)).await;
+        let (behind, mut errors): (BTreeSet<_>, Vec<_>) = failures.into_iter().flatten().unzip();
+        let table = self.node.table().ok_or_else(|| self.node.no_cluster())?;
+        let is_unread = |home| table.readers(home).all(|node| behind.contains(&node));
+        match errors.pop() {
+            Some(error) if homes().any(is_unread) => Err(error),
+            Some(_) | None => Ok(behind),
+        }
+    }
+
+    /// Whether an answer so far may lack one of the writes.
+    pub(crate) fn may_miss_writes(&self) -> bool {
+        (self.own_writes.as_ref()).is_some_and(|own| own.may_be_missing.load(Ordering::Relaxed))
+    }
+
+    /// Whether one of the writes is so new that a text index or a feed may not have it yet.
+    pub(crate) fn has_recent_writes(&self) -> bool {
+        self.token().is_some_and(|it| it.latest > self.settled_at())
+    }
+
+    /// Whether a node missed one of the writes.
+    pub(crate) fn has_gaps(&self) -> bool {
+        self.token().is_some_and(|it| !it.gaps.is_empty())
+    }
+
+    /// Whether a node missed one of the recent writes.
+    pub(crate) fn has_recent_gaps(&self) -> bool {
+        let mut stamps = self.token().into_iter().flat_map(|it| it.gaps.values());
+        stamps.any(|stamp| *stamp > self.settled_at())
+    }
+
+    /// `now`, or the time of the last write if its node's clock is ahead.
+    pub(crate) fn not_before_own_writes(&self, now: Stamp) -> Stamp {
+        match self.token().filter(|_| !self.node.is_alone()) {
+            Some(token) => token.latest.min(self.node.ahead_of(now)).max(now),
+            None => now,
+        }
+    }
+
+    /// No write with a stamp up to this is still to be acknowledged, whichever clock gave it.
+    pub(crate) fn settled_at(&self) -> Stamp {
+        self.ago(self.node.settings.clock_offset_max + self.node.settings.write_deadline)
+    }
+
+    pub(crate) fn ago(&self, time: Duration) -> Stamp {
+        Stamp::end_of_ms((self.node.clock.wall_ms()).saturating_sub(Millis::from(time).0))
+    }
+
+    pub(crate) fn token(&self) -> Option<&WriteToken> {
+        self.own_writes.as_ref()?.token.as_ref()
+    }
+}

@@ -1,0 +1,390 @@
+//! Gathers claims from the owners of homes: chooses the nodes to ask, and merges their answers.
+//!
+//! It carries out the decisions of [`cluster::replication::read`].
+
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::all_owners::from_all;
+use crate::read::gather::ask::{AskError, ScanAnswer};
+use crate::read::gather::merge::{AnswerReach, NodeAnswer, UnitedAnswers, unite};
+use crate::read::plan::request;
+use crate::read::scan::ScannedQuestion;
+
+use ::cluster::placement::homes;
+use ::cluster::replication::read::one::{Output, ReadOne, ReadOutcome, Settings};
+use ::cluster::replication::read::{Input, ReadReplica, cover};
+use ::cluster::timing::hedge_allowance;
+use ::cluster::{Millis, NodeId};
+use api::database::{Consistency, QueryPlan, ReadError};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use model::record::Subject;
+use model::{Home, Stamp};
+use node_transport::rpc::CallError;
+use proto::{HomeSet, ScanRequest, ValidMoments, VoteForm};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// How often a read chooses owners anew before it gives up. It does so if an owner did not answer
+/// or is not in sync, or if the table has changed.
+pub(crate) const ATTEMPTS_MAX: usize = 6;
+
+/// What was heard, and of how much weight it is.
+pub(crate) struct GatheredAnswers {
+    pub(crate) united: UnitedAnswers,
+    pub(crate) copies: u16,
+    /// How old it may be, in milliseconds: the age of the oldest cutoff behind an answer; none if
+    /// one of them has not been in sync since its start.
+    pub(crate) freshness_ms: Option<u64>,
+    /// Up to when nothing of it changes any more, if everybody knows.
+    pub(crate) stable_at: Option<Stamp>,
+}
+
+impl GatheredAnswers {
+    /// What has been heard before any node is asked.
+    pub(crate) fn nothing() -> Self {
+        Self {
+            united: UnitedAnswers::default(),
+            copies: u16::MAX,
+            freshness_ms: Some(0),
+            stable_at: Some(Stamp::MAX),
+        }
+    }
+
+    /// Makes its weight hold for `other` too, and returns what that has found.
+    pub(crate) fn count_in(&mut self, other: Self) -> UnitedAnswers {
+        self.copies = self.copies.min(other.copies);
+        self.freshness_ms = older(self.freshness_ms, other.freshness_ms);
+        self.stable_at = self.stable_at.min(other.stable_at);
+        other.united
+    }
+}
+
+impl ClaimGatherer {
+    /// What is known of the next questions, with what else the request wants of them.
+    pub(crate) async fn gather(
+        self: &Arc<Self>,
+        consistency: Consistency,
+        subject: &Option<Subject>,
+        request: ScanRequest,
+    ) -> Result<GatheredAnswers, ReadError> {
+        if self.node.is_alone() {
+            return self.from_here(request).await;
+        }
+        match (consistency, subject) {
+            (Consistency::All, subject) => {
+                from_all(self, subject.as_ref().map(Home::of), request).await
+            }
+            (Consistency::One, Some(subject)) => self.from_one(Home::of(subject), request).await,
+            (Consistency::One, None) => self.from_cover(request).await,
+        }
+    }
+
+    /// What is said on the questions of a plan, unresolved.
+    pub(crate) async fn found(
+        self: &Arc<Self>,
+        plan: &QueryPlan,
+        votes: VoteForm,
+    ) -> Result<Vec<ScannedQuestion>, ReadError> {
+        self.replica.must_answer()?;
+        let latest = self
+            .node
+            .ahead_of(self.node.store.reader().now(self.node.clock.wall_ms()));
+        let request = ScanRequest {
+            votes,
+            abridge: false,
+            agent: None,
+            valid: ValidMoments::Unknown,
+            ..request(plan, (latest, latest), None, plan.limit.get())
+        };
+        Ok(self
+            .gather(plan.consistency, &plan.selection.subject, request)
+            .await?
+            .united
+            .found)
+    }
+
+    /// From this node's own store, which holds everything.
+    pub(crate) async fn from_here(
+        self: &Arc<Self>,
+        request: ScanRequest,
+    ) -> Result<GatheredAnswers, ReadError> {
+        let stable_at = self.replica.stable_at(&HomeSet::all());
+        let scanned = self.scan_here(request).await?;
+        let united = UnitedAnswers {
+            found: scanned.found,
+            looked_to: scanned.looked_to,
+            ..UnitedAnswers::default()
+        };
+        Ok(GatheredAnswers {
+            united,
+            copies: 1,
+            freshness_ms: Some(0),
+            stable_at,
+        })
+    }
+
+    /// From one owner of one home, and the next if that one is slow.
+    pub(crate) async fn from_one(
+        self: &Arc<Self>,
+        home: Home,
+        request: ScanRequest,
+    ) -> Result<GatheredAnswers, ReadError> {
+        let request = ScanRequest {
+            homes: [home].into_iter().collect(),
+            ..request
+        };
+        let mut out = Vec::new();
+        let mut calls = FuturesUnordered::new();
+        let mut answers = BTreeMap::new();
+        let mut why = None;
+        let mut states = self.node.control_states();
+        let mut epoch = self.node.epoch();
+        let candidates = self.candidates(home);
+        let mut machine = ReadOne::start(
+            self.read_settings(deadline_factor(&request), &candidates),
+            epoch,
+            &candidates,
+            self.node.now(),
+            &mut out,
+        );
+        loop {
+            for output in std::mem::take(&mut out) {
+                match output {
+                    Output::Ask(node) => {
+                        let this = Arc::clone(self);
+                        let request = request.clone();
+                        calls.push(async move { (node, this.scan_caught_up(node, request).await) });
+                    }
+                    Output::Refetch(epoch) => drop(self.node.refetch(epoch, None).await),
+                    Output::Reply(ReadOutcome::From(candidate)) => {
+                        let answer: Option<ScanAnswer> = answers.remove(&candidate.node);
+                        let answer = answer.ok_or(ReadError::Fault)?;
+                        return Ok(self.gathered(vec![(candidate.node, answer)], &request, 1));
+                    }
+                    Output::Reply(ReadOutcome::FromNotInSync) => {
+                        let copies = u16::try_from(answers.len()).unwrap_or(u16::MAX);
+                        return Ok(self.gathered(answers.into_iter().collect(), &request, copies));
+                    }
+                    Output::Reply(ReadOutcome::Unavailable) => return Err(self.nobody(home, why)),
+                }
+            }
+            if self.node.epoch() > epoch {
+                epoch = self.node.epoch();
+                answers.clear();
+                machine.reroute(epoch, &self.candidates(home), self.node.now(), &mut out);
+                continue;
+            }
+            let input = tokio::select! {
+                biased;
+                Some((node, answer)) = calls.next() => match answer {
+                    // A record that is damaged here may be whole elsewhere: only the last owner's
+                    // answer is taken as it is.
+                    Ok(answer)
+                        if is_damaged(&answer)
+                            && self.candidates(home).len() > answers.len() + 1 =>
+                    {
+                        answers.insert(node, answer);
+                        Input::Failed(node)
+                    }
+                    Ok(answer) => {
+                        let in_sync = answer.cutoff_age_ms.is_some();
+                        answers.insert(node, answer);
+                        if in_sync { Input::Answered(node) } else { Input::NotInSync(node) }
+                    }
+                    Err(error) => {
+                        let input = input_of(node, &error);
+                        why = Some(error.into_read_error(node));
+                        input
+                    }
+                },
+                Ok(()) = states.changed() => continue,
+                () = self.node.sleep_until(machine.wake_at()) => Input::Tick,
+            };
+            machine.handle(input, self.node.now(), &mut out);
+        }
+    }
+
+    /// From few owners that hold all homes between them.
+    pub(crate) async fn from_cover(
+        self: &Arc<Self>,
+        request: ScanRequest,
+    ) -> Result<GatheredAnswers, ReadError> {
+        let mut failed = BTreeSet::new();
+        let mut answers = Vec::new();
+        // Answers of nodes that are not in sync, each with its homes: taken only for want of
+        // others.
+        let mut not_in_sync: BTreeMap<NodeId, (BTreeSet<Home>, ScanAnswer)> = BTreeMap::new();
+        let mut left: BTreeSet<Home> = homes().collect();
+        let mut taken: BTreeSet<NodeId> = BTreeSet::new();
+        let mut why = None;
+        for _ in 0..ATTEMPTS_MAX {
+            let table = self.node.table().ok_or_else(|| self.node.no_cluster())?;
+            let down = self.node.down();
+            let eligibility = |node: NodeId, home| {
+                let can_be_asked = !failed.contains(&node)
+                    && !down.contains(&node)
+                    && !not_in_sync.contains_key(&node);
+                can_be_asked.then(|| self.replica.is_eligible(node, home))
+            };
+            let covered = cover(&table, left.iter().copied(), eligibility, |node| {
+                self.node.latency_us(node)
+            });
+            for home in covered.left {
+                let Some(node) = not_in_sync
+                    .iter()
+                    .find_map(|(node, (homes, _))| homes.contains(&home).then_some(*node))
+                else {
+                    return Err(self.nobody(home, why));
+                };
+                left.remove(&home);
+                taken.insert(node);
+            }
+            let mut calls: FuturesUnordered<_> = covered
+                .asks
+                .into_iter()
+                .map(|(node, homes)| {
+                    let request = ScanRequest {
+                        homes: homes.iter().copied().collect(),
+                        ..request.clone()
+                    };
+                    let this = Arc::clone(self);
+                    async move { (node, homes, this.scan_caught_up(node, request).await) }
+                })
+                .collect();
+            while let Some((node, homes, answer)) = calls.next().await {
+                match answer {
+                    Ok(answer) if answer.cutoff_age_ms.is_none() => {
+                        drop(not_in_sync.insert(node, (homes, answer)))
+                    }
+                    Ok(answer) => {
+                        left.retain(|home| !homes.contains(home));
+                        answers.push((node, answer));
+                    }
+                    Err(AskError::Call(CallError::StaleEpoch { theirs })) => {
+                        self.node.refetch(theirs, None).await;
+                    }
+                    Err(error) => {
+                        failed.insert(node);
+                        why = Some(error.into_read_error(node));
+                    }
+                }
+            }
+            if left.is_empty() {
+                let taken = not_in_sync
+                    .into_iter()
+                    .filter(|(node, _)| taken.contains(node));
+                answers.extend(taken.map(|(node, (_, answer))| (node, answer)));
+                return Ok(self.gathered(answers, &request, 1));
+            }
+        }
+        Err(why.unwrap_or(ReadError::Overloaded))
+    }
+
+    pub(crate) fn gathered(
+        &self,
+        answers: Vec<(NodeId, ScanAnswer)>,
+        request: &ScanRequest,
+        copies: u16,
+    ) -> GatheredAnswers {
+        let stable_at = answers
+            .iter()
+            .map(|(_, answer)| answer.stable_at)
+            .min()
+            .flatten();
+        let ages: Option<Vec<_>> = answers
+            .iter()
+            .map(|(_, answer)| answer.cutoff_age_ms)
+            .collect();
+        let freshness_ms = ages.and_then(|ages| ages.into_iter().max());
+        let received = answers
+            .into_iter()
+            .map(|(node, answer)| NodeAnswer {
+                node,
+                scanned: answer.scanned,
+            })
+            .collect();
+        let table = self.node.table();
+        let readers = |home| {
+            table
+                .as_ref()
+                .map_or_else(Vec::new, |table| table.readers(home).collect())
+        };
+        let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
+        let reach = AnswerReach {
+            as_of: request.as_of,
+            stable_at,
+        };
+        GatheredAnswers {
+            united: unite(received, limit, reach, readers),
+            copies,
+            freshness_ms,
+            stable_at,
+        }
+    }
+
+    /// Who can be asked about a home, in no order.
+    pub(crate) fn candidates(&self, home: Home) -> Vec<ReadReplica> {
+        let table = self.node.table();
+        let readers = table.iter().flat_map(|table| table.readers(home));
+        let down = self.node.down();
+        let candidate = |node: NodeId| ReadReplica {
+            node,
+            is_eligible: self.replica.is_eligible(node, home) && !down.contains(&node),
+            latency_us: self.node.latency_us(node),
+        };
+        readers.map(candidate).collect()
+    }
+
+    pub(crate) fn nobody(&self, home: Home, why: Option<ReadError>) -> ReadError {
+        let who = || {
+            let owners = self
+                .candidates(home)
+                .into_iter()
+                .map(|owner| format!("node {}", owner.node));
+            owners.collect::<Vec<_>>().join(", ")
+        };
+        why.unwrap_or_else(|| ReadError::Unavailable {
+            who: who(),
+            retry_after_s: 1,
+        })
+    }
+
+    fn read_settings(&self, deadline_factor: u32, candidates: &[ReadReplica]) -> Settings {
+        let topology = &self.node.zones().topology;
+        let eligible = candidates.iter().filter(|it| it.is_eligible);
+        let nearest = eligible.map(|it| topology.distance(it.node)).min();
+        let settings = &self.node.settings;
+        Settings {
+            hedge_after: Millis::from(settings.read_hedge * deadline_factor)
+                + hedge_allowance(nearest.unwrap_or_default()),
+            owner_deadline: Millis::from(settings.owner_deadline * deadline_factor)
+                + hedge_allowance(topology.farthest()),
+            read_deadline: Millis::from(settings.read_deadline * deadline_factor),
+        }
+    }
+}
+
+/// How many times longer than usual the answer to a request is waited for.
+pub(crate) fn deadline_factor(request: &ScanRequest) -> u32 {
+    if request.is_large { 15 } else { 1 }
+}
+
+pub(crate) fn input_of(node: NodeId, error: &AskError) -> Input {
+    match error {
+        AskError::Call(CallError::StaleEpoch { theirs }) => Input::StaleEpoch(*theirs),
+        AskError::Call(_) | AskError::Own(_) => Input::Failed(node),
+    }
+}
+
+pub(crate) fn is_damaged(answer: &ScanAnswer) -> bool {
+    answer
+        .scanned
+        .found
+        .iter()
+        .any(|found| found.damaged.is_some())
+}
+
+/// The greater of two ages; unknown if one of them is.
+pub(crate) fn older(one_ms: Option<u64>, other_ms: Option<u64>) -> Option<u64> {
+    Some(one_ms?.max(other_ms?))
+}

@@ -1,0 +1,238 @@
+//! Gathers the questions of one page, under all their names, and fixes the time of its answers.
+
+use crate::read::curation::aliases::FollowedAliases;
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::aliased_list::AliasedList;
+use crate::read::gather::aliased_list::gather_again;
+use crate::read::gather::aliased_list::gather_list;
+use crate::read::gather::by_name::gather_by;
+use crate::read::gather::by_name::{NamedThing, ThingRequest};
+use crate::read::gather::owners::{GatheredAnswers, older};
+use crate::read::plan::{WantedClaims, request};
+use crate::read::scan::ScannedQuestion;
+use crate::read::scan::selection::is_answered;
+use api::database::{AnswerPage, Consistency, QueryPlan, ReadError, ValidAt};
+use model::lens::AuthorStanding;
+use model::record::{Subject, Validity};
+use model::search::SubjectPart;
+use model::{Question, Stamp};
+use proto::VoteForm;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The most scans that one page takes, each going on where the one before ended.
+const ROUNDS_MAX: usize = 64;
+/// The most bytes of claims on a page of several questions; the one that exceeds them ends it.
+const PAGE_BYTES_MAX: u64 = 4 << 20;
+
+/// How many questions are gathered to see how many periods one has.
+const SAMPLE_QUESTIONS: usize = 16;
+
+/// The records on some questions, with what is needed to resolve them.
+#[derive(Debug)]
+pub(crate) struct GatheredPage {
+    /// All that the page will say, but for its answers.
+    pub(crate) page: AnswerPage,
+    pub(crate) found: Vec<ScannedQuestion>,
+    pub(crate) aliases: FollowedAliases,
+    pub(crate) standing: Arc<AuthorStanding>,
+}
+
+/// What is said on the next questions of a plan, wherever it is.
+pub(crate) async fn gather_page(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: &QueryPlan,
+    wanted: WantedClaims,
+) -> Result<GatheredPage, ReadError> {
+    gatherer.replica.must_answer()?;
+    let now = gatherer.now();
+    // Elsewhere a record may bear a stamp that is ahead of this node's clock: every
+    // acknowledged write must be visible.
+    let latest = if gatherer.node.is_alone() {
+        now
+    } else {
+        gatherer.node.ahead_of(now)
+    };
+    let as_of = plan.as_of.map_or(latest, |as_of| as_of.min(latest));
+    let mut now = gatherer.not_before_own_writes(now);
+    let mut global_age_ms = gatherer.replica.global_age_ms();
+    if plan.consistency == Consistency::All && !gatherer.node.is_alone() {
+        // `query_fresh` has fetched the global records, whose stamps may be ahead, too.
+        now = now.max(gatherer.node.store.last_stamp().min(latest));
+        global_age_ms = Some(0);
+    }
+    // The nearest claims of today may push out what was near at that time.
+    let is_fixed = plan.selection.near.is_none() || plan.selection.subject.is_some();
+    let stable_at = gatherer.replica.global_stable_at().filter(|_| is_fixed);
+    let selection = &plan.selection;
+    let aliases = match selection.follow_aliases {
+        true => gatherer.aliases_within(&selection.within, as_of).await?,
+        false => FollowedAliases::none(&selection.within),
+    };
+    let (names, gathered) =
+        gather_questions(gatherer, plan, &aliases, (now, as_of), wanted).await?;
+    let found = gathered.united.found;
+    let mut page = AnswerPage {
+        copies_consulted: gathered.copies,
+        freshness_ms: older(gathered.freshness_ms, global_age_ms),
+        stable_at: stable_at.min(gathered.stable_at),
+        next: gathered.united.looked_to,
+        names,
+        too_many_names: (found.iter())
+            .flat_map(|found| aliases.unfollowed(&found.question))
+            .collect(),
+        ..empty_page(gatherer, as_of)
+    };
+    if plan.as_of.is_none() {
+        // As of the latest thing seen, and not before this node's own time.
+        let seen = found.iter().flat_map(|found| &found.claims);
+        let seen = seen.map(|held| held.record.stamp());
+        page.as_of = seen.fold(now.max(aliases.changed_at()), Stamp::max);
+    }
+    let standing = gatherer.node.standing(page.as_of);
+    page.lenses = standing.lenses;
+    Ok(GatheredPage {
+        page,
+        found,
+        aliases,
+        standing,
+    })
+}
+
+/// The questions of one page, and the names of its subject if other names were looked for.
+async fn gather_questions(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: &QueryPlan,
+    aliases: &FollowedAliases,
+    times: (Stamp, Stamp),
+    wanted: WantedClaims,
+) -> Result<(Vec<Subject>, GatheredAnswers), ReadError> {
+    let selection = &plan.selection;
+    let predicate = selection.predicate.as_ref();
+    let subject = (selection.subject.as_ref()).filter(|_| selection.part_of.is_none());
+    let mut names = subject.map_or_else(Vec::new, |subject| aliases.subjects(subject));
+    let joined = subject.filter(|subject| {
+        names.len() > 1 || aliases.concern(Some(&SubjectPart::One((*subject).clone())), predicate)
+    });
+    let mut list = AliasedList::of(selection, aliases);
+    // The nearest of each owner are wanted, and not the first.
+    let is_ranked = selection.is_ranked();
+    let scan = |after, limit| {
+        let mut scan = request(plan, times, after, limit);
+        scan.abridge = wanted != WantedClaims::All;
+        scan.is_large = wanted == WantedClaims::ThatCountAlone;
+        if !scan.abridge && scan.votes == VoteForm::Counted {
+            scan.votes = VoteForm::Whole;
+        }
+        scan
+    };
+    let mut all = GatheredAnswers::nothing();
+    let mut after = plan.after.clone();
+    let mut found = Vec::new();
+    for _ in 0..ROUNDS_MAX {
+        let scan = scan(after.take(), questions_left(plan, &found));
+        let gathered = match (list.as_mut().filter(|_| !is_ranked), joined) {
+            (Some(list), _) => Box::pin(gather_list(gatherer, list, plan, scan)).await?,
+            (None, Some(shown)) => {
+                let thing = NamedThing {
+                    shown: shown.clone(),
+                    unread: names.clone(),
+                    read: Vec::new(),
+                };
+                Box::pin(gather_by(
+                    gatherer,
+                    thing,
+                    ThingRequest::of(plan, aliases, &scan),
+                ))
+                .await?
+            }
+            (None, None) => {
+                gatherer
+                    .gather(plan.consistency, &selection.subject, scan)
+                    .await?
+            }
+        };
+        let united = all.count_in(gathered);
+        found.extend((united.found.into_iter()).filter(|found| is_answered(plan, found)));
+        after = united.looked_to;
+        let is_full = !is_ranked
+            && ((names.len() <= 1 && end_page(&mut found, &mut after))
+                || questions_left(plan, &found) == 0);
+        if after.is_none() || is_full || list.as_ref().is_some_and(AliasedList::is_spent) {
+            break;
+        }
+    }
+    if let Some(list) = list.as_mut().filter(|_| is_ranked) {
+        let scan = scan(None, 1);
+        let wanted = ThingRequest::of(plan, aliases, &scan);
+        let gathered = Box::pin(gather_again(gatherer, list, found, wanted)).await?;
+        found = all.count_in(gathered).found;
+    }
+    if names.len() == 1 && !selection.follow_aliases {
+        names.clear();
+    }
+    all.united.found = found;
+    all.united.looked_to = after;
+    Ok((names, all))
+}
+
+/// A page without answers.
+pub(crate) fn empty_page(gatherer: &ClaimGatherer, as_of: Stamp) -> AnswerPage {
+    AnswerPage {
+        answers: Vec::new(),
+        next: None,
+        next_period: None,
+        as_of,
+        lenses: gatherer.node.standing(as_of).lenses,
+        placement_epoch: gatherer.node.epoch().0,
+        copies_consulted: 0,
+        freshness_ms: None,
+        stable_at: None,
+        damaged: Vec::new(),
+        may_be_incomplete: false,
+        is_stale: false,
+        abridged: Vec::new(),
+        names: Vec::new(),
+        too_many_names: BTreeSet::new(),
+        relayed: None,
+    }
+}
+
+/// How many more questions are likely to fill the page.
+fn questions_left(plan: &QueryPlan, found: &[ScannedQuestion]) -> usize {
+    let limit = plan.limit.get();
+    if plan.selection.is_ranked() {
+        return limit;
+    }
+    if plan.valid_at != ValidAt::Each {
+        return limit.saturating_sub(found.len());
+    }
+    let periods = |found: &ScannedQuestion| {
+        let claims = found
+            .claims
+            .iter()
+            .filter_map(|held| held.record.assertion());
+        let beginnings = claims.map(|signed| Validity::from((&signed.body.validity).into()));
+        BTreeSet::from_iter(beginnings).len()
+    };
+    match found.iter().map(periods).sum() {
+        0 => limit.min(SAMPLE_QUESTIONS),
+        answers => (limit.saturating_sub(answers) * found.len()).div_ceil(answers),
+    }
+}
+
+/// Ends a page with the question by which it exceeds [`PAGE_BYTES_MAX`], if one does: the next page
+/// begins behind it.
+fn end_page(found: &mut Vec<ScannedQuestion>, after: &mut Option<Question>) -> bool {
+    let mut bytes = 0;
+    let full = found.iter().position(|question| {
+        bytes += question.bytes();
+        bytes > PAGE_BYTES_MAX
+    });
+    let Some(full) = full else { return false };
+    if full + 1 < found.len() {
+        found.truncate(full + 1);
+        *after = found.last().map(|last| last.question.clone());
+    }
+    true
+}

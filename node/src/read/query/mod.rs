@@ -1,0 +1,268 @@
+//! Takes a query from its plan to its answers, by a shortcut where there is one: a cached answer, or
+//! one that an owner relays.
+
+mod nearest;
+mod own_store;
+mod relayed;
+mod staleness;
+
+use crate::membership::LocalNode;
+use crate::read::curation::aliases::composed_name;
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::page::gather_page;
+use crate::read::plan::{WantedClaims, votes};
+use crate::read::resolve::answer::resolve_page;
+use crate::read::resolve::answer_cache::{AnswerCache, QuestionSize};
+use crate::replica::LocalReplica;
+use ::cluster::Millis;
+use ::cluster::timing::hedge_allowance;
+use api::database::{AnswerPage, QueryPlan, ReadError, ValidAt};
+use api_types::access::SubjectScope;
+use api_types::write_tokens::JoinedTokens;
+use model::lens::Rule;
+use model::search::SubjectPart;
+use model::{Home, Stamp};
+use own_store::{OwnAnswer, ReadBatcher};
+use proto::VoteForm;
+use std::num::NonZeroUsize;
+use std::pin::pin;
+use std::sync::Arc;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+
+/// How many questions are gathered at once where only some conflicts are wanted.
+const SIFTED_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
+/// How often that is done for one page. It may then be empty, and another one follow.
+const SIFTINGS_MAX: usize = 16;
+/// A relayed answer is late after so many times its owner's usual latency. If even the nearest
+/// owner is slow, the cause is load, and to fetch the claims as well would multiply it.
+const HEDGE_LATENCIES: u32 = 4;
+/// How many times `read.hedge_ms` that may be at most.
+const HEDGE_STRETCH_MAX: u32 = 10;
+
+/// Answers queries. Clones share their caches and limits.
+#[derive(Clone, Debug)]
+pub(crate) struct QueryCoordinator {
+    pub(crate) gatherer: Arc<ClaimGatherer>,
+    node: Arc<LocalNode>,
+    replica: Arc<LocalReplica>,
+    answers: Arc<AnswerCache>,
+    small_questions: Arc<ReadBatcher>,
+    /// Held while a large question is read by itself, so that one at a time takes so much memory.
+    large_questions: Arc<Semaphore>,
+    started: Millis,
+}
+
+impl QueryCoordinator {
+    /// With nothing cached yet.
+    pub(crate) fn new(node: Arc<LocalNode>, replica: Arc<LocalReplica>) -> Self {
+        Self {
+            gatherer: Arc::new(ClaimGatherer::new(Arc::clone(&node), Arc::clone(&replica))),
+            started: node.now(),
+            node,
+            replica,
+            answers: Arc::default(),
+            small_questions: Arc::default(),
+            large_questions: Arc::new(Semaphore::new(1)),
+        }
+    }
+
+    /// The coordinator for one request with these tokens.
+    pub(crate) fn after_writes(&self, tokens: &JoinedTokens) -> Self {
+        Self {
+            gatherer: Arc::new(self.gatherer.after_writes(tokens)),
+            ..self.clone()
+        }
+    }
+
+    /// Answers one page of a query.
+    pub(crate) async fn query(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+        if plan.selection.conflicts.is_some() {
+            return Box::pin(self.sifted(plan)).await;
+        }
+        if plan.valid_at == ValidAt::Latest && plan.selection.is_one_question() {
+            // Most questions have an answer now, and that one may be cached or relayed.
+            let now = Box::new(QueryPlan {
+                valid_at: ValidAt::AsOf,
+                ..plan.clone()
+            });
+            let page = Box::pin(self.by_any_way(&now)).await?;
+            if !page.may_lack_candidates() {
+                return Ok(page);
+            }
+        }
+        self.by_any_way(plan).await
+    }
+
+    /// Goes over questions until a page has enough with the conflicts that are wanted.
+    async fn sifted(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+        let mut page = self.by_any_way(plan).await?;
+        for _ in 1..SIFTINGS_MAX {
+            let left = NonZeroUsize::new(plan.limit.get().saturating_sub(page.answers.len()));
+            let (Some(limit), Some(_), None) = (left, &page.next, page.next_period) else {
+                break;
+            };
+            let rest = QueryPlan {
+                as_of: Some(page.as_of),
+                after: page.next.take(),
+                limit,
+                ..plan.clone()
+            };
+            page = page.and(self.by_any_way(&rest).await?);
+        }
+        Ok(page)
+    }
+
+    async fn by_any_way(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+        match plan.selection.follow_aliases {
+            true => Box::pin(self.with_aliases(plan)).await,
+            false => self.with_votes(plan).await,
+        }
+    }
+
+    async fn with_aliases(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+        self.replica.must_answer()?;
+        // Before aliases are looked up: the stable time must not cover one that comes in between.
+        let stable_at = self.replica.global_stable_at();
+        let Some(plain) = self.without_aliases(plan).await? else {
+            return self.with_votes(plan).await;
+        };
+        let page = self.with_votes(&plain).await?;
+        Ok(AnswerPage {
+            names: Vec::from_iter(plan.selection.subject.clone()),
+            stable_at: page.stable_at.min(stable_at),
+            ..page
+        })
+    }
+
+    /// The same plan without aliases, if it is about one question that has no other name. Its
+    /// answer may then be cached or relayed.
+    async fn without_aliases(&self, plan: &QueryPlan) -> Result<Option<QueryPlan>, ReadError> {
+        let selection = &plan.selection;
+        let (Some(subject), Some(predicate), None, None) = (
+            &selection.subject,
+            &selection.predicate,
+            &selection.part_of,
+            plan.as_of,
+        ) else {
+            return Ok(None);
+        };
+        let now = self.gatherer.now();
+        let aliases = (self.gatherer.aliases_within(&selection.within, Stamp::MAX)).await?;
+        let is_plain = aliases.changed_at() <= now
+            && composed_name(subject).is_none()
+            && !aliases.concern(Some(&SubjectPart::One(subject.clone())), Some(predicate));
+        Ok(is_plain.then(|| {
+            let mut plain = plan.clone();
+            plain.selection.follow_aliases = false;
+            plain.selection.within = SubjectScope::Every;
+            plain
+        }))
+    }
+
+    /// One page, read again with votes if the default lens of a question counts them.
+    async fn with_votes(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+        match self.one_page(plan).await? {
+            page if lacks_votes(plan, &page) => {}
+            page => return Ok(page),
+        }
+        let plan = Box::new(QueryPlan {
+            reads_votes: true,
+            ..plan.clone()
+        });
+        Box::pin(self.one_page(&plan)).await
+    }
+
+    async fn one_page(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+        self.replica.must_answer()?;
+        let now = self.gatherer.now();
+        if lists_all_of_an_agent(plan) {
+            match Box::pin(self.from_claims(plan.clone(), WantedClaims::All)).await {
+                Err(ReadError::TooManyClaims { .. } | ReadError::TooLarge { .. }) => {}
+                listed => return listed,
+            }
+        }
+        let page = match self.from_own_store(plan, now, QuestionSize::Any).await? {
+            OwnAnswer::Page(page) => *page,
+            OwnAnswer::None | OwnAnswer::TooLarge => Box::pin(self.from_others(plan)).await?,
+        };
+        if page.abridged.is_empty() || !plan.selection.is_one_question() {
+            return Ok(page);
+        }
+        let _turn = self.large_questions.acquire().await;
+        let wanted = WantedClaims::ThatCountAlone;
+        Box::pin(self.from_claims(plan.clone(), wanted)).await
+    }
+
+    /// Answers one page with the help of others, if there are any.
+    async fn from_others(self: &Arc<Self>, plan: &QueryPlan) -> Result<AnswerPage, ReadError> {
+        if plan.selection.is_ranked() {
+            return Box::pin(self.nearest(plan.clone())).await;
+        }
+        let ask = self.whom_to_ask_for_an_answer(plan);
+        let from_claims = || Box::pin(self.from_claims(plan.clone(), WantedClaims::ThatCount));
+        let Some(ask) = ask else {
+            return from_claims().await;
+        };
+        // The claims on the question need not be transferred, unless the other node fails or is
+        // slow to answer.
+        let hedge = self.node.settings.read_hedge;
+        let usual = self.node.peers.latency(ask.0).unwrap_or_default();
+        let hedge = (usual * HEDGE_LATENCIES).clamp(hedge, hedge * HEDGE_STRETCH_MAX);
+        let hedge = hedge.max(hedge_allowance(self.node.peers.round_trip(ask.0).distance()).into());
+        let mut answer = pin!(self.answer_of_another(ask));
+        match timeout(hedge, &mut answer).await {
+            Ok(Some(page)) => Ok(page),
+            Ok(None) => from_claims().await,
+            Err(_elapsed) => tokio::select! {
+                biased;
+                Some(page) = answer => Ok(page),
+                page = from_claims() => page,
+            },
+        }
+    }
+
+    /// The same from what is said on the questions, wherever it is.
+    async fn from_claims(
+        &self,
+        mut plan: QueryPlan,
+        wanted: WantedClaims,
+    ) -> Result<AnswerPage, ReadError> {
+        let limit = plan.limit;
+        if plan.selection.conflicts.is_some() {
+            plan.limit = limit.max(SIFTED_QUESTIONS);
+        }
+        let gathered = gather_page(&self.gatherer, &plan, wanted).await?;
+        plan.limit = limit;
+        (self.gatherer)
+            .read_store(move |reader, caches| resolve_page(gathered, &plan, reader, caches))
+            .await
+    }
+
+    /// Whether this node may answer for a home without asking anybody.
+    fn reads_by_itself(&self, home: Home) -> bool {
+        let reads = || {
+            self.node
+                .table()
+                .is_some_and(|table| table.readers(home).any(|node| node == self.node.id))
+        };
+        self.node.is_alone() || (reads() && self.replica.is_eligible(self.node.id, home))
+    }
+}
+
+/// Whether somebody wants to see all that an agent ever said on a question: to take it back, for
+/// one.
+fn lists_all_of_an_agent(plan: &QueryPlan) -> bool {
+    plan.rule() == Some(Rule::None)
+        && plan.filter.agent.is_some()
+        && plan.selection.is_one_question()
+}
+
+/// Whether the default lens of a question turned out to count votes, which were not read.
+fn lacks_votes(plan: &QueryPlan, page: &AnswerPage) -> bool {
+    let mut rules = page
+        .answers
+        .iter()
+        .map(|answer| answer.resolution.lens.rule);
+    votes(plan) == VoteForm::None && rules.any(|rule| rule == Rule::VoteAwareConsensus)
+}

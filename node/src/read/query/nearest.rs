@@ -1,0 +1,79 @@
+//! Answers similarity queries: the questions with the nearest claims come first.
+
+use crate::read::plan::WantedClaims;
+use crate::read::query::QueryCoordinator;
+use crate::read::scan::similar::FOUND_MAX;
+use api::database::{AnswerPage, ClaimFilter, QueryPlan, ReadError, ResolvedQuestion};
+
+use model::lens::Millionths;
+use std::cmp::Reverse;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+impl QueryCoordinator {
+    /// One page of the questions with claims that look like what the plan asks for.
+    pub(super) async fn nearest(
+        self: &Arc<Self>,
+        plan: QueryPlan,
+    ) -> Result<AnswerPage, ReadError> {
+        let limit = plan.limit.get();
+        let after = plan.after.clone();
+        // One more tells whether another page follows, and some may have been replaced since.
+        let few = (limit + 1) * 2;
+        // Owners know neither filters nor where a page begins.
+        let may_do = few < FOUND_MAX && after.is_none() && plan.filter == ClaimFilter::default();
+        let ask = |wanted| {
+            let all = QueryPlan {
+                after: None,
+                limit: NonZeroUsize::new(wanted).unwrap_or(NonZeroUsize::MIN),
+                ..plan.clone()
+            };
+            self.from_claims(all, WantedClaims::ThatCount)
+        };
+        let mut page = ask(if may_do { few } else { FOUND_MAX }).await?;
+        if may_do && certain(&page, few) <= limit {
+            page = ask(FOUND_MAX).await?;
+        }
+        page.answers
+            .sort_by_cached_key(|answer| (Reverse(likeness(answer)), answer.question.clone()));
+        if let Some(after) = after {
+            let place = page
+                .answers
+                .iter()
+                .position(|answer| answer.question == after);
+            page.answers.drain(..place.map_or(0, |place| place + 1));
+        }
+        let is_cut = page.answers.len() > limit;
+        page.answers.truncate(limit);
+        page.next = page
+            .answers
+            .last()
+            .filter(|_| is_cut)
+            .map(|answer| answer.question.clone());
+        Ok(page)
+    }
+}
+
+/// How many answers no other question can beat, if owners sent their `wanted` nearest. Owners go by
+/// all claims, also by those that no longer count.
+fn certain(page: &AnswerPage, wanted: usize) -> usize {
+    let answers = page.answers.iter();
+    let mut found_by: Vec<_> = answers
+        .clone()
+        .filter_map(|answer| {
+            answer
+                .claims
+                .iter()
+                .filter_map(|claim| claim.likeness)
+                .max()
+        })
+        .collect();
+    found_by.sort_unstable();
+    let unseen = found_by.into_iter().rev().take(wanted).min();
+    answers.filter(|answer| likeness(answer) >= unseen).count()
+}
+
+/// How like the nearest claim of an answer is that counts.
+fn likeness(answer: &ResolvedQuestion) -> Option<Millionths> {
+    answer.candidates().filter_map(|claim| claim.likeness).max()
+}

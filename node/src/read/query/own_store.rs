@@ -1,0 +1,148 @@
+//! Answers one question from this node's own store: from the cache, or in the read pool.
+//!
+//! Small questions that come together share one trip to the pool. A large one is then read by
+//! itself, so that they do not wait for it.
+
+use crate::read::gather::owners::older;
+use crate::read::gather::page::empty_page;
+use crate::read::plan::request;
+use crate::read::query::QueryCoordinator;
+use crate::read::resolve::answer_cache;
+use crate::read::resolve::answer_cache::{CacheableAnswer, QuestionSize};
+use api::database::{AnswerPage, QueryPlan, ReadError};
+use model::lens::AuthorStanding;
+use model::{Home, Stamp};
+use node_transport::batching::{OpenBatch, RequestBatcher};
+use std::sync::Arc;
+use storage::store::StoreReader;
+
+/// The most questions that one thread of the pool reads in a row: about a millisecond.
+const BATCH_QUESTIONS_MAX: usize = 16;
+
+/// The small questions that wait for the read pool.
+pub(super) type ReadBatcher =
+    RequestBatcher<Arc<UncachedQuestion>, ReadResult, BATCH_QUESTIONS_MAX>;
+type ReadResult = Result<CacheableAnswer, ReadError>;
+
+/// What this node's store says on a question.
+pub(super) enum OwnAnswer {
+    /// Of a question with too many claims the page says only that it is abridged.
+    Page(Box<AnswerPage>),
+    /// It is not [`QuestionSize::Small`], and only such a one was to be answered.
+    TooLarge,
+    /// The query is of another kind, or is better put to others.
+    None,
+}
+
+/// A question whose answer has to be made.
+#[derive(Debug)]
+pub(super) struct UncachedQuestion {
+    key: String,
+    plan: QueryPlan,
+    now: Stamp,
+    standing: Arc<AuthorStanding>,
+}
+
+impl QueryCoordinator {
+    /// The answer to one question that is cached, or may be, if this node reads its home by itself.
+    pub(super) async fn from_own_store(
+        self: &Arc<Self>,
+        plan: &QueryPlan,
+        now: Stamp,
+        size: QuestionSize,
+    ) -> Result<OwnAnswer, ReadError> {
+        let home = plan.selection.subject.as_ref().map(Home::of);
+        let Some(home) = home.filter(|home| self.reads_by_itself(*home)) else {
+            return Ok(OwnAnswer::None);
+        };
+        let Some(key) = answer_cache::key(plan) else {
+            return Ok(OwnAnswer::None);
+        };
+        let homes = [home].into_iter().collect();
+        if self.gatherer.catch_up(self.node.id, homes).await.is_err() {
+            return Ok(OwnAnswer::None);
+        }
+        let freshness_ms = match self.node.is_alone() {
+            true => Some(0),
+            false => older(
+                self.replica.cutoff_age_ms(&homes),
+                self.replica.global_age_ms(),
+            ),
+        };
+        // Before the standing is looked up: the stable time must not cover a ruling made in
+        // between.
+        let stable_at = (self.replica.stable_at(&homes)).min(self.replica.global_stable_at());
+        let standing = self.node.standing(now);
+        let mut page = Box::new(AnswerPage {
+            copies_consulted: 1,
+            freshness_ms,
+            stable_at,
+            ..empty_page(&self.gatherer, now)
+        });
+        let answer = match self.answers.get(&key, &standing, now) {
+            Some(cached) => CacheableAnswer::Whole(cached),
+            None => {
+                let question = Arc::new(UncachedQuestion {
+                    key,
+                    plan: plan.clone(),
+                    now,
+                    standing,
+                });
+                self.read_in_pool(question, size).await?
+            }
+        };
+        match answer {
+            CacheableAnswer::Whole(answer) => {
+                let seen = answer.claims.iter().map(|claim| claim.received_at);
+                page.as_of = seen.fold(self.gatherer.not_before_own_writes(now), Stamp::max);
+                page.answers.push(answer);
+            }
+            CacheableAnswer::Abridged(abridged) => page.abridged.push(abridged),
+            CacheableAnswer::TooLarge => return Ok(OwnAnswer::TooLarge),
+            CacheableAnswer::Nothing => return Ok(OwnAnswer::None),
+        }
+        Ok(OwnAnswer::Page(page))
+    }
+
+    async fn read_in_pool(
+        self: &Arc<Self>,
+        question: Arc<UncachedQuestion>,
+        size: QuestionSize,
+    ) -> ReadResult {
+        let serve = |batch| Arc::clone(self).read_batch(batch);
+        let read = self.small_questions.call(Arc::clone(&question), serve);
+        match read.await.or(Err(ReadError::Fault))? {
+            Ok(CacheableAnswer::TooLarge) if size == QuestionSize::Any => {
+                let this = Arc::clone(self);
+                let read = move |reader: &_| this.read_one(&question, reader, size);
+                self.node.store.read(read).await.or(Err(ReadError::Fault))?
+            }
+            read => read,
+        }
+    }
+
+    async fn read_batch(self: Arc<Self>, batch: OpenBatch<Arc<UncachedQuestion>, ReadResult>) {
+        let (questions, replies): (Vec<_>, Vec<_>) = batch.close().await.into_iter().unzip();
+        let this = Arc::clone(&self);
+        let read = self.node.store.read(move |reader| {
+            let read = |question: Arc<_>| this.read_one(&question, reader, QuestionSize::Small);
+            questions.into_iter().map(read).collect::<Vec<_>>()
+        });
+        for (answer, reply) in read.await.into_iter().flatten().zip(replies) {
+            reply.send(answer).ok(); // the client may have left
+        }
+    }
+
+    fn read_one(
+        &self,
+        question: &UncachedQuestion,
+        reader: &StoreReader,
+        size: QuestionSize,
+    ) -> ReadResult {
+        let UncachedQuestion { key, plan, now, .. } = question;
+        let request = request(plan, (*now, self.node.ahead_of(*now)), None, 1);
+        let standing = Arc::clone(&question.standing);
+        let store = (reader, &*self.gatherer.caches);
+        (self.answers).make((key, plan), (&request, *now), standing, store, size)
+    }
+}

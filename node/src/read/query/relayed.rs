@@ -1,0 +1,165 @@
+//! Relayed answers: an owner resolves a question and sends only the answer, so the claims stay on
+//! that owner.
+
+use crate::read::curation::aliases::has_other_names;
+use crate::read::gather::page::empty_page;
+use crate::read::query::QueryCoordinator;
+use crate::read::query::lacks_votes;
+use crate::read::query::own_store::OwnAnswer;
+use crate::read::resolve::answer_cache::QuestionSize;
+use ::cluster::NodeId;
+use api::database::{
+    AnswerDetail, AnswerPage, QueryPlan, QuestionSelection, ReadError, RelayedAnswer,
+};
+use futures_util::future::join_all;
+use model::lens::{LensVersion, Rule};
+use model::{Home, Question, Stamp};
+use proto::limits::{ANSWER_BYTES_MAX, ANSWER_IDS_MAX};
+use proto::{AnswerReply, AnswerRequest, Bytes, RelayOutcome, RelayedQuestion, WireAnswer};
+use serde_json::value::RawValue;
+use std::sync::Arc;
+
+impl QueryCoordinator {
+    /// Which node is best asked for the answer to a plan, and for which; `None` if it is not one
+    /// that nodes answer for each other.
+    pub(super) fn whom_to_ask_for_an_answer(
+        &self,
+        plan: &QueryPlan,
+    ) -> Option<(NodeId, RelayedQuestion)> {
+        let QuestionSelection {
+            subject: Some(subject),
+            predicate: Some(predicate),
+            ..
+        } = &plan.selection
+        else {
+            return None;
+        };
+        // While earlier releases may be in the cluster, its default is the same for all questions.
+        let settings = self.node.standing(Stamp::MAX).lenses;
+        let inherited = (settings.version == LensVersion::V4).then_some(settings.default_lens);
+        let question = Question {
+            subject: subject.clone(),
+            predicate: predicate.clone(),
+        };
+        let plain = QueryPlan {
+            limit: plan.limit,
+            detail: plan.detail,
+            ..QueryPlan::by_default(question.clone(), plan.lens)
+        };
+        // A caller that asks for constraints also needs the claims behind them.
+        if self.node.is_alone()
+            || plan.rule() == Some(Rule::Constraints)
+            || plain != *plan
+            || has_other_names(&plan.selection)
+        {
+            return None;
+        }
+        let others = self
+            .gatherer
+            .candidates(Home::of(&question.subject))
+            .into_iter()
+            .filter(|other| other.is_eligible && other.node != self.node.id);
+        let nearest = others.min_by_key(|other| (other.latency_us, other.node))?;
+        Some((
+            nearest.node,
+            RelayedQuestion {
+                question,
+                lens: plan.lens.or(inherited),
+                brief: plan.detail == AnswerDetail::Brief,
+            },
+        ))
+    }
+
+    /// The answer that another node gives its clients; nothing if it gives none.
+    pub(super) async fn answer_of_another(
+        &self,
+        (node, request): (NodeId, RelayedQuestion),
+    ) -> Option<AnswerPage> {
+        if self.gatherer.token().is_some() {
+            let homes = [Home::of(&request.question.subject)].into_iter().collect();
+            self.gatherer.catch_up(node, homes).await.ok()?;
+        }
+        let wants_brief = request.brief;
+        let answered = self
+            .node
+            .peers
+            .answer(node, request, self.node.settings.read_deadline)
+            .await?;
+        let WireAnswer {
+            text,
+            ids,
+            claims,
+            as_of,
+            cutoff_age_ms,
+            stable_at,
+            brief,
+        } = answered;
+        if brief != wants_brief {
+            return None; // it is of a release that knows no brief answers
+        }
+        let text = RawValue::from_string(String::from_utf8(text.into()).ok()?)
+            .ok()?
+            .into();
+        let relayed = Some(RelayedAnswer { text, ids, claims });
+        Some(AnswerPage {
+            relayed,
+            copies_consulted: 1,
+            freshness_ms: Some(cutoff_age_ms),
+            stable_at,
+            ..empty_page(&self.gatherer, as_of)
+        })
+    }
+
+    /// The answers that another node is to give its clients. Of several questions the large ones
+    /// are deferred, so that the others do not wait for them.
+    pub(crate) async fn answers_for_another(
+        self: &Arc<Self>,
+        AnswerRequest(questions): AnswerRequest,
+    ) -> Result<AnswerReply, ReadError> {
+        self.replica.must_answer()?;
+        let now = self.gatherer.now();
+        let size = match questions.len() {
+            1 => QuestionSize::Any,
+            _ => QuestionSize::Small,
+        };
+        let bytes_max = ANSWER_BYTES_MAX / questions.len().max(1);
+        let answer = |asked: RelayedQuestion| async move {
+            let plan = QueryPlan::by_default(asked.question, asked.lens);
+            let answer = match self.from_own_store(&plan, now, size).await {
+                Ok(OwnAnswer::Page(page)) if !lacks_votes(&plan, &page) => {
+                    to_wire(&page, asked.brief)
+                }
+                Ok(OwnAnswer::TooLarge) => return RelayOutcome::Deferred,
+                // The caller then asks for the claims, and learns of the error.
+                Ok(OwnAnswer::Page(_) | OwnAnswer::None) | Err(_) => None,
+            };
+            match answer.filter(|answer| answer.text.len() <= ANSWER_BYTES_MAX) {
+                Some(answer) if answer.text.len() <= bytes_max => RelayOutcome::Answered(answer),
+                Some(_) => RelayOutcome::Deferred,
+                None => RelayOutcome::Declined,
+            }
+        };
+        Ok(AnswerReply(
+            join_all(questions.into_iter().map(answer)).await,
+        ))
+    }
+}
+
+/// The answer on a page, if it has one whose freshness is known.
+fn to_wire(page: &AnswerPage, brief: bool) -> Option<WireAnswer> {
+    let answer = page.answers.first().filter(|it| !it.claims.is_empty())?;
+    let detail = match brief {
+        true => AnswerDetail::Brief,
+        false => AnswerDetail::Full,
+    };
+    let ids = answer.claims.iter().map(|claim| claim.id);
+    Some(WireAnswer {
+        cutoff_age_ms: page.freshness_ms?,
+        text: Bytes::copy_from_slice(answer.text(detail).get().as_bytes()),
+        ids: ids.take(ANSWER_IDS_MAX).collect(),
+        claims: answer.claims.len() as u64,
+        as_of: page.as_of,
+        stable_at: page.stable_at,
+        brief,
+    })
+}

@@ -1,0 +1,136 @@
+//! Makes the `result` of a query from the records on its questions, whichever nodes sent them.
+
+use crate::read::error::ContextError;
+use crate::read::gather::page::GatheredPage;
+use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::resolve::question::LoadedQuestion;
+use crate::read::scan::ReadCaches;
+use api::database::{
+    AbridgedQuestion, AnswerPage, DamagedQuestion, QueryPlan, ReadError, ResolvedQuestion, ValidAt,
+};
+use model::lens::ExclusionReason;
+use model::record::Validity;
+use std::sync::Arc;
+use storage::store::StoreReader;
+
+/// A page ends once its periods have so many claims together. A claim counts in each of its periods.
+const PERIOD_CLAIMS_MAX: usize = 20_000;
+
+/// The answers to gathered questions.
+pub(crate) fn resolve_page(
+    gathered: GatheredPage,
+    plan: &QueryPlan,
+    reader: &StoreReader,
+    caches: &ReadCaches,
+) -> Result<AnswerPage, ReadError> {
+    let GatheredPage {
+        page,
+        found,
+        aliases,
+        standing,
+    } = gathered;
+    let terms = plan.terms(page.as_of);
+    let mut sources = ClaimContext::new((reader, caches), standing, page.as_of).following(&aliases);
+    let mut filling = FillingPage {
+        page,
+        plan,
+        period_claims: 0,
+    };
+    let mut questions = found.iter();
+    while let Some(found) = questions.next() {
+        let question = || found.question.clone();
+        match LoadedQuestion::load(plan, terms, found, &mut sources) {
+            Ok(Some(loaded)) => {
+                filling.add(loaded, &sources);
+                let abridged = || AbridgedQuestion {
+                    question: question(),
+                    claims_left_out: found.left_out,
+                };
+                filling
+                    .page
+                    .abridged
+                    .extend((found.left_out > 0).then(abridged));
+            }
+            Ok(None) => {}
+            Err(ContextError::Damaged(position)) => {
+                filling.page.damaged.push(DamagedQuestion {
+                    question: question(),
+                    position,
+                });
+            }
+            Err(ContextError::Read(error)) => return Err(error),
+        }
+        if filling.page.next_period.is_some() || filling.is_full() && questions.len() > 0 {
+            filling.page.next = Some(question());
+            break;
+        }
+    }
+    Ok(filling.page)
+}
+
+struct FillingPage<'a> {
+    page: AnswerPage,
+    plan: &'a QueryPlan,
+    period_claims: usize,
+}
+
+impl FillingPage<'_> {
+    fn add(&mut self, mut loaded: LoadedQuestion<'_>, sources: &ClaimContext<'_>) {
+        let is_dated = loaded.is_dated();
+        if self.plan.valid_at == ValidAt::Each && is_dated {
+            self.page.next_period = self.add_periods(&loaded, sources);
+            return;
+        }
+        let mut period = None;
+        if self.plan.valid_at == ValidAt::Latest && is_dated {
+            let now = self.page.as_of.into();
+            let latest = loaded.timeline().latest_period(now);
+            period = latest.map(|it| it.validity).filter(|it| !it.contains(now));
+            loaded.terms.valid_at = period.and_then(Validity::moment).or(Some(now));
+        }
+        self.push(ResolvedQuestion {
+            period,
+            ..loaded.answer(sources)
+        });
+    }
+
+    /// Returns the first period for which there is no room.
+    fn add_periods(
+        &mut self,
+        loaded: &LoadedQuestion<'_>,
+        sources: &ClaimContext<'_>,
+    ) -> Option<Validity> {
+        let timeline = loaded.timeline();
+        let periods: &mut dyn Iterator<Item = _> = match self.plan.first_period {
+            Some(first) => &mut timeline.periods_from(first),
+            None => &mut timeline.periods(),
+        };
+        for period in periods {
+            if self.is_full() {
+                return Some(period.validity);
+            }
+            self.period_claims += period.claims.len();
+            self.push(loaded.answer_in(&timeline, &period, sources));
+        }
+        None
+    }
+
+    fn push(&mut self, answer: ResolvedQuestion) {
+        let selection = &self.plan.selection;
+        let mut reasons = answer.resolution.excluded.iter().map(|it| &it.reason);
+        if (!selection.quarantined
+            || reasons.any(|it| matches!(it, ExclusionReason::Quarantined(_))))
+            && selection
+                .conflicts
+                .is_none_or(|wanted| wanted.matches(&answer))
+        {
+            self.page.answers.push(Arc::new(answer));
+        }
+    }
+
+    fn is_full(&self) -> bool {
+        // The nearest are cut once they are sorted.
+        !self.plan.selection.is_ranked() && self.page.answers.len() >= self.plan.limit.get()
+            || self.period_claims >= PERIOD_CLAIMS_MAX
+    }
+}

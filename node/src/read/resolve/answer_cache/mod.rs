@@ -1,0 +1,291 @@
+//! Caches the answers to repeated questions until a record arrives that could change them.
+//!
+//! The store watches the reads behind an answer ([`storage::store::ReadWatch`]). The first record
+//! that is filed under one of those reads evicts the answer; no other record does. An answer is
+//! cached only if it comes from this node's own store and does not change as time passes.
+//!
+//! A full cache admits only some of the small questions that miss it. One that is asked often soon
+//! gets in, and a client that goes over all questions does not push the others out. Source: bimodal
+//! insertion, Qureshi et al., ISCA 2007.
+
+use crate::read::curation::aliases::has_other_names;
+use crate::read::error::{ContextError, to_client_error};
+use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::resolve::question::LoadedQuestion;
+use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, claims};
+use api::database::{
+    AbridgedQuestion, ClaimFilter, ClaimView, Consistency, QueryPlan, ReadError, ResolvedQuestion,
+    ValidAt,
+};
+use host::lock;
+use lru::LruCache;
+use model::lens::{AuthorStanding, HalfLife, LensTerms};
+use model::{Question, Stamp, Timestamp};
+use proto::{ScanRequest, VoteForm};
+use std::collections::hash_map::DefaultHasher;
+use std::hash::{BuildHasher as _, BuildHasherDefault};
+use std::num::NonZeroUsize;
+use std::sync::{Arc, Mutex, MutexGuard};
+use storage::store::{self, ReadWatch, StoreReader};
+
+/// The most answers that are kept.
+const VIEWS_MAX: NonZeroUsize = NonZeroUsize::new(4_096).expect("it is not zero");
+/// The most claims that an answer may have to be kept: longer ones are few and cost much memory.
+const CLAIMS_MAX: usize = 1_024;
+/// The most claims of all that are kept. An ordinary one takes some 2 KB, printed and not.
+const CLAIMS_IN_ALL_MAX: usize = 50_000;
+/// A full cache admits one in so many small questions.
+const ADMITTED_ONE_IN: u64 = 16;
+/// The most bytes of claims on a small question: some fifty ordinary ones.
+const SMALL_BYTES_MAX: u64 = 32 << 10;
+
+/// Which questions a read takes on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum QuestionSize {
+    /// Those with few claims, and no votes to count.
+    Small,
+    /// All.
+    Any,
+}
+
+/// What came of an attempt to answer from this node's own store.
+#[derive(Debug)]
+pub(crate) enum CacheableAnswer {
+    /// The answer. It is kept if it may be.
+    Whole(Arc<ResolvedQuestion>),
+    /// More is said than counts in a read that others are made beside.
+    Abridged(AbridgedQuestion),
+    /// It is not a small question. No claim was read.
+    TooLarge,
+    /// There is no answer, or a damaged claim is in its way.
+    Nothing,
+}
+
+/// The answers that are kept, by the plan that they answer. The hasher is the same in every run, as
+/// the simulation wants it.
+#[derive(Debug)]
+pub(crate) struct AnswerCache(Mutex<CachedAnswer>);
+
+#[derive(Debug)]
+struct CachedAnswer {
+    views: LruCache<String, AnswerView, BuildHasherDefault<DefaultHasher>>,
+    /// How many claims they have together.
+    claims: usize,
+    /// How many small questions have missed the cache.
+    misses: u64,
+}
+
+#[derive(Debug)]
+struct AnswerView {
+    answer: Arc<ResolvedQuestion>,
+    standing: Arc<AuthorStanding>,
+    watch: Arc<ReadWatch>,
+    /// The next moment at which a claim begins to hold or ends, if one does.
+    until: Option<Timestamp>,
+}
+
+impl AnswerView {
+    /// Whether the answer is still the one that would be made at `now`.
+    fn holds(&self, standing: &Arc<AuthorStanding>, now: Stamp) -> bool {
+        self.until
+            .is_none_or(|until| time_of(&self.answer.claims, now).ms() < until.ms())
+            && self.watch.is_current()
+            && (Arc::ptr_eq(&self.standing, standing) || self.standing == *standing)
+    }
+}
+
+/// The time of an answer from these claims: now, or that of the newest of them if it is ahead.
+fn time_of(claims: &[ClaimView], now: Stamp) -> Stamp {
+    let seen = claims.iter().map(|claim| claim.received_at).max();
+    seen.map_or(now, |seen| seen.max(now))
+}
+
+/// The next moment after `now` at which one of these claims begins to hold or ends.
+fn next_change(claims: &[ClaimView], now: Stamp) -> Option<Timestamp> {
+    let validity = claims.iter().map(|claim| claim.assertion.validity);
+    validity
+        .flat_map(|validity| [validity.from(), validity.to()])
+        .flatten()
+        .filter_map(|moment| Timestamp::from_ms(moment.ms().try_into().ok()?))
+        .filter(|moment| moment.ms() > now.ms())
+        .min()
+}
+
+impl Default for AnswerCache {
+    fn default() -> Self {
+        Self(Mutex::new(CachedAnswer {
+            views: LruCache::with_hasher(VIEWS_MAX, BuildHasherDefault::default()),
+            claims: 0,
+            misses: 0,
+        }))
+    }
+}
+
+impl AnswerCache {
+    fn lock(&self) -> MutexGuard<'_, CachedAnswer> {
+        lock(&self.0)
+    }
+
+    /// The answer to a plan at `now`, if it is kept and still stands under this standing.
+    pub(crate) fn get(
+        &self,
+        key: &str,
+        standing: &Arc<AuthorStanding>,
+        now: Stamp,
+    ) -> Option<Arc<ResolvedQuestion>> {
+        let mut kept = self.lock();
+        let view = kept.views.get(key)?;
+        if view.holds(standing, now) {
+            return Some(Arc::clone(&view.answer));
+        }
+        let gone = kept.views.pop(key);
+        kept.forget(gone);
+        None
+    }
+
+    /// Answers a plan anew by the scan `request`, and keeps the answer under `key` if it may be.
+    pub(crate) fn make(
+        &self,
+        (key, plan): (&str, &QueryPlan),
+        (request, now): (&ScanRequest, Stamp),
+        standing: Arc<AuthorStanding>,
+        (reader, caches): (&StoreReader, &ReadCaches),
+        size: QuestionSize,
+    ) -> Result<CacheableAnswer, ReadError> {
+        let is_small = size == QuestionSize::Small;
+        if is_small && request.votes != VoteForm::None {
+            return Ok(CacheableAnswer::TooLarge);
+        }
+        let selection = &plan.selection;
+        let (Some(subject), Some(predicate)) =
+            (selection.subject.clone(), selection.predicate.clone())
+        else {
+            return Ok(CacheableAnswer::Nothing);
+        };
+        let question = Question { subject, predicate };
+        let watched = (!is_small || self.lock().admits()).then(|| reader.watched());
+        let reader = watched.as_ref().map_or(reader, |(reader, _)| reader);
+        let bytes_max = match size {
+            QuestionSize::Small => SMALL_BYTES_MAX,
+            QuestionSize::Any => SCAN_BYTES_MAX,
+        };
+        let found = match claims((reader, caches), &question, (request, &standing), bytes_max) {
+            Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) if is_small => {
+                return Ok(CacheableAnswer::TooLarge);
+            }
+            found => found.map_err(|error| to_client_error(&error))?,
+        };
+        if found.left_out > 0 {
+            return Ok(CacheableAnswer::Abridged(AbridgedQuestion {
+                question,
+                claims_left_out: found.left_out,
+            }));
+        }
+        let mut claim_context =
+            ClaimContext::new((reader, caches), Arc::clone(&standing), request.as_of);
+        let seen = found.claims.iter().map(|held| held.record.stamp()).max();
+        let time = seen.map_or(now, |seen| seen.max(now));
+        // The time of the answer may lie before what is seen: no claim expires early.
+        let terms = LensTerms {
+            as_of: request.as_of,
+            ..plan.terms(time)
+        };
+        let answer = match LoadedQuestion::load(plan, terms, &found, &mut claim_context) {
+            Ok(Some(loaded)) => Arc::new(loaded.answer(&claim_context)),
+            Ok(None) | Err(ContextError::Damaged(_)) => return Ok(CacheableAnswer::Nothing),
+            Err(ContextError::Read(error)) => return Err(error),
+        };
+        if claim_context.lasts()
+            && answer.claims.len() <= CLAIMS_MAX
+            && let Some((_, watch)) = watched
+            && watch.is_current()
+        {
+            self.lock().keep(
+                key.to_owned(),
+                AnswerView {
+                    answer: Arc::clone(&answer),
+                    standing,
+                    watch,
+                    until: next_change(&answer.claims, time),
+                },
+            );
+        }
+        Ok(CacheableAnswer::Whole(answer))
+    }
+}
+
+impl CachedAnswer {
+    /// Whether the answer to the next small question is to be kept.
+    fn admits(&mut self) -> bool {
+        self.misses += 1;
+        let has_room =
+            self.views.len() < VIEWS_MAX.get() && self.claims + CLAIMS_MAX <= CLAIMS_IN_ALL_MAX;
+        // Hashed, so that no order of questions keeps one out for ever.
+        let lot = BuildHasherDefault::<DefaultHasher>::default().hash_one(self.misses);
+        has_room || lot.is_multiple_of(ADMITTED_ONE_IN)
+    }
+
+    /// Keeps an answer, in the place of those that were not asked for the longest.
+    fn keep(&mut self, key: String, view: AnswerView) {
+        self.claims += view.answer.claims.len();
+        let replaced = self.views.push(key, view);
+        self.forget(replaced.map(|(_, view)| view));
+        while self.claims > CLAIMS_IN_ALL_MAX {
+            let oldest = self.views.pop_lru();
+            self.forget(oldest.map(|(_, view)| view));
+        }
+    }
+
+    fn forget(&mut self, view: Option<AnswerView>) {
+        self.claims -= view.map_or(0, |view| view.answer.claims.len());
+    }
+}
+
+/// Under what the answer to a plan is kept; nothing if it is about more than one question, another
+/// time, or anything that is not asked again and again.
+pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
+    let QueryPlan {
+        selection,
+        filter,
+        lens,
+        reads_votes,
+        comparison,
+        valid_at,
+        ..
+    } = plan;
+    let is_now =
+        plan.as_of.is_none() && plan.after.is_none() && plan.consistency == Consistency::One;
+    if !is_now
+        || plan.half_life != HalfLife::Off
+        || has_other_names(selection)
+        || selection.near.is_some()
+        || selection.quarantined
+        || selection.conflicts.is_some()
+        || valid_at.needs_timeline()
+    {
+        return None;
+    }
+    let subject = selection.subject.as_ref()?;
+    let predicate = selection.predicate.as_ref()?;
+    let terms = (reads_votes, comparison, filter, valid_at);
+    let usual = (
+        &false,
+        &Default::default(),
+        &ClaimFilter::default(),
+        &ValidAt::AsOf,
+    );
+    let terms = match terms == usual {
+        true => String::new(),
+        false => format!("{terms:?}"),
+    };
+    let rule = lens.map_or("", |lens| lens.rule.as_str());
+    let epochs = match lens.is_some_and(|lens| lens.epoch_aware) {
+        true => "epochs",
+        false => "",
+    };
+    // A control character separates them: no subject or predicate has one.
+    Some([subject.as_str(), predicate.as_str(), rule, epochs, &terms].join("\n"))
+}
+
+#[cfg(test)]
+pub(crate) mod tests;

@@ -1,0 +1,631 @@
+//! Compares cached answers with fresh ones after each record, for records of many kinds.
+
+use crate::read::curation::curated::CuratedOutcomes;
+use crate::read::plan::request;
+use crate::read::resolve::answer_cache::*;
+use crate::read::scan::vote_counts::VoteCounts;
+use ed25519_dalek::SigningKey;
+use model::lens::{ExclusionReason, Lens, LensOutcome, RankedClaim, Rule};
+use model::record::{
+    Authors, Brief, Confidence, Content, Epoch, EpochSuccession, Lifecycle, Meta, Object, Outcome,
+    Predicate, Retraction, Source, SourceClass, Subject, Supersession, Text, Validity, Vector,
+    Weight,
+};
+use model::set::SetKey;
+use model::{
+    AgentId, Assertion, Question, Record, RecordBody, RecordId, Stamp, Timestamp, Vote, acceptance,
+};
+use proptest::prelude::*;
+use storage::disk::MemoryDisk;
+use storage::index::IndexEngine;
+use storage::log;
+use storage::store::{Store, StoreSettings, StoreSetup, StoreWriter};
+
+const SUBJECTS: [&str; 2] = ["a://one", "a://two"];
+/// When it is written.
+pub(crate) const WALL_MS: u64 = 1_785_000_000_000;
+
+/// Something that is written, by numbers; targets are counted back from the newest claim.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum WrittenChange {
+    Claim {
+        author: u8,
+        subject: usize,
+        value: u8,
+        rests: bool,
+        of_epoch: bool,
+        /// The newest claim before it.
+        follows: bool,
+    },
+    Vote {
+        author: u8,
+        back: usize,
+    },
+    Retraction {
+        author: u8,
+        back: usize,
+    },
+    Source,
+    Withdrawal {
+        author: u8,
+    },
+    Epoch,
+    Successor {
+        author: u8,
+    },
+    Outcome {
+        author: u8,
+        agent: u8,
+    },
+    /// Not written, but taken away.
+    Erasure {
+        back: usize,
+    },
+    /// Not written, but decided: who the only curator is.
+    Curator(u8),
+}
+
+fn written() -> impl Strategy<Value = WrittenChange> {
+    let author = 0_u8..3;
+    let back = 0_usize..6;
+    let claim = (
+        author.clone(),
+        0..SUBJECTS.len(),
+        0_u8..3,
+        any::<[bool; 3]>(),
+    );
+    prop_oneof![
+        5 => claim.prop_map(|(author, subject, value, [rests, of_epoch, follows])| {
+            WrittenChange::Claim { author, subject, value, rests, of_epoch, follows }
+        }),
+        1 => author.clone().prop_map(WrittenChange::Curator),
+        2 => (author.clone(), back.clone())
+            .prop_map(|(author, back)| WrittenChange::Vote { author, back }),
+        2 => (author.clone(), back.clone())
+            .prop_map(|(author, back)| WrittenChange::Retraction { author, back }),
+        1 => back.prop_map(|back| WrittenChange::Erasure { back }),
+        1 => Just(WrittenChange::Source),
+        1 => author.clone().prop_map(|author| WrittenChange::Withdrawal { author }),
+        1 => Just(WrittenChange::Epoch),
+        1 => author.clone().prop_map(|author| WrittenChange::Successor { author }),
+        1 => (author, 0_u8..3).prop_map(|(author, agent)| WrittenChange::Outcome { author, agent }),
+    ]
+}
+
+fn key(number: u8) -> SigningKey {
+    SigningKey::from_bytes(&[number + 1; 32])
+}
+
+pub(crate) fn agent(number: u8) -> AgentId {
+    AgentId(key(number).verifying_key().to_bytes())
+}
+
+/// The records that everything else is about: the same bodies give the same ids.
+fn source() -> Source {
+    let authors = Authors::new(vec![agent(0)]).unwrap();
+    let timestamp = Timestamp::from_ms(1).unwrap();
+    let brief = |text: &str| Brief::new(text).unwrap();
+    let content = Content::new("").unwrap();
+    let source_class = SourceClass::Expert;
+    Source {
+        authors,
+        timestamp,
+        title: brief("a study"),
+        url: brief(""),
+        content,
+        source_class,
+    }
+}
+
+fn epoch() -> Epoch {
+    let authors = Authors::new(vec![agent(0)]).unwrap();
+    let timestamp = Timestamp::from_ms(1).unwrap();
+    Epoch {
+        authors,
+        timestamp,
+        name: Brief::new("first").unwrap(),
+        succession: None,
+    }
+}
+
+fn id_of(body: impl Into<RecordBody>) -> RecordId {
+    model::canonical::id_of(&model::canonical::canonical_bytes(&body.into()))
+}
+
+/// The number of the subject that a claim or a retraction is about. Both can be retracted.
+fn subject_of(written: WrittenChange, claims: &[(RecordId, usize)]) -> Option<usize> {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "no other is a target")]
+    match written {
+        WrittenChange::Claim { subject, .. } => Some(subject),
+        WrittenChange::Retraction { back, .. } => {
+            claims.iter().rev().nth(back).map(|(_, subject)| *subject)
+        }
+        _ => None,
+    }
+}
+
+/// What was written, signed; none if that is no record or has no target among `claims`.
+pub(crate) fn record(
+    written: WrittenChange,
+    number: usize,
+    claims: &[(RecordId, usize)],
+) -> Option<Record> {
+    let timestamp = Timestamp::from_ms(number as u64).unwrap();
+    let authors = |author| Authors::new(vec![agent(author)]).unwrap();
+    let target = |back: usize| claims.iter().rev().nth(back).copied();
+    let subject = |number: usize| Subject::new(SUBJECTS[number]).unwrap();
+    let reason = match number % 3 {
+        0 => Retraction::quarantine("odd").unwrap(),
+        _ => Brief::new("").unwrap(),
+    };
+    let (author, body): (u8, RecordBody) = match written {
+        WrittenChange::Claim {
+            author,
+            subject: about,
+            value,
+            rests,
+            of_epoch,
+            follows,
+        } => {
+            let assertion = Assertion {
+                authors: authors(author),
+                timestamp,
+                subject: subject(about),
+                predicate: Predicate::new("is").unwrap(),
+                object: Object::Text(Text::new(value.to_string()).unwrap()),
+                confidence: Confidence::new(0.5).unwrap(),
+                source_class: SourceClass::ALL[usize::from(value)],
+                lifecycle: Lifecycle::Proposed,
+                source_hash: rests.then(|| id_of(source())),
+                parent_hash: target(0).filter(|_| follows).map(|(parent, _)| parent),
+                epoch: of_epoch.then(|| id_of(epoch())),
+                visual_hash: None,
+                vector: Vector::default(),
+                validity: Validity::default(),
+                meta: Meta::default(),
+            };
+            (author, assertion.into())
+        }
+        WrittenChange::Vote { author, back } => {
+            let (target, about) = target(back)?;
+            let subject = subject(about);
+            let weight = Weight::new(0.5).unwrap();
+            (
+                author,
+                Vote {
+                    authors: authors(author),
+                    timestamp,
+                    subject,
+                    target,
+                    weight,
+                }
+                .into(),
+            )
+        }
+        WrittenChange::Retraction { author, back } => {
+            let (target, about) = target(back)?;
+            let subject = Some(subject(about));
+            (
+                author,
+                Retraction {
+                    authors: authors(author),
+                    timestamp,
+                    target,
+                    subject,
+                    reason,
+                }
+                .into(),
+            )
+        }
+        WrittenChange::Erasure { .. } | WrittenChange::Curator(_) => return None,
+        WrittenChange::Source => (0, source().into()),
+        WrittenChange::Withdrawal { author } => {
+            let target = id_of(source());
+            let subject = None;
+            (
+                author,
+                Retraction {
+                    authors: authors(author),
+                    timestamp,
+                    target,
+                    subject,
+                    reason,
+                }
+                .into(),
+            )
+        }
+        WrittenChange::Epoch => (0, epoch().into()),
+        WrittenChange::Successor { author } => {
+            let succession =
+                EpochSuccession::new(vec![id_of(epoch())], Supersession::Replaces).ok();
+            let name = Brief::new("second").unwrap();
+            (
+                author,
+                Epoch {
+                    authors: authors(author),
+                    timestamp,
+                    name,
+                    succession,
+                }
+                .into(),
+            )
+        }
+        WrittenChange::Outcome {
+            author,
+            agent: about,
+        } => {
+            let agent = agent(about);
+            let claim = RecordId([1; 32]);
+            let gold = RecordId([2; 32]);
+            (
+                author,
+                Outcome {
+                    authors: authors(author),
+                    timestamp,
+                    agent,
+                    correct: false,
+                    claim,
+                    gold,
+                }
+                .into(),
+            )
+        }
+    };
+    Some(acceptance::sign(body, &[key(author)]).unwrap())
+}
+
+pub(crate) fn open() -> (StoreWriter, StoreReader) {
+    let setup = StoreSetup {
+        disk: Arc::new(MemoryDisk::new()),
+        wal_dir: "/wal".into(),
+        db_dir: "/db".into(),
+        engine: IndexEngine::Memory,
+        settings: StoreSettings::with_log(log::LogSettings {
+            segment_bytes_max: 64 << 10,
+            batch_bytes_max: 16 << 10,
+            version_max: log::FIRST_VERSION,
+        }),
+        store_id_seed: [7; 16],
+        had_log: false,
+        set_key: SetKey::new([0; 32]),
+        wall_ms: WALL_MS,
+    };
+    let (appender, reader, _) = Store::open(setup).unwrap();
+    (appender, reader)
+}
+
+fn plan(subject: &str, lens: Lens) -> QueryPlan {
+    let subject = Subject::new(subject).unwrap();
+    let predicate = Predicate::new("is").unwrap();
+    QueryPlan::about(Question { subject, predicate }, lens)
+}
+
+/// The answer to a plan, kept or made, and whether it was kept.
+fn ask(
+    (views, caches): (&AnswerCache, &ReadCaches),
+    reader: &StoreReader,
+    plan: &QueryPlan,
+    standing: &Arc<AuthorStanding>,
+) -> (Option<Arc<ResolvedQuestion>>, bool) {
+    let key = key_of(plan);
+    if let Some(kept) = views.get(&key, standing, reader.last_stamp()) {
+        return (Some(kept), true);
+    }
+    let request = request(plan, (reader.last_stamp(), Stamp::MAX), None, 1);
+    let answer = made(views, (&request, plan), (reader, caches), standing);
+    (answer, false)
+}
+
+fn made(
+    views: &AnswerCache,
+    (request, plan): (&ScanRequest, &QueryPlan),
+    (reader, caches): (&StoreReader, &ReadCaches),
+    standing: &Arc<AuthorStanding>,
+) -> Option<Arc<ResolvedQuestion>> {
+    let made = views.make(
+        (&key_of(plan), plan),
+        (request, reader.last_stamp()),
+        Arc::clone(standing),
+        (reader, caches),
+        QuestionSize::Any,
+    );
+    match made.unwrap() {
+        CacheableAnswer::Whole(answer) => Some(answer),
+        CacheableAnswer::Abridged(_) | CacheableAnswer::Nothing => None,
+        CacheableAnswer::TooLarge => panic!("any size was asked for"),
+    }
+}
+
+/// What does not count, and why.
+fn excluded(answer: &ResolvedQuestion) -> Vec<(RecordId, ExclusionReason)> {
+    let excluded = answer.resolution.excluded.iter();
+    excluded
+        .map(|excluded| (answer.claims[excluded.claim].id, excluded.reason))
+        .collect()
+}
+
+fn key_of(plan: &QueryPlan) -> String {
+    crate::read::resolve::answer_cache::key(plan).unwrap()
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_cached_answer_equals_a_fresh_one(all in proptest::collection::vec(written(), 1..40)) {
+        let (mut appender, reader) = open();
+        let views = AnswerCache::default();
+        let mut claims = Vec::new();
+        let mut ids = Vec::new();
+        // Votes are counted on from the first.
+        let caches = ReadCaches {
+            polls: VoteCounts::with(1),
+            outcomes: CuratedOutcomes::with(1),
+            ..ReadCaches::default()
+        };
+        let with_curator = |number| {
+            Arc::new(AuthorStanding {
+                curators: [agent(number)].into(),
+                ..AuthorStanding::default()
+            })
+        };
+        let mut standing = with_curator(2);
+        for (number, written) in all.into_iter().enumerate() {
+            if let WrittenChange::Curator(number) = written {
+                standing = with_curator(number);
+            }
+            if let WrittenChange::Erasure { back } = written {
+                let Some(id) = ids.iter().rev().nth(back) else { continue };
+                appender.erase(*id, agent(0), Timestamp::from_ms(1).unwrap()).unwrap();
+            }
+            let record = record(written, number, &claims);
+            if let Some(subject) = subject_of(written, &claims) {
+                claims.extend(record.iter().map(|record| (record.id(), subject)));
+            }
+            ids.extend(record.iter().map(Record::id));
+            appender.append(record.into_iter().collect(), WALL_MS + number as u64).unwrap();
+            for (subject, lens) in SUBJECTS
+                .into_iter()
+                .flat_map(|subject| Lens::all().map(move |lens| (subject, lens)))
+            {
+                let plan = plan(subject, lens);
+                let (answer, _) = ask((&views, &caches), &reader, &plan, &standing);
+                let (anew, was_kept) = ask(
+                    (&AnswerCache::default(), &ReadCaches::default()),
+                    &reader,
+                    &plan,
+                    &standing,
+                );
+                prop_assert!(!was_kept);
+                prop_assert_eq!(answer, anew, "{:?} of {} after {:?}", lens, subject, written);
+            }
+        }
+    }
+}
+
+/// What counts in an answer, and for how much: of a large question older claims are not listed.
+fn counting(answer: &ResolvedQuestion) -> String {
+    let id = |claim: usize| answer.claims[claim].id;
+    let ranked = |claims: &[RankedClaim]| -> Vec<_> {
+        claims
+            .iter()
+            .map(|ranked| (id(ranked.claim), ranked.weight))
+            .collect()
+    };
+    match &answer.resolution.outcome {
+        LensOutcome::All(all) => format!(
+            "{:?}",
+            all.iter().map(|claim| id(*claim)).collect::<Vec<_>>()
+        ),
+        LensOutcome::Decision(decision) => {
+            let decision = decision.as_ref().map(|decision| {
+                let beside = ranked(&decision.beside);
+                let others = ranked(&decision.runners_up);
+                (
+                    id(decision.winner.claim),
+                    decision.confidence,
+                    beside,
+                    others,
+                )
+            });
+            format!("{decision:?}")
+        }
+        LensOutcome::Conflict(conflict) => {
+            let values = conflict
+                .values
+                .iter()
+                .map(|value| (value.weight, value.authors.clone()));
+            format!("{:?} {:?}", conflict.score, values.collect::<Vec<_>>())
+        }
+        LensOutcome::Layers(layers) => format!("{:?}", layers.cross_tier.score),
+        LensOutcome::Constraints(rows) => {
+            format!(
+                "{:?}",
+                rows.iter()
+                    .map(|row| ranked(&row.claims))
+                    .collect::<Vec<_>>()
+            )
+        }
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_large_question_gets_the_same_answer_as_from_all_its_claims(
+        all in proptest::collection::vec(written(), 1..40),
+    ) {
+        let (mut appender, reader) = open();
+        let mut claims = Vec::new();
+        let mut standing = AuthorStanding::default();
+        for (number, written) in all.into_iter().enumerate() {
+            if let WrittenChange::Curator(number) = written {
+                standing.curators = [agent(number)].into();
+            }
+            let record = record(written, number, &claims);
+            if let Some(subject) = subject_of(written, &claims) {
+                claims.extend(record.iter().map(|record| (record.id(), subject)));
+            }
+            appender.append(record.into_iter().collect(), WALL_MS + number as u64).unwrap();
+        }
+        let standing = Arc::new(standing);
+        let last_words = ReadCaches { whole_claims_max: 1, ..ReadCaches::default() };
+        // Of votes on claims that are not read the answer knows nothing.
+        let lenses = || Lens::all().filter(|lens| lens.rule != Rule::VoteAwareConsensus);
+        for (subject, lens) in SUBJECTS
+            .into_iter()
+            .flat_map(|subject| lenses().map(move |lens| (subject, lens)))
+        {
+            let plan = plan(subject, lens);
+            let ask = |caches| ask((&AnswerCache::default(), caches), &reader, &plan, &standing).0;
+            let [whole, last] = [&ReadCaches::default(), &last_words].map(ask);
+            let [whole, last] = [whole, last].map(|answer| answer.map(|answer| counting(&answer)));
+            prop_assert_eq!(last, whole, "{:?} of {}", lens, subject);
+        }
+        // Of one agent's word no more is read than that agent said.
+        for (number, lens) in (0..3).flat_map(|number| lenses().map(move |lens| (number, lens))) {
+            let mut plan = plan(SUBJECTS[0], lens);
+            plan.filter.agent = Some(agent(number));
+            let made = |of: Option<AgentId>| {
+                let request = ScanRequest {
+                    agent: of,
+                    ..request(&plan, (reader.last_stamp(), Stamp::MAX), None, 1)
+                };
+                made(
+                    &AnswerCache::default(),
+                    (&request, &plan),
+                    (&reader, &ReadCaches::default()),
+                    &standing,
+                )
+            };
+            let [whole, own] = [None, plan.filter.agent].map(made);
+            let [whole, own] = [whole, own]
+                .map(|answer| answer.map(|answer| (counting(&answer), excluded(&answer))));
+            prop_assert_eq!(own, whole, "{:?} of agent {}", lens, number);
+        }
+    }
+}
+
+#[test]
+fn only_a_record_that_can_change_an_answer_evicts_it() {
+    let (mut appender, reader) = open();
+    let views = AnswerCache::default();
+    let standing = Arc::<AuthorStanding>::default();
+    let plan = plan(SUBJECTS[0], Rule::Authority.into());
+    let mut number = 0;
+    let mut write = |written, claims: &[(RecordId, usize)]| {
+        number += 1;
+        let record = record(written, number, claims).unwrap();
+        let id = record.id();
+        appender.append(vec![record], WALL_MS).unwrap();
+        id
+    };
+    let claim = |subject, rests| WrittenChange::Claim {
+        author: 0,
+        subject,
+        value: 0,
+        rests,
+        of_epoch: false,
+        follows: false,
+    };
+    let mine = (write(claim(0, true), &[]), 0);
+    let other = (write(claim(1, false), &[]), 1);
+    let is_kept = || ask((&views, &ReadCaches::default()), &reader, &plan, &standing).1;
+    assert!(!is_kept() && is_kept());
+    for (written, claims, concerns) in [
+        (claim(1, true), vec![], false),
+        (
+            WrittenChange::Retraction { author: 0, back: 0 },
+            vec![other],
+            false,
+        ),
+        (WrittenChange::Epoch, vec![], false),
+        (
+            WrittenChange::Vote { author: 1, back: 0 },
+            vec![other],
+            false,
+        ),
+        (WrittenChange::Source, vec![], true),
+        (WrittenChange::Withdrawal { author: 1 }, vec![], false),
+        (
+            WrittenChange::Outcome {
+                author: 1,
+                agent: 0,
+            },
+            vec![],
+            false,
+        ),
+        (WrittenChange::Withdrawal { author: 0 }, vec![], true),
+        (
+            WrittenChange::Retraction { author: 1, back: 0 },
+            vec![mine],
+            false, // a stranger takes nothing back
+        ),
+        (
+            WrittenChange::Retraction { author: 0, back: 0 },
+            vec![mine],
+            true,
+        ),
+        (claim(0, false), vec![], true),
+    ] {
+        write(written, &claims);
+        assert_eq!(is_kept(), !concerns, "{written:?}");
+        assert!(is_kept(), "{written:?}");
+    }
+}
+
+/// A store with so many claims on the first subject.
+fn with_claims(count: usize) -> StoreReader {
+    let (mut appender, reader) = open();
+    let claim = WrittenChange::Claim {
+        author: 0,
+        subject: 0,
+        value: 0,
+        rests: false,
+        of_epoch: false,
+        follows: false,
+    };
+    let claims = (1..)
+        .take(count)
+        .flat_map(|number| record(claim, number, &[]));
+    appender.append(claims.collect(), WALL_MS).unwrap();
+    reader
+}
+
+fn make_small(views: &AnswerCache, reader: &StoreReader, key: &str) -> CacheableAnswer {
+    let plan = plan(SUBJECTS[0], Rule::Authority.into());
+    let now = reader.last_stamp();
+    let request = request(&plan, (now, Stamp::MAX), None, 1);
+    let store = (reader, &ReadCaches::default());
+    let size = QuestionSize::Small;
+    (views.make((key, &plan), (&request, now), Arc::default(), store, size)).unwrap()
+}
+
+#[test]
+fn a_question_with_many_claims_is_not_read_among_small_ones() {
+    let made = |claims| make_small(&AnswerCache::default(), &with_claims(claims), "");
+    assert!(matches!(made(20), CacheableAnswer::Whole(answer) if answer.claims.len() == 20));
+    assert!(matches!(made(200), CacheableAnswer::TooLarge));
+}
+
+#[test]
+fn a_pass_over_other_questions_spares_the_cache_and_a_repeated_question_gets_in() {
+    let reader = with_claims(1);
+    let views = AnswerCache::default();
+    let is_kept = |key: &str| {
+        views
+            .get(key, &Arc::default(), reader.last_stamp())
+            .is_some()
+    };
+    let size = VIEWS_MAX.get();
+    for number in 0..2 * size {
+        make_small(&views, &reader, &number.to_string());
+    }
+    let spared = (0..size).filter(|number| is_kept(&number.to_string()));
+    assert!((size * 9 / 10..size).contains(&spared.count()));
+    for _ in 0..100 {
+        make_small(&views, &reader, "repeated");
+    }
+    assert!(is_kept("repeated"));
+}

@@ -1,0 +1,361 @@
+//! Loads the context that a lens needs beside the claims on a question, from this node's own copy
+//! of the global home.
+//!
+//! It decides only which authors count; the lens draws the conclusions. Each fact is looked up once
+//! per page of answers.
+
+use crate::read::curation::aliases::FollowedAliases;
+use crate::read::curation::curated::{said_by, withdrawals};
+use crate::read::curation::gold::gold_on;
+use crate::read::curation::judgements::under_their_targets;
+use crate::read::curation::learned::{LearnedLookup, LearnedView};
+use crate::read::curation::predicates::{PredicateRules, defined};
+use crate::read::error::ContextError;
+use crate::read::scan::{ReadCaches, ScannedQuestion, take};
+use api::database::ReadError;
+use model::lens::{
+    AuthorStanding, ClaimRetraction, DECISION_META_KEY, KnownSource, LensContext, Millionths,
+    SourceIdentity, StoredClaim, VoteCount, VotePoll,
+};
+use model::record::{Predicate, Retraction, SourceClass};
+use model::{AgentId, Assertion, Home, Question, RecordId, Stamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{IdLookup, StoreReader};
+use storage::stored::StoredRecord;
+
+/// What surrounds the claims of one page of answers.
+#[derive(Debug)]
+pub(crate) struct ClaimContext<'a> {
+    reader: &'a StoreReader,
+    caches: &'a ReadCaches,
+    /// The standing on all subjects.
+    ruled: Arc<AuthorStanding>,
+    /// That on the subject of the last question. All that was looked up follows from its curators.
+    standing: Arc<AuthorStanding>,
+    as_of: Stamp,
+    sources: BTreeMap<RecordId, Option<KnownSource>>,
+    epochs: BTreeMap<RecordId, Option<RecordId>>,
+    /// The titles of the sources, which may be empty, with their authors.
+    titles: BTreeMap<RecordId, (String, Vec<AgentId>)>,
+    /// What the definition of each predicate says.
+    definitions: BTreeMap<Predicate, PredicateRules>,
+    /// Of agents whose trust is not that of everybody at the start.
+    trust: BTreeMap<AgentId, Option<Millionths>>,
+    learned: LearnedLookup,
+    aliases: Option<&'a FollowedAliases>,
+}
+
+impl<'a> ClaimContext<'a> {
+    /// Nothing is looked up yet. Records accepted after `as_of` are not seen.
+    pub(crate) fn new(
+        (reader, caches): (&'a StoreReader, &'a ReadCaches),
+        standing: Arc<AuthorStanding>,
+        as_of: Stamp,
+    ) -> Self {
+        Self {
+            reader,
+            caches,
+            ruled: Arc::clone(&standing),
+            standing,
+            as_of,
+            sources: BTreeMap::new(),
+            epochs: BTreeMap::new(),
+            titles: BTreeMap::new(),
+            definitions: BTreeMap::new(),
+            trust: BTreeMap::new(),
+            learned: LearnedLookup::default(),
+            aliases: None,
+        }
+    }
+
+    /// The same for questions that hold the claims under all their names. The gold standards under
+    /// each name count, and the definition of the preferred predicate.
+    pub(crate) fn following(self, aliases: &'a FollowedAliases) -> Self {
+        let aliases = Some(aliases);
+        Self { aliases, ..self }
+    }
+
+    /// Whether nothing that was looked up changes by the mere passing of time.
+    pub(crate) fn lasts(&self) -> bool {
+        self.trust.values().all(Option::is_none)
+    }
+
+    /// What is known beside these claims, which were found with `found`.
+    pub(crate) fn of(
+        &mut self,
+        claims: &[StoredClaim<'_>],
+        found: &ScannedQuestion,
+    ) -> Result<LensContext, ContextError> {
+        self.turn_to(&found.question);
+        let records = found
+            .claims
+            .iter()
+            .map(|held| &held.record)
+            .filter(|record| record.stamp() <= self.as_of);
+        let admission = &self.standing.admission;
+        let counts =
+            |record: &&StoredRecord| admission.bar(&record.agents(), record.stamp()).is_none();
+        let decisions = records
+            .clone()
+            .filter(|record| is_decision(record, &self.standing));
+        let decisions = decisions.map(StoredRecord::id).collect();
+        let mut judgements = under_their_targets(records, &self.standing);
+        judgements.retain(counts);
+        let retractions = judgements.iter().copied().filter_map(retracted).collect();
+        let named = |name: &dyn Fn(&StoredClaim<'_>) -> Option<RecordId>| {
+            claims.iter().filter_map(name).collect::<BTreeSet<_>>()
+        };
+        let mut sources = BTreeMap::new();
+        let mut superseded_epochs = BTreeMap::new();
+        for id in named(&|claim| claim.source) {
+            sources.extend(self.source(id)?.map(|source| (id, source)));
+        }
+        for id in named(&|claim| claim.epoch) {
+            superseded_epochs.extend(self.successor(id)?.map(|successor| (id, successor)));
+        }
+        let mut trust = BTreeMap::new();
+        let agents = claims
+            .iter()
+            .flat_map(|claim| claim.authors)
+            .map(AgentId::from)
+            .collect::<BTreeSet<_>>();
+        for agent in agents {
+            trust.extend(self.trusted(agent)?.map(|trusted| (agent, trusted)));
+        }
+        let standing = AuthorStanding::clone(&self.standing);
+        let polls = self.polls(found, &judgements);
+        let predicate = &found.question.predicate;
+        let predicate = (self.aliases).map_or(predicate, |aliases| aliases.preferred(predicate));
+        let (cardinality, policy, unit) = self.defined(predicate)?;
+        Ok(LensContext {
+            predicate: predicate.to_string(),
+            policy,
+            unit,
+            decisions,
+            gold: Vec::new(),
+            reliability: None,
+            cardinality,
+            standing,
+            retractions,
+            sources,
+            citations: self.citations(claims),
+            referents: BTreeMap::new(),
+            superseded_epochs,
+            trust,
+            polls,
+        })
+    }
+
+    /// Adds the gold standards on a question and the learned run in force, which only some lenses
+    /// use.
+    pub(crate) fn add_gold_and_learning(
+        &mut self,
+        context: &mut LensContext,
+        question: &Question,
+    ) -> Result<(), ContextError> {
+        let view = LearnedView {
+            reader: self.reader,
+            cache: &self.caches.learned,
+            standing: &self.standing,
+            as_of: self.as_of,
+        };
+        let learned = self.learned.in_force(view, question.subject.as_str())?;
+        context.reliability = learned.map(|run| run.model);
+        let names = self.aliases.map(|aliases| aliases.questions(question));
+        for name in names.as_deref().unwrap_or(std::slice::from_ref(question)) {
+            let gold = gold_on((self.reader, &self.standing), name, self.as_of)?;
+            context.gold.extend(gold);
+        }
+        (context.gold).sort_by_key(|gold| (gold.received_at, gold.id));
+        Ok(())
+    }
+
+    /// The title of the source of a claim, if it was looked up and one of the claim's authors
+    /// signed it. Anybody can name any source, and must not be told its title for that.
+    pub(crate) fn title(&self, claim: &Assertion) -> Option<String> {
+        let (title, authors) = self.titles.get(&claim.source_hash?)?;
+        let is_own = |author| authors.contains(author);
+        (!title.is_empty() && claim.authors.as_slice().iter().any(is_own)).then(|| title.clone())
+    }
+
+    /// The claims whose source, which was looked up, none of their authors is known to have signed.
+    fn citations(&self, claims: &[StoredClaim<'_>]) -> BTreeSet<RecordId> {
+        let cites = |claim: &&StoredClaim<'_>| {
+            claim.source.is_some_and(|source| {
+                let signers = self
+                    .titles
+                    .get(&source)
+                    .map(|(_, signers)| signers.as_slice());
+                let mut authors = claim.authors.iter().map(AgentId::from);
+                !authors.any(|author| signers.unwrap_or_default().contains(&author))
+            })
+        };
+        claims.iter().filter(cites).map(|claim| claim.id).collect()
+    }
+
+    /// Forgets what was looked up, if a question has other curators than the one before.
+    fn turn_to(&mut self, question: &Question) {
+        if self.ruled.prefix_curators.is_empty() {
+            return;
+        }
+        let standing = self.ruled.on(&[question.subject.as_str()]);
+        if standing.curators != self.standing.curators {
+            let standing = Arc::new(standing.into_owned());
+            *self = Self {
+                ruled: Arc::clone(&self.ruled),
+                aliases: self.aliases,
+                ..Self::new((self.reader, self.caches), standing, self.as_of)
+            };
+        }
+    }
+
+    fn defined(&mut self, predicate: &Predicate) -> Result<PredicateRules, ContextError> {
+        if let Some(known) = self.definitions.get(predicate) {
+            return Ok(known.clone());
+        }
+        let defined = defined((self.reader, &self.standing), predicate, self.as_of)?;
+        self.definitions.insert(predicate.clone(), defined.clone());
+        Ok(defined)
+    }
+
+    fn source(&mut self, id: RecordId) -> Result<Option<KnownSource>, ContextError> {
+        if let Some(known) = self.sources.get(&id) {
+            return Ok(*known);
+        }
+        let record = self.global(id)?;
+        let signed = record.as_ref().and_then(StoredRecord::source);
+        let authors = signed
+            .and(record.as_ref())
+            .map(StoredRecord::agents)
+            .unwrap_or_default();
+        let about = (id, authors.as_slice());
+        let withdrawn = withdrawals(self.reader, about, &self.standing, self.as_of)?;
+        if let Some(position) = withdrawn.damaged.first() {
+            return Err(ContextError::Damaged(position.to_string()));
+        }
+        let withdrawn_by = withdrawn.records.first().map(StoredRecord::id);
+        // Of a source that is not known only a curator's word is.
+        let class = signed.map(|signed| SourceClass::from(&signed.body.source_class));
+        let identity = signed.map_or(SourceIdentity(id.0), |signed| {
+            SourceIdentity::of(&id, signed.body.url.as_str(), signed.body.title.as_str())
+        });
+        let known = (class.is_some() || withdrawn_by.is_some()).then(|| KnownSource {
+            class: class.unwrap_or(SourceClass::Regulatory),
+            identity,
+            withdrawn_by,
+        });
+        let title = signed.map(|signed| signed.body.title.as_str());
+        self.titles
+            .extend(title.map(|title| (id, (title.to_owned(), authors))));
+        self.sources.insert(id, known);
+        Ok(known)
+    }
+
+    fn successor(&mut self, id: RecordId) -> Result<Option<RecordId>, ContextError> {
+        if let Some(known) = self.epochs.get(&id) {
+            return Ok(*known);
+        }
+        let record = self.global(id)?;
+        let signed = record.as_ref().and_then(StoredRecord::epoch);
+        let authors = signed
+            .and(record.as_ref())
+            .map(StoredRecord::agents)
+            .unwrap_or_default();
+        let successor =
+            self.first_that_counts((&id).into(), ReferenceKind::Supersedes, &authors)?;
+        self.epochs.insert(id, successor);
+        Ok(successor)
+    }
+
+    /// How far an agent is trusted, if outcomes changed it.
+    fn trusted(&mut self, agent: AgentId) -> Result<Option<Millionths>, ContextError> {
+        if let Some(known) = self.trust.get(&agent) {
+            return Ok(*known);
+        }
+        let trusted = self
+            .caches
+            .outcomes
+            .trust(self.reader, agent, &self.standing, self.as_of)?;
+        let trusted = trusted.map_err(|position| ContextError::Damaged(position.to_string()))?;
+        self.trust.insert(agent, trusted);
+        Ok(trusted)
+    }
+
+    /// What the votes on the claims come to, counted already or here.
+    fn polls(
+        &self,
+        found: &ScannedQuestion,
+        judgements: &[&StoredRecord],
+    ) -> BTreeMap<RecordId, VotePoll> {
+        let records = found.claims.iter().map(|held| &held.record);
+        let records = records.filter(|record| record.stamp() <= self.as_of);
+        let claims: BTreeMap<_, _> = records.map(|record| (record.id(), record)).collect();
+        let mut ballots = VoteCount::default();
+        for vote in judgements {
+            let target = vote
+                .vote()
+                .and_then(|signed| claims.get(&RecordId::from(&signed.body.target)));
+            target
+                .into_iter()
+                .for_each(|claim| take(&mut ballots, vote, claim));
+        }
+        if ballots.polls().is_empty() {
+            found.polls.clone()
+        } else {
+            ballots.polls().clone()
+        }
+    }
+
+    /// A record of the global home, if it is here and was accepted in time.
+    fn global(&self, id: RecordId) -> Result<Option<StoredRecord>, ContextError> {
+        match self.reader.get(&id)? {
+            IdLookup::Found(record) => Ok(Some(record)
+                .filter(|record| record.home() == Home::GLOBAL && record.stamp() <= self.as_of)),
+            IdLookup::Damaged(position) => Err(ContextError::Damaged(position.to_string())),
+            IdLookup::Erased(_) | IdLookup::Absent => Ok(None),
+        }
+    }
+
+    /// The first record of the global home that refers to something and was signed by one of
+    /// `authors` or a curator.
+    fn first_that_counts(
+        &self,
+        to: ReferenceAnchor,
+        relation: ReferenceKind,
+        authors: &[AgentId],
+    ) -> Result<Option<RecordId>, ContextError> {
+        let counting = self.standing.curators.iter().chain(authors);
+        let said = said_by(
+            (self.reader, &self.standing),
+            (to, relation),
+            counting,
+            (Stamp::ZERO, self.as_of),
+            1,
+        )?;
+        match said.damaged.first() {
+            Some(position) => Err(ContextError::Damaged(position.to_string())),
+            None => Ok(said.records.first().map(StoredRecord::id)),
+        }
+    }
+}
+
+/// Whether this is a curator's claim that gives the reason for a decision.
+fn is_decision(record: &StoredRecord, standing: &AuthorStanding) -> bool {
+    record.assertion().is_some_and(|signed| {
+        standing.has_curator(signed.body.authors.as_slice())
+            && (signed.body.meta.pairs()).any(|(key, _)| key == DECISION_META_KEY)
+    })
+}
+
+/// The retraction of a claim, or of a retraction, if this is one.
+fn retracted(record: &StoredRecord) -> Option<ClaimRetraction> {
+    let retraction = &record.retraction()?.body;
+    Some(ClaimRetraction {
+        target: RecordId::from(&retraction.target),
+        is_quarantine: Retraction::quarantined(retraction.reason.as_str()).is_some(),
+        by: record.id(),
+        signers: record.agents(),
+    })
+}

@@ -1,0 +1,211 @@
+//! One question, ready for a lens or a timeline.
+//!
+//! Claims are resolved in place, in their archives. Only those that an answer shows are decoded.
+
+use crate::read::curation::gold;
+use crate::read::error::ContextError;
+use crate::read::plan::votes;
+use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::scan::ScannedQuestion;
+use crate::read::scan::selection::{alike, passes};
+use api::database::{ClaimFilter, ClaimView, PrintedAnswer, QueryPlan, ResolvedQuestion};
+use model::lens::{
+    ExclusionReason, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim, VotePoll,
+};
+use model::near::SimilarityQuery;
+use model::record::Retraction;
+use model::timeline::{QuestionTimeline, TimelinePeriod, TimelineTerms};
+use model::{RecordBody, RecordId};
+use proto::VoteForm;
+use std::collections::{BTreeMap, BTreeSet};
+use storage::stored::StoredRecord;
+
+/// The claims on a question as of a time, and their context.
+pub(crate) struct LoadedQuestion<'a> {
+    pub(crate) claims: Vec<StoredClaim<'a>>,
+    pub(crate) context: LensContext,
+    pub(crate) terms: LensTerms,
+    plan: &'a QueryPlan,
+    found: &'a ScannedQuestion,
+    /// The record of each claim.
+    records: Vec<&'a StoredRecord>,
+    chosen: Box<dyn Fn(&StoredClaim<'_>) -> bool + 'a>,
+}
+
+impl<'a> LoadedQuestion<'a> {
+    /// Nothing if the plan does not ask for the question, or for any of its claims. `found` has each
+    /// id once.
+    pub(crate) fn load(
+        plan: &'a QueryPlan,
+        terms: LensTerms,
+        found: &'a ScannedQuestion,
+        claim_context: &mut ClaimContext<'_>,
+    ) -> Result<Option<Self>, ContextError> {
+        if (plan.selection.predicate.as_ref()).is_some_and(|it| *it != found.question.predicate) {
+            return Ok(None); // it was found by its agent
+        }
+        if let Some(position) = &found.damaged {
+            return Err(ContextError::Damaged(position.clone()));
+        }
+        let mut records = Vec::with_capacity(found.claims.len());
+        let mut claims = Vec::with_capacity(found.claims.len());
+        for record in found.claims.iter().map(|held| &held.record) {
+            if let Some(signed) = record.assertion().filter(|_| record.stamp() <= terms.as_of) {
+                records.push(record);
+                claims.push(StoredClaim::of(record.id(), record.stamp(), signed));
+            }
+        }
+        let alike = alike(plan, found);
+        let chosen = move |claim: &StoredClaim<'_>| {
+            passes(&plan.filter, claim) && alike.as_ref().is_none_or(|it| it.contains(&claim.id))
+        };
+        if !claims.iter().any(&chosen) {
+            return Ok(None);
+        }
+        let mut context = claim_context.of(&claims, found)?;
+        if plan.lens.is_none_or(|lens| lens.rule.heeds_decisions()) {
+            claim_context.add_gold_and_learning(&mut context, &found.question)?;
+        }
+        // A gold standard passes no filter on claims.
+        let only_without = ClaimFilter {
+            without: plan.filter.without,
+            ..ClaimFilter::default()
+        };
+        if plan.filter != only_without || plan.selection.near.is_some() {
+            context.gold.clear();
+        }
+        Ok(Some(Self {
+            claims,
+            context,
+            terms,
+            plan,
+            found,
+            records,
+            chosen: Box::new(chosen),
+        }))
+    }
+
+    /// Whether a claim has a validity.
+    pub(crate) fn is_dated(&self) -> bool {
+        self.claims.iter().any(|claim| claim.validity.is_bounded())
+    }
+
+    /// Whether its default lens counts votes, which were not read.
+    pub(crate) fn lacks_votes(&self) -> bool {
+        votes(self.plan) == VoteForm::None
+            && self.how().lens_in(&self.context).rule == Rule::VoteAwareConsensus
+    }
+
+    pub(crate) fn how(&self) -> TimelineTerms<'_> {
+        TimelineTerms {
+            lens: self.plan.lens,
+            terms: self.terms,
+            chosen: &self.chosen,
+        }
+    }
+
+    pub(crate) fn timeline(&self) -> QuestionTimeline<'_> {
+        QuestionTimeline::new(&self.claims, &self.context, self.how())
+    }
+
+    /// The answer at `valid_at`, with the claims that it excludes.
+    pub(crate) fn answer(&self, sources: &ClaimContext<'_>) -> ResolvedQuestion {
+        let resolution = self.how().resolve(&self.claims, &self.context);
+        self.shown(self.views(0..self.claims.len()), resolution, sources)
+    }
+
+    /// The answer in a period of its timeline.
+    pub(crate) fn answer_in(
+        &self,
+        timeline: &QuestionTimeline<'_>,
+        period: &TimelinePeriod,
+        sources: &ClaimContext<'_>,
+    ) -> ResolvedQuestion {
+        let claims = self.views(period.claims.iter().copied());
+        ResolvedQuestion {
+            period: Some(period.validity).filter(|it| it.is_bounded()),
+            ..self.shown(claims, timeline.resolve(&period.claims), sources)
+        }
+    }
+
+    /// Decodes the claims at these positions.
+    pub(crate) fn views(&self, positions: impl Iterator<Item = usize>) -> Vec<ClaimView> {
+        let near = self.plan.selection.near.as_ref();
+        positions
+            .filter_map(|at| view(self.records.get(at)?, near))
+            .collect()
+    }
+
+    /// A resolution of these claims in this context, as an answer.
+    pub(crate) fn shown(
+        &self,
+        mut claims: Vec<ClaimView>,
+        mut resolution: Resolution,
+        sources: &ClaimContext<'_>,
+    ) -> ResolvedQuestion {
+        // Votes that were read for another question of the page must not show in this one.
+        if self.plan.reads_votes && resolution.lens.rule != Rule::VoteAwareConsensus {
+            let appraisals = resolution.appraisals.iter_mut();
+            appraisals.for_each(|appraisal| appraisal.votes = VotePoll::default());
+        }
+        let mut winning_source = None;
+        if let LensOutcome::Decision(Some(decision)) = &resolution.outcome {
+            let mut shown = [&decision.winner].into_iter().chain(&decision.beside);
+            if shown.any(|ranked| ranked.claim >= claims.len()) {
+                claims.extend(self.context.gold.iter().filter_map(gold::as_claim));
+            }
+            let winner = claims.get(decision.winner.claim);
+            winning_source = winner.and_then(|winner| sources.title(&winner.assertion));
+        }
+        ResolvedQuestion {
+            question: self.found.question.clone(),
+            period: None,
+            claims,
+            retraction_reasons: retraction_reasons(&resolution, self.found),
+            resolution,
+            winning_source,
+            printed: PrintedAnswer::default(),
+        }
+    }
+}
+
+/// What the retractions say that took claims out of an answer.
+fn retraction_reasons(
+    resolution: &Resolution,
+    found: &ScannedQuestion,
+) -> BTreeMap<RecordId, String> {
+    let excluded = resolution.excluded.iter();
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "no other names a retraction"
+    )]
+    let by: BTreeSet<_> = excluded
+        .filter_map(|excluded| match excluded.reason {
+            ExclusionReason::Retracted(by) | ExclusionReason::Quarantined(by) => Some(by),
+            _ => None,
+        })
+        .collect();
+    if by.is_empty() {
+        return BTreeMap::new();
+    }
+    let records = found.claims.iter().map(|held| &held.record);
+    let said = records.filter(|record| by.contains(&record.id()));
+    said.filter_map(|record| {
+        let reason = record.retraction()?.body.reason.as_str();
+        let reason = Retraction::quarantined(reason).unwrap_or(reason);
+        (!reason.is_empty()).then(|| (record.id(), reason.to_owned()))
+    })
+    .collect()
+}
+
+fn view(record: &StoredRecord, near: Option<&SimilarityQuery>) -> Option<ClaimView> {
+    let (RecordBody::Assertion(assertion), _) = record.to_envelope()?.into_parts() else {
+        return None;
+    };
+    Some(ClaimView {
+        likeness: near.and_then(|near| near.likeness(&assertion)),
+        id: record.id(),
+        received_at: record.stamp(),
+        assertion: *assertion,
+    })
+}

@@ -1,0 +1,555 @@
+//! Scans one node's log for its claims on some questions, without resolving them.
+//!
+//! The coordinator of a query requests scans from nodes, itself included, and resolves the results.
+//! This module does not choose the nodes.
+
+pub(crate) mod hints;
+pub(crate) mod selection;
+pub(crate) mod similar;
+mod standing_claims;
+pub(crate) mod vote_counts;
+
+use crate::read::curation::aliases::set::AliasCache;
+use crate::read::curation::curated::{CuratedOutcomes, RETRACTIONS_MAX, said_by};
+use crate::read::curation::judgements::is_under;
+use crate::read::curation::learned::LearnedCache;
+use crate::read::curation::predicates::defined;
+use crate::read::error::{to_client_error, to_search_error};
+use crate::read::scan::hints::{HINTS_READ_MAX, question_of, scan_hints};
+use crate::read::scan::similar::nearest_questions;
+use crate::read::scan::standing_claims::StandingClaims;
+use crate::read::scan::vote_counts::VoteCounts;
+use crate::store::text_index::TextIndex;
+use api::database::ReadError;
+use model::lens::{AuthorStanding, Cardinality, StoredBallot, VoteCount, VotePoll};
+use model::{AgentId, Home, Question, QuestionSelector, RecordId, Stamp};
+use proto::{ScanRequest, VoteForm};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use storage::log::LogPosition;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{self, IdLookup, PostedRecords, PostingsEnd, StoreReader, answers};
+use storage::stored::StoredRecord;
+
+/// Up to so many claims on one question are read whole. Of more, an author's earlier claims are
+/// left out, if that is all that changes: they are no candidates.
+const WHOLE_CLAIMS_MAX: usize = 1_000;
+/// The same in bytes.
+const WHOLE_BYTES_MAX: u64 = 4 << 20;
+/// The most claims on one question that a read takes whole; more are an error.
+pub(crate) const QUESTION_CLAIMS_MAX: usize = ScanLimits::SHARED.claims;
+/// How many claims by one agent are read that supersede one and the same.
+const SUCCESSORS_MAX: usize = 100;
+/// The most bytes of claims that one scan of several questions holds in memory.
+pub(crate) const SCAN_BYTES_MAX: u64 = ScanLimits::SHARED.bytes;
+/// The most questions that one scan looks at. A scan that finds few ends there, and says that there
+/// may be more.
+const SCAN_LOOKS_MAX: usize = 20_000;
+
+/// How many votes are read where only the newest are wanted.
+pub(crate) const VOTES_NEWEST: usize = 100;
+
+/// How much a scan takes. If a question exceeds the limits, its newest claims count if the caller
+/// accepts that; otherwise the scan fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ScanLimits {
+    /// The most claims on a question that count.
+    pub(crate) claims: usize,
+    /// The most bytes of them.
+    claims_bytes: u64,
+    /// The most bytes in all: the rest is for retractions and votes. A scan ends before the
+    /// question that would exceed it.
+    pub(crate) bytes: u64,
+}
+
+impl ScanLimits {
+    /// Many such scans are made at a time.
+    const SHARED: Self = Self {
+        claims: 100_000,
+        claims_bytes: 24 << 20,
+        bytes: 32 << 20,
+    };
+    /// A coordinator asks for one at a time. Resolved, such a question takes some 400 MB.
+    const ALONE: Self = Self {
+        claims: 200_000,
+        claims_bytes: 96 << 20,
+        bytes: 128 << 20,
+    };
+
+    /// Those of a request.
+    pub(crate) fn of(request: &ScanRequest) -> Self {
+        if request.is_large {
+            Self::ALONE
+        } else {
+            Self::SHARED
+        }
+    }
+}
+
+/// What a node keeps beside its store, so that it finds faster. It never changes what is found.
+#[derive(Debug)]
+pub(crate) struct ReadCaches {
+    /// A question with more claims is answered from what each author said last.
+    pub(crate) whole_claims_max: usize,
+    /// Without it, vectors are read from the log.
+    pub(crate) text: Option<Arc<TextIndex>>,
+    pub(crate) polls: VoteCounts,
+    pub(crate) outcomes: CuratedOutcomes,
+    pub(crate) learned: LearnedCache,
+    pub(crate) aliases: AliasCache,
+}
+
+impl Default for ReadCaches {
+    fn default() -> Self {
+        Self {
+            whole_claims_max: WHOLE_CLAIMS_MAX,
+            text: None,
+            polls: VoteCounts::default(),
+            outcomes: CuratedOutcomes::default(),
+            learned: LearnedCache::default(),
+            aliases: AliasCache::default(),
+        }
+    }
+}
+
+/// A record as a node holds it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ScannedRecord {
+    /// The record.
+    pub(crate) record: StoredRecord,
+    /// Whether it is held for its owners only.
+    pub(crate) hint: bool,
+}
+
+/// A question and what a node knows of it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ScannedQuestion {
+    /// The question.
+    pub(crate) question: Question,
+    /// The claims, the retractions of them, and the votes on them if they were asked for whole.
+    pub(crate) claims: Vec<ScannedRecord>,
+    /// Where the first damaged claim lies, for people. An answer without it might be another one.
+    pub(crate) damaged: Option<String>,
+    /// What the votes on the claims come to, if that was asked for.
+    pub(crate) polls: BTreeMap<RecordId, VotePoll>,
+    /// How many older claims are left out, since more is said than a scan takes.
+    pub(crate) left_out: u64,
+}
+
+impl ScannedQuestion {
+    /// Takes what is said on another question as if it was said on this one.
+    pub(crate) fn join(&mut self, other: Self) {
+        self.claims.extend(other.claims);
+        self.damaged = self.damaged.take().or(other.damaged);
+        self.polls.extend(other.polls);
+        self.left_out += other.left_out;
+    }
+
+    /// The bytes that its claims take.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.claims.iter().map(|held| length(&held.record)).sum()
+    }
+}
+
+/// What a scan found.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct ScanResult {
+    /// In ascending order of the question.
+    pub(crate) found: Vec<ScannedQuestion>,
+    /// Up to where it looked, if there may be more questions after it.
+    pub(crate) looked_to: Option<Question>,
+    /// Of hints: retractions of claims, and votes on them, whose question is not known here.
+    pub(crate) loose: Vec<StoredRecord>,
+}
+
+/// Why a scan was not made.
+#[derive(Debug)]
+pub(crate) enum ScanError {
+    /// The store did not answer.
+    Read(store::ReadError),
+    /// The caller no longer waits for it.
+    Abandoned,
+    /// More hints would have to be gone over than [`HINTS_READ_MAX`].
+    TooManyHints,
+    /// A hint is damaged on disk, and its question is unknown.
+    DamagedHint,
+    /// The text index did not answer.
+    Search(search::SearchError),
+    /// The text index lacks more vectors than a search reads from the log.
+    LoadingVectors,
+}
+
+impl ScanError {
+    /// The error that the client gets.
+    pub(crate) fn to_read_error(&self) -> ReadError {
+        let not_ready = |what: String| ReadError::NotReady { what };
+        match self {
+            Self::Read(error) => to_client_error(error),
+            Self::Abandoned => ReadError::Overloaded,
+            Self::TooManyHints => not_ready(format!(
+                "more than {HINTS_READ_MAX} records are kept for other nodes; ask again when they \
+                 have them, or with consistency=one"
+            )),
+            Self::Search(error) => to_search_error(error),
+            Self::LoadingVectors => not_ready("the vectors are still being indexed".to_owned()),
+            Self::DamagedHint => not_ready(
+                "a record kept for other nodes is damaged on disk; ask again when they have it, \
+                 or with consistency=one"
+                    .to_owned(),
+            ),
+        }
+    }
+}
+
+impl From<store::ReadError> for ScanError {
+    fn from(error: store::ReadError) -> Self {
+        Self::Read(error)
+    }
+}
+
+/// Scans this node's store: what it owns, or what it keeps for others. `abandoned` is looked at
+/// between questions.
+pub(crate) fn scan(
+    reader: &StoreReader,
+    caches: &ReadCaches,
+    (request, standing): (&ScanRequest, &AuthorStanding),
+    abandoned: &AtomicBool,
+) -> Result<ScanResult, ScanError> {
+    if request.hints {
+        return scan_hints(reader, request, abandoned);
+    }
+    let source = match &request.selector {
+        proto::ScanSelector::Near(near, scope) => {
+            let wanted = usize::try_from(request.limit).unwrap_or(usize::MAX);
+            let wanted = (&request.homes, wanted);
+            let indexes = (reader, caches.text.as_deref());
+            QuestionSource::Listed(nearest_questions(indexes, (near, scope), wanted)?)
+        }
+        proto::ScanSelector::Indexed(QuestionSelector::Origin(origin))
+            if *origin == ReferenceAnchor::QUARANTINE.0 =>
+        {
+            QuestionSource::Listed(quarantined(reader, standing, request.as_of)?)
+        }
+        proto::ScanSelector::Indexed(selector) => QuestionSource::Index(selector),
+    };
+    let is_ranked = matches!(request.selector, proto::ScanSelector::Near(..));
+    let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
+    let mut after = request.after.clone();
+    let bytes_max = ScanLimits::of(request).bytes;
+    let mut scanned = ScanResult::default();
+    let mut looks = 0;
+    let mut bytes_left = bytes_max;
+    loop {
+        let questions = match &source {
+            QuestionSource::Listed(listed) => behind(listed, after.as_ref(), limit),
+            QuestionSource::Index(selector) => reader.questions(selector, after.as_ref(), limit)?,
+        };
+        let last = questions.len() < limit;
+        for question in questions {
+            if abandoned.load(Ordering::Relaxed) {
+                return Err(ScanError::Abandoned);
+            }
+            if request.homes.contains(Home::of(&question.subject)) {
+                match claims((reader, caches), &question, (request, standing), bytes_left) {
+                    Ok(found) if found.claims.is_empty() && found.damaged.is_none() => {}
+                    Ok(found) => {
+                        bytes_left = bytes_left.saturating_sub(found.bytes());
+                        scanned.found.push(found);
+                    }
+                    // There is room for it in a scan of its own.
+                    Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_))
+                        if bytes_left < bytes_max =>
+                    {
+                        scanned.looked_to = after;
+                        return Ok(scanned);
+                    }
+                    Err(error) => return Err(error.into()),
+                }
+            }
+            looks += 1;
+            after = Some(question);
+            // The nearest are one page, however many there are.
+            let is_full = !is_ranked && scanned.found.len() == limit;
+            if is_full || looks == SCAN_LOOKS_MAX {
+                scanned.looked_to = after;
+                return Ok(scanned);
+            }
+        }
+        if last {
+            return Ok(scanned);
+        }
+    }
+}
+
+/// Where a scan takes its questions from.
+enum QuestionSource<'a> {
+    /// They were all found beforehand.
+    Listed(BTreeSet<Question>),
+    Index(&'a QuestionSelector),
+}
+
+/// The questions with claims that curators have set aside, released since or not. Cost: a look at
+/// each of these claims.
+fn quarantined(
+    reader: &StoreReader,
+    standing: &AuthorStanding,
+    as_of: Stamp,
+) -> Result<BTreeSet<Question>, store::ReadError> {
+    let mut claims = BTreeSet::new();
+    for curator in standing.all_curators() {
+        let to = ReferenceAnchor::QUARANTINE.by_agent(curator);
+        let relation = ReferenceKind::Quarantine;
+        let mut take = |record: StoredRecord| {
+            let target = record
+                .retraction()
+                .map(|signed| RecordId::from(&signed.body.target));
+            claims.extend(target);
+        };
+        reader.visit_referring(to, relation, LogPosition::START, as_of, &mut take)?;
+    }
+    let mut questions = BTreeSet::new();
+    for claim in claims {
+        if let IdLookup::Found(record) = reader.get(&claim)? {
+            questions.extend(question_of(&record));
+        }
+    }
+    Ok(questions)
+}
+
+/// The first of these questions behind one of them.
+fn behind(questions: &BTreeSet<Question>, after: Option<&Question>, limit: usize) -> Vec<Question> {
+    let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+    questions
+        .range((from, Bound::Unbounded))
+        .take(limit)
+        .cloned()
+        .collect()
+}
+
+/// The claims on a question that an answer needs, and how many others there are that would count.
+fn needed(
+    (reader, whole_claims_max): (&StoreReader, usize),
+    question: &Question,
+    (request, standing): (&ScanRequest, &AuthorStanding),
+    bytes_max: u64,
+) -> Result<(PostedRecords, u64), store::ReadError> {
+    let ScanRequest { as_of, valid, .. } = *request;
+    let whole = |max, bytes_max| {
+        reader.claims(
+            &question.subject,
+            &question.predicate,
+            as_of,
+            max,
+            bytes_max,
+        )
+    };
+    if let Some(agent) = request.agent {
+        let limits = (QUESTION_CLAIMS_MAX, bytes_max);
+        match reader.claims_by(question, &agent, as_of, limits) {
+            Ok(claims) if claims.records.iter().all(|claim| claim.agents().len() == 1) => {
+                let about = (question, as_of);
+                let is_missed = |judge: &&AgentId| **judge != agent;
+                let found = with_successors((reader, standing), about, claims, is_missed)?;
+                return Ok((found, 0));
+            }
+            // A claim of several counts as long as one of them has said nothing newer.
+            Ok(_) | Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    if !request.abridge {
+        let found = match (whole(QUESTION_CLAIMS_MAX, bytes_max), request.votes) {
+            // An agent that has since voted on other claims is counted here all the same.
+            (
+                Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)),
+                VoteForm::Newest(claim),
+            ) => only(reader, &claim, question)?,
+            (found, _) => found?,
+        };
+        return Ok((found, 0));
+    }
+    match whole(whole_claims_max, WHOLE_BYTES_MAX.min(bytes_max)) {
+        Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) => {}
+        found => return Ok((found?, 0)),
+    }
+    // The claims that count must not depend on the rest of this scan, so the question gets a scan
+    // of its own.
+    let limits = ScanLimits::of(request);
+    if bytes_max < limits.bytes {
+        return Err(store::ReadError::TooLarge(bytes_max));
+    }
+    let limits = (limits.claims, limits.claims_bytes);
+    let (cardinality, ..) = defined((reader, standing), &question.predicate, as_of)?;
+    if cardinality == Cardinality::One {
+        let mut claims = StandingClaims::new(reader, standing, as_of, valid);
+        let mut words = reader.last_words(question, as_of, limits, |said| claims.cover(said))?;
+        if !words.is_cut {
+            let claims = std::mem::take(&mut words.claims);
+            let is_missed = |agent: &&AgentId| words.leaves_out(agent);
+            let about = (question, as_of);
+            let found = with_successors((reader, standing), about, claims, is_missed)?;
+            return Ok((found, 0));
+        }
+    }
+    let (claims, left_out) = reader.newest_claims(question, as_of, limits.0, limits.1)?;
+    // An author's newest claims are there, but a curator's may be cut before what they supersede.
+    let is_missed = |agent: &&AgentId| left_out > 0 && standing.curators.contains(agent);
+    let found = with_successors((reader, standing), (question, as_of), claims, is_missed)?;
+    Ok((found, left_out))
+}
+
+/// One claim on a question, if it is one.
+fn only(
+    reader: &StoreReader,
+    claim: &RecordId,
+    question: &Question,
+) -> Result<PostedRecords, store::ReadError> {
+    let mut found = PostedRecords::default();
+    match reader.get(claim)? {
+        IdLookup::Found(record) => found.records.extend(Some(record).filter(answers(question))),
+        IdLookup::Damaged(position) => found.damaged.push(position),
+        IdLookup::Erased(_) | IdLookup::Absent => {}
+    }
+    Ok(found)
+}
+
+/// Some of the claims on a question, with what supersedes them. An agent `is_missed` if not all
+/// that it says is among them.
+fn with_successors(
+    (reader, standing): (&StoreReader, &AuthorStanding),
+    (question, as_of): (&Question, Stamp),
+    mut claims: PostedRecords,
+    is_missed: impl Fn(&&AgentId) -> bool,
+) -> Result<PostedRecords, store::ReadError> {
+    let curators: Vec<_> = standing.curators.iter().filter(&is_missed).collect();
+    let mut known: BTreeSet<_> = claims.records.iter().map(StoredRecord::id).collect();
+    let mut looked_at = 0;
+    while let Some(claim) = claims.records.get(looked_at) {
+        looked_at += 1;
+        let id = claim.id();
+        let authors = claim.agents();
+        let authors = authors.iter().filter(&is_missed);
+        let judges: Vec<_> = curators.iter().copied().chain(authors).collect();
+        if judges.is_empty() {
+            continue;
+        }
+        let about = (ReferenceAnchor::from(&id), ReferenceKind::Successor);
+        let said = said_by(
+            (reader, standing),
+            about,
+            judges,
+            (Stamp::ZERO, as_of),
+            SUCCESSORS_MAX,
+        )?;
+        claims.damaged.extend(said.damaged);
+        let new = said.records.into_iter().filter(answers(question));
+        claims
+            .records
+            .extend(new.filter(|record| known.insert(record.id())));
+    }
+    Ok(claims)
+}
+
+/// The claims on one question, with what else is wanted of them.
+pub(crate) fn claims(
+    (reader, caches): (&StoreReader, &ReadCaches),
+    question: &Question,
+    (request, standing): (&ScanRequest, &AuthorStanding),
+    bytes_max: u64,
+) -> Result<ScannedQuestion, store::ReadError> {
+    let standing = &*standing.on(&[question.subject.as_str()]);
+    let as_of = request.as_of;
+    let whole = (reader, caches.whole_claims_max);
+    let (mut found, left_out) = needed(whole, question, (request, standing), bytes_max)?;
+    let can_count = |record: &StoredRecord| is_under(record, &question.subject, standing);
+    let claims: Vec<_> = found
+        .records
+        .iter()
+        .map(|claim| (claim.id(), claim.agents()))
+        .collect();
+    let mut bytes_left = bytes_max.saturating_sub(found.records.iter().map(length).sum());
+    let mut add = |others: PostedRecords| {
+        let routed = others.records.into_iter().filter(can_count);
+        let before = found.records.len();
+        found.records.extend(routed);
+        bytes_left = bytes_left.saturating_sub(found.records.iter().skip(before).map(length).sum());
+        found.damaged.extend(others.damaged);
+        bytes_left
+    };
+    // Only retractions by curators and by the given signers are read.
+    let retractions_of = |id: &RecordId, signers: &[AgentId]| {
+        let judges = standing.curators.iter().chain(signers);
+        let about = (id.into(), ReferenceKind::Retraction);
+        let times = (Stamp::ZERO, as_of);
+        said_by((reader, standing), about, judges, times, RETRACTIONS_MAX)
+    };
+    for (id, authors) in &claims {
+        let retractions = retractions_of(id, authors)?;
+        for retraction in &retractions.records {
+            add(retractions_of(&retraction.id(), &retraction.agents())?);
+        }
+        add(retractions);
+    }
+    if request.votes == VoteForm::Whole {
+        let mut bytes_left = add(PostedRecords::default());
+        for (id, _) in &claims {
+            let relation = ReferenceKind::Vote;
+            let votes =
+                reader.referring(id.into(), relation, as_of, QUESTION_CLAIMS_MAX, bytes_left)?;
+            bytes_left = add(votes);
+        }
+    }
+    if let VoteForm::Newest(claim) = request.votes
+        && claims.iter().any(|(id, _)| *id == claim)
+    {
+        let newest = reader.some_referring(
+            (&claim).into(),
+            ReferenceKind::Vote,
+            PostingsEnd::Newest,
+            as_of,
+            VOTES_NEWEST,
+        )?;
+        found
+            .records
+            .extend(newest.records.into_iter().filter(can_count));
+    }
+    let polls = match request.votes {
+        VoteForm::Counted | VoteForm::Newest(_) => {
+            let polls = &caches.polls;
+            polls.count((reader, standing), question, &found.records, as_of)?
+        }
+        VoteForm::None | VoteForm::Whole => BTreeMap::new(),
+    };
+    let damaged = found.damaged.first().map(ToString::to_string);
+    let claims = found
+        .records
+        .into_iter()
+        .map(|record| ScannedRecord {
+            record,
+            hint: false,
+        })
+        .collect();
+    Ok(ScannedQuestion {
+        question: question.clone(),
+        claims,
+        damaged,
+        polls,
+        left_out,
+    })
+}
+
+/// Takes a vote on a claim.
+pub(crate) fn take(ballots: &mut VoteCount, vote: &StoredRecord, claim: &StoredRecord) {
+    if let Some((signed, claim)) = vote.vote().zip(claim.assertion()) {
+        ballots.take(
+            &StoredBallot::of(vote.id(), vote.stamp(), signed),
+            claim.body.authors.as_slice(),
+        );
+    }
+}
+
+fn length(record: &StoredRecord) -> u64 {
+    record.archive().len() as u64
+}

@@ -1,0 +1,75 @@
+//! Which of the scanned questions and claims a query asks for.
+
+use crate::read::scan::ScannedQuestion;
+use api::database::{ClaimFilter, QueryPlan, QuestionSelection};
+use model::lens::StoredClaim;
+use model::{AgentId, RecordId};
+use std::collections::BTreeSet;
+use storage::stored::StoredRecord;
+
+/// Whether something is to be said of a question.
+pub(crate) fn is_answered(plan: &QueryPlan, found: &ScannedQuestion) -> bool {
+    let QuestionSelection {
+        subject,
+        prefix,
+        predicate,
+        near,
+        within,
+        quarantined,
+        ..
+    } = &plan.selection;
+    // Whatever it is about.
+    let is_listed = near.is_some() || *quarantined;
+    let name = &found.question.subject;
+    let is_asked = within.contains(name)
+        && predicate
+            .as_ref()
+            .is_none_or(|predicate| *predicate == found.question.predicate)
+        && (!is_listed
+            || prefix
+                .as_ref()
+                .is_none_or(|prefix| name.as_str().starts_with(prefix.as_str())))
+        && (near.is_none() || subject.as_ref().is_none_or(|subject| subject == name));
+    let alike = alike(plan, found);
+    let passes = |record: &StoredRecord| {
+        let signed = StoredRecord::assertion(record);
+        let is_alike = alike
+            .as_ref()
+            .is_none_or(|alike| alike.contains(&record.id()));
+        is_alike
+            && signed.is_some_and(|signed| {
+                passes(
+                    &plan.filter,
+                    &StoredClaim::of(record.id(), record.stamp(), signed),
+                )
+            })
+    };
+    is_asked && (found.damaged.is_some() || found.claims.iter().any(|held| passes(&held.record)))
+}
+
+/// The claims that look like what the plan asks for, if it does.
+pub(crate) fn alike(plan: &QueryPlan, found: &ScannedQuestion) -> Option<BTreeSet<RecordId>> {
+    let near = plan.selection.near.as_ref()?;
+    let records = found.claims.iter().map(|held| &held.record);
+    let fits = |record: &&StoredRecord| {
+        StoredRecord::assertion(record).is_some_and(|signed| near.fits(&signed.body))
+    };
+    Some(records.filter(fits).map(StoredRecord::id).collect())
+}
+
+/// Whether a claim passes a filter.
+pub(crate) fn passes(filter: &ClaimFilter, claim: &StoredClaim<'_>) -> bool {
+    let is_author = |agent| claim.authors.iter().any(|it| AgentId::from(it) == agent);
+    filter.agent.is_none_or(is_author)
+        && !filter.without.is_some_and(is_author)
+        && filter
+            .source_class
+            .is_none_or(|class| class == claim.source_class)
+        && filter
+            .lifecycle
+            .is_none_or(|lifecycle| lifecycle == claim.lifecycle)
+        && filter.epoch.is_none_or(|epoch| Some(epoch) == claim.epoch)
+        && filter
+            .source
+            .is_none_or(|source| Some(source) == claim.source)
+}

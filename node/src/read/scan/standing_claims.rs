@@ -1,0 +1,138 @@
+//! Finds claims that stand regardless of other records. If an author's newest statement has such a
+//! claim, its earlier statements are replaced and need not be read.
+//!
+//! It errs on one side only: it may miss a claim that stands.
+
+use crate::read::curation::curated::said_by;
+use model::lens::{AuthorStanding, StoredClaim};
+use model::record::Lifecycle;
+use model::{AgentId, RecordId, Stamp};
+use proto::ValidMoments;
+use std::collections::BTreeMap;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{Coverage, IdLookup, ReadError, StoreReader};
+use storage::stored::StoredRecord;
+
+/// Looks up what may take claims out of an answer.
+pub(crate) struct StandingClaims<'a> {
+    reader: &'a StoreReader,
+    standing: &'a AuthorStanding,
+    as_of: Stamp,
+    valid: ValidMoments,
+    /// By source and epoch: whether it still counts.
+    known: BTreeMap<RecordId, bool>,
+}
+
+impl<'a> StandingClaims<'a> {
+    /// As of a time, for an answer about these moments.
+    pub(crate) fn new(
+        reader: &'a StoreReader,
+        standing: &'a AuthorStanding,
+        as_of: Stamp,
+        valid: ValidMoments,
+    ) -> Self {
+        Self {
+            reader,
+            standing,
+            as_of,
+            valid,
+            known: BTreeMap::new(),
+        }
+    }
+
+    /// At which of the moments asked about one of these claims stands.
+    pub(crate) fn cover(&mut self, statement: &[StoredRecord]) -> Result<Coverage, ReadError> {
+        let mut covered = Coverage::NONE;
+        for record in statement {
+            let Some(signed) = record.assertion() else {
+                continue;
+            };
+            let claim = StoredClaim::of(record.id(), record.stamp(), signed);
+            let holds = self.holds(&claim);
+            if holds.adds_to(covered) && self.counts(&claim)? {
+                covered = covered.and(holds);
+            }
+        }
+        Ok(covered)
+    }
+
+    fn holds(&self, claim: &StoredClaim<'_>) -> Coverage {
+        match self.valid {
+            ValidMoments::Any => Coverage::ALL,
+            ValidMoments::Between(first, last) => Coverage::of(
+                claim.validity.contains(first),
+                claim.validity.contains(last),
+            ),
+            ValidMoments::Unknown => {
+                let is_open = claim.validity.from().is_none() && claim.validity.to().is_none();
+                Coverage::of(is_open, is_open)
+            }
+        }
+    }
+
+    /// Whether nothing takes a claim out of an answer.
+    fn counts(&mut self, claim: &StoredClaim<'_>) -> Result<bool, ReadError> {
+        let is_active = match claim.lifecycle {
+            Lifecycle::Proposed | Lifecycle::UnderReview | Lifecycle::Approved => true,
+            Lifecycle::Deprecated | Lifecycle::Rejected => false,
+        };
+        // A claim that is dated too far ahead counts as older than it says.
+        if !is_active || claim.clamped_timestamp() != claim.timestamp {
+            return Ok(false);
+        }
+        let admission = &self.standing.admission;
+        if admission.bar(claim.authors, claim.received_at).is_some() {
+            return Ok(false);
+        }
+        let authors: Vec<_> = claim.authors.iter().map(AgentId::from).collect();
+        for relation in [ReferenceKind::Retraction, ReferenceKind::Successor] {
+            if self.is_judged(claim.id, relation, &authors)? {
+                return Ok(false);
+            }
+        }
+        for (named, relation) in [
+            (claim.source, ReferenceKind::Retraction),
+            (claim.epoch, ReferenceKind::Supersedes),
+        ] {
+            if let Some(named) = named
+                && !self.still_counts(named, relation)?
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Whether a source or an epoch still counts.
+    fn still_counts(&mut self, id: RecordId, relation: ReferenceKind) -> Result<bool, ReadError> {
+        if let Some(counts) = self.known.get(&id) {
+            return Ok(*counts);
+        }
+        let authors = match self.reader.get(&id)? {
+            IdLookup::Found(record) => record.agents(),
+            IdLookup::Damaged(_) | IdLookup::Erased(_) | IdLookup::Absent => Vec::new(),
+        };
+        let counts = !self.is_judged(id, relation, &authors)?;
+        self.known.insert(id, counts);
+        Ok(counts)
+    }
+
+    /// Whether one of `authors` or a curator says something of a record in this relation.
+    fn is_judged(
+        &self,
+        id: RecordId,
+        relation: ReferenceKind,
+        authors: &[AgentId],
+    ) -> Result<bool, ReadError> {
+        let judges = self.standing.curators.iter().chain(authors);
+        let about = (ReferenceAnchor::from(&id), relation);
+        let said = said_by(
+            (self.reader, self.standing),
+            about,
+            judges,
+            (Stamp::ZERO, self.as_of),
+            1,
+        )?;
+        Ok(!said.records.is_empty() || !said.damaged.is_empty())
+    }
+}

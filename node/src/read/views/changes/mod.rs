@@ -1,0 +1,208 @@
+//! The answers that differ between two times: which questions a page compares.
+
+mod stretch;
+
+use crate::read::gather::ClaimGatherer;
+use crate::read::views::search::count_claims;
+use api::database::{ChangesPage, ChangesPlan, CountPlan, ReadError};
+use futures_util::future::try_join_all;
+use model::Question;
+use model::record::{Predicate, Subject};
+use model::search::{ClaimSearch, CountedField, SubjectPart};
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::time::Duration;
+use stretch::compare_stretch;
+
+/// A page ends early, with a cursor, after so long.
+const PAGE_TIME_MAX: Duration = Duration::from_millis(100);
+/// How many questions are compared at once, and how many subjects with new claims are fetched.
+const BATCH: NonZeroUsize = NonZeroUsize::new(256).unwrap();
+/// How many subjects are compared at once.
+const IN_FLIGHT_MAX: usize = 16;
+
+/// One page of changes, in the order of their questions.
+pub(crate) async fn changes(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: &ChangesPlan,
+) -> Result<ChangesPage, ReadError> {
+    let selection = &plan.terms.selection;
+    if selection.is_one_question() {
+        return compare_stretch(gatherer, plan, None, None).await;
+    }
+    let mut walk = ChangesWalk {
+        gatherer,
+        plan,
+        page: ChangesPage::default(),
+        deadline: gatherer.node.clock.monotonic() + PAGE_TIME_MAX,
+    };
+    let listed = || Some(vec![SubjectPart::Beginning(selection.prefix.clone()?)]);
+    match selection
+        .within
+        .parts(selection.prefix.as_ref())
+        .or_else(listed)
+    {
+        Some(parts) if parts.is_empty() => {}
+        parts if plan.only_claimed => walk.claimed(parts.unwrap_or_default()).await?,
+        Some(parts) => walk.all(parts.iter().map(Some).collect()).await?,
+        None => walk.all(vec![None]).await?,
+    }
+    Ok(walk.page)
+}
+
+/// One page, while it is filled. It ends once it has a `next`.
+struct ChangesWalk<'a> {
+    gatherer: &'a Arc<ClaimGatherer>,
+    plan: &'a ChangesPlan,
+    page: ChangesPage,
+    deadline: Duration,
+}
+
+impl ChangesWalk<'_> {
+    /// Compares the questions of these parts of the list; `None` is all of it.
+    async fn all(&mut self, parts: Vec<Option<&SubjectPart>>) -> Result<(), ReadError> {
+        let mut after = self.plan.terms.after.clone();
+        for part in parts {
+            while part.is_none_or(|part| part.ends_behind(after.as_ref().map(|it| &it.subject))) {
+                self.add(compare_stretch(self.gatherer, self.plan, part, after.clone()).await?);
+                match self.page.next {
+                    None => break,
+                    Some(_) if self.is_spent() => return Ok(()),
+                    Some(_) => after = self.page.next.take(),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Compares those on the subjects that got a claim between the two times, under any name.
+    async fn claimed(&mut self, parts: Vec<SubjectPart>) -> Result<(), ReadError> {
+        let mut after = self.plan.terms.after.as_ref().map(|it| it.subject.clone());
+        if let Some(begun) = after.clone() {
+            self.all(vec![Some(&SubjectPart::One(begun))]).await?;
+        }
+        while self.page.next.is_none() {
+            let (subjects, end) = self.claimed_subjects(&parts, after.as_ref()).await?;
+            let mut chunks = subjects.chunks(IN_FLIGHT_MAX);
+            while let Some(subjects) = chunks.next() {
+                let parts = Vec::from_iter(subjects.iter().cloned().map(SubjectPart::One));
+                let compared = parts
+                    .iter()
+                    .map(|it| compare_stretch(self.gatherer, self.plan, Some(it), None));
+                for stretch in try_join_all(Vec::from_iter(compared)).await? {
+                    self.add(stretch);
+                }
+                if self.page.next.is_none() && chunks.len() > 0 && self.is_spent() {
+                    self.page.next = subjects.last().and_then(behind);
+                }
+                if self.page.next.is_some() {
+                    return Ok(());
+                }
+            }
+            let Some(end) = end else { break };
+            self.page.next = behind(&end).filter(|_| self.is_spent());
+            after = Some(end);
+        }
+        Ok(())
+    }
+
+    /// The next such subjects, ascending, and up to which one they are all, if more may follow.
+    async fn claimed_subjects(
+        &mut self,
+        parts: &[SubjectPart],
+        after: Option<&Subject>,
+    ) -> Result<(Vec<Subject>, Option<Subject>), ReadError> {
+        let selection = &self.plan.terms.selection;
+        let claimed = self.with_claims(parts.to_vec(), after).await?;
+        let mut end = claimed.get(BATCH.get() - 1).cloned();
+        let mut subjects = BTreeSet::from_iter(claimed);
+        if selection.follow_aliases {
+            let aliases = self
+                .gatherer
+                .aliases_within(&selection.within, self.plan.to)
+                .await?;
+            let list = selection.prefix.clone().map(SubjectPart::Beginning);
+            let aliased = aliases.aliased_subjects(list.as_ref(), after, BATCH.get());
+            end = end
+                .into_iter()
+                .chain(aliased.get(BATCH.get() - 1).cloned())
+                .min();
+            let mut rows = aliases.rows(Vec::from_iter(list));
+            let mut shown_under = BTreeMap::new();
+            for subject in aliased.iter().filter(|it| Some(*it) > after) {
+                if let [shown, others @ ..] = &*rows.of(subject)
+                    && shown == subject
+                {
+                    shown_under.extend(others.iter().map(|name| (name.clone(), subject)));
+                }
+            }
+            let others = Vec::from_iter(shown_under.keys().cloned().map(SubjectPart::One));
+            for others in others.chunks(BATCH.get()) {
+                for name in self.with_claims(others.to_vec(), None).await? {
+                    subjects.extend(shown_under.get(&name).copied().cloned());
+                }
+            }
+        }
+        subjects.retain(|subject| end.as_ref().is_none_or(|end| subject <= end));
+        Ok((subjects.into_iter().collect(), end))
+    }
+
+    async fn with_claims(
+        &mut self,
+        subjects: Vec<SubjectPart>,
+        after: Option<&Subject>,
+    ) -> Result<Vec<Subject>, ReadError> {
+        let selection = &self.plan.terms.selection;
+        let plan = CountPlan {
+            search: ClaimSearch {
+                subjects,
+                predicate: selection
+                    .predicate
+                    .clone()
+                    .filter(|_| !selection.follow_aliases),
+                source: self.plan.source,
+                after: self.plan.from,
+                until: Some(self.plan.to),
+                ..ClaimSearch::default()
+            },
+            field: CountedField::Subject,
+            after: after.map(Subject::to_string).unwrap_or_default(),
+            limit: BATCH,
+            waits: true,
+        };
+        let counted = count_claims(self.gatherer, plan).await?;
+        self.page.may_be_incomplete |= counted.is_behind;
+        Ok(counted
+            .names
+            .into_iter()
+            .flat_map(|(name, _)| Subject::new(name))
+            .collect())
+    }
+
+    /// Takes the changes that follow, as far as the page has room.
+    fn add(&mut self, stretch: ChangesPage) {
+        if self.page.next.is_none() {
+            self.page.changes.extend(stretch.changes);
+            self.page.checked += stretch.checked;
+            self.page.may_be_incomplete |= stretch.may_be_incomplete;
+            self.page.next = stretch.next;
+            self.page.next_period = stretch.next_period;
+            self.page.cut(self.plan.terms.limit.get());
+        }
+    }
+
+    fn is_spent(&self) -> bool {
+        self.page.changes.len() >= self.plan.terms.limit.get()
+            || self.page.next_period.is_some()
+            || self.gatherer.node.clock.monotonic() >= self.deadline
+    }
+}
+
+/// The place in a list behind all questions on a subject.
+fn behind(subject: &Subject) -> Option<Question> {
+    Some(Question {
+        subject: subject.clone(),
+        predicate: Predicate::new(String::from(char::MAX)).ok()?,
+    })
+}

@@ -1,0 +1,249 @@
+//! Compares consecutive questions as of two times.
+//!
+//! A question is listed under the name that it has at the later time. Its earlier answer is the one
+//! that a query for that name gives.
+
+use super::BATCH;
+use crate::read::error::ContextError;
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::page::{GatheredPage, gather_page};
+use crate::read::plan::WantedClaims;
+use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::resolve::question::LoadedQuestion;
+use crate::read::scan::{ReadCaches, ScannedQuestion};
+use api::database::{
+    AnswerChange, ChangesPage, ChangesPlan, QueryPlan, ReadError, ResolvedQuestion, ValidAt,
+};
+use futures_util::future::try_join;
+use model::Question;
+use model::lens::LensContext;
+use model::search::SubjectPart;
+use model::timeline::{
+    QuestionTimeline, TimelinePeriod, TimelineTerms, changed_periods, changed_present,
+};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use storage::store::StoreReader;
+
+/// A stretch ends once the answers of its changes have so many claims together.
+const CLAIMS_MAX: usize = 20_000;
+
+/// The changes of the next questions of a part of the list, or of all that the plan selects.
+pub(super) async fn compare_stretch(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: &ChangesPlan,
+    part: Option<&SubjectPart>,
+    after: Option<Question>,
+) -> Result<ChangesPage, ReadError> {
+    let mut terms = QueryPlan {
+        after,
+        ..plan.terms.clone()
+    };
+    if let Some(part) = part {
+        terms.selection.narrow(part.clone());
+    }
+    loop {
+        let gathered = Box::pin(GatheredStretch::of(gatherer, plan, terms.clone())).await?;
+        match gatherer
+            .read_store(move |reader, caches| gathered.compare(reader, caches))
+            .await?
+        {
+            Some(compared) => return Ok(compared),
+            None => terms.reads_votes = true,
+        }
+    }
+}
+
+/// The same questions as of both times.
+struct GatheredStretch {
+    terms: QueryPlan,
+    earlier: GatheredPage,
+    later: GatheredPage,
+    /// Where it ends, if more may follow.
+    end: Option<Question>,
+}
+
+impl GatheredStretch {
+    async fn of(
+        gatherer: &Arc<ClaimGatherer>,
+        plan: &ChangesPlan,
+        terms: QueryPlan,
+    ) -> Result<Self, ReadError> {
+        let gather = |terms: &QueryPlan, as_of| {
+            let valid_at = Some(terms.valid_at)
+                .filter(|it| *it != ValidAt::AsOf)
+                .unwrap_or(ValidAt::Each);
+            let plan = QueryPlan {
+                as_of: Some(as_of),
+                valid_at,
+                limit: BATCH,
+                ..terms.clone()
+            };
+            Box::pin(async move { gather_page(gatherer, &plan, WantedClaims::ThatCount).await })
+        };
+        let (mut earlier, mut later) =
+            try_join(gather(&terms, plan.from), gather(&terms, plan.to)).await?;
+        let end = earlier
+            .page
+            .next
+            .iter()
+            .chain(&later.page.next)
+            .min()
+            .cloned();
+        let [ones, others] = [&mut earlier, &mut later].map(|side| {
+            side.found
+                .retain(|found| end.as_ref().is_none_or(|end| found.question <= *end));
+            BTreeSet::from_iter(side.found.iter().map(|found| found.question.clone()))
+        });
+        for question in others.difference(&ones) {
+            if earlier.aliases.questions(question).len() > 1 {
+                earlier
+                    .found
+                    .extend(gather(&terms.on(question), plan.from).await?.found);
+            }
+        }
+        for question in ones.difference(&others) {
+            if !gather(&terms.on(question), plan.to).await?.found.is_empty() {
+                earlier.found.retain(|found| found.question != *question);
+            }
+        }
+        Ok(Self {
+            terms,
+            earlier,
+            later,
+            end,
+        })
+    }
+
+    /// Nothing if the lens of a question counts votes, which were not read.
+    fn compare(
+        &self,
+        reader: &StoreReader,
+        caches: &ReadCaches,
+    ) -> Result<Option<ChangesPage>, ReadError> {
+        let [mut earlier, mut later] = [&self.earlier, &self.later].map(|side| StretchSide {
+            plan: &self.terms,
+            how: TimelineTerms {
+                lens: self.terms.lens,
+                terms: self.terms.terms(side.page.as_of),
+                chosen: &|_| true,
+            },
+            found: side
+                .found
+                .iter()
+                .map(|found| (&found.question, found))
+                .collect(),
+            sources: ClaimContext::new(
+                (reader, caches),
+                Arc::clone(&side.standing),
+                side.page.as_of,
+            )
+            .following(&side.aliases),
+            loaded: None,
+            no_context: LensContext::default(),
+        });
+        let mut page = ChangesPage {
+            next: self.end.clone(),
+            may_be_incomplete: (self.earlier.found.iter().chain(&self.later.found))
+                .any(|it| it.left_out > 0),
+            ..ChangesPage::default()
+        };
+        let mut claims = 0;
+        for question in BTreeSet::from_iter(earlier.found.keys().chain(later.found.keys()).copied())
+        {
+            match earlier
+                .turn_to(question)
+                .and_then(|()| later.turn_to(question))
+            {
+                Ok(()) => {}
+                Err(ContextError::Read(error)) => return Err(error),
+                Err(ContextError::Damaged(_)) => {
+                    page.may_be_incomplete = true;
+                    continue;
+                }
+            }
+            if earlier
+                .loaded
+                .iter()
+                .chain(&later.loaded)
+                .any(LoadedQuestion::lacks_votes)
+            {
+                return Ok(None);
+            }
+            let is_dated = earlier
+                .loaded
+                .iter()
+                .chain(&later.loaded)
+                .any(LoadedQuestion::is_dated);
+            let [one, other] = [earlier.timeline(), later.timeline()];
+            let changed: &mut dyn Iterator<Item = _> =
+                match is_dated && self.terms.valid_at == ValidAt::AsOf {
+                    true => &mut changed_periods(&one, &other, self.terms.first_period),
+                    false => &mut changed_present(&one, &other).into_iter(),
+                };
+            page.checked += 1;
+            for change in changed {
+                let room = page.changes.len();
+                let is_full = room == self.terms.limit.get() || claims > CLAIMS_MAX;
+                claims += change.before.len() + change.after.len();
+                let period = |claims| TimelinePeriod {
+                    validity: change.validity,
+                    claims,
+                };
+                page.changes.push(AnswerChange {
+                    question: question.clone(),
+                    period: Some(change.validity).filter(|it| it.is_bounded()),
+                    before: earlier.answer(&one, &period(change.before)),
+                    after: later.answer(&other, &period(change.after)),
+                });
+                if is_full {
+                    page.cut(room);
+                    return Ok(Some(page));
+                }
+            }
+        }
+        Ok(Some(page))
+    }
+}
+
+/// The questions as of one of the times, and the one that is being compared.
+struct StretchSide<'a> {
+    plan: &'a QueryPlan,
+    how: TimelineTerms<'a>,
+    found: BTreeMap<&'a Question, &'a ScannedQuestion>,
+    sources: ClaimContext<'a>,
+    loaded: Option<LoadedQuestion<'a>>,
+    /// That of a question without claims.
+    no_context: LensContext,
+}
+
+impl StretchSide<'_> {
+    fn turn_to(&mut self, question: &Question) -> Result<(), ContextError> {
+        self.loaded = match self.found.get(question) {
+            Some(found) => {
+                LoadedQuestion::load(self.plan, self.how.terms, found, &mut self.sources)?
+            }
+            None => None,
+        };
+        Ok(())
+    }
+
+    fn timeline(&self) -> QuestionTimeline<'_> {
+        let empty = || QuestionTimeline::new(&[], &self.no_context, self.how);
+        self.loaded
+            .as_ref()
+            .map_or_else(empty, LoadedQuestion::timeline)
+    }
+
+    fn answer(
+        &self,
+        timeline: &QuestionTimeline<'_>,
+        period: &TimelinePeriod,
+    ) -> Option<ResolvedQuestion> {
+        Some(
+            self.loaded
+                .as_ref()?
+                .answer_in(timeline, period, &self.sources),
+        )
+    }
+}

@@ -1,0 +1,107 @@
+//! The history of one answer, from `as_of` backwards.
+//!
+//! A **span** is a time in which the question has the same names, and its context sifts claims
+//! alike. The records are gathered once for each span, and its timeline gives the steps.
+
+mod span;
+
+use crate::membership::LocalNode;
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::page::gather_page;
+use crate::read::plan::WantedClaims;
+use api::database::{HistoryPage, PastAnswer, QueryPlan, ReadError, hold_the_same};
+use model::timeline::StepCause;
+use model::{Question, Stamp};
+use span::{HistorySpan, SpanEnd};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A page ends early, with a cursor, after so long.
+const PAGE_TIME_MAX: Duration = Duration::from_secs(1);
+/// The same once its answers have so many claims together.
+const PAGE_CLAIMS_MAX: usize = 100_000;
+
+/// Up to `plan.limit` steps of the question of a plan, the latest first.
+pub(crate) async fn history(
+    gatherer: &Arc<ClaimGatherer>,
+    question: Question,
+    mut plan: QueryPlan,
+) -> Result<HistoryPage, ReadError> {
+    let node = Arc::clone(&gatherer.node);
+    let mut walk = HistoryWalk {
+        page: HistoryPage::default(),
+        pending: None,
+        claims: 0,
+        limit: plan.limit.get(),
+        deadline: node.clock.monotonic() + PAGE_TIME_MAX,
+        node,
+    };
+    loop {
+        let gathered = match gather_page(gatherer, &plan, WantedClaims::All).await {
+            Err(ReadError::TooManyClaims { .. } | ReadError::TooLarge { .. }) => {
+                walk.page.is_abridged = true;
+                gather_page(gatherer, &plan, WantedClaims::ThatCount).await?
+            }
+            gathered => gathered?,
+        };
+        let as_of = gathered.page.as_of;
+        walk.page.as_of = walk.page.as_of.max(as_of);
+        let ruled_at = gatherer
+            .node
+            .control_state()
+            .rulings(as_of)
+            .last()
+            .map(|last| last.at);
+        let span = HistorySpan {
+            question: question.clone(),
+            plan: plan.clone(),
+            gathered,
+            ruled_at: ruled_at.unwrap_or(Stamp::ZERO),
+        };
+        let walked = gatherer
+            .read_store(move |reader, caches| Ok((span.walk(reader, caches, &mut walk)?, walk)));
+        let end;
+        (end, walk) = walked.await?;
+        match end {
+            SpanEnd::Follows(earlier) => plan.as_of = Some(earlier),
+            SpanEnd::LacksVotes => plan.reads_votes = true,
+            SpanEnd::PageEnds => return Ok(walk.page),
+        }
+    }
+}
+
+/// One page, while it is filled.
+struct HistoryWalk {
+    page: HistoryPage,
+    /// The earliest so far. The one before it tells whether it changed the answer.
+    pending: Option<PastAnswer>,
+    claims: usize,
+    limit: usize,
+    node: Arc<LocalNode>,
+    deadline: Duration,
+}
+
+impl HistoryWalk {
+    /// Takes the answer before those so far. Breaks once the page has its cursor.
+    fn push(&mut self, earlier: PastAnswer) -> ControlFlow<()> {
+        if let Some(mut step) = self.pending.take() {
+            step.is_changed = !hold_the_same(earlier.answer.as_ref(), step.answer.as_ref());
+            let is_shown = step.is_changed || step.cause != StepCause::Other;
+            if is_shown && self.page.steps.len() == self.limit {
+                self.page.next = Some(step.as_of);
+                return ControlFlow::Break(());
+            }
+            self.claims += step.answer.as_ref().map_or(0, |it| it.claims.len());
+            self.page.steps.extend(is_shown.then_some(step));
+            let is_spent =
+                self.claims > PAGE_CLAIMS_MAX || self.node.clock.monotonic() >= self.deadline;
+            if is_spent && earlier.as_of > Stamp::ZERO {
+                self.page.next = Some(earlier.as_of);
+                return ControlFlow::Break(());
+            }
+        }
+        self.pending = Some(earlier);
+        ControlFlow::Continue(())
+    }
+}

@@ -1,0 +1,240 @@
+//! The steps of one span of a history, each with its answer.
+
+use super::HistoryWalk;
+use crate::read::curation::events::ContextPast;
+use crate::read::gather::page::GatheredPage;
+use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::resolve::question::LoadedQuestion;
+use crate::read::scan::ReadCaches;
+use api::database::{PastAnswer, QueryPlan, ReadError, ResolvedQuestion, ValidAt, hold_the_same};
+use model::lens::HalfLife;
+use model::timeline::{AcceptanceStep, HistoryEvents, RetractionTimes, StepCause};
+use model::{Question, Stamp};
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use storage::store::StoreReader;
+
+/// The most claims that a step shows.
+const STEP_CLAIMS_MAX: usize = 20;
+
+/// The records on a question as of the end of a span.
+pub(super) struct HistorySpan {
+    pub(super) question: Question,
+    pub(super) plan: QueryPlan,
+    pub(super) gathered: GatheredPage,
+    /// The time of the operators' last ruling.
+    pub(super) ruled_at: Stamp,
+}
+
+/// What is to be done after a span.
+pub(super) enum SpanEnd {
+    /// Go on as of this time.
+    Follows(Stamp),
+    /// Gather it again, with the votes.
+    LacksVotes,
+    PageEnds,
+}
+
+/// The question as of a time, if it had a claim then, and what was looked up for it.
+type QuestionThen<'a> = Option<(LoadedQuestion<'a>, ClaimContext<'a>)>;
+
+impl HistorySpan {
+    pub(super) fn walk(
+        &self,
+        reader: &StoreReader,
+        caches: &ReadCaches,
+        walk: &mut HistoryWalk,
+    ) -> Result<SpanEnd, ReadError> {
+        let as_of = self.gathered.page.as_of;
+        let past = ContextPast {
+            reader,
+            standing: &self.gathered.standing.on(&[self.question.subject.as_str()]),
+            aliases: Some(&self.gathered.aliases).filter(|_| self.plan.selection.follow_aliases),
+            as_of,
+        };
+        let renamed_at = past.renamed_at(&self.question)?;
+        let mut events = self.own_events(walk.page.is_abridged);
+        events.since = events.since.max(renamed_at.unwrap_or(Stamp::ZERO));
+        let load = |as_of| self.load(reader, caches, as_of);
+        let flow = match load(as_of)? {
+            Some((all, _)) if all.lacks_votes() => return Ok(SpanEnd::LacksVotes),
+            Some((all, _)) => {
+                past.add(&mut events, &self.question, &all.claims)?;
+                events.reweighed.sort_unstable();
+                let mut answers = SpanAnswers {
+                    all: &all,
+                    events: &events,
+                    load: &load,
+                    loaded: None,
+                };
+                answers.walk(walk)?
+            }
+            None => {
+                // Only under a name that it has lost may it have had claims before.
+                events.since = renamed_at.map_or(Stamp::ZERO, |_| events.since);
+                walk.push(other(events.since, None))
+            }
+        };
+        Ok(match flow.is_break() || events.since == Stamp::ZERO {
+            true => SpanEnd::PageEnds,
+            false => SpanEnd::Follows(events.since.previous()),
+        })
+    }
+
+    /// What the gathered records tell.
+    fn own_events(&self, is_abridged: bool) -> HistoryEvents {
+        let mut events = HistoryEvents {
+            since: self.ruled_at,
+            follows_clock: self.plan.valid_at == ValidAt::AsOf,
+            ..HistoryEvents::default()
+        };
+        for held in self.gathered.found.iter().flat_map(|found| &found.claims) {
+            let received_at = held.record.stamp();
+            if let Some(signed) = held.record.retraction() {
+                let times = RetractionTimes {
+                    timestamp: (&signed.body.timestamp).into(),
+                    received_at,
+                };
+                events.retractions.insert(held.record.id(), times);
+            }
+            events
+                .reweighed
+                .extend(held.record.vote().map(|_| received_at));
+            // Before its last record, claims may have counted that were not read.
+            if is_abridged {
+                events.since = events.since.max(received_at);
+            }
+        }
+        events
+    }
+
+    fn load<'a>(
+        &'a self,
+        reader: &'a StoreReader,
+        caches: &'a ReadCaches,
+        as_of: Stamp,
+    ) -> Result<QuestionThen<'a>, ReadError> {
+        let GatheredPage {
+            found,
+            aliases,
+            standing,
+            ..
+        } = &self.gathered;
+        let Some(found) = found.first() else {
+            return Ok(None);
+        };
+        let mut sources =
+            ClaimContext::new((reader, caches), Arc::clone(standing), as_of).following(aliases);
+        let loaded = LoadedQuestion::load(&self.plan, self.plan.terms(as_of), found, &mut sources)?;
+        Ok(loaded.map(|loaded| (loaded, sources)))
+    }
+}
+
+/// Weighs the claims of each step as of its time.
+struct SpanAnswers<'s, 'a> {
+    all: &'s LoadedQuestion<'a>,
+    events: &'s HistoryEvents,
+    load: &'s dyn Fn(Stamp) -> Result<QuestionThen<'a>, ReadError>,
+    /// The context that was used last, with how often claims had been reweighed by then.
+    loaded: Option<(usize, QuestionThen<'a>)>,
+}
+
+impl SpanAnswers<'_, '_> {
+    fn walk(&mut self, walk: &mut HistoryWalk) -> Result<ControlFlow<()>, ReadError> {
+        let all = self.all;
+        let first_claimed = all.claims.iter().map(|claim| claim.received_at).min();
+        let fades = all.terms.half_life != HalfLife::Off || !all.context.trust.is_empty();
+        let mut until = all.terms.as_of;
+        for step in all.timeline().history(self.events) {
+            if Some(step.as_of) < first_claimed {
+                return Ok(walk.push(other(self.events.since, None)));
+            }
+            while fades && let Some(faded) = self.last_fading(&step, until)? {
+                until = Stamp::end_of_ms(faded.as_of.ms() - 1);
+                if walk.push(faded).is_break() {
+                    return Ok(ControlFlow::Break(()));
+                }
+            }
+            let past = PastAnswer {
+                cause: step.cause,
+                claims: all.views(step.about.iter().copied().take(STEP_CLAIMS_MAX)),
+                ..other(step.as_of, self.answer(&step, step.as_of)?)
+            };
+            if walk.push(past).is_break() {
+                return Ok(ControlFlow::Break(()));
+            }
+            until = step.begun_at.previous();
+        }
+        Ok(ControlFlow::Continue(()))
+    }
+
+    /// Weights and trust fade without any record. If that has changed the answer between a step and
+    /// `until`, bisection finds the millisecond.
+    fn last_fading(
+        &mut self,
+        step: &AcceptanceStep,
+        until: Stamp,
+    ) -> Result<Option<PastAnswer>, ReadError> {
+        let holds = self.answer(step, until)?;
+        let mut holds_at = |as_of| {
+            Ok::<_, ReadError>(hold_the_same(
+                self.answer(step, as_of)?.as_ref(),
+                holds.as_ref(),
+            ))
+        };
+        let mut before = step.as_of;
+        let mut since = until;
+        if since.ms() <= before.ms() || holds_at(before)? {
+            return Ok(None);
+        }
+        while since.ms() - before.ms() > 1 {
+            let middle = Stamp::end_of_ms(before.ms().midpoint(since.ms()));
+            match holds_at(middle)? {
+                true => since = middle,
+                false => before = middle,
+            }
+        }
+        Ok(Some(other(since, self.answer(step, since)?)))
+    }
+
+    fn answer(
+        &mut self,
+        step: &AcceptanceStep,
+        as_of: Stamp,
+    ) -> Result<Option<ResolvedQuestion>, ReadError> {
+        let reweighings = self.events.reweighed.partition_point(|at| *at <= as_of);
+        self.loaded
+            .take_if(|(then, _)| *then != reweighings || !self.all.context.trust.is_empty());
+        if self.loaded.is_none() {
+            self.loaded = Some((reweighings, (self.load)(as_of)?));
+        }
+        let Some((_, Some((then, sources)))) = &mut self.loaded else {
+            return Ok(None);
+        };
+        // The timeline has sifted the claims.
+        then.context.retractions.clear();
+        then.terms.valid_at = None;
+        then.terms.as_of = as_of;
+        let claims = Vec::from_iter(
+            step.claims
+                .iter()
+                .flat_map(|at| self.all.claims.get(*at).copied()),
+        );
+        let resolution = then.how().resolve(&claims, &then.context);
+        Ok(Some(then.shown(
+            self.all.views(step.claims.iter().copied()),
+            resolution,
+            sources,
+        )))
+    }
+}
+
+fn other(as_of: Stamp, answer: Option<ResolvedQuestion>) -> PastAnswer {
+    PastAnswer {
+        as_of,
+        cause: StepCause::Other,
+        claims: Vec::new(),
+        answer,
+        is_changed: false,
+    }
+}

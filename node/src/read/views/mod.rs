@@ -1,0 +1,8 @@
+//! The reads that are no queries.
+
+pub(crate) mod changes;
+pub(crate) mod history;
+pub(crate) mod observation;
+pub(crate) mod registers;
+pub(crate) mod search;
+pub(crate) mod trace;

@@ -1,0 +1,241 @@
+//! Searches a whole cluster as one index.
+//!
+//! Owners first say how many of their claims have each word. The sums decide how the words are
+//! matched and weighed, and with these weights each owner ranks its claims. So a claim has the same
+//! rank wherever it lies, and the coordinator only merges.
+
+use crate::read::curation::aliases::SubjectRows;
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::find::find_everywhere;
+use api::database::{CountPage, CountPlan, ReadError, SearchPage, SearchPlan};
+use model::search::{ClaimSearch, FoundClaim, SearchStatistics, SubjectPart, WordMatching};
+use model::{Home, Stamp};
+use proto::limits::FOUND_MAX;
+use proto::{FindReply, FindRequest, FindTask, HomeSet};
+use search::search_words;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The most subjects and prefixes in one request to an owner: so many fit into a message, however
+/// long they are.
+const REQUEST_SUBJECTS_MAX: usize = 1_024;
+
+/// The rounds of one search.
+struct SearchRounds<'a> {
+    gatherer: &'a Arc<ClaimGatherer>,
+    /// What the next round sends, but for its task and homes.
+    request: FindRequest,
+    is_behind: bool,
+}
+
+/// Finds questions by what is claimed on them.
+pub(crate) async fn search(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: SearchPlan,
+) -> Result<SearchPage, ReadError> {
+    let as_of = plan.search.until.unwrap_or(Stamp::MAX);
+    let limit = plan.limit.get().min(FOUND_MAX as usize - 1);
+    let words = search_words(&plan.search.words);
+    let default_lens = Some(gatherer.node.standing(as_of).lenses.default_lens);
+    let mut rows = match &plan.aliases {
+        Some(within) => {
+            let aliases = gatherer.aliases_within(within, as_of).await?;
+            Some(aliases.rows(plan.search.subjects.clone()))
+        }
+        None => None,
+    };
+    // One more tells whether another page follows.
+    let mut rounds = SearchRounds::new(gatherer, plan.search.clone(), limit + 1, plan.waits);
+    rounds.request.weights = plan.weights;
+    rounds.weigh().await?;
+    let searches = match &mut rows {
+        _ if is_hopeless(&plan.search) => Vec::new(),
+        Some(rows) => under_all_names(&plan.search, rows),
+        None => vec![plan.search.clone()],
+    };
+    let mut found = Vec::new();
+    for search in searches {
+        let replies = rounds.ask(search, FindTask::Rank).await?;
+        found.extend(replies.into_iter().flat_map(|reply| reply.found));
+        found.sort_by_key(|found| Reverse(found.rank));
+        found.truncate(limit + 1);
+    }
+    let has_more = found.len() > limit;
+    found.truncate(limit);
+    if let Some(rows) = &mut rows {
+        found = once_each(found, &plan.search, rows);
+    }
+    let weights = rounds.request.weights;
+    let weighed = words
+        .into_iter()
+        .zip(weights.iter().flat_map(|all| &all.words));
+    let guessed = weighed.filter(|(_, weight)| weight.matching != WordMatching::Forms);
+    Ok(SearchPage {
+        found,
+        has_more,
+        as_of: rounds.request.search.until.unwrap_or(Stamp::ZERO),
+        guessed_words: guessed.map(|(word, _)| word).collect(),
+        weights,
+        is_behind: rounds.is_behind,
+        default_lens,
+    })
+}
+
+/// Counts claims by name.
+pub(crate) async fn count_claims(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: CountPlan,
+) -> Result<CountPage, ReadError> {
+    if is_hopeless(&plan.search) {
+        return Ok(CountPage::default());
+    }
+    let limit = plan.limit.get();
+    let mut rounds = SearchRounds::new(gatherer, plan.search.clone(), limit, plan.waits);
+    rounds.weigh().await?;
+    let mut all: BTreeMap<String, u64> = BTreeMap::new();
+    // Each owner names its first ones: so the first of all are whole.
+    for reply in rounds
+        .ask(plan.search, FindTask::Count(plan.field, plan.after))
+        .await?
+    {
+        for (name, claims) in reply.counts {
+            *all.entry(name).or_default() += claims;
+        }
+    }
+    Ok(CountPage {
+        names: all.into_iter().take(limit).collect(),
+        is_behind: rounds.is_behind,
+    })
+}
+
+/// Whether a search has only words that are none, like `?`.
+fn is_hopeless(search: &ClaimSearch) -> bool {
+    search.has_words() && search.near.is_none() && search_words(&search.words).is_empty()
+}
+
+impl<'a> SearchRounds<'a> {
+    fn new(
+        gatherer: &'a Arc<ClaimGatherer>,
+        search: ClaimSearch,
+        limit: usize,
+        waits: bool,
+    ) -> Self {
+        let fresh_since_ms = search.until.map_or(u64::MAX, Stamp::ms);
+        let request = FindRequest {
+            search,
+            homes: HomeSet::all(),
+            limit: u32::try_from(limit).unwrap_or(u32::MAX).min(FOUND_MAX),
+            task: FindTask::Rank,
+            weights: None,
+            fresh_since_ms: if waits || gatherer.has_recent_writes() {
+                fresh_since_ms
+            } else {
+                0
+            },
+        };
+        Self {
+            gatherer,
+            request,
+            is_behind: false,
+        }
+    }
+
+    /// Finds the weights of the words, unless they are known.
+    async fn weigh(&mut self) -> Result<(), ReadError> {
+        let search = self.request.search.clone();
+        if self.request.weights.is_some() || search_words(&search.words).is_empty() {
+            return Ok(());
+        }
+        let mut statistics = SearchStatistics::default();
+        for reply in self.ask(search, FindTask::Weigh).await? {
+            statistics.add(reply.statistics);
+        }
+        self.request.weights = Some(search::weights(&self.request.search, &statistics));
+        Ok(())
+    }
+
+    /// One round. The first one fixes the time of all that follow.
+    async fn ask(
+        &mut self,
+        search: ClaimSearch,
+        task: FindTask,
+    ) -> Result<Vec<FindReply>, ReadError> {
+        let until = self.request.search.until;
+        let request = FindRequest {
+            homes: homes_of(&search)
+                .filter(|_| task != FindTask::Weigh)
+                .unwrap_or(HomeSet::all()),
+            search: ClaimSearch { until, ..search },
+            task,
+            ..self.request.clone()
+        };
+        let replies = find_everywhere(self.gatherer, request).await?;
+        self.is_behind |= replies.iter().any(|reply| reply.is_behind);
+        if until.is_none() {
+            let node = &self.gatherer.node;
+            let now = node.store.reader().now(node.clock.wall_ms());
+            let latest = replies
+                .iter()
+                .filter_map(|reply| reply.latest)
+                .fold(self.gatherer.not_before_own_writes(now), Stamp::max);
+            self.request.search.until = Some(latest);
+            self.request.fresh_since_ms = self.request.fresh_since_ms.min(latest.ms());
+        }
+        Ok(replies)
+    }
+}
+
+/// The homes of a search that names each of its subjects.
+fn homes_of(search: &ClaimSearch) -> Option<HomeSet> {
+    let home = |part: &SubjectPart| match part {
+        SubjectPart::One(subject) => Some(Home::of(subject)),
+        SubjectPart::Beginning(_) => None,
+    };
+    (!search.subjects.is_empty()).then(|| search.subjects.iter().map(home).collect())?
+}
+
+/// The searches that together find the claims under all names of the subjects and the predicate
+/// that are searched.
+fn under_all_names(search: &ClaimSearch, rows: &mut SubjectRows) -> Vec<ClaimSearch> {
+    let mut outside = BTreeSet::new();
+    for part in &search.subjects {
+        for subject in rows.aliases.aliased_subjects(Some(part), None, usize::MAX) {
+            let names = rows.of(&subject);
+            outside.extend(names.iter().filter(|name| !rows.lists(name)).cloned());
+        }
+    }
+    let mut parts = search.subjects.clone();
+    parts.extend(outside.into_iter().map(SubjectPart::One));
+    let mut chunks: Vec<_> = parts.chunks(REQUEST_SUBJECTS_MAX).collect();
+    if chunks.is_empty() {
+        chunks.push(&[]);
+    }
+    let predicates = match &search.predicate {
+        Some(only) => rows.aliases.predicates(only).iter().map(Some).collect(),
+        None => vec![None],
+    };
+    let mut searches = Vec::new();
+    for subjects in chunks {
+        searches.extend(predicates.iter().map(|predicate| ClaimSearch {
+            subjects: subjects.to_vec(),
+            predicate: predicate.cloned(),
+            ..search.clone()
+        }));
+    }
+    searches
+}
+
+/// The best hit on each question, under the name that a list shows.
+fn once_each(
+    best_first: Vec<FoundClaim>,
+    search: &ClaimSearch,
+    rows: &mut SubjectRows,
+) -> Vec<FoundClaim> {
+    let mut known = BTreeSet::new();
+    let renamed = |found: FoundClaim| {
+        let question = rows.shown(&found.question, search.predicate.as_ref())?;
+        (known.insert(question.clone())).then_some(FoundClaim { question, ..found })
+    };
+    best_first.into_iter().filter_map(renamed).collect()
+}

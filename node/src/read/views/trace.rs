@@ -1,0 +1,387 @@
+//! Traces the origin and the later history of a record, from the owners of its home and this node's
+//! copy of the global home.
+//!
+//! It decides only which authors count.
+
+use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
+use crate::read::error::to_client_error;
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::lookup::find_record;
+use crate::read::scan::VOTES_NEWEST;
+use api::database::{
+    GoldPage, HiddenAncestors, JudgingRecord, NamedEvidence, QueryPlan, ReadError, RecordError,
+    RecordTrace, StoredEnvelope,
+};
+use model::lens::{AuthorStanding, Rule};
+use model::record::{Retraction, Subject};
+use model::{AgentId, Assertion, Home, Question, RecordBody, RecordId, Stamp};
+use proto::VoteForm;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::{IdLookup, PostingsEnd, StoreReader};
+use storage::stored::StoredRecord;
+
+/// The most ancestors that one trace shows.
+const ANCESTORS_MAX: usize = 64;
+/// Of the records that judge another one, a trace shows the first so many by each whose word
+/// counts, and the first so many of all.
+const JUDGEMENTS_SHOWN: usize = 100;
+
+/// A record with all that it rests on and that speaks about it.
+pub(crate) async fn trace(
+    gatherer: &Arc<ClaimGatherer>,
+    id: RecordId,
+    subject: Option<Subject>,
+) -> Result<RecordTrace, RecordError> {
+    let record = find_record(gatherer, id, subject).await?;
+    let standing = gatherer.node.standing(Stamp::MAX);
+    let standing = Arc::new(standing.on(&subjects(record.envelope.body())).into_owned());
+    let Some(claim) = record.envelope.body().assertion().cloned() else {
+        let judgements = match record.envelope.body() {
+            RecordBody::Retraction(retraction) if retraction.subject.is_some() => {
+                undoing(gatherer, id, retraction, &standing).await?
+            }
+            RecordBody::Assertion(_)
+            | RecordBody::Vote(_)
+            | RecordBody::Alias(_)
+            | RecordBody::Retraction(_)
+            | RecordBody::Source(_)
+            | RecordBody::Epoch(_)
+            | RecordBody::GoldStandard(_)
+            | RecordBody::Outcome(_)
+            | RecordBody::Opaque(_) => {
+                let relation = ReferenceKind::Retraction;
+                let standing = Arc::clone(&standing);
+                global(gatherer, id, &record, relation, standing).await?
+            }
+        };
+        return Ok(RecordTrace {
+            ancestry: Vec::new(),
+            beyond: HiddenAncestors::Nothing,
+            votes: Vec::new(),
+            votes_in_all: 0,
+            retractions: judgements,
+            source: None,
+            epoch: None,
+            record,
+        });
+    };
+    let (about, votes_in_all) = records_about(gatherer, id, &claim).await?;
+    let mut votes: Vec<_> = about
+        .iter()
+        .filter(|record| record.vote().is_some())
+        .collect();
+    votes.sort_by_key(|vote| std::cmp::Reverse((vote.stamp(), vote.id())));
+    let votes = votes
+        .into_iter()
+        .take(VOTES_NEWEST)
+        .map(stored)
+        .collect::<Result<_, _>>()?;
+    let authors = record.envelope.body().authors().as_slice();
+    let retractions = about.iter().filter(|record| is_retraction_of(record, id));
+    let retractions = retractions
+        .map(|retraction| {
+            let signers = retraction.agents();
+            let undoes = |other: &StoredRecord| {
+                is_retraction_of(other, retraction.id())
+                    && standing.may_undo(&other.agents(), &signers, authors)
+                    && is_admitted(other, &standing)
+            };
+            let counts = judges(retraction, authors, &standing) && !about.iter().any(undoes);
+            judged(retraction, counts)
+        })
+        .collect::<Result<_, _>>()?;
+    let (ancestry, beyond) = ancestry_of(gatherer, &claim).await?;
+    let source = evidence_of(
+        gatherer,
+        claim.source_hash,
+        ReferenceKind::Retraction,
+        &standing,
+    )
+    .await?;
+    let epoch = evidence_of(gatherer, claim.epoch, ReferenceKind::Supersedes, &standing).await?;
+    Ok(RecordTrace {
+        record,
+        ancestry,
+        beyond,
+        votes,
+        votes_in_all,
+        retractions,
+        source,
+        epoch,
+    })
+}
+
+/// What is said of a retraction of a claim.
+async fn undoing(
+    gatherer: &Arc<ClaimGatherer>,
+    id: RecordId,
+    retraction: &Retraction,
+    standing: &AuthorStanding,
+) -> Result<Vec<JudgingRecord>, RecordError> {
+    let target = match find_record(gatherer, retraction.target, retraction.subject.clone()).await {
+        Ok(target) => target,
+        Err(RecordError::NotFound | RecordError::Erased) => return Ok(Vec::new()),
+        Err(error @ RecordError::Read(_)) => return Err(error),
+    };
+    let Some(claim) = target.envelope.body().assertion() else {
+        return Ok(Vec::new());
+    };
+    let (about, _) = records_about(gatherer, retraction.target, claim).await?;
+    let signers = retraction.authors.as_slice();
+    let said = about.iter().filter(|record| is_retraction_of(record, id));
+    let said = said.map(|record| {
+        let may = standing.may_undo(&record.agents(), signers, claim.authors.as_slice());
+        judged(record, may && is_admitted(record, standing))
+    });
+    Ok(said.collect::<Result<_, _>>()?)
+}
+
+/// The newest votes on a claim, its retractions and theirs, from an owner of its home; and how
+/// many votes on it count.
+async fn records_about(
+    gatherer: &Arc<ClaimGatherer>,
+    id: RecordId,
+    claim: &Assertion,
+) -> Result<(Vec<StoredRecord>, u32), ReadError> {
+    let question = Question {
+        subject: claim.subject.clone(),
+        predicate: claim.predicate.clone(),
+    };
+    let plan = QueryPlan::about(question, Rule::None.into());
+    let found = gatherer.found(&plan, VoteForm::Newest(id)).await?;
+    let voters = found
+        .iter()
+        .filter_map(|found| found.polls.get(&id))
+        .map(|poll| poll.voters)
+        .sum();
+    // Of votes the newest on this claim come, and no others.
+    let refers = |record: &StoredRecord| {
+        record.retraction().is_some()
+            || record
+                .vote()
+                .is_some_and(|vote| RecordId::from(&vote.body.target) == id)
+    };
+    let records = found
+        .into_iter()
+        .flat_map(|found| found.claims)
+        .map(|held| held.record);
+    Ok((records.filter(refers).collect(), voters))
+}
+
+/// The claims that a claim follows, and what comes behind them.
+async fn ancestry_of(
+    gatherer: &Arc<ClaimGatherer>,
+    claim: &Assertion,
+) -> Result<(Vec<StoredEnvelope>, HiddenAncestors), RecordError> {
+    let mut ancestry = Vec::new();
+    let mut next = claim.parent_hash;
+    while let Some(parent) = next {
+        if ancestry.len() == ANCESTORS_MAX {
+            return Ok((ancestry, HiddenAncestors::More(parent)));
+        }
+        // Mostly they are about the same subject, and its owners are asked first.
+        match find_record(gatherer, parent, Some(claim.subject.clone())).await {
+            Ok(record) => {
+                next = record
+                    .envelope
+                    .body()
+                    .assertion()
+                    .and_then(|claim| claim.parent_hash);
+                ancestry.push(record);
+            }
+            Err(RecordError::NotFound | RecordError::Erased) => {
+                return Ok((ancestry, HiddenAncestors::Unknown(parent)));
+            }
+            Err(error @ RecordError::Read(_)) => return Err(error),
+        }
+    }
+    Ok((ancestry, HiddenAncestors::Nothing))
+}
+
+/// The gold standards that curators signed and that were accepted after `after`, from this
+/// node's copy of the global home: the first `limit`, and those of one stamp with the last, but
+/// for what was taken back; and after when there may be more.
+pub(crate) async fn gold_standards(
+    gatherer: &Arc<ClaimGatherer>,
+    after: Stamp,
+    limit: usize,
+) -> Result<GoldPage, ReadError> {
+    gatherer.replica.must_answer()?;
+    let standing = gatherer.node.standing(Stamp::MAX);
+    let read = gatherer.node.store.read(move |reader| {
+        let all = (ReferenceAnchor::GOLD_STANDARDS, ReferenceKind::GoldStandard);
+        let times = (after, Stamp::MAX);
+        let mut said = whole(said_by(
+            (reader, &standing),
+            all,
+            standing.all_curators(),
+            times,
+            limit,
+        ))?;
+        let last = limit
+            .checked_sub(1)
+            .and_then(|last| said.get(last))
+            .map(StoredRecord::stamp);
+        said.retain(|gold| last.is_none_or(|last| gold.stamp() <= last));
+        let mut gold_standards = Vec::new();
+        for record in said {
+            let gold = stored(&record)?;
+            let standing = standing.on(&subjects(gold.envelope.body()));
+            if standing.has_curator::<AgentId>(&record.agents())
+                && !upheld(reader, vec![record], &standing, Stamp::MAX)?.is_empty()
+            {
+                gold_standards.push(gold);
+            }
+        }
+        Ok(GoldPage {
+            gold_standards,
+            next: last,
+        })
+    });
+    read.await.or(Err(ReadError::Fault))?
+}
+
+async fn evidence_of(
+    gatherer: &Arc<ClaimGatherer>,
+    id: Option<RecordId>,
+    relation: ReferenceKind,
+    standing: &Arc<AuthorStanding>,
+) -> Result<Option<NamedEvidence>, ReadError> {
+    let Some(id) = id else { return Ok(None) };
+    let standing = Arc::clone(standing);
+    let read = gatherer.node.store.read(move |reader| {
+        let record = match reader.get(&id).map_err(|error| to_client_error(&error))? {
+            IdLookup::Found(record) => Some(stored(&record)?),
+            IdLookup::Erased(_) | IdLookup::Damaged(_) | IdLookup::Absent => None,
+        };
+        let authors = record
+            .as_ref()
+            .map(|record| record.envelope.body().authors().as_slice())
+            .unwrap_or_default();
+        let judgements = judgements(reader, id, relation, authors, &standing)?;
+        Ok(Some(NamedEvidence {
+            id,
+            record,
+            judgements,
+        }))
+    });
+    read.await.or(Err(ReadError::Fault))?
+}
+
+/// What records of the global home say of another one there.
+async fn global(
+    gatherer: &Arc<ClaimGatherer>,
+    id: RecordId,
+    record: &StoredEnvelope,
+    relation: ReferenceKind,
+    standing: Arc<AuthorStanding>,
+) -> Result<Vec<JudgingRecord>, ReadError> {
+    let authors = record.envelope.body().authors().as_slice().to_vec();
+    let read = gatherer
+        .node
+        .store
+        .read(move |reader| judgements(reader, id, relation, &authors, &standing));
+    read.await.or(Err(ReadError::Fault))?
+}
+
+/// The subjects that a record is about, whose curators may judge it.
+fn subjects(body: &RecordBody) -> Vec<&str> {
+    let subjects = body.subjects().into_iter().flatten();
+    subjects.map(Subject::as_str).collect()
+}
+
+fn judgements(
+    reader: &StoreReader,
+    id: RecordId,
+    relation: ReferenceKind,
+    authors: &[AgentId],
+    standing: &AuthorStanding,
+) -> Result<Vec<JudgingRecord>, ReadError> {
+    let to = ReferenceAnchor::from(&id);
+    let always = (Stamp::ZERO, Stamp::MAX);
+    let counting = standing.curators.iter().chain(authors);
+    let said = said_by(
+        (reader, standing),
+        (to, relation),
+        counting,
+        always,
+        JUDGEMENTS_SHOWN,
+    )
+    .map_err(|error| to_client_error(&error))?;
+    let first = reader.some_referring(
+        to,
+        relation,
+        PostingsEnd::OldestAfter(Stamp::ZERO),
+        Stamp::MAX,
+        JUDGEMENTS_SHOWN,
+    );
+    let first = first
+        .map_err(|error| to_client_error(&error))?
+        .records
+        .into_iter()
+        .filter(|record| record.home() == Home::GLOBAL);
+    // A retraction may have been taken back.
+    let standing_still: Option<BTreeSet<_>> = match relation {
+        ReferenceKind::Retraction => {
+            let counting = withdrawals(reader, (id, authors), standing, Stamp::MAX);
+            let counting = counting.map_err(|error| to_client_error(&error))?;
+            Some(counting.records.iter().map(StoredRecord::id).collect())
+        }
+        ReferenceKind::Vote
+        | ReferenceKind::Supersedes
+        | ReferenceKind::Outcome
+        | ReferenceKind::Alias
+        | ReferenceKind::GoldStandard
+        | ReferenceKind::Successor
+        | ReferenceKind::Opaque
+        | ReferenceKind::Likeness
+        | ReferenceKind::Quarantine => None,
+    };
+    let counts = |record: &StoredRecord| match &standing_still {
+        Some(counting) => counting.contains(&record.id()),
+        None => judges(record, authors, standing),
+    };
+    let all = said
+        .records
+        .into_iter()
+        .chain(first)
+        .map(|record| ((record.stamp(), record.id()), record));
+    all.collect::<BTreeMap<_, _>>()
+        .values()
+        .map(|record| judged(record, counts(record)))
+        .collect()
+}
+
+fn is_retraction_of(record: &StoredRecord, id: RecordId) -> bool {
+    record
+        .retraction()
+        .is_some_and(|retraction| RecordId::from(&retraction.body.target) == id)
+}
+
+fn is_admitted(record: &StoredRecord, standing: &AuthorStanding) -> bool {
+    let admission = &standing.admission;
+    admission.bar(&record.agents(), record.stamp()).is_none()
+}
+
+/// Whether what a record says of another one counts, which has these authors.
+fn judges(record: &StoredRecord, authors: &[AgentId], standing: &AuthorStanding) -> bool {
+    standing.may_judge(&record.agents(), authors) && is_admitted(record, standing)
+}
+
+fn judged(record: &StoredRecord, counts: bool) -> Result<JudgingRecord, ReadError> {
+    Ok(JudgingRecord {
+        counts,
+        record: stored(record)?,
+    })
+}
+
+fn stored(record: &StoredRecord) -> Result<StoredEnvelope, ReadError> {
+    let envelope = record.to_envelope().ok_or(ReadError::Fault)?;
+    Ok(StoredEnvelope {
+        envelope,
+        received_at: record.stamp(),
+        target: None,
+    })
+}
