@@ -543,6 +543,15 @@ impl From<ReadError> for Problem {
                      earlier as_of"
                 ),
             ),
+            ReadError::VectorLength { asked, stored } => {
+                let expected = format!("{stored} numbers like the stored vectors, not {asked}");
+                RequestFault::Parameter(InputRefusal::new(
+                    RefusalCode::OutOfRange,
+                    "vector",
+                    expected,
+                ))
+                .into()
+            }
             ReadError::Overloaded => Self::overloaded(),
             ReadError::Fault => Self::internal(),
         }

@@ -108,6 +108,14 @@ impl ClaimSearch {
     pub fn has_words(&self) -> bool {
         !self.words.trim().is_empty()
     }
+
+    /// How many elements its vector has, if it has one.
+    pub fn vector_length(&self) -> Option<usize> {
+        match self.near.as_ref()? {
+            SimilarityQuery::Vector { vector, .. } => Some(vector.elements().len()),
+            SimilarityQuery::Image { .. } => None,
+        }
+    }
 }
 
 /// The place of a claim in a search. The greater one comes first, and no two are equal.

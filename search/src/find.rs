@@ -9,6 +9,7 @@ use crate::walk::{ScoredClaim, SegmentWalk};
 use model::Stamp;
 use model::search::{ClaimSearch, FoundClaim, SearchRank, SearchWeights};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use tantivy::Searcher;
@@ -86,6 +87,38 @@ impl ClaimFinder {
         first.map_or(Stamp::ZERO, |first| {
             Stamp::from_bits(first.accepted.max_value())
         })
+    }
+
+    /// How many elements the vectors on the subjects of a search have. If no vector of the index has
+    /// another length than that of the search, its subjects are not looked at.
+    ///
+    /// # Errors
+    ///
+    /// [`SearchError`].
+    pub fn vector_lengths(
+        &self,
+        search: &ClaimSearch,
+        scope: SearchScope<'_>,
+    ) -> Result<BTreeSet<usize>, SearchError> {
+        let Some(wanted) = search.vector_length() else {
+            return Ok(BTreeSet::new());
+        };
+        let all = self.segments.iter().flat_map(|it| it.vectors.by_length());
+        let all: BTreeSet<_> = all.map(|(length, _)| length).collect();
+        if all.iter().all(|length| *length == wanted) {
+            return Ok(all);
+        }
+        let confined = ClaimSearch {
+            is_confined: !search.subjects.is_empty(),
+            ..search.clone()
+        };
+        let mut lengths = BTreeSet::new();
+        for part in self.visible(&confined, scope)? {
+            for (length, documents) in part.segment.vectors.by_length() {
+                lengths.extend(documents.iter().any(|it| part.has(*it)).then_some(length));
+            }
+        }
+        Ok(lengths)
     }
 
     /// The `wanted` questions with the claims that fit best: with every word before others. Without

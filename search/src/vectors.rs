@@ -107,6 +107,13 @@ impl SegmentVectors {
             .sum()
     }
 
+    /// The documents with vectors, by the number of their elements.
+    pub(crate) fn by_length(&self) -> impl Iterator<Item = (usize, &[DocId])> {
+        self.vectors
+            .iter()
+            .map(|(length, copies)| (*length, copies.documents.as_slice()))
+    }
+
     pub(crate) fn compared<'a>(&'a self, wanted: &'a WantedLikeness) -> Option<ComparedClaims<'a>> {
         let copies = match wanted.length {
             Some(_) => self.vectors.get(&wanted.elements.len())?,

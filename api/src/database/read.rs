@@ -582,6 +582,14 @@ pub enum ReadError {
         /// The most bytes that are read.
         bytes_max: u64,
     },
+    /// The subjects have vectors, but none of this length. Use the model that made them.
+    #[error("the vector has {asked} elements, and the stored ones have {stored}")]
+    VectorLength {
+        /// The length of the vector that was given.
+        asked: usize,
+        /// That of the longest stored one.
+        stored: u64,
+    },
     /// Too much is in flight. Retry a little later.
     #[error("overloaded")]
     Overloaded,

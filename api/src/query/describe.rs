@@ -87,7 +87,8 @@ parameters_of! {
     CountQuery: "by" "q" "subject" "prefix" "predicate" "agent" "source" "min" "max" "since" "after"
         "limit" "wait";
     /// The parameters of `GET /v1/contested`.
-    ContestedQuery: "prefix" "predicate" "kind" "author" "role" "names" "limit" "cursor" "wait_ms";
+    ContestedQuery: "subject" "prefix" "predicate" "kind" "author" "role" "names" "limit" "cursor"
+        "wait_ms";
     /// The parameters of `GET /v1/authors`.
     AuthorsQuery: "limit" "cursor" "wait_ms";
     /// The parameters of `GET /v1/authors/{id}`.

@@ -1,107 +1,63 @@
 //! What is shown beside a value: its unit, the period that it is about, and the name under which it
 //! was claimed.
 
-use api_types::answer::{Answer, Claim};
-use intake::PERIOD_META_KEY;
-use model::Timestamp;
-use serde::{Deserialize, Serialize};
+use api_types::answer::{Answer, Claim, ShownPeriod};
+use model::record::Validity;
+use model::timeline::PERIOD_META_KEY;
 use std::collections::BTreeSet;
-use terminal::text::{date, harmless};
+use terminal::text::harmless;
 
-const DAY_MS: u64 = 86_400_000;
 /// The most periods that a sentence lists in full.
 const LISTED_MAX: usize = 8;
 
 /// When a claim holds. Periods are ordered by their beginning, and then by their end.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClaimPeriod {
-    /// The first millisecond; 0 if it has no beginning.
-    pub from: u64,
-    /// The first millisecond after it; `u64::MAX` if it has no end.
-    pub to: u64,
+    from: i64,
+    to: i64,
     /// As its source wrote it, else by its ends; empty if it has none.
     pub name: String,
 }
 
 impl ClaimPeriod {
-    /// All time.
-    pub const ALWAYS: Self = Self {
-        from: 0,
-        to: u64::MAX,
-        name: String::new(),
-    };
-
     /// The period in which a claim is valid.
     pub fn of(claim: &Claim) -> Self {
-        let from = claim.valid_from.map_or(0, i64::cast_unsigned);
-        let period = Self::between(from, claim.valid_to.map_or(u64::MAX, i64::cast_unsigned));
-        match claim
-            .meta
-            .get(PERIOD_META_KEY)
-            .filter(|_| period.is_bounded())
-        {
-            Some(name) => Self {
-                name: name.clone(),
-                ..period
-            },
-            None => period,
+        let name = claim.meta.get(PERIOD_META_KEY).map(String::as_str);
+        let shown = ShownPeriod::of(validity(claim), name);
+        Self {
+            from: shown
+                .as_ref()
+                .and_then(|it| it.valid_from)
+                .unwrap_or(i64::MIN),
+            to: shown
+                .as_ref()
+                .and_then(|it| it.valid_to)
+                .unwrap_or(i64::MAX),
+            name: shown.map(|it| it.label).unwrap_or_default(),
         }
-    }
-
-    pub(crate) fn between(from: u64, to: u64) -> Self {
-        let name = match (from, to) {
-            (0, u64::MAX) => String::new(),
-            (0, to) => format!("before {}", bound(to)),
-            (from, u64::MAX) => format!("from {}", bound(from)),
-            (from, to) => format!("from {}, before {}", bound(from), bound(to)),
-        };
-        Self { from, to, name }
-    }
-
-    /// Its beginning and its end, in milliseconds.
-    pub fn ends(&self) -> (u64, u64) {
-        (self.from, self.to)
     }
 
     /// True if it has a beginning or an end.
     pub fn is_bounded(&self) -> bool {
-        self.ends() != Self::ALWAYS.ends()
-    }
-
-    /// True if the moment, in milliseconds, lies in it.
-    pub fn contains(&self, moment: u64) -> bool {
-        (self.from..self.to).contains(&moment)
-    }
-
-    /// True if all of `other` lies in it.
-    pub fn covers(&self, other: &Self) -> bool {
-        self.from <= other.from && other.to <= self.to
-    }
-
-    /// A moment inside it that a node takes. Nodes refuse numbers that look like seconds.
-    pub fn moment(&self) -> u64 {
-        match self.ends() {
-            (0, to) if to != u64::MAX => to - 1,
-            (from, _) => from,
-        }
+        (self.from, self.to) != (i64::MIN, i64::MAX)
     }
 }
 
-/// A moment as `valid_at` takes it: a bare number may be refused, or taken for a year.
-pub fn time_parameter(ms: u64) -> String {
-    let time = i64::try_from(ms).ok();
-    let time = time.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
-    time.map_or_else(|| ms.to_string(), |time| time.to_string())
+/// When a claim holds.
+pub fn validity(claim: &Claim) -> Validity {
+    Validity::from_signed(claim.valid_from, claim.valid_to).unwrap_or_default()
 }
 
-fn bound(ms: u64) -> String {
-    let day = Timestamp::from_ms(ms).filter(|_| ms.is_multiple_of(DAY_MS));
-    day.map_or_else(|| time_parameter(ms), date)
+/// The name of the shortest period among those of some claims; empty if they have none.
+pub fn shortest_period<'a>(claims: impl IntoIterator<Item = &'a Claim>) -> String {
+    let periods = claims.into_iter().map(ClaimPeriod::of);
+    let shortest = periods.min_by_key(|it| it.to.abs_diff(it.from));
+    shortest.map(|it| it.name).unwrap_or_default()
 }
 
 /// The unit of a claim's value; empty if it has none.
 pub fn unit(claim: &Claim) -> &str {
-    // A node of an earlier release tells it only in `meta`.
+    // An answer under lens version 4 tells it only in `meta`.
     let unit = claim.unit.as_ref().or_else(|| claim.meta.get("unit"));
     unit.map_or("", String::as_str)
 }

@@ -27,21 +27,17 @@ use host::text_input::composed;
 use model::lens::Lens;
 use signing::key_folder::KeyFolder;
 use std::path::Path;
-use std::sync::Once;
+
 use stemedb_client::typed::understood;
 use stemedb_client::{NodeClient, NodeReply};
 use tables::{ReadableAnswer, ShowOptions};
-use terminal::console::{CommandConsole, tell};
+use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::time_flags;
 use url::form_urlencoded;
 
 /// A vector of more than so many characters is sent in a body.
 const ADDRESS_BYTES_MAX: usize = 4096;
-/// What a node answers whose release takes questions only in addresses.
-const METHOD_NOT_ALLOWED: u16 = 405;
-/// What a node answers to a parameter that it does not take.
-const BAD_REQUEST: u16 = 400;
 
 /// When two values count as the same.
 #[derive(Clone, Debug, Default, clap::Args)]
@@ -118,7 +114,7 @@ pub struct ReadTerms {
     /// As known at this time, or at the `as_of` of another answer
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
-    /// Only claims valid then: 2019, a time, `any` [default: --as-of]
+    /// Only claims valid then: 2019, a time, `any`, `each`, `latest` [default: --as-of]
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
     pub valid_at: Option<String>,
     /// How fast claims lose weight: `class` (by tier), or like 90d
@@ -307,32 +303,9 @@ impl LayeredCommand {
     }
 }
 
-/// Has a node answer. One of an earlier release follows aliases only for a single subject: where it
-/// refuses them, they are taken out of `parameters`, with a warning.
+/// Has a node answer. A query whose address would be too long for a load balancer goes as a body,
+/// which all lenses take at one path.
 pub fn reply(
-    client: &NodeClient,
-    path: &str,
-    parameters: &mut Vec<(&str, String)>,
-) -> Result<NodeReply, CommandFailure> {
-    static WARNING: Once = Once::new();
-    let first = sent(client, path, parameters)?;
-    let place = parameters.iter().position(|(name, _)| *name == "aliases");
-    let Some(place) = place.filter(|_| first.status == BAD_REQUEST) else {
-        return Ok(first);
-    };
-    let mut plain = parameters.clone();
-    plain.remove(place);
-    let second = sent(client, path, &plain)?;
-    if second.is_success() {
-        *parameters = plain;
-        WARNING.call_once(|| tell("Aliases are not followed: the node is of an earlier release."));
-    }
-    Ok(second)
-}
-
-/// A query whose address would be too long for a load balancer goes as a body, which all lenses
-/// take at one path.
-fn sent(
     client: &NodeClient,
     path: &str,
     parameters: &[(&str, String)],
@@ -358,9 +331,7 @@ fn sent(
             "application/x-www-form-urlencoded",
             form.as_bytes(),
         )?;
-        if reply.status != METHOD_NOT_ALLOWED {
-            return Ok(reply);
-        }
+        return Ok(reply);
     }
     Ok(client.get_with_names(path, parameters)?)
 }
@@ -373,7 +344,7 @@ pub(crate) fn ask<A: ReadableAnswer>(
     keys: &Path,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let mut answer = reply(client, path, &mut parameters.to_vec())?.taken()?;
+    let mut answer = reply(client, path, parameters)?.taken()?;
     if console.is_json {
         return Ok(console.json(&answer)?);
     }

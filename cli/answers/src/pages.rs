@@ -64,7 +64,7 @@ impl PageOptions {
             form => Some(form),
         };
         if !self.all && rows.is_none() && console.is_json {
-            return Ok(console.json(&reply(client, path, &mut parameters)?.taken()?)?);
+            return Ok(console.json(&reply(client, path, &parameters)?.taken()?)?);
         }
         let lists_claims = |(name, value): &(&str, String)| *name == "lens" && value == "none";
         let is_by_value = !self.by_claim && !parameters.iter().any(lists_claims);
@@ -95,7 +95,7 @@ impl PageOptions {
         let is_part = parameters.iter().any(names_a_part);
         let mut titles = SourceTitles::default();
         loop {
-            let first = reply(client, path, &mut parameters)?;
+            let first = reply(client, path, &parameters)?;
             let mut answer = match self.all && !is_part {
                 true => whole(client, (path, &parameters), first)?,
                 false => first.taken()?,

@@ -1,7 +1,7 @@
 //! `stemedb search`: finds claims by words or by a range of values.
 
 use answers::decided::placed;
-use answers::labels::{ClaimPeriod, time_parameter};
+
 use answers::record_name::complete_ids;
 use answers::survey::counting;
 use answers::tables::{ShowOptions, alignment, warn_of_loss};
@@ -88,7 +88,7 @@ pub struct SearchCommand {
     /// As known at this time, or at the `as_of` of another answer
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
-    /// Only claims valid then: 2019, a time, `any` [default: now, then other periods]
+    /// Only claims valid then: 2019, a time, `any` [default: in any period]
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
     pub valid_at: Option<String>,
     /// Whether aliases are followed.
@@ -120,21 +120,26 @@ impl SearchCommand {
         let others = [
             ("lens", &self.lens),
             ("as_of", &self.as_of),
-            ("valid_at", &self.valid_at),
+            (
+                "valid_at",
+                &self.valid_at.clone().or_else(|| Some("each".to_owned())),
+            ),
             ("limit", &self.limit),
             ("cursor", &self.cursor),
         ];
         let given = others.into_iter();
         parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
         parameters.extend(self.aliases.parameter());
-        let answer = reply(client, "/v1/search", &mut parameters)?.taken()?;
+        let answer = reply(client, "/v1/search", &parameters)?.taken()?;
         if console.is_json {
             return Ok(console.json(&answer)?);
         }
-        let mut found: SearchAnswer = understood(answer)?;
-        let is_last = self.valid_at.is_none() && found.meta.cursor.is_none();
-        let has_periods = is_last && add_other_periods(client, parameters, &mut found)?;
-        let SearchAnswer { result, meta } = found;
+        let SearchAnswer { result, meta } = understood(answer)?;
+        let mut periods = result
+            .hits
+            .iter()
+            .filter_map(|hit| hit.answer.period()?.validity());
+        let has_periods = periods.any(|period| !period.contains(console.now.into()));
         warn_of_loss(console, meta.may_be_incomplete)?;
         if result.hits.is_empty() && meta.cursor.is_some() {
             console.line("The best matches no longer count.")?;
@@ -165,57 +170,6 @@ impl SearchCommand {
         }
         Ok(())
     }
-}
-
-/// Adds the best matches among the claims of other periods, and says whether there were any. Each
-/// is answered for the latest period of its question if that matches as well, else for its own.
-fn add_other_periods(
-    client: &NodeClient,
-    mut parameters: Vec<(&str, String)>,
-    found: &mut SearchAnswer,
-) -> Result<bool, CommandFailure> {
-    const CHOOSING: [&str; 4] = ["subject", "prefix", "predicate", "valid_at"];
-    parameters.retain(|(name, _)| *name != "cursor");
-    parameters.push(("valid_at", "any".to_owned()));
-    let mut all: SearchAnswer = understood(reply(client, "/v1/search", &mut parameters)?.taken()?)?;
-    parameters.retain(|(name, _)| !CHOOSING.contains(name));
-    let hits = &mut found.result.hits;
-    let before = hits.len();
-    for hit in all.result.hits {
-        let (subject, predicate) = hit.answer.question();
-        let mut claims = counting(&hit.answer);
-        let latest = claims.iter().map(|claim| ClaimPeriod::of(claim)).max();
-        claims.extend(hit.answer.excluded().iter().map(|it| &it.claim));
-        let own = claims.into_iter().find(|claim| claim.id == hit.claim);
-        let own = own.map(ClaimPeriod::of).filter(ClaimPeriod::is_bounded);
-        let is_new = hits
-            .iter()
-            .all(|it| it.answer.question() != (subject, predicate));
-        let Some(own) = own.filter(|_| is_new) else {
-            continue;
-        };
-        let later = latest.filter(|latest| *latest > own);
-        for period in later.into_iter().chain([own]) {
-            let mut asked = parameters.clone();
-            asked.extend([
-                ("subject", subject.to_owned()),
-                ("predicate", predicate.to_owned()),
-                ("valid_at", time_parameter(period.moment())),
-            ]);
-            let then: SearchAnswer = understood(reply(client, "/v1/search", &mut asked)?.taken()?)?;
-            let is_as_good = |it: &SearchHit| {
-                it.claim == hit.claim || it.all_words && (hit.guessed || !it.guessed)
-            };
-            if let Some(then) = then.result.hits.into_iter().find(is_as_good) {
-                hits.push(then);
-                break;
-            }
-        }
-    }
-    found.meta.sources.append(&mut all.meta.sources);
-    found.meta.agents.append(&mut all.meta.agents);
-    hits.sort_by_key(|hit| !hit.all_words);
-    Ok(hits.len() > before)
 }
 
 /// A row a question, with the value that won. The matching claim stands beside it if that is

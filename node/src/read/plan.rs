@@ -57,12 +57,11 @@ pub(crate) fn votes(plan: &QueryPlan) -> VoteForm {
 fn valid_moments(plan: &QueryPlan, now: Stamp, as_of: Stamp) -> ValidMoments {
     match plan.valid_at {
         ValidAt::Any => ValidMoments::Any,
-ValidAt::Each | ValidAt::Latest => ValidMoments::Unknown,
+        ValidAt::Each | ValidAt::Latest => ValidMoments::Unknown,
         ValidAt::Moment(moment) => ValidMoments::Between(moment, moment),
         ValidAt::AsOf => ValidMoments::Between(now.min(as_of).into(), as_of.into()),
     }
 }
-
 
 /// The narrowest way to the questions that are asked for.
 fn selector(selection: &QuestionSelection, filter: &ClaimFilter) -> ScanSelector {

@@ -58,6 +58,8 @@ pub struct FindReply {
     pub latest: Option<Stamp>,
     /// Whether the index lacks the latest claims.
     pub is_behind: bool,
+    /// For a search by a vector: how many elements the stored ones have.
+    pub vector_lengths: Vec<u64>,
 }
 
 impl Message for FindRequest {
@@ -272,6 +274,7 @@ impl Message for FindReply {
             header: header.into_wire(),
             latest: self.latest.map(Stamp::to_bits),
             behind: self.is_behind,
+            vector_lengths: self.vector_lengths,
             claims: self.statistics.claims,
             length: self.statistics.length,
             words: self.statistics.words.into_iter().map(word).collect(),
@@ -324,6 +327,7 @@ impl Message for FindReply {
             },
             latest: wire.latest.map(Stamp::from_bits),
             is_behind: wire.behind,
+            vector_lengths: wire.vector_lengths,
             found: wire
                 .found
                 .into_iter()
@@ -455,6 +459,7 @@ mod tests {
             FindReply {
                 latest: found.first().map(|found| found.accepted),
                 is_behind: counts.is_empty(),
+                vector_lengths: vec![3, 768],
                 statistics: SearchStatistics {
                     claims: 3,
                     length: 9,

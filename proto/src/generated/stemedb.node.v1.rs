@@ -1855,6 +1855,9 @@ pub struct FindReply {
     /// For each word of the search.
     #[prost(message, repeated, tag = "8")]
     pub words: ::prost::alloc::vec::Vec<WordCount>,
+    /// For a search by a vector: how many elements the stored ones have.
+    #[prost(uint64, repeated, tag = "9")]
+    pub vector_lengths: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct WordCount {

@@ -69,7 +69,9 @@ pub fn whole(
         let question = |of: &Value| ["subject", "predicate"].map(|name| (name, field(of, name)));
         let mut more = cut
             .iter()
-            .find(|one| question(one) == question(answer))
+            .find(|one| {
+                question(one) == question(answer) && one.get("period") == answer.get("period")
+            })
             .cloned();
         while let Some(next) = more {
             let terms = parameters
@@ -77,6 +79,11 @@ pub fn whole(
                 .filter(|(name, _)| !CHOOSING.contains(name));
             let mut asked: Vec<_> = terms.cloned().chain(question(answer)).collect();
             asked.push(("as_of", as_of.clone()));
+            asked.push(("limit", "1".to_owned()));
+            if let Some(moment) = answer.pointer("/period/valid_at") {
+                asked.retain(|(name, _)| *name != "valid_at");
+                asked.push(("valid_at", text(moment)));
+            }
             asked.push(("claims_from", field(&next, "claims_from")));
             let mut part = client.get_in_turn(path, &asked)?.taken()?;
             more = part.pointer("/meta/more_claims/0").cloned();

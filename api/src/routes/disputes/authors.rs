@@ -118,9 +118,11 @@ pub(crate) async fn author(
 async fn summary(app: &App, tally: AuthorTally) -> AuthorSummary {
     let cited = async {
         let id = tally.source?;
-        Some(CitedSource {
+        let named = app.source(id).await?.as_ref().clone();
+        // Who only cites a source must not pass for it.
+        named.authors.contains(&tally.id).then(|| CitedSource {
             id: id.to_string(),
-            named: app.source(id).await?.as_ref().clone(),
+            named,
         })
     };
     AuthorSummary {

@@ -146,7 +146,7 @@ pub struct AuthorSummary {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub name: Option<String>,
-    /// A source that it cites.
+    /// A source that it signed, and cites.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub source: Option<CitedSource>,

@@ -6,9 +6,9 @@
 mod rows;
 mod sorted;
 
-use crate::labels::{ClaimPeriod, with_unit};
+use crate::labels::{shortest_period, with_unit};
 use crate::source_titles::{SourceTitles, sources_in};
-use crate::survey::{ClaimTimeline, QuestionSurvey, SurveyedAnswer, are_alike, counting};
+use crate::survey::{QuestionSurvey, SurveyedAnswer, counting};
 use crate::tables::{ShowOptions, show_column};
 use crate::{AliasTerms, ComparisonTerms};
 use api_types::answer::{Answer, Conflict, Contested, Decimal, conflict_weight};
@@ -117,7 +117,10 @@ struct ContestedQuestion {
 
 impl ContestedQuestion {
     /// Nothing if all say the same, or if a decision stands.
-    fn of((answer, json): SurveyedAnswer, period: String) -> Option<Self> {
+    fn of((answer, json): SurveyedAnswer) -> Option<Self> {
+        let period = answer
+            .period()
+            .map_or_else(|| shortest_period(counting(&answer)), |it| it.label.clone());
         let Answer::Conflict(answer) = answer else {
             return None;
         };
@@ -184,7 +187,7 @@ fn parse_kind(word: &str) -> Result<ConflictKind, String> {
     kind.ok_or_else(|| "expected spelling, near_numbers or substance".to_owned())
 }
 
-/// The kind that the node names. One of an earlier release names none: the values tell it.
+/// The kind that the node names. Under lens version 4 it names none: the values tell it.
 fn kind(conflict: &Conflict) -> Option<ConflictKind> {
     let named = conflict.kind.as_deref().and_then(ConflictKind::from_word);
     named.or_else(|| {
@@ -328,7 +331,6 @@ impl ContestedCommand {
                 self.needs_verdict().then(|| "contested".to_owned()),
             ),
             ("kind", self.kind.map(|kind| kind.as_str().to_owned())),
-            ("dated", self.moment().is_none().then(|| "true".to_owned())),
             ("prefix", self.prefix.as_deref().map(composed)),
             ("predicate", self.predicate.as_deref().map(composed)),
             (
@@ -344,51 +346,43 @@ impl ContestedCommand {
         QuestionSurvey::new(client, "/v1/skeptic", terms, self.moment())
     }
 
-    /// The conflicts on one question, one for each period that has one. `names` has the keys of
-    /// this machine.
+    /// The conflicts among some answers. `names` has the keys of this machine.
     fn conflicts(
         &self,
-        found: SurveyedAnswer,
-        survey: &mut QuestionSurvey<'_>,
+        answers: Vec<SurveyedAnswer>,
         names: &BTreeMap<String, String>,
-    ) -> Result<Vec<ContestedQuestion>, CommandFailure> {
-        let mut conflicts = Vec::new();
-        let timeline = ClaimTimeline::of(&found.0)?;
-        if self.moment().is_none() && timeline.is_dated() {
-            for (period, moment) in timeline.stretches() {
-                if !are_alike(&timeline.at(moment)) {
-                    let answer = survey.at(&found.0, moment)?;
-                    conflicts.extend(answer.and_then(|it| ContestedQuestion::of(it, period.name)));
-                }
-            }
-        } else {
-            let periods = counting(&found.0).into_iter().map(ClaimPeriod::of);
-            let shortest = periods.min_by_key(|period| period.to - period.from);
-            let period = shortest.map(|period| period.name).unwrap_or_default();
-            conflicts.extend(ContestedQuestion::of(found, period));
-        }
-        conflicts.retain(|one| {
-            (!self.needs_verdict() || one.answer.conflict.verdict == "contested")
-                && self.kind.is_none_or(|kind| kind == one.kind)
-                && (!self.mine || one.has_any(names))
-        });
-        Ok(conflicts)
+    ) -> Vec<ContestedQuestion> {
+        let conflicts = answers.into_iter().filter_map(ContestedQuestion::of);
+        conflicts
+            .filter(|one| !self.mine || one.has_any(names))
+            .collect()
     }
 
-    /// The conflict of the most contested period; of equal ones, that of the latest.
-    fn worst(
+    /// Goes to the end of a survey, and hands over each question in its most contested period; of
+    /// equal ones, in the latest.
+    fn each_worst(
         &self,
-        found: SurveyedAnswer,
         survey: &mut QuestionSurvey<'_>,
         names: &BTreeMap<String, String>,
-    ) -> Result<Option<ContestedQuestion>, CommandFailure> {
-        let conflicts = self.conflicts(found, survey, names)?;
-        let other_periods = conflicts.len().saturating_sub(1);
-        let worst = conflicts.into_iter().max_by_key(|it| it.rank.0.0);
-        Ok(worst.map(|worst| ContestedQuestion {
-            other_periods,
-            ..worst
-        }))
+        mut take: impl FnMut(ContestedQuestion),
+    ) -> Result<(), CommandFailure> {
+        let mut worst = None::<ContestedQuestion>;
+        while let Some(answers) = survey.page()? {
+            for next in self.conflicts(answers, names) {
+                worst
+                    .take_if(|it| (&it.rank.1, &it.rank.2) != (&next.rank.1, &next.rank.2))
+                    .into_iter()
+                    .for_each(&mut take);
+                let other_periods = worst.as_ref().map_or(0, |it| it.other_periods + 1);
+                let worse = worst.filter(|it| it.rank < next.rank).unwrap_or(next);
+                worst = Some(ContestedQuestion {
+                    other_periods,
+                    ..worse
+                });
+            }
+        }
+        worst.into_iter().for_each(take);
+        Ok(())
     }
 
     /// Goes over all questions, and keeps the most contested behind the cursor, each in its worst
@@ -400,25 +394,20 @@ impl ContestedCommand {
     ) -> Result<ContestedPage, CommandFailure> {
         let limit = self.limit.unwrap_or(LIMIT_DEFAULT);
         let mut kept = ContestedPage::default();
+        let mut top = BTreeMap::new();
         let mut has_more = false;
-        while let Some(answers) = survey.page()? {
-            for found in answers {
-                let Some(worst) = self.worst(found, survey, names)? else {
-                    continue;
-                };
-                kept.count += 1;
-                if self
-                    .cursor
-                    .as_ref()
-                    .is_none_or(|after| worst.rank > after.last)
-                {
-                    kept.top.push(worst);
-                }
+        self.each_worst(survey, names, |worst| {
+            kept.count += 1;
+            if self
+                .cursor
+                .as_ref()
+                .is_none_or(|after| worst.rank > after.last)
+            {
+                top.insert(worst.rank.clone(), worst);
+                has_more |= top.len() > limit && top.pop_last().is_some();
             }
-            kept.top.sort_by(|one, other| one.rank.cmp(&other.rank));
-            has_more |= kept.top.len() > limit;
-            kept.top.truncate(limit);
-        }
+        })?;
+        kept.top = top.into_values().collect();
         let last = kept.top.last().filter(|_| has_more);
         kept.cursor = last.map(|last| last.cursor(survey.as_of.clone()));
         Ok(kept)
@@ -437,10 +426,7 @@ impl ContestedCommand {
         let file = file.transpose()?;
         let mut rows = ContestedRows::default();
         while let Some(answers) = survey.page()? {
-            let mut conflicts = Vec::new();
-            for found in answers {
-                conflicts.extend(self.conflicts(found, survey, &show.names)?);
-            }
+            let conflicts = self.conflicts(answers, &show.names);
             // Each page brings the names that its rows need.
             show.sources = std::mem::take(&mut survey.sources);
             show.agents = std::mem::take(&mut survey.agents);

@@ -15,8 +15,8 @@ const NODE_LIMIT_MAX: usize = 100;
 const SETBACKS_MAX: u32 = 2;
 
 impl ContestedCommand {
-    /// Nothing if the node has no such list: for other terms than the default ones, in an earlier
-    /// release, or among so many writes that it does not catch up.
+    /// Nothing if the node has no such list: for other terms than the default ones, or among so many
+    /// writes that it does not catch up.
     pub(super) fn sorted_by_node(
         &self,
         client: &NodeClient,
@@ -68,9 +68,8 @@ impl ContestedCommand {
     ) -> Result<ContestedPage, CommandFailure> {
         let mut top = Vec::new();
         for listed in &sorted.questions {
-            if let Some(found) = survey.one(&listed.subject, &listed.predicate)? {
-                top.extend(self.worst(found, survey, names)?);
-            }
+            survey.turn_to(&listed.subject, &listed.predicate);
+            self.each_worst(survey, names, |worst| top.push(worst))?;
         }
         top.sort_by(|one, other| one.rank.cmp(&other.rank));
         let has_more = sorted.total > sorted.questions.len() as u64;

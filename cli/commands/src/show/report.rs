@@ -1,15 +1,16 @@
 //! `report`: writes the claims on a subject, with their sources, as a page for others.
 
 use answers::decided::{ClaimPlace, placed};
-use answers::labels::{ClaimPeriod, listed, other_periods};
+use answers::labels::{listed, other_periods, validity};
 use answers::source_titles::{SourceTitles, sources_in};
-use answers::survey::{ClaimTimeline, QuestionSurvey};
+use answers::survey::QuestionSurvey;
 use answers::tables::ShowOptions;
 use answers::{AliasTerms, ComparisonTerms};
 use api_types::answer::{Answer, Claim, NamedSource};
 use host::text_input::composed;
 use model::Timestamp;
 use signing::key_folder::KeyFolder;
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -106,9 +107,9 @@ impl ReportCommand {
         show.is_by_value = true;
         let mut titles = SourceTitles::default();
         let mut decisions = None;
-        let mut sections = Vec::new();
+        let mut sections = BTreeMap::new();
         while let Some(answers) = survey.page()? {
-            let (decisions, lens) = match &mut decisions {
+            let decisions = match &mut decisions {
                 Some(decisions) => decisions,
                 None => decisions.insert(self.decisions(client, &parameters, &survey.as_of)?),
             };
@@ -118,21 +119,12 @@ impl ReportCommand {
             show.sources.extend(survey.sources.clone());
             show.agents.clone_from(&survey.agents);
             for (answer, _) in &answers {
-                let timeline = ClaimTimeline::of(answer)?;
-                if moment.is_some() || !timeline.is_dated() {
-                    let decided = decisions.get(answer.question().1);
-                    sections.extend(section(answer, decided, &ClaimPeriod::ALWAYS, &show));
-                    continue;
-                }
-                for (period, moment) in timeline.stretches().into_iter().rev() {
-                    let decided = lens.at(answer, moment)?.map(|(decided, _)| decided);
-                    let then = survey.at(answer, moment)?;
-                    sections.extend(
-                        then.and_then(|(then, _)| section(&then, decided.as_ref(), &period, &show)),
-                    );
-                }
+                let key = section_key(answer);
+                let section = section(answer, decisions.get(&key), &show);
+                sections.extend(section.map(|section| (key, section)));
             }
         }
+        let sections: Vec<_> = sections.into_values().collect();
         let time = &survey.as_of;
         let mut as_of = match time.parse::<model::Stamp>() {
             Ok(stamp) => format!("{} (--as-of {time})", crate::restore::time(stamp.ms())),
@@ -169,36 +161,48 @@ impl ReportCommand {
 
     /// What holds of each predicate, as of the time of the conflicts, and what tells it for a
     /// period.
-    fn decisions<'a>(
+    fn decisions(
         &self,
-        client: &'a NodeClient,
+        client: &NodeClient,
         parameters: &[(&'static str, String)],
         as_of: &str,
-    ) -> Result<(BTreeMap<String, Answer>, QuestionSurvey<'a>), CommandFailure> {
+    ) -> Result<BTreeMap<SectionKey, Answer>, CommandFailure> {
         let mut parameters = parameters.to_vec();
         parameters.retain(|(name, _)| *name != "as_of");
         parameters.push(("as_of", as_of.to_owned()));
         parameters.extend(self.lens.clone().map(|lens| ("lens", lens)));
-        let moment = self.valid_at.as_deref();
+        let moment = self.valid_at.as_deref().filter(|time| *time != "any");
         let mut survey = QuestionSurvey::new(client, "/v1/query", parameters, moment);
         let mut decisions = BTreeMap::new();
         while let Some(answers) = survey.page()? {
-            let named = answers
-                .into_iter()
-                .map(|(it, _)| (it.question().1.to_owned(), it));
+            let named = answers.into_iter().map(|(it, _)| (section_key(&it), it));
             decisions.extend(named);
         }
-        Ok((decisions, survey))
+        Ok(decisions)
     }
+}
+
+/// Orders sections: by predicate, and then the latest period first.
+type SectionKey = (String, Reverse<Option<Option<i64>>>);
+
+fn section_key(answer: &Answer) -> SectionKey {
+    (
+        answer.question().1.to_owned(),
+        Reverse(answer.period().map(|it| it.valid_from)),
+    )
 }
 
 fn section(
     answer: &Answer,
     decided: Option<&Answer>,
-    period: &ClaimPeriod,
+
     show: &ShowOptions<'_, '_>,
 ) -> Option<ReportSection> {
     let periods = other_periods(answer);
+    let period = answer
+        .period()
+        .and_then(|it| it.validity())
+        .unwrap_or_default();
     let Answer::Conflict(answer) = answer else {
         return None;
     };
@@ -217,7 +221,7 @@ fn section(
             .share
             .map_or_else(String::new, |share| percent(millionths(share.get())));
         position.claims.iter().map(move |claim| ReportRow {
-            value: match ClaimPeriod::of(claim).ends() == period.ends() {
+            value: match validity(claim) == period {
                 true => show.measured(claim),
                 false => show.claimed(claim),
             },
@@ -245,9 +249,9 @@ fn section(
         false => finding.unwrap_or_default(),
     };
     Some(ReportSection {
-        predicate: match period.is_bounded() {
-            true => format!("{}, {}", answer.predicate, period.name),
-            false => answer.predicate.clone(),
+        predicate: match &answer.period {
+            Some(period) => format!("{}, {}", answer.predicate, period.label),
+            None => answer.predicate.clone(),
         },
         verdict: verdict.to_owned(),
         finding,

@@ -137,7 +137,7 @@ fn context() -> impl Strategy<Value = LensContext> {
     )
 }
 
-fn scene() -> impl Strategy<Value = LensScene> {
+pub(super) fn scene() -> impl Strategy<Value = LensScene> {
     (vec(owned(), 0..10), context()).prop_map(|(mut owned, context)| {
         owned
             .iter_mut()

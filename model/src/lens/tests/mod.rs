@@ -11,4 +11,5 @@ mod meaning_laws;
 mod scene;
 mod sifting;
 mod statements;
+mod timelines;
 mod units;

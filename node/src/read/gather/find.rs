@@ -146,7 +146,11 @@ pub(crate) async fn find_here(
             ..FindReply::default()
         };
         match &request.task {
-            FindTask::Rank => reply.found = finder.find(search, scope, limit)?,
+            FindTask::Rank => {
+                reply.found = finder.find(search, scope, limit)?;
+                let lengths = finder.vector_lengths(search.0, scope)?.into_iter();
+                reply.vector_lengths = lengths.map(|length| length as u64).collect();
+            }
             FindTask::Weigh => reply.statistics = finder.statistics(search.0, scope)?,
             FindTask::Count(field, after) => {
                 reply.counts = finder.count(search, scope, (*field, after, limit))?;

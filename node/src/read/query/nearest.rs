@@ -3,6 +3,7 @@
 use crate::read::plan::WantedClaims;
 use crate::read::query::QueryCoordinator;
 use crate::read::scan::similar::FOUND_MAX;
+use crate::read::views::search::must_have_length;
 use api::database::{AnswerPage, ClaimFilter, QueryPlan, ReadError, ResolvedQuestion};
 
 use model::lens::Millionths;
@@ -33,6 +34,9 @@ impl QueryCoordinator {
         let mut page = ask(if may_do { few } else { FOUND_MAX }).await?;
         if may_do && certain(&page, few) <= limit {
             page = ask(FOUND_MAX).await?;
+        }
+        if page.answers.is_empty() {
+            Box::pin(must_have_length(&self.gatherer, &plan)).await?;
         }
         page.answers
             .sort_by_cached_key(|answer| (Reverse(likeness(answer)), answer.question.clone()));

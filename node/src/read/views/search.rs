@@ -7,7 +7,8 @@
 use crate::read::curation::aliases::SubjectRows;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::find::find_everywhere;
-use api::database::{CountPage, CountPlan, ReadError, SearchPage, SearchPlan};
+use api::database::{CountPage, CountPlan, QueryPlan, ReadError, SearchPage, SearchPlan};
+use model::lens::LensVersion;
 use model::search::{ClaimSearch, FoundClaim, SearchStatistics, SubjectPart, WordMatching};
 use model::{Home, Stamp};
 use proto::limits::FOUND_MAX;
@@ -15,6 +16,7 @@ use proto::{FindReply, FindRequest, FindTask, HomeSet};
 use search::search_words;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 /// The most subjects and prefixes in one request to an owner: so many fit into a message, however
@@ -55,11 +57,27 @@ pub(crate) async fn search(
         None => vec![plan.search.clone()],
     };
     let mut found = Vec::new();
+    let mut lengths = BTreeSet::new();
     for search in searches {
         let replies = rounds.ask(search, FindTask::Rank).await?;
+        lengths.extend(
+            replies
+                .iter()
+                .flat_map(|reply| reply.vector_lengths.iter().copied()),
+        );
         found.extend(replies.into_iter().flat_map(|reply| reply.found));
         found.sort_by_key(|found| Reverse(found.rank));
         found.truncate(limit + 1);
+    }
+    // Earlier releases tell no lengths. A search among given ids is a part of another one.
+    let knows_lengths = gatherer.node.standing(Stamp::MAX).lenses.version >= LensVersion::V6
+        && !rounds.is_behind
+        && plan.search.ids.is_empty();
+    if let Some(asked) = plan.search.vector_length().filter(|_| knows_lengths)
+        && !lengths.contains(&(asked as u64))
+        && let Some(&stored) = lengths.last()
+    {
+        return Err(ReadError::VectorLength { asked, stored });
     }
     let has_more = found.len() > limit;
     found.truncate(limit);
@@ -80,6 +98,35 @@ pub(crate) async fn search(
         is_behind: rounds.is_behind,
         default_lens,
     })
+}
+
+/// Refuses the vector of a query if a search would.
+pub(crate) async fn must_have_length(
+    gatherer: &Arc<ClaimGatherer>,
+    query: &QueryPlan,
+) -> Result<(), ReadError> {
+    let selection = &query.selection;
+    let subjects = match selection.within.parts(selection.prefix.as_ref()) {
+        Some(parts) if parts.is_empty() => return Ok(()),
+        Some(parts) => parts,
+        None => Vec::from_iter(selection.prefix.clone().map(SubjectPart::Beginning)),
+    };
+    let plan = SearchPlan {
+        search: ClaimSearch {
+            near: selection.near.clone(),
+            subjects,
+            until: query.as_of,
+            ..ClaimSearch::default()
+        },
+        limit: NonZeroUsize::MIN,
+        weights: None,
+        waits: false,
+        aliases: None,
+    };
+    match search(gatherer, plan).await {
+        Err(refusal @ ReadError::VectorLength { .. }) => Err(refusal),
+        Ok(_) | Err(_) => Ok(()), // the query has its answer without the index
+    }
 }
 
 /// Counts claims by name.

@@ -5,7 +5,7 @@ mod resolve;
 mod spool;
 
 use answers::labels::{listed, other_periods};
-use answers::survey::{PERIODS_MAX, QuestionSurvey};
+use answers::survey::QuestionSurvey;
 use answers::{AliasTerms, ComparisonTerms};
 use api_types::answer::Answer;
 use comfy_table::{Cell, CellAlignment};
@@ -23,6 +23,10 @@ use terminal::time_flags;
 
 /// How many rows a terminal gets under one header.
 const SCREEN_ROWS_MAX: usize = 1000;
+/// The most answers on one subject, which are in memory together.
+const SUBJECT_ANSWERS_MAX: usize = 500_000;
+/// The most other periods that are kept for a hint.
+const PERIODS_MAX: usize = 20_000;
 
 /// Writes the values that hold as a table.
 #[derive(Clone, Debug, clap::Args)]
@@ -130,14 +134,14 @@ impl TableCommand {
         let mut undecided = 0;
         // The answers on one subject, which may go on in the next page.
         let mut answers: Vec<Answer> = Vec::new();
-        let mut close = |answers: &mut Vec<Answer>, survey: &mut QuestionSurvey<'_>| {
+        let mut close = |answers: &mut Vec<Answer>| {
             let answers = std::mem::take(answers);
             let Some((subject, _)) = answers.first().map(Answer::question) else {
                 return Ok(());
             };
             let rows = match moment {
                 Some(_) => vec![resolve::at_one_moment(subject, &answers)],
-                None => resolve::by_period(subject, &answers, survey)?,
+                None => resolve::by_period(subject, &answers),
             };
             rows.iter().try_for_each(|row| spool.push(row))
         };
@@ -155,12 +159,19 @@ impl TableCommand {
                     periods.append(&mut other_periods(&answer));
                 }
                 if answers.last().is_some_and(|it| it.question().0 != subject) {
-                    close(&mut answers, &mut survey)?;
+                    close(&mut answers)?;
+                }
+                if answers.len() == SUBJECT_ANSWERS_MAX {
+                    return Err(CommandFailure::Refused(format!(
+                        "{} has more than {}: choose a period with --valid-at",
+                        harmless(subject),
+                        counted(SUBJECT_ANSWERS_MAX as u64, "answer")
+                    )));
                 }
                 answers.push(answer);
             }
         }
-        close(&mut answers, &mut survey)?;
+        close(&mut answers)?;
         let mut warnings = survey.warnings();
         if undecided > 0 {
             warnings.push(format!(

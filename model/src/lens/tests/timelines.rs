@@ -1,0 +1,233 @@
+//! A timeline says at each moment what the lens says of all claims.
+
+use super::laws::scene;
+use super::scene::{LensScene, OwnedClaim, show};
+use crate::id::RecordId;
+use crate::lens::*;
+use crate::record::Validity;
+use crate::time::{Stamp, Timestamp, ValidTime};
+use crate::timeline::*;
+use proptest::collection::vec;
+use proptest::option::weighted;
+use proptest::prelude::*;
+use proptest::sample::select;
+use proptest::test_runner::RngSeed;
+
+/// Scenes have their times at multiples of this.
+const TICK_MS: u32 = 100_000;
+
+fn moment(tick: u32) -> ValidTime {
+    ValidTime::from_ms((tick * TICK_MS).into()).unwrap()
+}
+
+fn stamp(tick: u32) -> Stamp {
+    Stamp::new((tick * TICK_MS).into(), 0).unwrap()
+}
+
+/// With few authors, so that statements replace each other, and periods that overlap in all ways.
+fn dated_scene() -> impl Strategy<Value = LensScene> {
+    let ends = (
+        weighted(0.6, 1..5u32),
+        weighted(0.6, 1..4u32),
+        any::<bool>(),
+    );
+    (scene(), vec(ends, 10)).prop_map(|(mut scene, ends)| {
+        for (claim, (from, length, is_alone)) in scene.owned.iter_mut().zip(ends) {
+            let to = length.map(|length| from.unwrap_or(0) + length);
+            claim.validity = Validity::new(from.map(moment), to.map(moment)).unwrap();
+            claim.authors.truncate(if is_alone { 1 } else { 3 });
+        }
+        scene
+    })
+}
+
+fn lens() -> impl Strategy<Value = Lens> {
+    select(Vec::from_iter(Lens::all()))
+}
+
+fn how(lens: Lens, as_of: Stamp, valid_at: Option<ValidTime>) -> TimelineTerms<'static> {
+    TimelineTerms {
+        lens: Some(lens),
+        terms: LensTerms {
+            valid_at,
+            ..LensTerms::at(as_of)
+        },
+        chosen: &|_| true,
+    }
+}
+
+impl LensScene {
+    fn stored(&self) -> Vec<StoredClaim<'_>> {
+        self.owned.iter().map(OwnedClaim::claim).collect()
+    }
+
+    fn outcome(&self, how: TimelineTerms<'_>) -> String {
+        let mut resolution = how.resolve(&self.stored(), &self.context);
+        resolution.excluded.clear();
+        show(&resolution, &self.owned)
+    }
+
+    fn outcome_among(&self, timeline: &QuestionTimeline<'_>, claims: &[usize]) -> String {
+        let owned = Vec::from_iter(claims.iter().map(|at| self.owned[*at].clone()));
+        show(&timeline.resolve(claims), &owned)
+    }
+
+    fn held_values(&self, how: TimelineTerms<'_>) -> HeldValues<'_> {
+        let claims = self.stored();
+        HeldValues::of(&how.resolve(&claims, &self.context), |at| {
+            Some((claims[at].value, claims[at].unit))
+        })
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_period_has_the_answer_of_each_of_its_moments(scene in dated_scene(), lens in lens()) {
+        let claims = scene.stored();
+        let timeline = QuestionTimeline::new(&claims, &scene.context, how(lens, Stamp::MAX, None));
+        let periods: Vec<_> = timeline.periods().collect();
+        prop_assert!(!periods.is_empty());
+        for at in (0..9).map(moment) {
+            let period = periods.iter().rfind(|it| it.validity.contains(at));
+            let told = scene.outcome_among(&timeline, period.map_or(&[], |it| &it.claims));
+            prop_assert_eq!(told, scene.outcome(how(lens, Stamp::MAX, Some(at))));
+            if period.is_none() {
+                let counting = periods.iter().filter(|it| !it.claims.is_empty());
+                let nearest = counting.max_by_key(|it| nearness(Some(it.validity), at));
+                prop_assert_eq!(timeline.latest_period(at), nearest.cloned());
+            }
+        }
+        for first in 1..periods.len() {
+            let rest: Vec<_> = timeline.periods_from(periods[first].validity).collect();
+            prop_assert_eq!(&rest[..], &periods[first..]);
+        }
+    }
+
+    #[test]
+    fn a_step_has_the_answer_of_its_time(
+        scene in dated_scene(),
+        lens in lens(),
+        retracted in vec(0..8u32, 3),
+        valid_at in weighted(0.5, (0..8u32).prop_map(moment)),
+    ) {
+        let retracted_at = |by: RecordId| stamp(retracted[usize::from(by.0[0] - b'p')]);
+        let mut events = HistoryEvents { follows_clock: valid_at.is_none(), ..Default::default() };
+        for by in scene.context.retractions.iter().map(|it| it.by) {
+            let received_at = retracted_at(by);
+            let timestamp = Timestamp::from_ms(received_at.ms()).unwrap();
+            events.retractions.insert(by, RetractionTimes { timestamp, received_at });
+        }
+        let claims = scene.stored();
+        let now = how(lens, stamp(9), valid_at);
+        let timeline = QuestionTimeline::new(&claims, &scene.context, now);
+        let steps: Vec<_> = timeline.history(&events).collect();
+        for as_of in (0..9).map(stamp) {
+            let step = steps.iter().find(|step| step.begun_at <= as_of).unwrap();
+            let mut then = scene.clone();
+            then.context.retractions.retain(|it| retracted_at(it.by) <= as_of);
+            let how = how(lens, as_of, valid_at.or(Some(as_of.into())));
+            if step.as_of <= as_of {
+                prop_assert_eq!(scene.outcome_among(&timeline, &step.claims), then.outcome(how));
+                let resumed = QuestionTimeline::new(&claims, &then.context, how);
+                prop_assert!(steps.ends_with(&Vec::from_iter(resumed.history(&events))));
+            }
+        }
+    }
+
+    #[test]
+    fn changes_are_where_the_answers_differ(scene in dated_scene(), from in 0..4u32, now in 0..8u32) {
+        let claims = scene.stored();
+        let both = |at| [stamp(from), Stamp::MAX].map(|it| how(Rule::Evidence.into(), it, Some(at)));
+        let timelines = |at| both(at).map(|how| QuestionTimeline::new(&claims, &scene.context, how));
+        let [earlier, later] = timelines(moment(now));
+        let changes: Vec<_> = changed_periods(&earlier, &later, None).collect();
+        for at in (0..9).map(moment) {
+            let [before, after] = both(at).map(|how| scene.held_values(how));
+            let [ones, others] = timelines(at).map(|it| it.present());
+            let mut there = changes.iter().filter(|it| it.validity.contains(at));
+            let is_listed = there.any(|it| it.before == ones && it.after == others);
+            prop_assert_eq!(is_listed, !before.are_the_same(&after));
+        }
+        for first in 1..changes.len() {
+            let rest = changed_periods(&earlier, &later, Some(changes[first].validity));
+            prop_assert_eq!(&Vec::from_iter(rest)[..], &changes[first..]);
+        }
+    }
+
+    #[test]
+    fn a_table_has_all_winners_and_no_other(scenes in vec(dated_scene(), 2)) {
+        let timelines: Vec<_> = scenes.iter().map(held_by_period).collect();
+        let rows = table_rows(&timelines);
+        for (number, periods) in timelines.iter().enumerate() {
+            let cell = |row: &TableRow| -> Vec<_> {
+                let places = row.cells.get(&number).into_iter().flatten();
+                places.map(|(period, place)| periods[*period].claims[*place]).collect()
+            };
+            let all: Vec<_> = rows.iter().flat_map(cell).collect();
+            for at in (0..9).map(moment) {
+                let period = periods.iter().rfind(|it| it.validity.contains(at));
+                let held = period.map_or(&[][..], |it| &it.claims);
+                prop_assert!(held.iter().all(|claim| all.contains(claim)));
+                let there = rows.iter().filter(|it| it.validity.contains(at));
+                let mut shown = there.filter(|it| it.validity.is_bounded()).flat_map(cell);
+                prop_assert!(shown.all(|claim| held.contains(&claim)));
+            }
+        }
+    }
+}
+
+fn held_by_period(scene: &LensScene) -> Vec<HeldInPeriod> {
+    let claims = scene.stored();
+    let timeline = QuestionTimeline::new(
+        &claims,
+        &scene.context,
+        how(Rule::Evidence.into(), Stamp::MAX, None),
+    );
+    let held = |period: TimelinePeriod| {
+        let held = timeline
+            .resolve(&period.claims)
+            .held()
+            .into_iter()
+            .map(|at| claims[period.claims[at]]);
+        HeldInPeriod {
+            validity: period.validity,
+            claims: held.map(|it| (it.id, it.validity)).collect(),
+        }
+    };
+    timeline.periods().map(held).collect()
+}
+
+#[test]
+fn a_series_of_5000_open_periods_has_one_claim_in_each() {
+    let scene = LensScene::parse("a@1 ann up 0.9");
+    let claims = Vec::from_iter((1..=5_000u32).map(|tick| StoredClaim {
+        id: crate::canonical::id_of(&tick.to_le_bytes()),
+        timestamp: Timestamp::from_ms(tick.into()).unwrap(),
+        received_at: stamp(tick),
+        validity: Validity::new(Some(moment(tick)), None).unwrap(),
+        ..scene.owned[0].claim()
+    }));
+    let timeline = QuestionTimeline::new(
+        &claims,
+        &scene.context,
+        how(Rule::Evidence.into(), Stamp::MAX, None),
+    );
+    assert!(timeline.periods().flat_map(|it| it.claims).eq(0..5_000));
+    let events = HistoryEvents::default();
+    assert!(
+        timeline
+            .history(&events)
+            .flat_map(|it| it.claims)
+            .eq((0..5_000).rev())
+    );
+}
+
+#[test]
+fn another_unit_is_another_answer() {
+    let how = how(Rule::Evidence.into(), Stamp::MAX, None);
+    let scenes = ["mg", "g"].map(|unit| LensScene::parse(&format!("a@1 ann 5 0.9\nunit {unit}")));
+    let [small, large] = scenes.each_ref().map(|it| it.held_values(how));
+    assert!(small.are_the_same(&small) && !small.are_the_same(&large));
+}
