@@ -10,7 +10,7 @@ use model::record::{
     Authors, Brief, GoldStandard, Object, OpaqueKind, Predicate, PredicateAlias,
     PredicateDefinition, Retraction, Subject, Text, Validity,
 };
-use model::{AgentId, Record, RecordBody, Timestamp, acceptance};
+use model::{AgentId, Record, RecordBody, Stamp, Timestamp, acceptance};
 use serde_json::{Value, json};
 use stemedb_client::NodeClient;
 
@@ -58,8 +58,9 @@ impl AliasCluster {
         clients
     }
 
-    /// Stores records, and waits until answers at every node go by them.
-    pub(crate) fn store(&self, records: &[Record]) {
+    /// Stores records, and waits until answers at every node go by them. Returns their stamps.
+    pub(crate) fn store(&self, records: &[Record]) -> Vec<Stamp> {
+        let mut stamps = Vec::new();
         let lines = records
             .iter()
             .map(|record| envelope_json(record.envelope()));
@@ -67,8 +68,16 @@ impl AliasCluster {
         until("all records are stored", || {
             let reply = self.0.clients[0].post("/v1/records", &[], "application/x-ndjson", &body);
             let receipts = String::from_utf8(reply.unwrap().body).unwrap();
-            let stored = receipts.matches("\"received_at\"").count();
-            (stored == records.len()).then_some(()).ok_or(receipts)
+            let stamp = |line: &str| {
+                line.parse::<Value>().ok()?["received_at"]
+                    .as_str()?
+                    .parse::<Stamp>()
+                    .ok()
+            };
+            stamps = receipts.lines().filter_map(stamp).collect();
+            (stamps.len() == records.len())
+                .then_some(())
+                .ok_or(receipts)
         });
         let time = |client, field: &str| {
             let page = get(client, "/v1/query", "prefix=nobody");
@@ -82,6 +91,7 @@ impl AliasCluster {
                 is_final.then_some(()).ok_or("not yet")
             });
         }
+        stamps
     }
 
     pub(crate) fn learn(&self, order: &Value) -> Value {

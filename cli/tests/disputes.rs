@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use stemedb_client::NodeClient;
 
 /// A page of a survey that is complete.
-fn surveyed(client: &NodeClient, path: &str, query: &str) -> Value {
+pub(crate) fn surveyed(client: &NodeClient, path: &str, query: &str) -> Value {
     let mut page = Value::Null;
     until("the survey is complete", || {
         page = get(client, path, &format!("wait_ms=1000&{query}"));
@@ -24,22 +24,22 @@ fn surveyed(client: &NodeClient, path: &str, query: &str) -> Value {
     page
 }
 
-fn rows(list: &Value, row: impl Fn(&Value) -> String) -> Vec<String> {
+pub(crate) fn rows(list: &Value, row: impl Fn(&Value) -> String) -> Vec<String> {
     let rows = list.as_array().unwrap().iter().map(row);
     rows.map(|row| row.replace('"', "")).collect()
 }
 
-fn held(answer: &Value) -> String {
+pub(crate) fn held(answer: &Value) -> String {
     rows(&answer["values"], |value| value["value"].to_string()).join("+")
 }
 
-fn change(it: &Value) -> String {
+pub(crate) fn change(it: &Value) -> String {
     let (before, after) = (held(&it["before"]), held(&it["after"]));
     format!("{} {} {before}>{after}", it["subject"], it["kind"])
 }
 
 /// The rows of a list, from pages of one entry at most.
-fn paged(
+pub(crate) fn paged(
     client: &NodeClient,
     path: &str,
     query: &str,
@@ -75,7 +75,7 @@ fn contested(client: &NodeClient, query: &str) -> Vec<String> {
     }
 }
 
-fn taken_back(target: &Record) -> Record {
+pub(crate) fn taken_back(target: &Record) -> Record {
     curated(|authors, timestamp| {
         RecordBody::Retraction(Box::new(Retraction {
             authors,
@@ -87,7 +87,7 @@ fn taken_back(target: &Record) -> Record {
     })
 }
 
-fn later(author: u8, subject: &str, value: &str, timestamp: u64) -> Record {
+pub(crate) fn later(author: u8, subject: &str, value: &str, timestamp: u64) -> Record {
     claim(&key(author), subject, "is", value, timestamp)
 }
 

@@ -69,5 +69,6 @@ mod support;
 mod tables;
 mod teams;
 mod telemetry;
+mod timelines;
 mod units;
 mod upgrade;

@@ -4,8 +4,8 @@ use super::describe::{self, AccessQuery, ContestedQuery};
 use super::{QueryDigest, QueryParameters, RankedCursor, limit_within, place, refuse};
 use crate::problem::RequestFault;
 use model::comparison::ConflictKind;
-use model::record::{Predicate, Subject};
-use model::search::{QuestionScope, SubjectPart};
+use model::record::Predicate;
+use model::search::QuestionScope;
 use model::{AgentId, RefusalCode};
 use std::time::Duration;
 
@@ -60,10 +60,10 @@ pub(crate) fn contested(query: Option<&str>) -> Result<ContestedRequest, Request
         let expected = "the author whose role is meant";
         return Err(refuse(RefusalCode::MissingField, "author", expected));
     }
-    let prefix = parameters.field("prefix", |text| Subject::new(text))?;
+
     Ok(ContestedRequest {
         scope: QuestionScope {
-            subjects: Vec::from_iter(prefix.map(SubjectPart::Beginning)),
+            subjects: super::search::subjects(&parameters)?,
             predicate: parameters.field("predicate", |text| Predicate::new(text))?,
         },
         kind: parameters.get("kind", unknown, describe::KINDS, ConflictKind::from_word)?,

@@ -113,13 +113,7 @@ fn claims(parameters: &QueryParameters) -> Result<ClaimSearch, RequestFault> {
     if words.len() > ClaimSearch::WORDS_BYTES_MAX {
         return Err(refuse(RefusalCode::TooLarge, "q", "at most 1,024 bytes"));
     }
-    let subject = parameters.field("subject", |text| Subject::new(text))?;
-    let prefix = parameters.field("prefix", |text| Subject::new(text))?;
-    if subject.is_some() && prefix.is_some() {
-        let expected = "either `subject` or `prefix`";
-        return Err(refuse(RefusalCode::UnknownField, "prefix", expected));
-    }
-    let subject = subject.map(SubjectPart::One);
+    let subjects = subjects(parameters)?;
     let agent = parameters.get(
         "agent",
         RefusalCode::BadHex,
@@ -143,7 +137,7 @@ fn claims(parameters: &QueryParameters) -> Result<ClaimSearch, RequestFault> {
     Ok(ClaimSearch {
         ids: Vec::from_iter(ids),
         words: words.to_owned(),
-        subjects: Vec::from_iter(subject.or(prefix.map(SubjectPart::Beginning))),
+        subjects,
         predicate: parameters.field("predicate", |text| Predicate::new(text))?,
         agent,
         source,
@@ -154,6 +148,20 @@ fn claims(parameters: &QueryParameters) -> Result<ClaimSearch, RequestFault> {
         }),
         ..ClaimSearch::default()
     })
+}
+
+/// The one subject or the prefix that is named, if any is.
+pub(super) fn subjects(parameters: &QueryParameters) -> Result<Vec<SubjectPart>, RequestFault> {
+    let subject = parameters.field("subject", |text| Subject::new(text))?;
+    let prefix = parameters.field("prefix", |text| Subject::new(text))?;
+    if subject.is_some() && prefix.is_some() {
+        let expected = "either `subject` or `prefix`";
+        return Err(refuse(RefusalCode::UnknownField, "prefix", expected));
+    }
+    let subject = subject.map(SubjectPart::One);
+    Ok(Vec::from_iter(
+        subject.or(prefix.map(SubjectPart::Beginning)),
+    ))
 }
 
 /// The first and the last id that begins so.

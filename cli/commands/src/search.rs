@@ -88,7 +88,7 @@ pub struct SearchCommand {
     /// As known at this time, or at the `as_of` of another answer
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
-    /// Only claims valid then: 2019, a time, `any` [default: in any period]
+    /// Only claims valid then: 2019, a time, `any` [default: `each`; with --json, now]
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
     pub valid_at: Option<String>,
     /// Whether aliases are followed.
@@ -117,13 +117,13 @@ impl SearchCommand {
         let mut parameters = self.claims.parameters(&self.words);
         complete_ids(client, &mut parameters)?;
         parameters.extend(self.comparison.parameters());
+        // Programs that name no time count on getting only what is valid now.
+        let valid_at =
+            (self.valid_at.clone()).or_else(|| (!console.is_json).then(|| "each".to_owned()));
         let others = [
             ("lens", &self.lens),
             ("as_of", &self.as_of),
-            (
-                "valid_at",
-                &self.valid_at.clone().or_else(|| Some("each".to_owned())),
-            ),
+            ("valid_at", &valid_at),
             ("limit", &self.limit),
             ("cursor", &self.cursor),
         ];

@@ -1,0 +1,177 @@
+//! The views of a timeline agree with plain queries, at three nodes with keys and in pages of one.
+
+use crate::aliased_reads::{AliasCluster, get, gold, in_year, retraction, same};
+use crate::disputes::{change, held, later, paged, rows, surveyed, taken_back};
+use model::{Record, Stamp};
+use serde_json::Value;
+use stemedb_client::NodeClient;
+
+#[test]
+fn the_views_of_a_timeline_agree_with_queries() {
+    let cluster = AliasCluster::start();
+    for seed in 0..3 {
+        a_random_past_is_told_alike(&cluster, seed);
+    }
+    a_long_series_loses_no_period(&cluster);
+}
+
+/// Claims with and without years under two names, and what curators make of them.
+fn random_past(seed: u8, names: &[String; 2]) -> Vec<Record> {
+    let mut records = Vec::new();
+    let mut judged = Vec::new();
+    let mut curated = Vec::new();
+    for step in 1..=24 {
+        let [kind, name, author, value, pick, ..] = model::canonical::id_of(&[seed, step]).0;
+        let name = usize::from(name % 2);
+        let value = ["red", "green", "blue"][usize::from(value % 3)];
+        let claim = later(1 + author % 3, &names[name], value, step.into());
+        let earlier = |all: &[Record]| all[usize::from(pick) % all.len()].clone();
+        let (record, like) = match kind % 12 {
+            0..=2 if !judged.is_empty() => (taken_back(&earlier(&judged)), &mut judged),
+            3 if !curated.is_empty() => (retraction(&earlier(&curated)), &mut curated),
+            4 => (same(&names[name], &names[1 - name]), &mut curated),
+            5 if step > 16 => (gold(&names[name], "is", value), &mut curated),
+            6..=9 => (
+                in_year((30 + pick % 3).into(), 1 + author % 3, claim),
+                &mut judged,
+            ),
+            _ => (claim, &mut judged),
+        };
+        like.push(record.clone());
+        records.push(record);
+    }
+    records
+}
+
+fn a_random_past_is_told_alike(cluster: &AliasCluster, seed: u8) {
+    let names = ["a", "b"].map(|name| format!("s{seed}://{name}"));
+    let times = cluster.store(&random_past(seed, &names));
+    let client = &cluster.0.clients[usize::from(seed)];
+    let question = format!("subject={}&predicate=is&aliases=follow", names[0]);
+    let at = |terms: &str| {
+        winner(&get(client, "/v1/query", &format!("{question}&{terms}"))["result"]["answers"][0])
+    };
+
+    let periods = paged(
+        client,
+        "/v1/query",
+        &format!("{question}&valid_at=each"),
+        "answers",
+        |answer| {
+            let moment = answer["period"]["valid_at"].as_str().unwrap_or("2020");
+            assert_eq!(
+                winner(answer),
+                at(&format!("valid_at={moment}")),
+                "seed {seed}"
+            );
+            winner(answer)
+        },
+    );
+    let whole = get(client, "/v1/query", &format!("{question}&valid_at=each"));
+    assert_eq!(periods, rows(&whole["result"]["answers"], winner));
+
+    let in_2001 = format!("{question}&valid_at=2001-06-01");
+    let step = |it: &Value| format!("{} {} {}", it["as_of"], it["cause"], held(&it["holds"]));
+    let steps = get(client, "/v1/history", &in_2001)["result"]["steps"].take();
+    assert_eq!(
+        paged(client, "/v1/history", &in_2001, "steps", step),
+        rows(&steps, step)
+    );
+    for time in &times {
+        let as_of = |it: &Value| it["as_of"].as_str().unwrap().parse::<Stamp>().unwrap();
+        let mut earlier = steps
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter(|it| as_of(it) <= *time);
+        // Retractions of one timestamp that follow each other are one step.
+        let next = steps
+            .as_array()
+            .unwrap()
+            .iter()
+            .rfind(|it| as_of(it) > *time);
+        if next.is_none_or(|it| it["claims"].as_array().unwrap().len() < 2) {
+            let told = earlier
+                .next()
+                .map(|it| held(&it["holds"]))
+                .unwrap_or_default();
+            assert_eq!(
+                told,
+                at(&format!("valid_at=2001-06-01&as_of={time}")),
+                "seed {seed}"
+            );
+        }
+    }
+
+    let since = format!("prefix=s{seed}://&aliases=follow&from={}", times[12]);
+    let whole = get(client, "/v1/changes", &since);
+    for list in ["changes", "periods"] {
+        let checked = paged(client, "/v1/changes", &since, list, |row| {
+            assert_change(client, row, times[12]);
+            change(row)
+        });
+        assert_eq!(checked, rows(&whole["result"][list], change));
+    }
+}
+
+fn assert_change(client: &NodeClient, row: &Value, from: Stamp) {
+    let subject = row["subject"].as_str().unwrap();
+    let moment = row["period"]["valid_at"].as_str().unwrap_or("2020");
+    for (side, time) in [
+        ("before", format!("as_of={from}")),
+        ("after", String::new()),
+    ] {
+        let terms = format!("subject={subject}&aliases=follow&valid_at={moment}&{time}");
+        assert_eq!(
+            held(&row[side]),
+            winner(&get(client, "/v1/query", &terms)["result"]["answers"][0])
+        );
+    }
+}
+
+fn a_long_series_loses_no_period(cluster: &AliasCluster) {
+    let figure =
+        |year, author, value| in_year(year, author, later(author, "gauge://a", value, year));
+    let mut claims = Vec::from_iter((1..=1_100).map(|year| figure(year, 1, "low")));
+    claims.push(figure(1, 2, "high"));
+    let before = *cluster.store(&claims).last().unwrap();
+    cluster.store(&[in_year(30, 1, later(1, "gauge://a", "revised", 2_000))]);
+    let team = &cluster.clients_with(&["read gauge://"])[2];
+
+    let each = "valid_at=each&detail=brief&limit=1000";
+    let first = get(team, "/v1/query", each);
+    let cursor = first["meta"]["cursor"].as_str().unwrap();
+    let rest = get(team, "/v1/query", &format!("{each}&cursor={cursor}"));
+    assert_eq!(
+        [&first, &rest].map(|it| rows(&it["result"]["answers"], winner).len()),
+        [1_000, 100]
+    );
+    let stranger = &cluster.clients_with(&["read other://"])[0];
+    let stolen = get(stranger, "/v1/query", &format!("{each}&cursor={cursor}"));
+    assert_eq!(rows(&stolen["result"]["answers"], winner), [""; 0]);
+
+    let contested = surveyed(team, "/v1/contested", "");
+    assert_eq!(
+        rows(&contested["result"]["questions"], |it| {
+            it["period"]["label"].to_string()
+        }),
+        ["1971"]
+    );
+    let changed = get(team, "/v1/changes", &format!("from={before}"));
+    assert_eq!(
+        rows(&changed["result"]["periods"], change),
+        ["gauge://a changed low>revised"]
+    );
+    let found = get(team, "/v1/search", "q=revised&valid_at=each");
+    assert_eq!(
+        rows(&found["result"]["hits"], |hit| winner(&hit["answer"])),
+        ["revised"]
+    );
+}
+
+/// The values that hold in an answer.
+fn winner(answer: &Value) -> String {
+    let beside = answer["beside"].as_array().into_iter().flatten();
+    let values = [&answer["winner"]].into_iter().chain(beside);
+    Vec::from_iter(values.filter_map(|it| it["object"]["value"].as_str())).join("+")
+}
