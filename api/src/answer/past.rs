@@ -4,6 +4,7 @@ use super::claims::{NumberedClaims, object};
 use super::held_answer;
 use crate::database::{AnswerDetail, ChangesPage, ClaimView, PastAnswer, ResolvedQuestion};
 use api_types::answer::{ChangedAnswer, ChangesResult, HistoryStep, ShownPeriod, StepClaim};
+use model::RecordId;
 use model::record::Validity;
 use model::timeline::PERIOD_META_KEY;
 
@@ -36,7 +37,7 @@ pub(crate) fn history_step(step: &PastAnswer) -> HistoryStep {
         claims: step
             .claims
             .iter()
-            .filter_map(|it| Some(step_claim(answer?, it)))
+            .filter_map(|it| Some(step_claim(answer?, it, &step.citing)))
             .collect(),
     }
 }
@@ -77,7 +78,7 @@ pub(crate) fn changes_result(page: &ChangesPage) -> ChangesResult {
     result
 }
 
-fn step_claim(answer: &ResolvedQuestion, view: &ClaimView) -> StepClaim {
+fn step_claim(answer: &ResolvedQuestion, view: &ClaimView, citing: &[RecordId]) -> StepClaim {
     let claim = &view.assertion;
     let claims = NumberedClaims::of(answer, AnswerDetail::Brief);
     let authors = claim.authors.as_slice().iter();
@@ -87,6 +88,7 @@ fn step_claim(answer: &ResolvedQuestion, view: &ClaimView) -> StepClaim {
         unit: claims.unit(view).map(str::to_owned),
         authors: authors.map(ToString::to_string).collect(),
         timestamp: claim.timestamp.ms(),
+        cites: citing.contains(&view.id),
         source_hash: claim.source_hash.map(|id| id.to_string()),
     }
 }

@@ -173,6 +173,11 @@ impl ReadTerms {
             ("visual_hash", &self.visual_hash),
             ("bits", &self.bits),
             ("as_of", &self.as_of),
+            // Not for now: operators query nodes of both releases during an upgrade.
+            (
+                "statements",
+                &self.as_of.as_ref().map(|_| "true".to_owned()),
+            ),
             ("valid_at", &self.valid_at),
             ("half_life", &self.half_life),
             ("consistency", &self.consistency),

@@ -53,6 +53,7 @@ impl<'a> QuestionSurvey<'a> {
         valid_at: Option<&str>,
     ) -> Self {
         terms.push(("valid_at", valid_at.unwrap_or("each").to_owned()));
+        terms.push(("statements", "true".to_owned()));
         Self {
             client,
             path,

@@ -130,6 +130,7 @@ impl SearchCommand {
         let given = others.into_iter();
         parameters.extend(given.filter_map(|(name, value)| Some((name, value.clone()?))));
         parameters.extend(self.aliases.parameter());
+        parameters.push(("statements", "true".to_owned()));
         let answer = reply(client, "/v1/search", &parameters)?.taken()?;
         if console.is_json {
             return Ok(console.json(&answer)?);

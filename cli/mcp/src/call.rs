@@ -69,7 +69,7 @@ impl ToolCall<'_> {
     /// A page of answers, with aliases followed and all sources named.
     pub(super) fn get(&self, path: &str, mut terms: RequestTerms) -> Result<Value, CommandFailure> {
         terms.push(("aliases", "follow".to_owned()));
-        let mut page = reply(&self.client, path, &mut terms)?.taken()?;
+        let mut page = reply(&self.client, path, &terms)?.taken()?;
         SourceTitles::default().complete(&self.client, &mut page)?;
         Ok(page)
     }
@@ -97,7 +97,7 @@ impl ToolCall<'_> {
     ) -> Result<QueryAnswer, CommandFailure> {
         terms.push(("lens", "none".to_owned()));
         terms.push(("agent", self.memory.key.agent_id().to_string()));
-        let first = reply(&self.client, "/v1/query", &mut terms)?;
+        let first = reply(&self.client, "/v1/query", &terms)?;
         Ok(understood(whole(
             &self.client,
             ("/v1/query", &terms),

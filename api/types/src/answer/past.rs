@@ -59,6 +59,9 @@ pub struct StepClaim {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub source_hash: Option<String>,
+    /// True if none of its authors signed that source.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cites: bool,
 }
 
 /// One page of the answers that changed.

@@ -155,9 +155,14 @@ impl SpanAnswers<'_, '_> {
                     return Ok(ControlFlow::Break(()));
                 }
             }
+            let claims = all.views(step.about.iter().copied().take(STEP_CLAIMS_MAX));
+            let ids = claims.iter().map(|claim| claim.id);
             let past = PastAnswer {
                 cause: step.cause,
-                claims: all.views(step.about.iter().copied().take(STEP_CLAIMS_MAX)),
+                citing: ids
+                    .filter(|id| all.context.citations.contains(id))
+                    .collect(),
+                claims,
                 ..other(step.as_of, self.answer(&step, step.as_of)?)
             };
             if walk.push(past).is_break() {
@@ -234,6 +239,7 @@ fn other(as_of: Stamp, answer: Option<ResolvedQuestion>) -> PastAnswer {
         as_of,
         cause: StepCause::Other,
         claims: Vec::new(),
+        citing: Vec::new(),
         answer,
         is_changed: false,
     }
