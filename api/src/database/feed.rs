@@ -171,7 +171,8 @@ impl FeedPlan {
             near,
             follow_aliases: _,
             part_of: _,
-            quarantined: _, conflicts: _,
+            quarantined: _,
+            conflicts: _,
             within,
         } = &self.selection;
         let (subjects, property): ([Option<&Subject>; 2], _) = match body {

@@ -15,7 +15,7 @@ const LISTED_MAX: usize = 8;
 pub struct ClaimPeriod {
     from: i64,
     /// The first millisecond after it.
-pub to: i64,
+    pub to: i64,
     /// As its source wrote it, else by its ends; empty if it has none.
     pub name: String,
 }
@@ -39,12 +39,20 @@ impl ClaimPeriod {
     }
 
     /// True if the moment lies in it.
-pub fn contains(&self, ms: u64) -> bool { (self.from..self.to).contains(&ms.cast_signed()) }
+    pub fn contains(&self, ms: u64) -> bool {
+        (self.from..self.to).contains(&ms.cast_signed())
+    }
 
-/// Its first moment, else its last one.
-pub fn moment(&self) -> i64 { if self.from > i64::MIN { self.from } else { self.to - 1 } }
+    /// Its first moment, else its last one.
+    pub fn moment(&self) -> i64 {
+        if self.from > i64::MIN {
+            self.from
+        } else {
+            self.to - 1
+        }
+    }
 
-/// True if it has a beginning or an end.
+    /// True if it has a beginning or an end.
     pub fn is_bounded(&self) -> bool {
         (self.from, self.to) != (i64::MIN, i64::MAX)
     }
@@ -116,4 +124,8 @@ pub fn listed(periods: &BTreeSet<ClaimPeriod>) -> String {
 }
 
 /// A moment as `valid_at` takes it.
-pub fn time_parameter(ms: i64) -> String { model::ValidTime::from_ms(ms).map(api_types::time::valid_time_text).unwrap_or_default() }
+pub fn time_parameter(ms: i64) -> String {
+    model::ValidTime::from_ms(ms)
+        .map(api_types::time::valid_time_text)
+        .unwrap_or_default()
+}

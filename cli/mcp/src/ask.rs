@@ -79,7 +79,7 @@ pub(super) fn history(
 /// What held in the latest period that is over, if nothing holds now.
 fn last_held(call: &ToolCall<'_>, answer: &Answer) -> Result<Option<String>, CommandFailure> {
     let past = other_periods(answer).into_iter();
-    let past = past.filter(|period| period.to <= call.now().ms());
+    let past = past.filter(|period| period.to <= call.now().ms().cast_signed());
     let latest = past.max_by_key(|period| period.to);
     let Some(period) = latest.filter(|_| counting(answer).is_empty()) else {
         return Ok(None);

@@ -2,13 +2,11 @@
 
 use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
 use api::database::{DefinedPredicate, ReadError};
-use api_types::access::SubjectScope;
 use model::lens::{AuthorStanding, Cardinality, LensVersion, PredicatePolicy, clamped};
 use model::record::{OpaqueKind as _, Predicate, PredicateDefinition};
-use model::{RecordId, Stamp, SubjectPrefix, Timestamp};
+use model::{RecordId, Stamp, Timestamp};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{self, StoreReader};
 use storage::stored::StoredRecord;

@@ -12,7 +12,6 @@ use crate::read::curation::learned::{LearnedLookup, LearnedView};
 use crate::read::curation::predicates::{PredicateRules, defined};
 use crate::read::error::ContextError;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
-use api::database::ReadError;
 use model::lens::{
     AuthorStanding, ClaimRetraction, DECISION_META_KEY, KnownSource, LensContext, Millionths,
     SourceIdentity, StoredClaim, VoteCount, VotePoll,

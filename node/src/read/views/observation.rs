@@ -88,8 +88,8 @@ pub(crate) async fn run_in_force(
     as_of: Stamp,
 ) -> Result<(Option<RunInForce>, bool), ReadError> {
     let standing = gatherer.node.standing(as_of);
-    let caches = Arc::clone(&gatherer.caches);
-    let found = gatherer.node.store.read(move |reader| {
+
+    let found = gatherer.read_store(move |reader, caches| {
         let standing = standing.on(&Vec::from_iter(prefix.as_ref().map(Subject::as_str)));
         let view = LearnedView {
             reader,
@@ -102,10 +102,7 @@ pub(crate) async fn run_in_force(
         let run = lookup.in_force(view, prefix)?;
         Ok((run, lookup.is_uniform(view, prefix)?))
     });
-    found
-        .await
-        .or(Err(ReadError::Fault))?
-        .map_err(ReadError::from)
+    found.await
 }
 
 /// The next questions. A long run outlasts a node that is slow for a moment.
@@ -159,10 +156,10 @@ async fn show<Observer: QuestionObserver>(
     mut observer: Observer,
 ) -> Result<Observer, ReadError> {
     let standing = gatherer.node.standing(terms.as_of);
-    let caches = Arc::clone(&gatherer.caches);
-    let shown = gatherer.node.store.read(move |reader| {
+
+    let shown = gatherer.read_store(move |reader, caches| {
         let mut claim_context =
-            ClaimContext::new((reader, &caches), standing, terms.as_of).following(&aliases);
+            ClaimContext::new((reader, caches), standing, terms.as_of).following(&aliases);
         for found in &page.found {
             show_one(
                 found,
@@ -173,10 +170,7 @@ async fn show<Observer: QuestionObserver>(
         }
         Ok(observer)
     });
-    shown
-        .await
-        .or(Err(ReadError::Fault))?
-        .map_err(ReadError::from)
+    shown.await
 }
 
 fn show_one(

@@ -8,17 +8,14 @@ mod graph;
 pub(crate) mod set;
 
 use crate::read::curation::aliases::set::AliasSet;
-use api::database::{AliasPlan, AliasedNames, CountingAlias, QuestionSelection, ReadError};
+use api::database::QuestionSelection;
 use api_types::access::SubjectScope;
 use host::text_input::composed;
-use model::lens::AuthorStanding;
 use model::record::{Predicate, Subject};
 use model::search::SubjectPart;
 use model::{Question, Stamp};
 use std::collections::BTreeMap;
-use std::ops::Bound;
 use std::sync::Arc;
-use storage::reference::ReferenceKind;
 
 /// The aliases that one read follows. By default none.
 #[derive(Clone, Debug, Default)]
