@@ -89,8 +89,8 @@ impl ClaimFinder {
         })
     }
 
-    /// How many elements the vectors on the subjects of a search have. If no vector of the index has
-    /// another length than that of the search, its subjects are not looked at.
+    /// How many elements the vectors on the subjects of a search have. If no vector of the index
+    /// has another length than that of the search, its subjects are not looked at.
     ///
     /// # Errors
     ///

@@ -34,8 +34,8 @@ pub(crate) struct QueryCursor {
 }
 
 impl QueryCursor {
-    /// Makes a plan go on from here. Inside a question, the page has only the rest of that one, which
-    /// is returned if others may follow it.
+    /// Makes a plan go on from here. Inside a question, the page has only the rest of that one,
+    /// which is returned if others may follow it.
     pub(crate) fn resume(self, plan: &mut QueryPlan) -> Option<Question> {
         plan.as_of = Some(self.as_of);
         if self.rest.is_none() {

@@ -1,7 +1,7 @@
 //! The claims that are upheld and valid at the position of a sweep.
 //!
-//! An author who reports a state 5,000 times has 5,000 such claims, of which one counts. So they are
-//! kept by author and age, and the lens is spared those that are surely replaced.
+//! An author who reports a state 5,000 times has 5,000 such claims, of which one counts. So they
+//! are kept by author and age, and the lens is spared those that are surely replaced.
 
 use super::QuestionTimeline;
 use crate::id::ArchivedAgentId;

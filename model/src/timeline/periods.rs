@@ -1,7 +1,7 @@
 //! The sweep over validity.
 //!
-//! The ends of all claims cut time into **stretches**. Neighbours in which the same claims count are
-//! one **period**.
+//! The ends of all claims cut time into **stretches**. Neighbours in which the same claims count
+//! are one **period**.
 
 use super::QuestionTimeline;
 use super::live::LiveClaims;
@@ -89,8 +89,8 @@ impl QuestionTimeline<'_> {
     }
 }
 
-/// Orders the periods of a question as [`QuestionTimeline::latest_period`] prefers them: the greatest
-/// is the one to show. `None` is the period without ends.
+/// Orders the periods of a question as [`QuestionTimeline::latest_period`] prefers them: the
+/// greatest is the one to show. `None` is the period without ends.
 pub fn nearness(period: Option<Validity>, now: ValidTime) -> impl Ord {
     let from = period.and_then(|it| it.from());
     let has_begun = from <= Some(now);

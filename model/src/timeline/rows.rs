@@ -1,7 +1,7 @@
 //! Lays the timelines of a subject's questions out as the rows of a table.
 //!
-//! A claim's **tenure** is an unbroken time in which it holds. Each tenure gets a row, so a year and
-//! its quarters keep a row each. A cell has only what holds throughout the period of its row.
+//! A claim's **tenure** is an unbroken time in which it holds. Each tenure gets a row, so a year
+//! and its quarters keep a row each. A cell has only what holds throughout the period of its row.
 
 use crate::id::RecordId;
 use crate::record::Validity;

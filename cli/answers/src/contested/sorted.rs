@@ -15,8 +15,8 @@ const NODE_LIMIT_MAX: usize = 100;
 const SETBACKS_MAX: u32 = 2;
 
 impl ContestedCommand {
-    /// Nothing if the node has no such list: for other terms than the default ones, or among so many
-    /// writes that it does not catch up.
+    /// Nothing if the node has no such list: for other terms than the default ones, or among so
+    /// many writes that it does not catch up.
     pub(super) fn sorted_by_node(
         &self,
         client: &NodeClient,

@@ -137,10 +137,11 @@ proptest! {
     }
 
     #[test]
-    fn changes_are_where_the_answers_differ(scene in dated_scene(), from in 0..4u32, now in 0..8u32) {
+    fn changes_are_where_answers_differ(scene in dated_scene(), from in 0..4u32, now in 0..8u32) {
         let claims = scene.stored();
-        let both = |at| [stamp(from), Stamp::MAX].map(|it| how(Rule::Evidence.into(), it, Some(at)));
-        let timelines = |at| both(at).map(|how| QuestionTimeline::new(&claims, &scene.context, how));
+        let times = [stamp(from), Stamp::MAX];
+        let both = |at| times.map(|as_of| how(Rule::Evidence.into(), as_of, Some(at)));
+        let timelines = |at| both(at).map(|it| QuestionTimeline::new(&claims, &scene.context, it));
         let [earlier, later] = timelines(moment(now));
         let changes: Vec<_> = changed_periods(&earlier, &later, None).collect();
         for at in (0..9).map(moment) {

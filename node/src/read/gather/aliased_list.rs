@@ -182,7 +182,7 @@ pub(crate) async fn gather_list(
 
 /// Questions that were found in no order of names, each once and with the claims under all its
 /// names.
-pub(crate) async fn gather_again(
+pub(super) async fn gather_again(
     gatherer: &Arc<ClaimGatherer>,
     list: &mut AliasedList,
     found: Vec<ScannedQuestion>,

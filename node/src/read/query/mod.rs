@@ -1,5 +1,5 @@
-//! Takes a query from its plan to its answers, by a shortcut where there is one: a cached answer, or
-//! one that an owner relays.
+//! Takes a query from its plan to its answers, by a shortcut where there is one: a cached answer,
+//! or one that an owner relays.
 
 mod nearest;
 mod own_store;

@@ -13,7 +13,8 @@ use model::record::Validity;
 use std::sync::Arc;
 use storage::store::StoreReader;
 
-/// A page ends once its periods have so many claims together. A claim counts in each of its periods.
+/// A page ends once its periods have so many claims together. A claim counts in each of its
+/// periods.
 const PERIOD_CLAIMS_MAX: usize = 20_000;
 
 /// The answers to gathered questions.

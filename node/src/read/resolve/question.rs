@@ -33,8 +33,8 @@ pub(crate) struct LoadedQuestion<'a> {
 }
 
 impl<'a> LoadedQuestion<'a> {
-    /// Nothing if the plan does not ask for the question, or for any of its claims. `found` has each
-    /// id once.
+    /// Nothing if the plan does not ask for the question, or for any of its claims. `found` has
+    /// each id once.
     pub(crate) fn load(
         plan: &'a QueryPlan,
         terms: LensTerms,
