@@ -8,7 +8,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     generator::generate(&folder)?;
     eprintln!(
         "wrote {} in {} (`{}`)",
-        generator::FILES.join(" and "),
+        generator::FILE,
         folder.display(),
         generator::COMMAND
     );

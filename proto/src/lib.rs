@@ -29,8 +29,6 @@ pub use convert::{
     SyncQuestion, SyncReply, SyncRequest, TableReply, TableRequest, UnnamedRecord, ValidMoments,
     VoteForm, WireAnswer, WireFinding, WirePlace, WireRecord,
 };
-#[cfg(feature = "next")]
-pub use convert::{RaisedReply, RaisedRequest};
 pub use homes::HomeSet;
 pub use malformed::{FieldFault, MalformedMessage};
 pub use prost::bytes::Bytes;

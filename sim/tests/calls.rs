@@ -87,14 +87,6 @@ impl RpcService for EchoService {
         no()
     }
 
-    async fn raised(
-        &self,
-        _: CallingNode,
-        _: proto::RaisedRequest,
-    ) -> Result<proto::RaisedReply, CallRefusal> {
-        no()
-    }
-
     async fn bequeath(
         &self,
         _: CallingNode,

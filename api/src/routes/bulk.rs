@@ -21,7 +21,6 @@ use axum::extract::RawQuery;
 use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, stream};
-use model::record::KnownKind;
 use model::{Envelope, RefusalCode};
 use std::collections::BTreeSet;
 use std::io::BufRead;
@@ -325,37 +324,13 @@ impl BodyLines {
             );
         }
         batch.bytes += line.len();
-        let parsed = parse_envelope(line, None);
-        let parsed = parsed.and_then(|envelope| self.must_be_active(envelope));
-        match parsed {
+        match parse_envelope(line, None) {
             Ok(envelope) => {
                 batch.lines.push((self.number, None));
                 batch.envelopes.push(envelope);
             }
             Err(refusal) => batch.refuse(self.number, RequestFault::Body(refusal)),
         }
-    }
-
-    /// Refuses what a version brought that this node does not go by.
-    fn must_be_active(&self, envelope: Envelope) -> Result<Envelope, model::InputRefusal> {
-        let model::RecordBody::Opaque(body) = envelope.body() else {
-            return Ok(envelope);
-        };
-        let active = self.app.versions().active;
-        let kind = KnownKind::read(&body.canonical).map(|(kind, _)| kind);
-        let Some(kind) = kind.filter(|kind| kind.since > active.unwrap_or(1)) else {
-            return Ok(envelope);
-        };
-        let active = active.map_or_else(|| "none".to_owned(), |active| active.to_string());
-        let expected = format!(
-            "`{}` needs version {} or later, and version {active} is active",
-            kind.word, kind.since
-        );
-        Err(model::InputRefusal::new(
-            RefusalCode::UnknownKind,
-            "kind",
-            expected,
-        ))
     }
 
     /// The body is at its end; a last line needs no line end.

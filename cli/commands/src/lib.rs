@@ -77,7 +77,7 @@ impl NodeFunctions {
 }
 
 /// The failure of a command whose node has failed.
-pub fn node_failure(failure: NodeFailure) -> CommandFailure {
+fn node_failure(failure: NodeFailure) -> CommandFailure {
     match failure {
         NodeFailure::Failed(message) => CommandFailure::Failed(message),
         NodeFailure::Usage(message) => CommandFailure::Usage(message),

@@ -11,22 +11,25 @@
 //! node, whatever the clocks said.
 
 use super::state::CommandRefusal;
-use super::{PrefixAppointment, forms, lenses};
+use super::{
+    ChosenSettings, ENTRIES_SINCE, FormatVersion, PrefixAppointment, RuledSetting, TYPED_SINCE,
+    forms, legacy, ruled_settings,
+};
 use crate::wire::{self, WireError};
-use model::lens::{AuthorStanding, LensVersion};
+use model::lens::{AuthorStanding, LensSettings, LensVersion};
 use model::record::SourceClass;
 use model::{AgentId, Stamp};
 use serde::{Deserialize, Serialize};
 
 /// With this many rulings no further right is granted. Rights can still be taken back, so there are
-/// at most twice as many rulings.
+/// at most twice as many rulings. One with a long prefix counts as several.
 pub const RULINGS_MAX: usize = 8_192;
 
 /// The first byte of encoded rulings.
 const VERSION: u8 = 1;
 
-/// A decision of operators on curators or tiers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// A decision of operators on agents, or on a setting.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AuthorityRuling {
     /// Makes an agent a curator: it may retract what others claim, and judge their claims.
     Appoint(#[serde(with = "forms::agent")] AgentId),
@@ -56,10 +59,13 @@ pub enum AuthorityRuling {
     Unblock(#[serde(with = "forms::agent")] AgentId),
     /// Whether everybody's records count, or only those of admitted agents.
     OpenAgents(bool),
+    // Version 3 added the variant below.
+    /// Changes a setting.
+    Set(RuledSetting),
 }
 
 /// A ruling, and the time from which it counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TimedRuling {
     /// The first time as of which the ruling counts.
     #[serde(with = "forms::stamp")]
@@ -113,17 +119,11 @@ impl AuthorityLog {
         ruling: AuthorityRuling,
         asked: Stamp,
     ) -> Result<(), CommandRefusal> {
-        let before = self
-            .rulings
-            .iter()
-            .rev()
-            .find(|ruled| ruled.ruling.is_on_the_matter_of(&ruling));
-        if before.map_or(ruling.holds_unruled(), |before| {
-            before.ruling.implies(&ruling)
-        }) {
+        if self.is_in_force(&ruling) {
             return Ok(());
         }
-        if ruling.gives() && self.rulings.len() >= RULINGS_MAX {
+        let weights = self.rulings.iter().map(|ruled| ruled.ruling.weight());
+        if ruling.gives() && weights.sum::<usize>() >= RULINGS_MAX {
             return Err(CommandRefusal::Rulings);
         }
         let last = self
@@ -139,6 +139,15 @@ impl AuthorityLog {
         };
         self.rulings.push(TimedRuling { at, ruling });
         Ok(())
+    }
+
+    fn is_in_force(&self, ruling: &AuthorityRuling) -> bool {
+        if let AuthorityRuling::Set(change) = ruling {
+            return ruled_settings::is_repeated(change, &self.rulings);
+        }
+        let mut earlier = self.rulings.iter().rev().map(|ruled| &ruled.ruling);
+        let before = earlier.find(|before| before.is_on_the_matter_of(ruling));
+        before.map_or(ruling.holds_unruled(), |before| before.implies(ruling))
     }
 
     /// Sets a time mark: no later ruling counts at or before `time`.
@@ -166,12 +175,14 @@ impl AuthorityLog {
 /// The standing that results from rulings.
 pub(super) fn standing(rulings: &[TimedRuling]) -> AuthorStanding {
     let mut standing = AuthorStanding {
-        lenses: lenses::settings(rulings),
+        lenses: LensSettings::INHERITED,
         ..AuthorStanding::default()
     };
-    // Earlier releases do not know these curators, and all nodes must answer alike.
-    if standing.lenses.version > LensVersion::V4 {
-        for PrefixAppointment { agent, prefix } in PrefixAppointment::in_force(rulings) {
+    let chosen = ChosenSettings::after(rulings);
+    // Releases with version 4 do not know these settings, and all nodes must answer alike.
+    if chosen.lenses.version > LensVersion::V4 {
+        standing.lenses = chosen.lenses;
+        for PrefixAppointment { agent, prefix } in chosen.appointments {
             let prefixes = standing.prefix_curators.entry(agent).or_default();
             prefixes.insert(prefix);
         }
@@ -191,6 +202,7 @@ pub(super) fn standing(rulings: &[TimedRuling]) -> AuthorStanding {
             }
             AuthorityRuling::Unblock(agent) => drop(standing.admission.blocked.remove(&agent)),
             AuthorityRuling::OpenAgents(are_open) => standing.admission.is_closed = !are_open,
+            AuthorityRuling::Set(_) => {}
         }
         standing.admission.decisions += u32::from(ruling.is_on_admission());
     }
@@ -198,6 +210,42 @@ pub(super) fn standing(rulings: &[TimedRuling]) -> AuthorStanding {
 }
 
 impl AuthorityRuling {
+    /// The format version that has to be active for it.
+    pub fn since(&self) -> FormatVersion {
+        if matches!(self, Self::Set(_)) {
+            TYPED_SINCE
+        } else if self.is_on_admission() {
+            ENTRIES_SINCE
+        } else {
+            FormatVersion(1)
+        }
+    }
+
+    /// Whether it names an id under which formats 1 and 2 keep a setting. Operators neither see nor
+    /// make such a ruling as one on an agent.
+    pub fn is_reserved(&self) -> bool {
+        match self {
+            Self::Appoint(id)
+            | Self::Dismiss(id)
+            | Self::Grant(id, _)
+            | Self::Revoke(id)
+            | Self::Admit(id)
+            | Self::Expel(id)
+            | Self::Block(id, _)
+            | Self::Unblock(id) => legacy::is_reserved(id),
+            Self::OpenTiers(_) | Self::OpenAgents(_) | Self::Set(_) => false,
+        }
+    }
+
+    /// As how many it counts towards [`RULINGS_MAX`], so that a state fits in one message.
+    fn weight(&self) -> usize {
+        if let Self::Set(RuledSetting::AppointFor(one) | RuledSetting::DismissFrom(one)) = self {
+            1 + one.prefix.as_str().len().div_ceil(size_of::<AgentId>())
+        } else {
+            1
+        }
+    }
+
     /// Whether both rulings are on the same matter, so that the later one counts.
     fn is_on_the_matter_of(&self, other: &Self) -> bool {
         match (self, other) {
@@ -220,14 +268,15 @@ impl AuthorityRuling {
                 | Self::Expel(_)
                 | Self::Block(..)
                 | Self::Unblock(_)
-                | Self::OpenAgents(_),
+                | Self::OpenAgents(_)
+                | Self::Set(_),
                 _,
             ) => false,
         }
     }
 
     /// Whether it is on whose word counts at all. Version 2 brought these rulings.
-    pub fn is_on_admission(&self) -> bool {
+    fn is_on_admission(&self) -> bool {
         match self {
             Self::Admit(_)
             | Self::Expel(_)
@@ -238,7 +287,8 @@ impl AuthorityRuling {
             | Self::Dismiss(_)
             | Self::Grant(..)
             | Self::Revoke(_)
-            | Self::OpenTiers(_) => false,
+            | Self::OpenTiers(_)
+            | Self::Set(_) => false,
         }
     }
 
@@ -275,6 +325,11 @@ impl AuthorityRuling {
                 | Self::Admit(_)
                 | Self::Block(..)
                 | Self::OpenAgents(true)
+                | Self::Set(
+                    RuledSetting::DefaultLens(_)
+                        | RuledSetting::AckPolicy(_)
+                        | RuledSetting::AppointFor(_)
+                )
         )
     }
 }
@@ -288,7 +343,7 @@ mod tests {
         Stamp::from_bits(time)
     }
 
-    #[derive(Clone, Copy, Debug)]
+    #[derive(Clone, Debug)]
     enum AuthorityCommand {
         Rule(AuthorityRuling, u64),
         Mark(u64),
@@ -357,7 +412,7 @@ mod tests {
             let mut authorities = AuthorityLog::default();
             for (ruling, asked) in rulings {
                 let before = standing(authorities.until(Stamp::MAX));
-                authorities.rule(ruling, at(asked)).unwrap();
+                authorities.rule(ruling.clone(), at(asked)).unwrap();
                 let now = standing(authorities.until(Stamp::MAX));
                 let holds = match ruling {
                     AuthorityRuling::Appoint(agent) => now.curators.contains(&agent),
@@ -374,6 +429,7 @@ mod tests {
                         .is_some_and(|since| *since <= until),
                     AuthorityRuling::Unblock(agent) => !now.admission.blocked.contains_key(&agent),
                     AuthorityRuling::OpenAgents(are_open) => now.admission.is_closed != are_open,
+                    AuthorityRuling::Set(_) => false,
                 };
                 prop_assert!(holds, "{:?}", ruling);
                 if before == now {

@@ -26,7 +26,7 @@ pub enum ControlCommand {
         /// The first table, of epoch 1.
         table: PlacementTable,
         /// The rulings of the cluster that this one was restored from, or else
-        /// [`TimedRuling::founded_lenses`] if every founder has those lenses.
+        /// [`TimedRuling::founded`].
         rulings: Vec<TimedRuling>,
     },
     /// A member reports its addresses, zone and versions when it starts. This never adds a member.
@@ -76,7 +76,7 @@ pub enum ControlCommand {
     Pause(bool),
     /// Activates a format version. Only the next one can be activated, never an earlier one.
     Activate(FormatVersion),
-    /// Adds a ruling on curators or tiers.
+    /// Adds a ruling on agents, or on a setting.
     Rule {
         /// The decision.
         ruling: AuthorityRuling,

@@ -13,7 +13,7 @@ pub(crate) fn founded(zones: &str, copies: u8) -> ControlState {
     let replication_factor = copies.try_into().unwrap();
     let mut found = ControlCommand::found(members, ClusterSettings { replication_factor }).unwrap();
     if let ControlCommand::Found { rulings, .. } = &mut found {
-        rulings.push(TimedRuling::founded_lenses());
+        *rulings = TimedRuling::founded(VersionRange::SHIPPED.min);
     }
     let mut state = ControlState::default();
     assert_eq!(state.apply(&found), CommandOutcome::Changed);

@@ -1,5 +1,5 @@
-//! Serde forms of `model`'s agent ids, stamps and tiers: plain numbers and bytes. That crate does
-//! not depend on serde.
+//! Serde forms of `model`'s values: plain numbers, bytes and words. That crate does not depend on
+//! serde.
 
 /// An agent, as 32 bytes.
 pub(super) mod agent {
@@ -61,5 +61,46 @@ pub(super) mod tier {
             .copied()
             .find(|tier| tier.number() == number);
         tier.ok_or_else(|| D::Error::custom("unknown tier number"))
+    }
+}
+
+/// A lens, as its word in requests.
+pub(super) mod lens {
+    use model::lens::Lens;
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub(in super::super) fn serialize<S: Serializer>(
+        lens: &Lens,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        lens.as_str().serialize(to)
+    }
+
+    pub(in super::super) fn deserialize<'a, D: Deserializer<'a>>(
+        from: D,
+    ) -> Result<Lens, D::Error> {
+        Lens::from_word(&String::deserialize(from)?).ok_or_else(|| D::Error::custom("not a lens"))
+    }
+}
+
+/// A prefix, as its text.
+pub(super) mod prefix {
+    use model::SubjectPrefix;
+    use serde::de::Error;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+    pub(in super::super) fn serialize<S: Serializer>(
+        prefix: &SubjectPrefix,
+        to: S,
+    ) -> Result<S::Ok, S::Error> {
+        prefix.to_string().serialize(to)
+    }
+
+    pub(in super::super) fn deserialize<'a, D: Deserializer<'a>>(
+        from: D,
+    ) -> Result<SubjectPrefix, D::Error> {
+        SubjectPrefix::parse(&String::deserialize(from)?)
+            .ok_or_else(|| D::Error::custom("not a prefix"))
     }
 }

@@ -14,8 +14,8 @@
 //! module does not read their values, so that a new kind of decision needs no new command.
 //!
 //! Operators also decide which agents are curators and which tiers agents may use. Each ruling is
-//! kept with the time from which it counts ([`ControlState::standing`]). The version of the lenses,
-//! the default lens and the prefixes of curators are kept among these rulings.
+//! kept with the time from which it counts ([`ControlState::standing`]). A [`RuledSetting`], such
+//! as the default lens, is a ruling too.
 //!
 //! Invariants:
 //!
@@ -37,11 +37,11 @@ mod entries;
 pub(crate) mod fixture;
 mod forms;
 mod high_water;
-mod lenses;
+mod legacy;
 mod liveness;
 mod openness;
-mod prefix_curators;
 mod redundancy;
+mod ruled_settings;
 mod state;
 pub mod steps;
 pub mod stopping;
@@ -54,10 +54,10 @@ pub use entries::{ENTRIES_BYTES_MAX, ENTRIES_SINCE};
 pub use high_water::{HighWater, HighWaters, SealedHighWater};
 pub use liveness::{CommitSample, CommitWatch};
 pub use openness::{OpennessLease, witness_all_decisions};
-pub use prefix_curators::PrefixAppointment;
 pub use redundancy::CopyWait;
+pub use ruled_settings::{ChosenSettings, PrefixAppointment, RuledSetting};
 pub use state::{CommandHistory, CommandOutcome, CommandRefusal, ControlState};
-pub use version::{FormatVersion, VersionRange};
+pub use version::{FormatVersion, TYPED_SINCE, VersionRange};
 pub use voters::{VOTERS_MAX, voters};
 
 use crate::id::NodeKey;

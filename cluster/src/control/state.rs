@@ -4,7 +4,7 @@ use super::authorities::{self, AuthorityLog, TimedRuling};
 use super::entries::{ENTRIES_SINCE, Entries};
 use super::{
     ClusterMember, ClusterSetting, ClusterSettings, ControlCommand, FormatVersion, RULINGS_MAX,
-    ZONE_BYTES_MAX, steps,
+    TYPED_SINCE, ZONE_BYTES_MAX, steps,
 };
 use crate::id::{ClusterId, NodeId, TableEpoch};
 use crate::placement::{self, COPIES_MAX, NODES_MAX, PlacementTable, PlanError, homes, plan};
@@ -425,10 +425,14 @@ impl ControlState {
             ControlCommand::Pause(paused) => next.paused = *paused,
             ControlCommand::Activate(version) => next.activate(*version)?,
             ControlCommand::Rule { ruling, asked } => {
-                if ruling.is_on_admission() && next.active < ENTRIES_SINCE {
-                    return Err(CommandRefusal::Early(ENTRIES_SINCE));
+                if next.active < ruling.since() {
+                    return Err(CommandRefusal::Early(ruling.since()));
                 }
-                next.authorities.rule(*ruling, *asked)?;
+                // It was spelt before the activation, and might pass for a repetition.
+                if next.active >= TYPED_SINCE && ruling.is_reserved() {
+                    return Err(CommandRefusal::Overtaken);
+                }
+                next.authorities.rule(ruling.clone(), *asked)?;
             }
             ControlCommand::Mark(time) => next.authorities.mark(*time),
             ControlCommand::SetEntry {
@@ -466,6 +470,7 @@ impl ControlState {
         if table.epoch() != TableEpoch(1) {
             return Err(CommandRefusal::Epoch(table.epoch(), TableEpoch(1)));
         }
+        let needed = rulings.iter().map(|ruled| ruled.ruling.since());
         let mut founded = FoundedCluster {
             cluster,
             members: members.clone(),
@@ -479,11 +484,12 @@ impl ControlState {
             draining: BTreeSet::new(),
             removed: BTreeSet::new(),
             paused: false,
-            // The oldest version that all founders speak, so that a cluster founded with later
-            // builds can still go back to the builds before.
+            // The oldest version that all founders speak, unless its rulings have typed settings.
+            // Those of version 2 never raised it, and old logs must give the same state.
             active: members
                 .values()
                 .map(|member| member.versions.min)
+                .chain(needed.filter(|version| *version >= TYPED_SINCE))
                 .max()
                 .unwrap_or(FormatVersion(1)),
             authorities: AuthorityLog::inherited(rulings)?,

@@ -6,6 +6,9 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
+/// The version that brought typed [settings](super::RuledSetting), quarantines and early times.
+pub const TYPED_SINCE: FormatVersion = FormatVersion(model::legacy::TYPED_SINCE);
+
 /// A version of formats and protocol, from 1. Nodes write and send only what the active version
 /// defines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -28,15 +31,24 @@ pub struct VersionRange {
 
 impl VersionRange {
     /// The versions that this release speaks.
-    pub const SHIPPED: Self = Self::up_to(FormatVersion(2));
+    pub const SHIPPED: Self = Self {
+        min: FormatVersion(1),
+        max: TYPED_SINCE,
+    };
 
-    /// The versions of a build whose newest one is `max`: that one and the one before.
+    /// The least that a build speaks whose newest version is `max`: that one and the one before.
     pub const fn up_to(max: FormatVersion) -> Self {
         let min = if max.0 > 1 { max.0 - 1 } else { max.0 };
         Self {
             min: FormatVersion(min),
             max,
         }
+    }
+
+    /// The number by which to name them to earlier releases. Those read it by
+    /// [`VersionRange::up_to`], so it is the one that includes the oldest.
+    pub fn announced(self) -> FormatVersion {
+        self.max.min(FormatVersion(self.min.0.saturating_add(1)))
     }
 
     /// Whether `version` is one of them.

@@ -1,9 +1,11 @@
 //! What a cluster waits for before it acknowledges a write.
 
 use crate::id::Millis;
+use serde::{Deserialize, Serialize};
 
 /// Where the copies of an acknowledged record are. All are the same in a cluster with one zone.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The order of the variants is on disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Durability {
     /// On the nodes that answered first, whatever their zones.
     Nodes,
@@ -24,7 +26,7 @@ impl Durability {
 }
 
 /// The acknowledgement of writes that ask for nothing else.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AckPolicy {
     /// Where the copies must be.
     pub durability: Durability,

@@ -1,7 +1,5 @@
 //! The one list of the kinds of records.
 
-#[cfg(feature = "next")]
-use super::Note;
 use super::{LearnedPart, LearnedRun, OpaqueKind as _, PredicateAlias, PredicateDefinition};
 
 /// The kinds of records that this release knows.
@@ -31,9 +29,6 @@ pub enum RecordKind {
     LearnedRun,
     /// Two predicates that name one property.
     PredicateAlias,
-    /// A text about a subject: what the next version brings.
-    #[cfg(feature = "next")]
-    Note,
 }
 
 impl RecordKind {
@@ -64,17 +59,11 @@ impl RecordKind {
             Self::LearnedPart => LearnedPart::KIND,
             Self::LearnedRun => LearnedRun::KIND,
             Self::PredicateAlias => PredicateAlias::KIND,
-            #[cfg(feature = "next")]
-            Self::Note => Note::KIND,
         }
     }
 
     /// The kind that this word stands for.
     pub fn from_word(word: &str) -> Option<Self> {
-        #[cfg(feature = "next")]
-        if word == Note::KIND {
-            return Some(Self::Note);
-        }
         Self::ALL
             .into_iter()
             .chain([

@@ -16,8 +16,6 @@ mod field;
 mod gold_standard;
 mod kind;
 mod learned;
-#[cfg(feature = "next")]
-mod note;
 mod opaque_kind;
 mod outcome;
 mod predicate_alias;
@@ -39,8 +37,6 @@ pub use field::{
 pub use gold_standard::{ArchivedGoldStandard, GoldStandard};
 pub use kind::RecordKind;
 pub use learned::{LearnedPart, LearnedRun};
-#[cfg(feature = "next")]
-pub use note::Note;
 pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
 pub use outcome::{ArchivedOutcome, Outcome};
 pub use predicate_alias::PredicateAlias;
@@ -69,8 +65,6 @@ const OPAQUE_KINDS: &[KnownKind] = &[
     KnownKind::of::<LearnedPart>(),
     KnownKind::of::<LearnedRun>(),
     KnownKind::of::<PredicateAlias>(),
-    #[cfg(feature = "next")]
-    KnownKind::of::<Note>(),
 ];
 
 /// A body that this release knows, or one that it only keeps and forwards.

@@ -215,7 +215,7 @@ impl TreeBuilder<'_> {
     fn control(&mut self, control: &ControlCopy) -> ListItem {
         let cluster = control.cluster.clone().map(ListItem::Cluster);
         let ancestors = control.ancestors.iter().cloned().map(ListItem::Ancestor);
-        let rulings = control.rulings.iter().copied().map(ListItem::Ruling);
+        let rulings = control.rulings.iter().cloned().map(ListItem::Ruling);
         let mut kinds: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (name, value) in &control.entries {
             let mut digits = Vec::new();

@@ -1,7 +1,7 @@
 //! Changes how the cluster acknowledges writes.
 
 use crate::consensus::ConsensusMember;
-use ::cluster::control::AuthorityRuling;
+use ::cluster::control::RuledSetting;
 use ::cluster::zones::{AckPolicy, Durability};
 use api::database::ChangeError;
 use api_types::admin::{AckChange, AckScope};
@@ -36,6 +36,7 @@ impl ConsensusMember {
         if is_current && policy == before {
             return Ok(()); // the list of rulings is limited, so a repetition is not added to it
         }
-        (self.decide_ruling(AuthorityRuling::ack_policy(policy, asked), asked)).await
+        self.decide_setting(RuledSetting::AckPolicy(policy), asked)
+            .await
     }
 }

@@ -7,7 +7,7 @@ use crate::consensus::duties::member;
 use ::cluster::NodeId;
 use ::cluster::control::{
     ClusterMember, ClusterSetting, CommandOutcome, CommandRefusal, ControlCommand, ControlState,
-    FormatVersion,
+    FormatVersion, TYPED_SINCE,
 };
 use ::cluster::placement::PlacementTable;
 use ::cluster::timing::{DECISION_KNOWN_DEADLINE, KNOWN_BY_GREETING_DEADLINE};
@@ -49,7 +49,14 @@ impl ConsensusMember {
         }
         let command = self.command(change).await?;
         let mut state = self.node.control_state();
-        if let Some(before) = self.due_before_others(&command) {
+        if let ControlCommand::Activate(version) = command
+            && state.active_version() < Some(version)
+            && let Some(mute) = self.node.mute(version, &self.node.ask_members().await)
+        {
+            return Err(ChangeError::Refused(mute));
+        }
+        let skipped = skipped_activations(&state, &command);
+        for before in skipped.into_iter().chain(self.due_before_others(&command)) {
             if !plan_only {
                 self.carry_out_in_time(&before)
                     .await
@@ -57,24 +64,8 @@ impl ConsensusMember {
             }
             state = state.what_if(&before).map_or(state, Arc::new);
         }
-        let reason = |refusal: CommandRefusal| match (refusal, &command) {
-            (CommandRefusal::Mute(..), ControlCommand::Activate(version)) => {
-                self.node.mute(*version, &BTreeMap::new())
-            }
-            _ => None,
-        };
-        let refuse = |refusal: CommandRefusal| {
-            ChangeError::Refused(reason(refusal).unwrap_or_else(|| refusal.to_string()))
-        };
+        let refuse = |refusal: CommandRefusal| ChangeError::Refused(refusal.to_string());
         let then = state.what_if(&command).map_err(refuse)?;
-        if let ControlCommand::Activate(version) = &command
-            && state.active_version() < Some(*version)
-        {
-            let said = self.node.ask_members().await;
-            self.node
-                .mute(*version, &said)
-                .map_or(Ok(()), |mute| Err(ChangeError::Refused(mute)))?;
-        }
         let changed = changed(&state, &then, !plan_only);
         if plan_only {
             return Ok(changed);
@@ -93,6 +84,10 @@ impl ConsensusMember {
         tokio::time::timeout(DECISION_KNOWN_DEADLINE, known)
             .await
             .ok();
+        if command == ControlCommand::Activate(TYPED_SINCE) {
+            Box::pin(self.begin_lens_version_6()).await?;
+            self.node.reach_rulings().await;
+        }
         Ok(changed)
     }
 
@@ -247,4 +242,17 @@ fn changed(now: &ControlState, then: &ControlState, is_made: bool) -> ChangeRece
 
 fn number(count: usize) -> u16 {
     u16::try_from(count).unwrap_or(u16::MAX)
+}
+
+/// The activations between the active version and the one that a command asks for: the control
+/// plane takes one at a time.
+fn skipped_activations(state: &ControlState, command: &ControlCommand) -> Vec<ControlCommand> {
+    let (Some(active), ControlCommand::Activate(wanted)) = (state.active_version(), command) else {
+        return Vec::new();
+    };
+    (active.0..wanted.0)
+        .skip(1)
+        .map(FormatVersion)
+        .map(ControlCommand::Activate)
+        .collect()
 }

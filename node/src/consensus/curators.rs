@@ -1,7 +1,9 @@
 //! Appoints and dismisses curators, for all subjects or for prefixes, and lists them.
 
 use crate::consensus::ConsensusMember;
-use ::cluster::control::{AuthorityRuling, PrefixAppointment, TimedRuling};
+use ::cluster::control::{
+    AuthorityRuling, ChosenSettings, PrefixAppointment, RuledSetting, TimedRuling,
+};
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{DatedRuling, OperatorRuling};
 use model::lens::LensVersion;
@@ -29,9 +31,8 @@ impl ConsensusMember {
             return Err(ChangeError::Refused(NOT_UPGRADED.to_owned()));
         }
         for prefix in prefixes.iter().cloned() {
-            for ruling in (PrefixAppointment { agent, prefix }).rulings() {
-                self.decide_ruling(ruling, asked).await?;
-            }
+            let begun = RuledSetting::AppointFor(PrefixAppointment { agent, prefix });
+            self.decide_setting(begun, asked).await?;
         }
         let of_all_subjects = AuthorityRuling::Dismiss(agent);
         self.decide_ruling(of_all_subjects, asked).await?;
@@ -49,13 +50,11 @@ impl ConsensusMember {
         asked: Stamp,
     ) -> Result<(), ChangeError> {
         self.until_current().await?;
-        let in_force = PrefixAppointment::in_force(self.node.control_state().rulings(Stamp::MAX));
-        for appointment in in_force {
-            if appointment.agent == agent
-                && !kept.contains(&appointment.prefix)
-                && let Some(dismissal) = appointment.dismissal()
-            {
-                self.decide_ruling(dismissal, asked).await?;
+        let chosen = ChosenSettings::after(self.node.control_state().rulings(Stamp::MAX));
+        for appointment in chosen.appointments {
+            if appointment.agent == agent && !kept.contains(&appointment.prefix) {
+                self.decide_setting(RuledSetting::DismissFrom(appointment), asked)
+                    .await?;
             }
         }
         Ok(())
@@ -86,9 +85,13 @@ pub(super) fn curator_rulings(
         let begins = ruled.ruling == AuthorityRuling::Appoint(agent);
         Some((ruled.at, agent, None, begins))
     });
-    let of_prefixes = PrefixAppointment::history(rulings).into_iter();
-    let of_prefixes =
-        of_prefixes.map(|(at, one, begins)| (at, one.agent, Some(one.prefix), begins));
+    let of_prefixes = RuledSetting::history(rulings).filter_map(|(at, change)| match change {
+        RuledSetting::AppointFor(one) => Some((at, one.agent, Some(one.prefix), true)),
+        RuledSetting::DismissFrom(one) => Some((at, one.agent, Some(one.prefix), false)),
+        RuledSetting::LensVersion(_)
+        | RuledSetting::DefaultLens(_)
+        | RuledSetting::AckPolicy(_) => None,
+    });
     let changes: BTreeSet<_> = of_all.chain(of_prefixes).collect();
     // `None` stands for all subjects.
     let mut reaches = BTreeMap::<AgentId, BTreeSet<Option<SubjectPrefix>>>::new();

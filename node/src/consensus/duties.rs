@@ -261,6 +261,10 @@ impl ConsensusMember {
             .nodes()
             .map(|node| Some((node, member(&greeting(node)?))));
         let members: BTreeMap<_, _> = members.collect::<Option<_>>()?;
+        let format = match self.node.settings.founds_compatible {
+            true => self.node.speaks.min,
+            false => members.values().map(|member| member.versions.max).min()?,
+        };
         // A single node can keep only one copy. Before others join, the configured replication
         // factor takes effect.
         let copies = if members.len() == 1 {
@@ -282,9 +286,9 @@ impl ConsensusMember {
         if let ControlCommand::Found { rulings, .. } = &mut found {
             let version = common_version(list.nodes().map(greeting));
             match inherited {
-                Some(inherited) => rulings.extend(inherited),
+                Some(inherited) => rulings.extend_from_slice(inherited),
                 None if version == Some(LensSettings::FOUNDED.version) => {
-                    rulings.push(TimedRuling::founded_lenses());
+                    *rulings = TimedRuling::founded(format);
                 }
                 None => {}
             }

@@ -4,10 +4,12 @@
 //! All members must answer alike, so the cluster goes by the newest version that all of them have.
 //! Any member proposes a change, since the leader may be of an earlier release. It does so only on
 //! answers that it got just now: two members with old greetings would undo each other's rulings.
+//!
+//! Formats 1 and 2 end at lens version 5. Version 6 comes with the activation of format 3.
 
 use crate::consensus::ConsensusMember;
 use ::cluster::NodeId;
-use ::cluster::control::{AuthorityRuling, ControlCommand};
+use ::cluster::control::{ControlCommand, RuledSetting, TYPED_SINCE};
 use api::database::ChangeError;
 use futures_util::future::join_all;
 use model::Stamp;
@@ -32,9 +34,10 @@ impl ConsensusMember {
     /// change may still be made later; asking again is harmless.
     pub(crate) async fn set_default_lens(&self, lens: Lens) -> Result<(), ChangeError> {
         let asked = self.stamp_request().await?;
-        let ruling = AuthorityRuling::default_lens(lens, asked).ok_or_else(|| {
-            ChangeError::Refused(format!("the lens `{}` picks no winner", lens.as_str()))
-        })?;
+        if !lens.rule.picks_winner() {
+            let why = format!("the lens `{}` picks no winner", lens.as_str());
+            return Err(ChangeError::Refused(why));
+        }
         let is_current = self.learn_from_leader().await.is_some();
         let settings = self.node.standing(Stamp::MAX).lenses;
         if settings.version == LensVersion::V4 {
@@ -44,7 +47,8 @@ impl ConsensusMember {
             self.node.reach_rulings().await;
             return Ok(()); // the list of rulings is limited, so a repetition is not added to it
         }
-        self.decide_ruling(ruling, asked).await
+        self.decide_setting(RuledSetting::DefaultLens(lens), asked)
+            .await
     }
 
     /// Keeps the version in force at the newest one that all members have, until the node stops.
@@ -62,18 +66,23 @@ impl ConsensusMember {
         let Some(members) = state.members().filter(|_| self.node.store.is_indexed()) else {
             return Ok(());
         };
+        if state.active_version() >= Some(TYPED_SINCE) {
+            return self.begin_lens_version_6().await;
+        }
         let in_force = self.node.standing(Stamp::MAX).lenses.version;
         let others = || members.iter().filter(|(node, _)| **node != self.node.id);
         let known = others().map(|(node, _)| self.node.neighbour(*node));
         let Some(version) = common_version(known).filter(|version| *version != in_force) else {
             return Ok(());
         };
-        let ruling = AuthorityRuling::lens_version(version);
+        let change = RuledSetting::LensVersion(version.number());
         let asked = Stamp::ZERO;
         // A full list of rulings would refuse it at every attempt.
-        state
-            .what_if(&ControlCommand::Rule { ruling, asked })
-            .map_err(|refusal| ChangeError::Refused(refusal.to_string()))?;
+        for ruling in self.rulings_for(change.clone(), asked)? {
+            state
+                .what_if(&ControlCommand::Rule { ruling, asked })
+                .map_err(|refusal| ChangeError::Refused(refusal.to_string()))?;
+        }
         let greeted = join_all(others().map(|(node, member)| async move {
             let reply = self.node.handshake(member.rpc, false);
             let greeting = reply.await.ok()?.greeting;
@@ -88,12 +97,23 @@ impl ConsensusMember {
             LensVersion::V4 => asked,
             LensVersion::V5 | LensVersion::V6 => self.stamp_request().await?,
         };
-        self.decide_ruling(ruling, asked).await?;
+        self.decide_setting(change, asked).await?;
         tracing::info!(
             version = version.number(),
             "lenses use the newest version that all members support"
         );
         Ok(())
+    }
+
+    /// Puts version 6 in force from now on, unless it is. Format 3 must be active: every member
+    /// has that version then, also one that is away.
+    pub(super) async fn begin_lens_version_6(&self) -> Result<(), ChangeError> {
+        if self.node.standing(Stamp::MAX).lenses.version >= LensVersion::V6 {
+            return Ok(());
+        }
+        let change = RuledSetting::LensVersion(LensVersion::V6.number());
+        self.decide_setting(change, self.stamp_request().await?)
+            .await
     }
 
     /// Takes over the state of the leader, which may have a decision that this node has not heard
@@ -105,8 +125,8 @@ impl ConsensusMember {
     }
 }
 
-/// The newest version that this node and all the others have, by their greetings. `None` if that
-/// depends on one whose greeting is missing.
+/// The newest version up to 5 that this node and all the others have, by their greetings. `None`
+/// if that depends on one whose greeting is missing.
 pub(super) fn common_version(
     greetings: impl IntoIterator<Item = Option<NodeGreeting>>,
 ) -> Option<LensVersion> {

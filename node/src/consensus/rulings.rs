@@ -6,7 +6,7 @@
 
 use crate::consensus::ConsensusMember;
 use crate::consensus::curators::curator_rulings;
-use ::cluster::control::{self, CommandOutcome, ControlCommand};
+use ::cluster::control::{self, CommandOutcome, ControlCommand, ENTRIES_SINCE, RuledSetting};
 use ::cluster::timing::DECISION_KNOWN_DEADLINE;
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{CurrentAuthorities, DatedRuling, OperatorRuling};
@@ -28,7 +28,9 @@ impl ConsensusMember {
         let rulings = state.rulings(Stamp::MAX).iter();
         for ruled in rulings.filter(|ruled| !ruled.ruling.is_reserved()) {
             let at = ruled.at;
-            let ruling = operator_ruling(ruled.ruling);
+            let Some(ruling) = operator_ruling(&ruled.ruling) else {
+                continue;
+            };
             let ruled = DatedRuling::new(Some(at), ruling.clone());
             match ruling {
                 OperatorRuling::Appoint(_)
@@ -82,10 +84,10 @@ impl ConsensusMember {
         if let OperatorRuling::AppointFor(agent, prefixes) = &ruling {
             return Box::pin(self.appoint_for(*agent, prefixes, asked)).await;
         }
-        if decided.is_on_admission() {
+        if decided.since() == ENTRIES_SINCE {
             self.activate_entries().await?;
         }
-        self.decide_ruling(decided, asked).await?;
+        self.decide_ruling(decided.clone(), asked).await?;
         if let OperatorRuling::Appoint(agent) | OperatorRuling::Dismiss(agent) = ruling {
             Box::pin(self.end_appointments(agent, &[], asked)).await?;
         }
@@ -110,6 +112,31 @@ impl ConsensusMember {
             .await
             .map_err(|error| not_ready(error.to_string()))?;
         Ok(asked.first().copied().unwrap_or(Stamp::ZERO))
+    }
+
+    /// Has a setting changed, and waits until that counts for the queries of this node.
+    pub(super) async fn decide_setting(
+        &self,
+        change: RuledSetting,
+        asked: Stamp,
+    ) -> Result<(), ChangeError> {
+        for ruling in self.rulings_for(change, asked)? {
+            self.decide_ruling(ruling, asked).await?;
+        }
+        Ok(())
+    }
+
+    /// A change of a setting as the active format version spells it.
+    pub(super) fn rulings_for(
+        &self,
+        change: RuledSetting,
+        asked: Stamp,
+    ) -> Result<Vec<control::AuthorityRuling>, ChangeError> {
+        let active = self.node.control_state().active_version();
+        let active = active.ok_or_else(|| ChangeError::Read(self.node.no_cluster()))?;
+        change.rulings(active, asked).ok_or_else(|| {
+            ChangeError::Refused(format!("format version {active} cannot hold this setting"))
+        })
     }
 
     /// Has a ruling decided, and waits until it counts for the queries of this node.
@@ -174,9 +201,9 @@ fn asked_for(ruling: &OperatorRuling, asked: Stamp) -> control::AuthorityRuling 
     }
 }
 
-/// The inverse of [`asked_for`].
-fn operator_ruling(ruling: control::AuthorityRuling) -> OperatorRuling {
-    match ruling {
+/// The inverse of [`asked_for`]; nothing for a setting.
+fn operator_ruling(ruling: &control::AuthorityRuling) -> Option<OperatorRuling> {
+    Some(match *ruling {
         control::AuthorityRuling::Appoint(agent) => OperatorRuling::Appoint(agent),
         control::AuthorityRuling::Dismiss(agent) => OperatorRuling::Dismiss(agent),
         control::AuthorityRuling::Grant(agent, tier) => OperatorRuling::Grant(agent, tier),
@@ -187,5 +214,6 @@ fn operator_ruling(ruling: control::AuthorityRuling) -> OperatorRuling {
         control::AuthorityRuling::Block(agent, since) => OperatorRuling::Block(agent, Some(since)),
         control::AuthorityRuling::Unblock(agent) => OperatorRuling::Unblock(agent),
         control::AuthorityRuling::OpenAgents(are_open) => OperatorRuling::OpenAgents(are_open),
-    }
+        control::AuthorityRuling::Set(_) => return None,
+    })
 }

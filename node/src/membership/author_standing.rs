@@ -34,7 +34,7 @@ impl LocalNode {
         }
     }
 
-    /// Returns once the queries of this node go by the lenses of this release.
+    /// Returns once the queries of this node go by the newest lenses that need no activation.
     pub(crate) async fn until_newest_lenses(&self) {
         let is_newest = || self.standing(Stamp::MAX).lenses.version >= LensVersion::V5;
         if is_newest() {

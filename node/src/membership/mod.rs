@@ -70,6 +70,8 @@ pub(crate) struct CoordinatorSettings {
     pub(crate) copies: NonZeroU8,
     /// Whether a cluster that this node founds has access keys from the start.
     pub(crate) founds_with_keys: bool,
+    /// Whether it begins at the oldest format version, and not the newest that its founders speak.
+    pub(crate) founds_compatible: bool,
 }
 
 /// What a [`LocalNode`] is made of.

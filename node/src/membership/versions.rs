@@ -7,8 +7,10 @@
 use crate::membership::LocalNode;
 use ::cluster::control::{ClusterMember, FormatVersion, VersionRange};
 use ::cluster::{Millis, NodeId};
+use api::database::SubmitError;
 use futures_util::future::join_all;
 use host::lock;
+use model::{InputRefusal, RecordBody, RefusalCode};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -46,36 +48,28 @@ impl LocalNode {
             .filter(|version| version.0 > 0)
     }
 
-    /// Whether this node may send what a version introduced.
-    #[cfg(feature = "next")]
-    fn may_send(&self, since: FormatVersion) -> bool {
+    /// Refuses a client's record of a version that this node does not use.
+    pub(crate) fn must_use_version_of(&self, body: &RecordBody) -> Result<(), SubmitError> {
+        let since = FormatVersion(body.since());
         #[cfg(feature = "planted")]
-        if planted::is(planted::PlantedBug::NextSentBeforeActive) {
-            return self.speaks.speak(since);
+        if planted::is(planted::PlantedBug::NextSentBeforeActive) && self.speaks.speak(since) {
+            return Ok(());
         }
-        self.version() >= Some(since)
-    }
-
-    /// The version that the log of a member was raised to. None if it does not answer, or if this
-    /// node does not use the version that introduced the request.
-    #[cfg(feature = "next")]
-    pub(crate) async fn log_version_of(
-        &self,
-        node: NodeId,
-        deadline: Duration,
-    ) -> Option<FormatVersion> {
-        if !self.may_send(FormatVersion(proto::RaisedRequest::SINCE)) {
-            return None;
+        if since <= self.version().unwrap_or(self.speaks.min) {
+            return Ok(());
         }
-        if node == self.id {
-            return self.version();
+        match self.control_state().active_version() {
+            Some(active) if active < since => {
+                let expected = format!(
+                    "a record of format version {active}, which is active: this one needs \
+                     `stemedb node activate {since}`"
+                );
+                Err(InputRefusal::new(RefusalCode::UnknownValue, "body", expected).into())
+            }
+            Some(_) | None => Err(SubmitError::NotReady {
+                what: format!("log: not at format version {since} yet"),
+            }),
         }
-        self.peers
-            .raised(node, deadline)
-            .await
-            .ok()?
-            .version
-            .map(FormatVersion)
     }
 
     /// The version that the log should have while `active` is active.

@@ -239,15 +239,7 @@ fn new_runtime() -> Result<Runtime, StartError> {
 /// [`NodeFailure::Failed`] if it could not start, or had to stop because its disk failed;
 /// [`NodeFailure::Restart`] if its roster asks for work that only a start can do.
 pub fn serve(settings: Settings) -> Result<(), NodeFailure> {
-    serve_in(settings, World::machine())
-}
-
-/// [`serve`] in another world, for example as another build.
-///
-/// # Errors
-///
-/// As [`serve`].
-pub fn serve_in(settings: Settings, world: World) -> Result<(), NodeFailure> {
+    let world = World::machine();
     let _telemetry = start_logging(&settings)?;
     crate::private_files::restrict_node(&settings);
     let settings = crate::serve::open_files::fit(settings);

@@ -402,6 +402,7 @@ fn assemble(
             clock_offset_max: Duration::from_millis(settings.clock_offset_max_ms),
             cluster_id: settings.cluster_id,
             copies: copies(settings),
+            founds_compatible: settings.bootstrap_compatible,
             founds_with_keys: settings.access_root_key_file.is_some(),
         },
         view,

@@ -35,7 +35,7 @@ mod trace_export;
 mod undo;
 mod verify;
 
-pub use daemon::{Daemon, serve, serve_in};
+pub use daemon::{Daemon, serve};
 pub use init::init;
 pub use restore::{LogCopy, RestoreOrder, RestoreReport, restore, restore_from};
 pub use undo::undo_init;

@@ -113,17 +113,6 @@ impl RpcService for PeerService {
         Ok(self.0.status.report())
     }
 
-    #[cfg(feature = "next")]
-    async fn raised(
-        &self,
-        _: CallingNode,
-        _: proto::RaisedRequest,
-    ) -> Result<proto::RaisedReply, CallRefusal> {
-        Ok(proto::RaisedReply {
-            version: self.0.node.version().map(|version| version.0),
-        })
-    }
-
     async fn bequeath(
         &self,
         caller: CallingNode,

@@ -14,13 +14,14 @@ use crate::serve::opening::{set_key, setup};
 use crate::settings::Settings;
 use crate::store::state::NodeState;
 use ::cluster::NodeId;
-use ::cluster::control::ControlState;
+use ::cluster::control::{ControlState, RuledSetting, TYPED_SINCE, TimedRuling};
 use ::cluster::founding::FoundingPromise;
 use host::chain;
 use model::Stamp;
 use node_raft::KeptControlLog as KeptDecisions;
 use node_transport::identity::{self, NodeSecret};
 use node_world::World;
+use std::collections::BTreeSet;
 use std::error::Error;
 use std::sync::Arc;
 use storage::control::ControlLog;
@@ -113,8 +114,19 @@ fn what_would_be_lost(
     if !is_alone || others + decided.removed().count() > 0 {
         return Some("the cluster of this node has, or had, other members".to_owned());
     }
-    let rulings = decided.rulings(Stamp::MAX).iter();
-    let rulings = rulings.filter(|ruled| !ruled.ruling.is_on_lenses()).count();
+    let rulings = decided.rulings(Stamp::MAX);
+    let on_lenses = RuledSetting::history(rulings).filter(|(_, change)| {
+        matches!(
+            change,
+            RuledSetting::LensVersion(_) | RuledSetting::DefaultLens(_)
+        )
+    });
+    let on_lenses: BTreeSet<_> = on_lenses.map(|(at, _)| at).collect();
+    let founded = TimedRuling::founded(TYPED_SINCE);
+    let rulings = rulings
+        .iter()
+        .filter(|ruled| !on_lenses.contains(&ruled.at) && !founded.contains(ruled))
+        .count();
     if rulings > 0 {
         return Some(format!(
             "{rulings} rulings on curators and tiers were made in it"

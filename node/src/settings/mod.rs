@@ -132,6 +132,9 @@ settings! {
     /// How many new nodes found a cluster together. If unset, a new node with seeds only joins an
     /// existing cluster.
     bootstrap_expect: Option<u64> = "", "bootstrap_expect", SettingKind::Count { min: 2, max: 64 };
+    /// Founds a new cluster at format version 1, so that nodes of earlier releases can join it. Set
+    /// it on all founders. Otherwise it begins at the newest version if all founders support that.
+    bootstrap_compatible: bool = "false", "bootstrap_compatible", SettingKind::Switch;
     /// The file with the cluster key, identical on every node; `stemedb cluster keygen` creates
     /// and rotates it. Keep it outside data_dir. It is reloaded on SIGHUP.
     cluster_key_file: Option<PathBuf> = "", "cluster_key_file", SettingKind::Path;

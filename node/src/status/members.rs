@@ -76,31 +76,20 @@ impl StatusReporter {
             });
         let reports = join_all(ask).await;
         let answered = || reports.iter().filter_map(|(.., report)| report.as_ref());
-        let views = reports.iter().map(|(node, member, report)| async {
+        let views = reports.iter().map(|(node, member, report)| {
             let lag_ms = lag_ms_of(*node, answered());
-            let figures = report.as_ref().map(|report| figures(report, lag_ms));
-            #[cfg(feature = "next")]
-            let figures = match figures {
-                Some(figures) => Some(self.with_log_version(*node, figures).await),
-                None => None,
-            };
+            let own_version = self.node.version().filter(|_| *node == self.node.id);
+            let figures = report.as_ref().map(|report| NodeFigures {
+                log_version: own_version.map(|version| version.0),
+                ..figures(report, lag_ms)
+            });
             NodeView {
                 member: self.member(*node, member),
                 state: self.state_of(*node),
                 figures,
             }
         });
-        join_all(views).await
-    }
-
-    /// The same figures, with the log version, which needs a call of its own.
-    #[cfg(feature = "next")]
-    async fn with_log_version(&self, node: NodeId, figures: NodeFigures) -> NodeFigures {
-        let version = self.node.log_version_of(node, REPORT_DEADLINE).await;
-        NodeFigures {
-            log_version: version.map(|version| version.0),
-            ..figures
-        }
+        views.collect()
     }
 
     /// Whether a node is alive.

@@ -16,8 +16,10 @@ pub struct MessageHeader {
     pub to: u64,
     /// The newest placement table that the sender knows; 0 before any.
     pub epoch: u64,
-    /// The newest protocol version that the sender speaks; it speaks the one before, too.
+    /// The version that earlier releases check: one after the oldest that the sender speaks.
     pub protocol: u32,
+    /// The newest version that the sender speaks; 0 from releases for which that is `protocol`.
+    pub protocol_max: u32,
     /// That the sender has the cluster key.
     pub proof: [u8; 16],
 }
@@ -30,6 +32,7 @@ impl MessageHeader {
             to,
             epoch,
             protocol,
+            protocol_max,
             proof,
         } = self;
         Some(wire::Header {
@@ -38,6 +41,7 @@ impl MessageHeader {
             to,
             epoch,
             protocol,
+            protocol_max,
             proof: proof.to_vec(),
         })
     }
@@ -49,6 +53,7 @@ impl MessageHeader {
             to,
             epoch,
             protocol,
+            protocol_max,
             proof,
         } = required(wire, "header")?;
         Ok(Self {
@@ -57,6 +62,7 @@ impl MessageHeader {
             to: *to,
             epoch: *epoch,
             protocol: *protocol,
+            protocol_max: *protocol_max,
             proof: fixed(proof, "header.proof")?,
         })
     }
@@ -75,6 +81,7 @@ mod tests {
             to: 3,
             epoch: 4,
             protocol: 5,
+            protocol_max: 7,
             proof: [6; 16],
         };
         let wire = header.into_wire().unwrap();

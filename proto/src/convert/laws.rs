@@ -18,6 +18,7 @@ const HEADER: MessageHeader = MessageHeader {
     to: 3,
     epoch: 4,
     protocol: 1,
+    protocol_max: 0,
     proof: [6; 16],
 };
 

@@ -15,8 +15,6 @@ mod greet;
 mod header;
 mod propose;
 mod raft;
-#[cfg(feature = "next")]
-mod raised;
 mod record;
 mod refusal;
 mod report;
@@ -45,8 +43,6 @@ pub use greet::{
 pub use header::MessageHeader;
 pub use propose::{ProposeReply, ProposeRequest};
 pub use raft::{RaftKind, RaftReply, RaftRequest};
-#[cfg(feature = "next")]
-pub use raised::{RaisedReply, RaisedRequest};
 pub use record::{FoundRecord, FoundState, HeldRecord, WireRecord};
 pub use refusal::CallRefusal;
 pub use report::{

@@ -147,6 +147,7 @@ mod tests {
             to: 3,
             epoch: 4,
             protocol: 1,
+            protocol_max: 0,
             proof: [6; 16],
         };
         let details = CallRefusal::StaleEpoch(5).encode(&header);

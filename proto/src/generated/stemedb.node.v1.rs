@@ -15,12 +15,15 @@ pub struct Header {
     /// The newest placement table that the sender knows; 0 before any.
     #[prost(uint64, tag = "4")]
     pub epoch: u64,
-    /// The protocol version that the message is written in.
+    /// The version that earlier releases check: one after the oldest that the sender speaks.
     #[prost(uint32, tag = "5")]
     pub protocol: u32,
     /// That the sender has the cluster key, 16 bytes: a keyed BLAKE3 over a tag, cluster, from and to.
     #[prost(bytes = "vec", tag = "6")]
     pub proof: ::prost::alloc::vec::Vec<u8>,
+    /// The newest version that the sender speaks; 0 from releases for which that is `protocol`.
+    #[prost(uint32, tag = "7")]
+    pub protocol_max: u32,
 }
 /// Why a call was refused. Travels in the details of the status.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -66,7 +66,7 @@ pub enum PlantedBug {
     /// A log is raised to the newest version that its node speaks, even if that version is not
     /// active.
     NextWrittenBeforeActive,
-    /// A node sends messages of the newest version that it speaks, even if that version is not
+    /// A node accepts records of the newest version that it speaks, even if that version is not
     /// active.
     NextSentBeforeActive,
     /// Records that the scrubber finds damaged are counted, but not requested from other nodes.

@@ -4,8 +4,8 @@ use curve25519_dalek::edwards::EdwardsPoint;
 use curve25519_dalek::scalar::Scalar;
 use ed25519_dalek::SigningKey;
 use model::record::{
-    Authors, Confidence, Lifecycle, Meta, Note, Object, OpaqueKind as _, Predicate, SourceClass,
-    Subject, Text, Validity, Vector, Weight,
+    Authors, Confidence, Lifecycle, Meta, Object, Predicate, SourceClass, Subject, Text, Validity,
+    Vector, Weight,
 };
 use model::{
     AgentId, Assertion, Envelope, InputRefusal, Record, RecordBody, RecordId, RefusalCode,
@@ -105,7 +105,7 @@ impl SigningAuthor {
         })
     }
 
-    /// A signed note about `subject`, of the kind that the next version brings.
+    /// A signed claim that held until 1969, as only format version 3 spells it.
     ///
     /// # Panics
     ///
@@ -114,14 +114,12 @@ impl SigningAuthor {
         clippy::expect_used,
         reason = "texts and times are made up by the scenario"
     )]
-    pub fn note(&self, subject: &str, text: &str, timestamp_ms: u64) -> Record {
-        let note = Note {
-            authors: Authors::new(vec![self.agent()]).expect("one author"),
-            timestamp: Timestamp::from_ms(timestamp_ms).expect("a time of this century"),
-            subject: Subject::new(subject).expect("a subject"),
-            text: Text::new(text).expect("a text"),
-        };
-        self.sign(RecordBody::Opaque(Box::new(note.into_opaque())))
+    pub fn early_claim(&self, subject: &str, text: &str, timestamp_ms: u64) -> Record {
+        let claim = self
+            .assertion(subject, "was", text, timestamp_ms)
+            .expect("a claim");
+        let validity = Validity::from_signed(None, Some(-1)).expect("a period");
+        self.sign(Assertion { validity, ..claim }.into())
     }
 
     /// A signed vote for a claim on `subject`.

@@ -253,14 +253,6 @@ impl RpcService for ByzantinePeer {
         no()
     }
 
-    async fn raised(
-        &self,
-        _: CallingNode,
-        _: proto::RaisedRequest,
-    ) -> Result<proto::RaisedReply, CallRefusal> {
-        no()
-    }
-
     async fn bequeath(
         &self,
         _: CallingNode,

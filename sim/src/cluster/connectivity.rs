@@ -146,11 +146,6 @@ impl SimCluster {
         })
     }
 
-    /// How many calls of a method a node has made to others.
-    pub fn calls(&self, node: usize, method: &str) -> u64 {
-        self.host(node).environment.network_faults.calls(method)
-    }
-
     /// What has passed between the nodes.
     pub fn passed(&self) -> PassedTraffic {
         let all = self

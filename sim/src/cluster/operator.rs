@@ -43,7 +43,9 @@ impl SimCluster {
     /// process is of it.
     pub fn install(&mut self, node: usize, max: u16) {
         tracing::info!(target: "sim", node, max, "another build is installed");
-        self.host(node)
-            .install(VersionRange::up_to(FormatVersion(max)));
+        self.host(node).install(VersionRange {
+            max: FormatVersion(max),
+            ..VersionRange::SHIPPED
+        });
     }
 }

@@ -1,5 +1,5 @@
 //! Nodes of two versions run together for a day. About every half hour there is a fault, or a node
-//! gets the other build. Then the next version is activated, and its new kind of record is written
+//! gets the other build. Then the next version is activated, and claims before 1970 are written
 //! and read on all nodes.
 //!
 //! This is an operator who upgrades one node, watches it for a day, and meanwhile switches builds
@@ -8,8 +8,8 @@
 
 use super::change::ask_for;
 use super::upgrade::{
-    NEXT, SHIPPED, activate_the_shipped, notes_everywhere, nothing_new_is_sent, refuses_a_note,
-    refuses_activation, replace_build, until_all_go_by, until_all_logs_are_raised,
+    FORMER, NEXT, begin_with_the_former_build, early_claims_everywhere, refuses_activation,
+    refuses_an_early_claim, replace_build, until_all_go_by,
 };
 use super::{LIVENESS_MAX, Scenario};
 use crate::client::Workload;
@@ -55,16 +55,17 @@ fn shape() -> ClusterShape {
         clients: CLIENTS,
         workload,
         step: STEP,
+        settings: |settings, _| settings.bootstrap_compatible = true,
         ..ClusterShape::default()
     }
 }
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let nodes = run.staying();
-    activate_the_shipped(run, &nodes)?;
+    begin_with_the_former_build(run, &nodes)?;
     let before = run.cluster.history().acknowledgements();
     let end = run.cluster.elapsed() + DAY;
-    let mut builds = vec![SHIPPED; nodes.len()];
+    let mut builds = vec![FORMER; nodes.len()];
     exchange(run, &nodes, &mut builds)?;
     for round in 0.. {
         let peace = run.chance.between(PEACE.0, PEACE.1);
@@ -75,9 +76,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         trouble(run, &nodes, &mut builds)?;
         run.until_ready(SCENARIO.liveness_max)?;
         let node = run.any_node();
-        refuses_a_note(run, node, round)?;
+        refuses_an_early_claim(run, node, round)?;
         refuses_activation(run, node)?;
-        nothing_new_is_sent(run, &nodes)?;
     }
     run.pass(end.saturating_sub(run.cluster.elapsed()))?;
     let acknowledged = run.cluster.history().acknowledged(before).len();
@@ -90,15 +90,14 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     }
     for node in nodes
         .iter()
-        .filter(|node| builds.get(**node) == Some(&SHIPPED))
+        .filter(|node| builds.get(**node) == Some(&FORMER))
     {
         replace_build(run, *node, NEXT)?;
         run.until_ready(SCENARIO.liveness_max)?;
     }
     ask_for(run, &nodes, &json!({"change": "activate", "version": NEXT}))?;
     until_all_go_by(run, &nodes, NEXT)?;
-    until_all_logs_are_raised(run, &nodes, NEXT)?;
-    notes_everywhere(run, &nodes)
+    early_claims_everywhere(run, &nodes)
 }
 
 /// One fault, and its end: a node is down, is cut off, can be reached in one direction only, or
@@ -127,17 +126,17 @@ fn trouble(run: &mut SimRun, nodes: &[usize], builds: &mut [u16]) -> Result<(), 
 /// would be possible.
 fn exchange(run: &mut SimRun, nodes: &[usize], builds: &mut [u16]) -> Result<(), RunFailure> {
     let node = run.any_node();
-    let shipped = nodes
+    let former = nodes
         .iter()
-        .filter(|other| **other != node && builds.get(**other) == Some(&SHIPPED))
+        .filter(|other| **other != node && builds.get(**other) == Some(&FORMER))
         .count();
     let Some(build) = builds.get_mut(node) else {
         return Ok(());
     };
-    *build = if *build == SHIPPED && shipped > 0 {
+    *build = if *build == FORMER && former > 0 {
         NEXT
     } else {
-        SHIPPED
+        FORMER
     };
     replace_build(run, node, *build)
 }

@@ -1,20 +1,20 @@
 //! Three nodes get the build of the next version, one after the other, while clients write.
 //! Meanwhile one node is killed, and one goes back to the old build. Then the next version is
-//! activated, and its new kind of record is written and read on all nodes.
+//! activated, and claims before 1970 are written and read on all nodes.
 //!
 //! Before the activation a node that goes back starts and serves: its disk holds only formats of
-//! the shipped version, and no node accepts or sends anything new. As soon as that node is back,
+//! the former version, and no node accepts or sends anything new. As soon as that node is back,
 //! every node refuses to activate the next version. After the activation the old build does not
 //! start, and changes nothing on the disk.
 
 use super::change::ask_for;
 use super::upgrade::{
-    NEXT, SHIPPED, STOP_MAX, activate_the_shipped, notes_everywhere, nothing_new_is_sent,
-    refuses_a_note, refuses_activation, replace_build, the_old_build_does_not_start,
-    until_all_go_by, until_all_logs_are_raised,
+    FORMER, NEXT, STOP_MAX, begin_with_the_former_build, early_claims_everywhere,
+    refuses_activation, refuses_an_early_claim, replace_build, the_old_build_does_not_start,
+    until_all_go_by,
 };
 use super::{LIVENESS_MAX, Scenario, three_nodes};
-use crate::cluster::ProcessState;
+use crate::cluster::{ClusterShape, ProcessState};
 use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use serde_json::json;
@@ -23,22 +23,29 @@ pub(super) const SCENARIO: Scenario = Scenario {
     name: "rolling_upgrade",
     about: "three nodes get the next build one by one, one goes back, the next version is \
             activated and used",
-    shape: three_nodes,
+    shape,
     faults,
     liveness_max: LIVENESS_MAX,
     invariants: of_a_cluster,
 };
 
+fn shape() -> ClusterShape {
+    ClusterShape {
+        settings: |settings, _| settings.bootstrap_compatible = true,
+        ..three_nodes()
+    }
+}
+
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let nodes = run.staying();
-    activate_the_shipped(run, &nodes)?;
+    begin_with_the_former_build(run, &nodes)?;
     let first = run.any_node();
     let killed = run.chance.index(nodes.len());
     let back = run.chance.index(nodes.len());
     for step in 0..nodes.len() {
         let node = (first + step) % nodes.len();
         run.pass_up_to_seconds(2)?;
-        refuses_a_note(run, node, step)?;
+        refuses_an_early_claim(run, node, step)?;
         refuses_activation(run, node)?;
         replace_and_count(run, node, NEXT)?;
         if step == killed {
@@ -49,7 +56,6 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
             run.cluster.start(node);
         }
         run.until_ready(SCENARIO.liveness_max)?;
-        nothing_new_is_sent(run, &nodes)?;
         if step == back {
             run.pass_up_to_seconds(2)?;
             go_back(run, &nodes, node)?;
@@ -58,14 +64,12 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         }
     }
     for node in &nodes {
-        refuses_a_note(run, *node, nodes.len())?;
+        refuses_an_early_claim(run, *node, nodes.len())?;
     }
-    nothing_new_is_sent(run, &nodes)?;
     let away = activate(run, &nodes)?;
     run.until_ready(SCENARIO.liveness_max)?;
     until_all_go_by(run, &nodes, NEXT)?;
-    until_all_logs_are_raised(run, &nodes, NEXT)?;
-    notes_everywhere(run, &nodes)?;
+    early_claims_everywhere(run, &nodes)?;
     run.fault();
     the_old_build_does_not_start(run, away)?;
     run.until_ready(SCENARIO.liveness_max)
@@ -74,7 +78,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
 /// Gives a node the old build. As soon as it is up, and before the control plane can know, every
 /// node must refuse to activate the next version, even if all other nodes speak it.
 fn go_back(run: &mut SimRun, nodes: &[usize], node: usize) -> Result<(), RunFailure> {
-    replace_and_count(run, node, SHIPPED)?;
+    replace_and_count(run, node, FORMER)?;
     run.until("the node is back", STOP_MAX, |run| {
         run.cluster.process(node) == ProcessState::Up
     })?;

@@ -51,9 +51,6 @@ struct NetworkFaultState {
     held_up: Option<&'static str>,
     /// To whom the last call was that was held up.
     held: Option<SocketAddr>,
-    /// How many calls of each method were made.
-    calls: BTreeMap<&'static str, u64>,
-    chance: SimRng,
 }
 
 impl NetworkFaults {
@@ -65,7 +62,6 @@ impl NetworkFaults {
             closed: BTreeSet::new(),
             held_up: None,
             held: None,
-            calls: BTreeMap::new(),
             chance,
         })))
     }
@@ -100,11 +96,6 @@ impl NetworkFaults {
     /// To whom that call was, once it was made.
     pub fn held(&self) -> Option<SocketAddr> {
         self.state().held
-    }
-
-    /// How many calls of a method were made, whatever became of them.
-    pub fn calls(&self, method: &str) -> u64 {
-        self.state().calls.get(method).copied().unwrap_or_default()
     }
 
     /// What becomes of the next message. While all rates are zero, no random number is drawn.
@@ -147,7 +138,6 @@ impl RpcFaults for NetworkFaults {
     fn fate(&self, to: SocketAddr, method: &'static str) -> CallFate {
         let is_lost = {
             let mut state = self.state();
-            *state.calls.entry(method).or_default() += 1;
             if state
                 .held_up
                 .take_if(|held_up| *held_up == method)
@@ -209,10 +199,6 @@ fn calls_of_one_kind_are_lost_and_the_others_arrive() {
     );
     network_faults.lose_calls(&[]);
     assert_eq!(network_faults.fate(to, "raft"), CallFate::Deliver);
-    assert_eq!(
-        ["raft", "store", "scan"].map(|method| network_faults.calls(method)),
-        [2, 1, 0]
-    );
 }
 
 #[test]

@@ -19,11 +19,9 @@ const COVERED_AT: usize = 8;
 const ERASED_PAYLOAD: usize = 32 + 32 + 32 + 8;
 /// One pair of an offsets table: `at` and offset.
 pub(super) const PAIR: usize = 8;
-/// The type of the frame that the next version brings.
-#[cfg(feature = "next")]
+/// The type of the frame that marks where a version takes effect.
 const VERSION: u8 = 12;
-/// The version that brings it.
-#[cfg(feature = "next")]
+/// The version that brought it.
 pub(crate) const VERSION_SINCE: u8 = 3;
 /// The length of a `lost` payload: segment, `at`, length, kind, id.
 const LOST_PAYLOAD: usize = 4 + 4 + 4 + RECORD_PREFIX;
@@ -35,7 +33,6 @@ const WITHOUT_HOME: [u8; 4] = [4, 9, 10, 12];
 fn version_of(number: u8) -> Option<u8> {
     match number {
         1..=11 => Some(1),
-        #[cfg(feature = "next")]
         VERSION => Some(VERSION_SINCE),
         _ => None,
     }
@@ -223,7 +220,6 @@ pub enum Frame<'a> {
     /// cannot be read writes it first.
     Lost(LostRecord),
     /// From here on the log may hold what this version of the formats brought.
-    #[cfg(feature = "next")]
     Version {
         /// When.
         now: Stamp,
@@ -268,9 +264,8 @@ impl Frame<'_> {
             | Self::HomeDropped { .. }
             | Self::HintDone { .. }
             | Self::Seal { .. }
-            | Self::Offsets { .. } => None,
-            #[cfg(feature = "next")]
-            Self::Version { .. } => None,
+            | Self::Offsets { .. }
+            | Self::Version { .. } => None,
         }
     }
 
@@ -286,9 +281,8 @@ impl Frame<'_> {
             | Self::HomeDropped { .. }
             | Self::HintDone { .. }
             | Self::Seal { .. }
-            | Self::Offsets { .. } => None,
-            #[cfg(feature = "next")]
-            Self::Version { .. } => None,
+            | Self::Offsets { .. }
+            | Self::Version { .. } => None,
         }
     }
 
@@ -307,7 +301,6 @@ impl Frame<'_> {
             Self::Seal { .. } => 1,
             Self::Offsets { pairs, .. } => pairs.len(),
             Self::Lost(_) => LOST_PAYLOAD,
-            #[cfg(feature = "next")]
             Self::Version { .. } => 2,
         }
     }
@@ -326,7 +319,6 @@ impl Frame<'_> {
             Self::Seal { now, .. } => (9, Home::GLOBAL, *now),
             Self::Offsets { now, .. } => (10, Home::GLOBAL, *now),
             Self::Lost(lost) => (11, lost.home, lost.stamp),
-            #[cfg(feature = "next")]
             Self::Version { now, .. } => (VERSION, Home::GLOBAL, *now),
         }
     }
@@ -392,7 +384,6 @@ impl Frame<'_> {
                 buffer.push(kind.map_or(LOST_ERASURE, ArchiveKind::number));
                 buffer.extend_from_slice(id.as_ref());
             }
-            #[cfg(feature = "next")]
             Self::Version { version, .. } => buffer.extend_from_slice(&version.to_le_bytes()),
         }
     }
@@ -561,7 +552,6 @@ fn decode_payload(number: u8, home: Home, stamp: Stamp, payload: &[u8]) -> Optio
                 id,
             }))
         })?,
-        #[cfg(feature = "next")]
         VERSION => is(2).and_then(|()| {
             Some(Frame::Version {
                 now: stamp,
@@ -667,7 +657,6 @@ mod tests {
                 kind: None,
                 id,
             }),
-            #[cfg(feature = "next")]
             Frame::Version {
                 now: stamp,
                 version: 2,

@@ -41,7 +41,6 @@ pub use compact::{FrameKnowledge, LogCompactor, SegmentCompaction};
 pub use copied::{CopyError, erase_in_copy};
 pub use error::{FrameReadError, LogError};
 pub use extent::SegmentExtent;
-#[cfg(feature = "next")]
 pub(crate) use frame::VERSION_SINCE;
 pub use frame::{
     ArchiveKind, FRAME_HEADER, Frame, FrameError, LostRecord, RecordFrame, SealReason,

@@ -143,7 +143,6 @@ impl SegmentSurvey {
         if let Frame::Ceiling { ceiling } = frame {
             self.ceiling = self.ceiling.max(*ceiling);
         }
-        #[cfg(feature = "next")]
         if let Frame::Version { version, .. } = frame {
             self.version = self.version.max(*version);
         }

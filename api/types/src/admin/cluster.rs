@@ -234,7 +234,7 @@ pub struct NodeFigures {
     pub hints_pending: u64,
     /// Records not yet on all their owners, in the partitions that this node counts.
     pub under_replicated: Shortfall,
-    /// The version that its log was raised to, if it was asked for that and answered.
+    /// The version that its log was raised to, if it is the node that was asked.
     pub log_version: Option<u16>,
 }
 

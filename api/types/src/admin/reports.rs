@@ -122,8 +122,7 @@ pub struct NodeReport {
     pub hints_pending: Option<u64>,
     /// Records not yet on all their owners, in the partitions that this node counts.
     pub under_replicated: Option<Shortfall>,
-    /// The version that its log was upgraded to; omitted until the queried node uses version 2, or
-    /// if the listed node did not answer.
+    /// The format version of its log; only for the queried node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log_version: Option<u16>,
 }

@@ -10,8 +10,6 @@ use super::path::JsonPath;
 use super::reader::JsonReader;
 use model::canonical::number_literal;
 use model::id::VisualHash;
-#[cfg(feature = "next")]
-use model::record::Note;
 use model::record::{
     Authors, BODY_VERSION, Brief, Confidence, Content, Epoch, EpochSuccession, FiniteNumber,
     GoldStandard, Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateAlias,
@@ -39,8 +37,6 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
         RecordKind::LearnedPart | RecordKind::LearnedRun | RecordKind::PredicateAlias => {
             "/v1/records"
         }
-        #[cfg(feature = "next")]
-        RecordKind::Note => "/v1/records",
     }
 }
 
@@ -90,8 +86,6 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope
         RecordKind::PredicateAlias => {
             RecordBody::Opaque(Box::new(fields.predicate_alias(authors)?.into_opaque()))
         }
-        #[cfg(feature = "next")]
-        RecordKind::Note => RecordBody::Opaque(Box::new(fields.note(authors)?.into_opaque())),
     };
     // A body has one spelling, so `v` is 2 only where 1 would mean something else.
     if version
@@ -142,8 +136,6 @@ struct EnvelopeFields {
     claim: Option<RecordId>,
     gold: Option<RecordId>,
     definition: DefinitionFields,
-    #[cfg(feature = "next")]
-    text: Option<Text>,
     learned: LearnedFields,
     /// The refusal of the first key that no kind has. Raised last, so that a kind not taken here is
     /// named as such.
@@ -220,8 +212,6 @@ impl EnvelopeFields {
             "gold" => once(&mut self.gold, path, || {
                 hex(reader, path, RecordId::from_hex, HEX_64)
             }),
-            #[cfg(feature = "next")]
-            "text" => once(&mut self.text, path, || Text::new(reader.string(path)?)),
             "weight" => once(&mut self.weight, path, || {
                 Weight::new(number(reader, path)?.get())
             }),
@@ -303,18 +293,6 @@ impl EnvelopeFields {
             ("valid_to", self.valid_to.is_some(), &[Assertion]),
             ("meta", self.meta.is_some(), &[Assertion]),
         ];
-        #[cfg(feature = "next")]
-        let fields = fields
-            .map(|(name, present, kinds)| {
-                (
-                    name,
-                    present && !(kind == RecordKind::Note && name == "subject"),
-                    kinds,
-                )
-            })
-            .into_iter()
-            .chain([("text", self.text.is_some(), &[RecordKind::Note][..])])
-            .collect::<Vec<_>>();
         let fields = fields.iter();
         refuse_foreign(
             fields.map(|(name, present, kinds)| (*name, *present, kinds.contains(&kind))),
@@ -356,16 +334,6 @@ impl EnvelopeFields {
             subject: required(self.subject, "subject", "the subject of the target")?,
             target: required(self.target, "target", HEX_64)?,
             weight: required(self.weight, "weight", "a number from -1 to 1")?,
-        })
-    }
-
-    #[cfg(feature = "next")]
-    fn note(self, authors: Authors) -> Result<Note, InputRefusal> {
-        Ok(Note {
-            authors,
-            timestamp: required(self.timestamp, "timestamp", TIME)?,
-            subject: required(self.subject, "subject", "a string")?,
-            text: required(self.text, "text", "a string")?,
         })
     }
 

@@ -33,13 +33,18 @@ impl DatabaseHealth for SharedDatabase {
     }
 
     fn versions(&self) -> Versions {
-        let speaks = self.0.services.node.speaks;
+        let node = &self.0.services.node;
+        let speaks = node.speaks;
+        // Clients spell records by it, also while the log is first raised.
+        let active = node
+            .version()
+            .or_else(|| node.control_state().active_version());
         Versions {
             speaks: Speaks {
                 min: speaks.min.0,
                 max: speaks.max.0,
             },
-            active: self.0.services.node.version().map(|version| version.0),
+            active: active.map(|version| version.0),
         }
     }
 

@@ -1,6 +1,7 @@
 //! Takes records.
 
 use super::SharedDatabase;
+use crate::membership::LocalNode;
 use api::database::{
     DatabaseFuture, DatabaseHealth as _, DatabaseWrites, SubmitError, SubmitTerms, WriteReceipt,
 };
@@ -11,10 +12,17 @@ use node_transport::traces::TraceParents;
 impl DatabaseWrites for SharedDatabase {
     fn submit(
         &self,
-        envelopes: Vec<Envelope>,
+        mut envelopes: Vec<Envelope>,
         terms: SubmitTerms,
     ) -> DatabaseFuture<'_, Vec<Result<WriteReceipt, SubmitError>>> {
         Box::pin(async move {
+            let too_new = take_too_new(&self.0.services.node, &mut envelopes);
+            if envelopes.is_empty() {
+                return too_new
+                    .into_iter()
+                    .map(|(_, refusal)| Err(refusal))
+                    .collect();
+            }
             let count = envelopes.len();
             let begun = self.monotonic();
             // A write answers by its deadline; if it cannot, for example on a stuck disk, it times
@@ -27,7 +35,11 @@ impl DatabaseWrites for SharedDatabase {
                 .state
                 .metrics
                 .write(terms.ack, self.monotonic().saturating_sub(begun));
-            submitted.unwrap_or_else(|_| vec![Err(late()); count])
+            let mut results = submitted.unwrap_or_else(|_| vec![Err(late()); count]);
+            for (place, refusal) in too_new {
+                results.insert(place, Err(refusal));
+            }
+            results
         })
     }
 
@@ -44,6 +56,20 @@ impl DatabaseWrites for SharedDatabase {
             parents => Box::pin(parents.scope(write)),
         }
     }
+}
+
+/// Takes out the envelopes of a version that the node does not use. Returns their places,
+/// ascending, each with its refusal.
+fn take_too_new(node: &LocalNode, envelopes: &mut Vec<Envelope>) -> Vec<(usize, SubmitError)> {
+    let mut refused = Vec::new();
+    let mut places = 0..;
+    envelopes.retain(|envelope| {
+        let refusal = node.must_use_version_of(envelope.body()).err();
+        let is_kept = refusal.is_none();
+        refused.extend(places.next().zip(refusal));
+        is_kept
+    });
+    refused
 }
 
 /// What is told to a writer whose records were not synced in time. Some of them may be.

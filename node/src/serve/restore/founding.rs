@@ -104,11 +104,10 @@ fn commands(
         rulings.clone_from(&inherited.rulings);
     }
     let mut commands = vec![found];
-    let admits = inherited
-        .rulings
-        .iter()
-        .any(|it| it.ruling.is_on_admission());
-    if (admits || !inherited.entries.is_empty()) && versions.min < ENTRIES_SINCE {
+    // Rulings of a later version than 2 activate it by the founding itself.
+    let needed = inherited.rulings.iter().map(|it| it.ruling.since());
+    let needed = needed.chain((!inherited.entries.is_empty()).then_some(ENTRIES_SINCE));
+    if needed.max() == Some(ENTRIES_SINCE) && versions.min < ENTRIES_SINCE {
         commands.push(ControlCommand::Activate(ENTRIES_SINCE));
     }
     // First the names, then the values: only an entry that exists may fill the last of the room.
@@ -138,7 +137,7 @@ impl RaftPeers for NoPeers {
 
 #[test]
 fn entries_of_any_kind_are_inherited_also_when_they_fill_the_control_plane() {
-    use ::cluster::control::ENTRIES_BYTES_MAX;
+    use ::cluster::control::{ENTRIES_BYTES_MAX, TYPED_SINCE, TimedRuling};
     let founded = |inherited: &ControlCopy| {
         let mut state = ControlState::default();
         for command in commands(NodeKey([1; 32]), VersionRange::SHIPPED, inherited).unwrap() {
@@ -153,4 +152,6 @@ fn entries_of_any_kind_are_inherited_also_when_they_fill_the_control_plane() {
     inherited.entries = names.map(|name| (name.to_owned(), value.clone())).into();
     let state = founded(&inherited);
     assert_eq!(names.map(|name| state.entry(name)), [Some(&value[..]); 2]);
+    inherited.rulings = TimedRuling::founded(TYPED_SINCE);
+    assert_eq!(founded(&inherited).active_version(), Some(TYPED_SINCE));
 }

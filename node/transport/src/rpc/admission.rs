@@ -7,8 +7,6 @@ use crate::rpc::credentials::{CallDemand, Credentials};
 use crate::rpc::refusal::status;
 use crate::rpc::service::{CallingNode, RpcService};
 use crate::rpc::sink::{PageSink, StreamPage};
-#[cfg(feature = "next")]
-use cluster::control::FormatVersion;
 use cluster::timing::COMPARISON_OPENING_DEADLINE;
 use cluster::{NodeId, NodeKey};
 use proto::wire::{control_server::Control, data_server::Data, raft_server::Raft};
@@ -96,12 +94,6 @@ impl CallAdmission {
             strangers: Semaphore::new(STRANGERS_MAX),
             stop,
         }))
-    }
-
-    /// Whether the node speaks this version.
-    #[cfg(feature = "next")]
-    pub(crate) fn speaks(&self, version: u16) -> bool {
-        self.0.credentials.speaks().speak(FormatVersion(version))
     }
 
     /// Checks a request and opens it.
@@ -404,20 +396,6 @@ impl Control for CallAdmission {
             .admit(request, CallDemand::Removed, &self.0.salvages)
             .await?;
         self.answer(call, RpcService::bequeath).await
-    }
-}
-
-#[cfg(feature = "next")]
-#[tonic::async_trait]
-impl wire::next::next_server::Next for CallAdmission {
-    async fn raised(
-        &self,
-        request: Request<wire::next::RaisedRequest>,
-    ) -> CallResponse<wire::next::RaisedReply> {
-        let call = self
-            .admit(request, CallDemand::Member, &self.0.control)
-            .await?;
-        self.answer(call, RpcService::raised).await
     }
 }
 

@@ -109,12 +109,6 @@ impl Credentials {
         Self { speaks, ..self }
     }
 
-    /// The versions that this node speaks.
-    #[cfg(feature = "next")]
-    pub(super) fn speaks(&self) -> VersionRange {
-        self.speaks
-    }
-
     /// Replaces the cluster's keys.
     pub fn set_keys(&self, keys: &ClusterKeys) {
         *self.proofs.write().unwrap_or_else(PoisonError::into_inner) = ProofKeys::with(keys);
@@ -161,10 +155,13 @@ impl Credentials {
         self.active.fetch_max(version.0, Ordering::AcqRel);
     }
 
-    /// Whether a node is accepted whose newest version is `theirs`.
-    fn accepts_protocol(&self, theirs: u32) -> bool {
+    /// Whether the versions in a header are accepted.
+    fn accepts_protocol(&self, header: &MessageHeader) -> bool {
         let active = FormatVersion(self.active.load(Ordering::Acquire));
-        u16::try_from(theirs).is_ok_and(|theirs| self.speaks.takes(FormatVersion(theirs), active))
+        [header.protocol, header.protocol_max]
+            .into_iter()
+            .filter_map(|theirs| u16::try_from(theirs).ok())
+            .any(|theirs| self.speaks.takes(FormatVersion(theirs), active))
     }
 
     /// The refusal for other nodes: it names the versions of which they must speak one.
@@ -246,11 +243,9 @@ impl Credentials {
         let cluster = self.cluster().map_or(NO_CLUSTER, |cluster| cluster.0);
         let header = MessageHeader {
             cluster,
-            from: self.node.0,
             to: to.map_or(0, |to| to.0),
             epoch: self.epoch().0,
-            protocol: u32::from(self.speaks.max.0),
-            proof: [0; 16],
+            ..self.blank_header()
         };
         let proof = proof(&header, &self.proofs().key, self.sets);
         MessageHeader { proof, ..header }
@@ -259,13 +254,13 @@ impl Credentials {
     /// A header that tells nothing, for a caller that has not proved that it holds the key.
     pub(super) fn blank_header(&self) -> MessageHeader {
         let from = self.node.0;
-        let protocol = u32::from(self.speaks.max.0);
         MessageHeader {
             cluster: NO_CLUSTER,
             from,
             to: 0,
             epoch: 0,
-            protocol,
+            protocol: self.speaks.announced().0.into(),
+            protocol_max: self.speaks.max.0.into(),
             proof: [0; 16],
         }
     }
@@ -315,7 +310,7 @@ impl Credentials {
         demand: CallDemand,
         key: Option<NodeKey>,
     ) -> Result<CallingNode, CallRefusal> {
-        if !self.accepts_protocol(header.protocol) {
+        if !self.accepts_protocol(header) {
             return Err(self.demands());
         }
         if !self.is_proven(header) {
@@ -361,10 +356,10 @@ impl Credentials {
         from: Option<NodeId>,
         demand: CallDemand,
     ) -> Result<(), CallError> {
-        if !self.accepts_protocol(header.protocol) {
+        if !self.accepts_protocol(header) {
             return Err(CallError::WrongProtocol {
                 min: header.protocol,
-                max: header.protocol,
+                max: header.protocol.max(header.protocol_max),
             });
         }
         if !self.is_proven(header) {
@@ -470,9 +465,10 @@ mod tests {
             (
                 MessageHeader {
                     protocol: 9,
+                    protocol_max: 9,
                     ..header
                 },
-                CallRefusal::WrongProtocol(1, 2),
+                CallRefusal::WrongProtocol(1, 3),
             ),
             (neighbour.header(Some(B)), CallRefusal::WrongCluster(HERE.0)),
             (fresh(A).header(Some(B)), CallRefusal::WrongCluster(HERE.0)),
@@ -539,6 +535,22 @@ mod tests {
     }
 
     #[test]
+    fn this_release_is_heard_by_the_first_one_and_under_the_newest_version() {
+        let is_heard =
+            |by: &Credentials, header| by.admit(&header, CallDemand::Member, None).is_ok();
+        let header = member(A).header(Some(B));
+        let as_released = MessageHeader {
+            protocol_max: 0,
+            ..header
+        };
+        let first = member(B).speaking(VersionRange::up_to(FormatVersion(1)));
+        assert!(is_heard(&first, as_released));
+        let activated = member(B);
+        activated.activate(VersionRange::SHIPPED.max);
+        assert!(is_heard(&activated, header) && !is_heard(&activated, as_released));
+    }
+
+    #[test]
     fn greeting_needs_only_the_cluster_key() {
         for (from, to) in [
             (fresh(A), fresh(B)),
@@ -586,6 +598,7 @@ mod tests {
         let later = me.accept(
             &MessageHeader {
                 protocol: 9,
+                protocol_max: 9,
                 ..answer
             },
             Some(B),

@@ -17,8 +17,6 @@ use prometheus::IntCounterVec;
 use proto::limits::MESSAGE_BYTES_MAX;
 use proto::wire::control_server::ControlServer;
 use proto::wire::data_server::DataServer;
-#[cfg(feature = "next")]
-use proto::wire::next::next_server::NextServer;
 use proto::wire::raft_server::RaftServer;
 use std::io;
 use std::net::SocketAddr;
@@ -105,14 +103,6 @@ fn router(door: &CallAdmission, message_bytes_max: usize) -> Router {
             .add_service(
                 DataServer::new(door.clone()).max_decoding_message_size(message_bytes_max),
             );
-    // A build that does not speak this version has no such service, and says so.
-    #[cfg(feature = "next")]
-    let routes = match door.speaks(proto::RaisedRequest::SINCE) {
-        true => routes.add_service(
-            NextServer::new(door.clone()).max_decoding_message_size(message_bytes_max),
-        ),
-        false => routes,
-    };
     routes.into_axum_router()
 }
 

@@ -80,14 +80,6 @@ pub trait RpcService: Send + Sync + 'static {
         request: BequeathRequest,
     ) -> Result<BequeathReply, CallRefusal>;
 
-    /// Returns the version that this node's log was raised to.
-    #[cfg(feature = "next")]
-    async fn raised(
-        &self,
-        caller: CallingNode,
-        request: proto::RaisedRequest,
-    ) -> Result<proto::RaisedReply, CallRefusal>;
-
     /// Syncs records, and then answers with a verdict for each.
     async fn store(
         &self,

@@ -80,7 +80,6 @@ fn a_log_that_was_not_raised_is_opened_by_the_release_before() {
     assert_eq!((log.version(), recovery.damages), (1, Vec::new()));
 }
 
-#[cfg(feature = "next")]
 #[test]
 fn without_a_manifest_the_frame_tells_of_the_version() {
     let disk = MemoryDisk::new();

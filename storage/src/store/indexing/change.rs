@@ -171,9 +171,8 @@ impl<'a> IndexChanges<'a> {
             | Frame::Hint(_)
             | Frame::HintDone { .. }
             | Frame::Seal { .. }
-            | Frame::Offsets { .. } => Ok(()),
-            #[cfg(feature = "next")]
-            Frame::Version { .. } => Ok(()),
+            | Frame::Offsets { .. }
+            | Frame::Version { .. } => Ok(()),
         }
     }
 
@@ -193,9 +192,8 @@ impl<'a> IndexChanges<'a> {
             Frame::Close { .. }
             | Frame::Ceiling { .. }
             | Frame::Seal { .. }
-            | Frame::Offsets { .. } => Ok(()),
-            #[cfg(feature = "next")]
-            Frame::Version { .. } => Ok(()),
+            | Frame::Offsets { .. }
+            | Frame::Version { .. } => Ok(()),
             Frame::HomeDropped { home, .. } => self.note_home_dropped(position, frame, *home),
             Frame::Hint(record) => self.note_hint(position, length, record),
             Frame::HintDone { home, id, .. } => self.note_hint_done(position, length, (*home, id)),

@@ -229,9 +229,8 @@ impl IndexCheck<'_> {
             | Frame::Close { .. }
             | Frame::Ceiling { .. }
             | Frame::Seal { .. }
-            | Frame::Offsets { .. } => Ok(()),
-            #[cfg(feature = "next")]
-            Frame::Version { .. } => Ok(()),
+            | Frame::Offsets { .. }
+            | Frame::Version { .. } => Ok(()),
             Frame::Hint(record) => self.hint(position, frame, record, seen),
             Frame::HintDone { home, id, .. } => match self.hint_entry(*home, id)? {
                 Some(entry) if entry.position < position => {

@@ -145,9 +145,8 @@ impl SharedStore {
             Frame::Close { .. }
             | Frame::Ceiling { .. }
             | Frame::Seal { .. }
-            | Frame::Offsets { .. } => Ok(true),
-            #[cfg(feature = "next")]
-            Frame::Version { .. } => Ok(true),
+            | Frame::Offsets { .. }
+            | Frame::Version { .. } => Ok(true),
         }
     }
 

@@ -4,12 +4,9 @@
 //! knows every format in it.
 
 use super::append::StoreWriter;
-#[cfg(feature = "next")]
 use crate::log::{Frame, VERSION_SINCE};
 use crate::store::error::AppendError;
-#[cfg(feature = "next")]
 use std::collections::BTreeSet;
-#[cfg(feature = "next")]
 use std::sync::Arc;
 
 impl StoreWriter {
@@ -29,7 +26,6 @@ impl StoreWriter {
             return Ok(());
         }
         // The frame first: if the manifest is lost, it alone tells.
-        #[cfg(feature = "next")]
         if version >= u16::from(VERSION_SINCE) {
             let shared = Arc::clone(self.shared());
             let mut writer = shared.writer();

@@ -24,8 +24,6 @@ use node_world::World;
 use proto::limits::MESSAGE_BYTES_MAX;
 use proto::wire::control_client::ControlClient;
 use proto::wire::data_client::DataClient;
-#[cfg(feature = "next")]
-use proto::wire::next::next_client::NextClient;
 use proto::wire::raft_client::RaftClient;
 use proto::{
     BequeathReply, BequeathRequest, BodiesPage, BodiesRequest, CompareRequest, ConfirmReply,
@@ -267,37 +265,6 @@ impl RpcPeers {
             let ask =
                 (peer.client).ask("report", CallDemand::Member, deadline, ReportRequest, send);
             self.sampled(&peer, ask).await
-        })
-    }
-
-    /// Asks which version a node's log was raised to. A node that does not speak
-    /// [`proto::RaisedRequest::SINCE`] has no such call.
-    ///
-    /// # Errors
-    ///
-    /// [`CallError`].
-    #[cfg(feature = "next")]
-    pub fn raised(
-        &self,
-        to: NodeId,
-        deadline: Duration,
-    ) -> BoxFuture<'_, Result<proto::RaisedReply, CallError>> {
-        Box::pin(async move {
-            let peer = self.peer(to)?;
-            let send = |wire| {
-                let mut stub = NextClient::new(peer.channels.control.clone())
-                    .max_decoding_message_size(MESSAGE_BYTES_MAX);
-                async move { stub.raised(wire).await }
-            };
-            peer.client
-                .ask(
-                    "raised",
-                    CallDemand::Member,
-                    deadline,
-                    proto::RaisedRequest,
-                    send,
-                )
-                .await
         })
     }
 

@@ -2,8 +2,6 @@
 
 use super::node::{AWHILE, EPOCH, HERE, KEY, RpcNode, SOON, greeting, question, record};
 use crate::rpc::{CallError, Credentials, ScanItem};
-#[cfg(feature = "next")]
-use cluster::control::{FormatVersion, VersionRange};
 use cluster::membership::ClusterKey;
 use cluster::{ClusterId, NodeId, TableEpoch};
 use model::{HomeRange, QuestionSelector, RecordId, Stamp, StoreRole};
@@ -89,34 +87,6 @@ async fn every_call_arrives_and_is_answered() {
         .await
         .unwrap();
     assert_eq!(answer.greeting.node, nodes[1].id.0);
-}
-
-#[cfg(feature = "next")]
-#[tokio::test]
-async fn call_of_the_next_version_is_answered_only_by_a_node_that_speaks_it() {
-    let start = |id, max| {
-        let credentials = Credentials::new(NodeId(id), &KEY, Some(HERE))
-            .speaking(VersionRange::up_to(FormatVersion(max)));
-        RpcNode::start_in(World::machine(), ([127, 0, 0, 1], 0).into(), credentials)
-    };
-    let asks = start(1, 3).await;
-    let next = start(2, 3).await;
-    let shipped = start(3, 2).await;
-    [&next, &shipped]
-        .into_iter()
-        .for_each(|other| asks.knows(other));
-    assert_eq!(
-        asks.peers.raised(next.id, SOON).await,
-        Ok(proto::RaisedReply { version: Some(3) })
-    );
-    let refused = asks.peers.raised(shipped.id, SOON).await.unwrap_err();
-    assert!(
-        refused
-            .to_string()
-            .starts_with("not understood: no such call"),
-        "{refused}"
-    );
-    assert!(asks.report_of(&shipped).await.is_ok(), "other calls go on");
 }
 
 #[tokio::test]

@@ -320,17 +320,6 @@ impl RpcService for FakeService {
         })
     }
 
-    #[cfg(feature = "next")]
-    async fn raised(
-        &self,
-        _: CallingNode,
-        _: proto::RaisedRequest,
-    ) -> Result<proto::RaisedReply, CallRefusal> {
-        Ok(proto::RaisedReply {
-            version: Some(proto::RaisedRequest::SINCE),
-        })
-    }
-
     async fn store(
         &self,
         _: CallingNode,

@@ -1,0 +1,208 @@
+//! How formats 1 and 2 keep a [`RuledSetting`]: as grants of a tier to **reserved ids**.
+//!
+//! Nobody has the key of such an id, so a release that does not know it keeps the grant and changes
+//! no answer by it. Rulings are never rewritten, so every release reads these. They are written
+//! only while version 3 is not active. `docs/formats.md` has the ids, and no other module knows
+//! them.
+
+use super::{AuthorityRuling, PrefixAppointment, RuledSetting, TimedRuling};
+use crate::zones::{AckPolicy, Durability};
+use model::lens::{Lens, LensVersion, Rule};
+use model::record::SourceClass;
+use model::{AgentId, Stamp, SubjectPrefix};
+use std::collections::BTreeSet;
+
+const LENSES: &[u8] = b"stemedb lens setting";
+const POLICY: &[u8] = b"stemedb write policy";
+const APPOINTMENT: &[u8] = b"stemedb@";
+/// Lens version 5 is in force while this id has a grant.
+const VERSION_5: AgentId = AgentId(*b"stemedb lens settingv\x05\0\0\0\0\0\0\0\0\0\0");
+/// The rules of default lenses, numbered from 1.
+const RULES: [Rule; 7] = [
+    Rule::Recency,
+    Rule::Confidence,
+    Rule::Consensus,
+    Rule::VoteAwareConsensus,
+    Rule::Authority,
+    Rule::TrustAwareAuthority,
+    Rule::Evidence,
+];
+/// Each durability with its number in the id, and the tier of its grant.
+const DURABILITIES: [(Durability, u8, SourceClass); 4] = [
+    (Durability::Nodes, 0, SourceClass::Anecdotal),
+    (Durability::Zones, 1, SourceClass::Anecdotal),
+    (Durability::Local, 2, SourceClass::Anecdotal),
+    (Durability::PreferZones, 1, SourceClass::Community),
+];
+/// In the id of a piece of an appointment: where its number stands, and how much text follows.
+const NUMBER_AT: usize = 16;
+const PIECE_BYTES: usize = 15;
+
+/// Whether an id stands for a setting, and not for an agent.
+pub(super) fn is_reserved(id: &AgentId) -> bool {
+    [LENSES, POLICY, APPOINTMENT]
+        .iter()
+        .any(|beginning| id.0.starts_with(beginning))
+}
+
+/// The one ruling that stands for [`RuledSetting::founded`]: only a founding can rule at time zero.
+pub(super) fn founded() -> TimedRuling {
+    TimedRuling {
+        at: Stamp::ZERO,
+        ruling: grant(VERSION_5),
+    }
+}
+
+/// The rulings for a change, if it has a spelling. `asked` makes an id new, so that a value can be
+/// chosen again after another one.
+pub(super) fn write(change: &RuledSetting, asked: Stamp) -> Option<Vec<AuthorityRuling>> {
+    let asked = asked.to_bits().to_be_bytes();
+    let ruling = match change {
+        RuledSetting::LensVersion(4) => AuthorityRuling::Revoke(VERSION_5),
+        RuledSetting::LensVersion(5) => grant(VERSION_5),
+        RuledSetting::LensVersion(_) => return None,
+        RuledSetting::DefaultLens(lens) => {
+            let (number, _) = (1..).zip(RULES).find(|(_, rule)| *rule == lens.rule)?;
+            grant(id(&[
+                LENSES,
+                &[b'd', number, lens.epoch_aware.into(), 0],
+                &asked,
+            ]))
+        }
+        RuledSetting::AckPolicy(policy) => {
+            let (_, number, tier) = DURABILITIES
+                .into_iter()
+                .find(|(it, ..)| *it == policy.durability)?;
+            let lag = policy.zone_lag_max_s.to_be_bytes();
+            AuthorityRuling::Grant(id(&[POLICY, &[number, policy.copies], &lag, &asked]), tier)
+        }
+        // Piece 0 is granted last, and is the only one that is ever revoked.
+        RuledSetting::AppointFor(begun) => {
+            return Some(pieces(begun).into_iter().rev().map(grant).collect());
+        }
+        RuledSetting::DismissFrom(ended) => AuthorityRuling::Revoke(*pieces(ended).first()?),
+    };
+    Some(vec![ruling])
+}
+
+/// Reads rulings in their order.
+#[derive(Debug, Default)]
+pub(super) struct GrantReader {
+    /// The pieces of appointments so far.
+    pieces: BTreeSet<AgentId>,
+}
+
+impl GrantReader {
+    /// The changes that the next ruling makes; none if it is one on an agent.
+    pub(super) fn read(&mut self, ruled: &TimedRuling) -> Vec<RuledSetting> {
+        if *ruled == founded() {
+            return RuledSetting::founded(LensVersion::V5).into();
+        }
+        Vec::from_iter(self.change(&ruled.ruling))
+    }
+
+    fn change(&mut self, ruling: &AuthorityRuling) -> Option<RuledSetting> {
+        if let AuthorityRuling::Revoke(id) = *ruling {
+            let version = (id == VERSION_5).then_some(RuledSetting::LensVersion(4));
+            return version.or_else(|| self.appointment(id).map(RuledSetting::DismissFrom));
+        }
+        let AuthorityRuling::Grant(id, tier) = *ruling else {
+            return None;
+        };
+        match id.0.split_at(LENSES.len()) {
+            _ if *ruling == grant(VERSION_5) => Some(RuledSetting::LensVersion(5)),
+            (LENSES, &[b'd', number, epoch_aware, ..]) => Some(RuledSetting::DefaultLens(Lens {
+                rule: *RULES.get(usize::from(number.checked_sub(1)?))?,
+                epoch_aware: epoch_aware == 1,
+            })),
+            (POLICY, &[number, copies, high, low, ..]) => {
+                let (durability, ..) = DURABILITIES
+                    .into_iter()
+                    .find(|it| (it.1, it.2) == (number, tier))?;
+                let zone_lag_max_s = u16::from_be_bytes([high, low]);
+                Some(RuledSetting::AckPolicy(AckPolicy {
+                    durability,
+                    copies,
+                    zone_lag_max_s,
+                }))
+            }
+            _ => self.appointment(id).map(RuledSetting::AppointFor),
+        }
+    }
+
+    /// Notes a piece. Returns the appointment of which it is piece 0, if all its pieces are there.
+    fn appointment(&mut self, piece: AgentId) -> Option<PrefixAppointment> {
+        piece.0.strip_prefix(APPOINTMENT)?;
+        self.pieces.insert(piece);
+        let (name, [0, ..]) = piece.0.split_at(NUMBER_AT) else {
+            return None;
+        };
+        let ids = self.pieces.range(piece..).copied();
+        let ids: Vec<_> = ids.take_while(|id| id.0.starts_with(name)).collect();
+        let text: Vec<_> = ids
+            .iter()
+            .flat_map(|id| id.0.into_iter().skip(NUMBER_AT + 1))
+            .collect();
+        let (agent, prefix) = text.split_first_chunk()?;
+        let prefix = str::from_utf8(prefix).ok()?.trim_end_matches('\0');
+        let read = PrefixAppointment {
+            agent: AgentId(*agent),
+            prefix: SubjectPrefix::parse(prefix)?,
+        };
+        (pieces(&read) == ids).then_some(read)
+    }
+}
+
+fn pieces(appointment: &PrefixAppointment) -> Vec<AgentId> {
+    let text = [&appointment.agent.0, appointment.prefix.as_str().as_bytes()].concat();
+    let hash = blake3::hash(&text);
+    let (name, _) = hash.as_bytes().split_at(NUMBER_AT - APPOINTMENT.len());
+    let numbered = (0..=u8::MAX).zip(text.chunks(PIECE_BYTES));
+    numbered
+        .map(|(number, piece)| id(&[APPOINTMENT, name, &[number], piece]))
+        .collect()
+}
+
+/// These parts, filled up with zeros.
+fn id(parts: &[&[u8]]) -> AgentId {
+    let mut bytes = parts.iter().copied().flatten();
+    AgentId(std::array::from_fn(|_| bytes.next().copied().unwrap_or(0)))
+}
+
+fn grant(id: AgentId) -> AuthorityRuling {
+    AuthorityRuling::Grant(id, SourceClass::Anecdotal)
+}
+
+#[test]
+fn the_reserved_ids_are_frozen() {
+    let lens = Lens::from_word("epoch_aware:evidence").unwrap();
+    let policy = AckPolicy {
+        durability: Durability::Local,
+        copies: 3,
+        zone_lag_max_s: 300,
+    };
+    let appointment = PrefixAppointment {
+        agent: AgentId([7; 32]),
+        prefix: SubjectPrefix::parse("a://").unwrap(),
+    };
+    let hash = blake3::hash(&[[7; 32].as_slice(), b"a://"].concat());
+    for (change, first) in [
+        (
+            RuledSetting::DefaultLens(lens),
+            id(&[b"stemedb lens settingd\x07\x01\0\0\0\0\0\0\0\x01\x02"]),
+        ),
+        (
+            RuledSetting::AckPolicy(policy),
+            id(&[b"stemedb write policy\x02\x03\x01\x2c\0\0\0\0\0\0\x01\x02"]),
+        ),
+        (
+            RuledSetting::AppointFor(appointment),
+            id(&[b"stemedb@", &hash.as_bytes()[..8], b"\x02\x07\x07a://"]),
+        ),
+    ] {
+        assert_eq!(
+            write(&change, Stamp::from_bits(0x102)).unwrap()[0],
+            grant(first)
+        );
+    }
+}

@@ -1,0 +1,320 @@
+//! The settings that have a history: lenses, the write policy, and curators of prefixes.
+//!
+//! Each change is a ruling. So it has a time after the last mark, and a place in backups.
+
+use super::{AuthorityRuling, FormatVersion, TYPED_SINCE, TimedRuling, forms, legacy};
+use crate::zones::{AckPolicy, Durability};
+use model::lens::{Lens, LensSettings, LensVersion};
+use model::{AgentId, Stamp, SubjectPrefix};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::mem::discriminant;
+
+/// A change of a setting. Variants are added at the end, each with a new format version.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RuledSetting {
+    /// Puts a [version of the lenses](LensVersion::number) in force. It is a number so that a later
+    /// one needs no new format.
+    LensVersion(u32),
+    /// Chooses the lens of queries that name none.
+    DefaultLens(#[serde(with = "forms::lens")] Lens),
+    /// Chooses when writes are acknowledged.
+    AckPolicy(AckPolicy),
+    /// Makes an agent the curator of a prefix.
+    AppointFor(PrefixAppointment),
+    /// Takes that back.
+    DismissFrom(PrefixAppointment),
+}
+
+/// An agent as the curator of the subjects under one prefix.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct PrefixAppointment {
+    /// The agent.
+    #[serde(with = "forms::agent")]
+    pub agent: AgentId,
+    /// The prefix, never that of all subjects.
+    #[serde(with = "forms::prefix")]
+    pub prefix: SubjectPrefix,
+}
+
+/// The settings that result from rulings.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChosenSettings {
+    /// The lenses. Under version 4 the default is chosen, and does not count yet.
+    pub lenses: LensSettings,
+    /// The write policy: with [`Durability::PreferZones`] if operators chose no durability.
+    pub ack_policy: AckPolicy,
+    /// The curators of prefixes.
+    pub appointments: BTreeSet<PrefixAppointment>,
+}
+
+impl RuledSetting {
+    /// The changes among these rulings, of every format version, each with its time.
+    pub fn history(rulings: &[TimedRuling]) -> impl Iterator<Item = (Stamp, Self)> {
+        let mut reader = legacy::GrantReader::default();
+        rulings.iter().flat_map(move |ruled| {
+            let changes = if let AuthorityRuling::Set(setting) = &ruled.ruling {
+                vec![setting.clone()]
+            } else {
+                reader.read(ruled)
+            };
+            changes.into_iter().map(|change| (ruled.at, change))
+        })
+    }
+
+    /// The rulings that make this change under a format version, in the order in which they are to
+    /// be decided. `None` if that version cannot hold it.
+    pub fn rulings(self, active: FormatVersion, asked: Stamp) -> Option<Vec<AuthorityRuling>> {
+        match active >= TYPED_SINCE {
+            true => Some(vec![AuthorityRuling::Set(self)]),
+            false => legacy::write(&self, asked),
+        }
+    }
+
+    /// What a new cluster begins with.
+    pub(super) fn founded(lenses: LensVersion) -> [Self; 3] {
+        [
+            Self::LensVersion(lenses.number()),
+            Self::DefaultLens(LensSettings::FOUNDED.default_lens),
+            Self::AckPolicy(AckPolicy {
+                durability: Durability::PreferZones,
+                ..AckPolicy::FOUNDED
+            }),
+        ]
+    }
+}
+
+impl TimedRuling {
+    /// The first rulings of a new cluster whose founders all have lens version 5 or later. From
+    /// [`TYPED_SINCE`] on they make that version the active one.
+    pub fn founded(format: FormatVersion) -> Vec<Self> {
+        if format < TYPED_SINCE {
+            return vec![legacy::founded()];
+        }
+        let rulings = RuledSetting::founded(LensVersion::V6).map(AuthorityRuling::Set);
+        let times = (0..).map(Stamp::from_bits);
+        times
+            .zip(rulings)
+            .map(|(at, ruling)| Self { at, ruling })
+            .collect()
+    }
+
+    /// The next ruling of a cluster that begins with access keys: its operator knows the agents
+    /// before there are claims, so tiers are closed.
+    pub fn founded_with_keys() -> Self {
+        Self {
+            at: Stamp::end_of_ms(0),
+            ruling: AuthorityRuling::OpenTiers(false),
+        }
+    }
+}
+
+impl ChosenSettings {
+    /// The settings after these rulings. Cost: one pass.
+    pub fn after(rulings: &[TimedRuling]) -> Self {
+        let mut chosen = Self {
+            lenses: LensSettings::INHERITED,
+            ack_policy: AckPolicy::INHERITED,
+            appointments: BTreeSet::new(),
+        };
+        for (_, change) in RuledSetting::history(rulings) {
+            match change {
+                RuledSetting::LensVersion(number) => chosen.lenses.version = lens_version(number),
+                RuledSetting::DefaultLens(lens) => chosen.lenses.default_lens = lens,
+                RuledSetting::AckPolicy(policy) => chosen.ack_policy = policy,
+                RuledSetting::AppointFor(begun) => drop(chosen.appointments.insert(begun)),
+                RuledSetting::DismissFrom(ended) => drop(chosen.appointments.remove(&ended)),
+            }
+        }
+        chosen
+    }
+}
+
+/// Whether a change would add nothing to these rulings. It compares changes and not their results,
+/// so that releases with different lens versions decide alike.
+pub(super) fn is_repeated(change: &RuledSetting, rulings: &[TimedRuling]) -> bool {
+    let is_appointed = |one| ChosenSettings::after(rulings).appointments.contains(one);
+    match change {
+        RuledSetting::AppointFor(begun) => is_appointed(begun),
+        RuledSetting::DismissFrom(ended) => !is_appointed(ended),
+        RuledSetting::LensVersion(_)
+        | RuledSetting::DefaultLens(_)
+        | RuledSetting::AckPolicy(_) => {
+            let changes = RuledSetting::history(rulings).map(|(_, earlier)| earlier);
+            let last = changes
+                .filter(|earlier| discriminant(earlier) == discriminant(change))
+                .last();
+            last.as_ref() == Some(change)
+        }
+    }
+}
+
+/// The nearest version that this release has.
+fn lens_version(number: u32) -> LensVersion {
+    match number {
+        ..=4 => LensVersion::V4,
+        5 => LensVersion::V5,
+        6.. => LensVersion::V6,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::control::authorities::{AuthorityLog, standing};
+    use crate::control::fixture::founded;
+    use crate::control::{
+        CommandOutcome, CommandRefusal, ControlCommand, ControlState, ENTRIES_SINCE,
+    };
+    use proptest::prelude::*;
+
+    const AGENT: AgentId = AgentId([7; 32]);
+
+    fn appointment(prefix: &str) -> PrefixAppointment {
+        PrefixAppointment {
+            agent: AGENT,
+            prefix: SubjectPrefix::parse(prefix).unwrap(),
+        }
+    }
+
+    fn choose(word: &str) -> RuledSetting {
+        RuledSetting::DefaultLens(Lens::from_word(word).unwrap())
+    }
+
+    fn decide(log: &mut AuthorityLog, change: &RuledSetting, active: FormatVersion, ms: u64) {
+        let asked = Stamp::new(ms, 0).unwrap();
+        for ruling in change.clone().rulings(active, asked).unwrap() {
+            log.rule(ruling, asked).unwrap();
+        }
+    }
+
+    fn change() -> impl Strategy<Value = RuledSetting> {
+        use Durability::{Local, Nodes, PreferZones, Zones};
+        use prop::sample::select;
+        let lenses: Vec<_> = Lens::all()
+            .filter(|lens| lens.rule.picks_winner())
+            .collect();
+        let appointments = || select(vec![appointment("hr://a"), appointment(&"é".repeat(512))]);
+        let policy = (
+            select(vec![Nodes, Zones, Local, PreferZones]),
+            any::<u8>(),
+            any::<u16>(),
+        );
+        prop_oneof![
+            (4..=5_u32).prop_map(RuledSetting::LensVersion),
+            select(lenses).prop_map(RuledSetting::DefaultLens),
+            policy.prop_map(|(durability, copies, zone_lag_max_s)| {
+                RuledSetting::AckPolicy(AckPolicy {
+                    durability,
+                    copies,
+                    zone_lag_max_s,
+                })
+            }),
+            appointments().prop_map(RuledSetting::AppointFor),
+            appointments().prop_map(RuledSetting::DismissFrom),
+        ]
+    }
+
+    proptest! {
+        #[test]
+        fn changes_mean_the_same_whenever_version_3_is_activated(
+            changes in prop::collection::vec(change(), 1..16),
+            activated_ms in 1..18_u64,
+        ) {
+            let mut typed = AuthorityLog::default();
+            let mut upgraded = AuthorityLog::default();
+            for (ms, change) in (1..).zip(&changes) {
+                let active = if ms < activated_ms { ENTRIES_SINCE } else { TYPED_SINCE };
+                decide(&mut typed, change, TYPED_SINCE, ms);
+                decide(&mut upgraded, change, active, ms);
+                let [one, other] = [&typed, &upgraded].map(|log| log.until(Stamp::MAX));
+                prop_assert_eq!(ChosenSettings::after(one), ChosenSettings::after(other));
+                prop_assert_eq!(standing(one), standing(other));
+                prop_assert!(is_repeated(change, one));
+            }
+            let rulings = upgraded.until(Stamp::MAX);
+            let read = TimedRuling::decode_all(&TimedRuling::encode_all(rulings));
+            prop_assert_eq!(read.unwrap(), rulings);
+        }
+    }
+
+    #[test]
+    fn a_default_lens_and_a_prefix_count_only_after_lens_version_4() {
+        let mut log = AuthorityLog::default();
+        let changes = [
+            (choose("recency"), (4, "authority", false)),
+            (
+                RuledSetting::AppointFor(appointment("a://")),
+                (4, "authority", false),
+            ),
+            (RuledSetting::LensVersion(5), (5, "recency", true)),
+            (RuledSetting::LensVersion(4), (4, "authority", false)),
+            (RuledSetting::LensVersion(5), (5, "recency", true)),
+            (
+                RuledSetting::DismissFrom(appointment("a://")),
+                (5, "recency", false),
+            ),
+        ];
+        for (ms, (change, _)) in (1..).zip(&changes) {
+            decide(&mut log, change, ENTRIES_SINCE, ms);
+        }
+        for (ms, (_, expected)) in (1..).zip(changes) {
+            let standing = standing(log.until(Stamp::end_of_ms(ms)));
+            let lenses = standing.lenses;
+            let curates = standing.on(&["a://x"]).curators.contains(&AGENT);
+            assert_eq!(
+                (
+                    lenses.version.number(),
+                    lenses.default_lens.as_str(),
+                    curates
+                ),
+                expected
+            );
+            assert!(standing.on(&["b://x"]).curators.is_empty());
+        }
+    }
+
+    #[test]
+    fn each_format_takes_only_its_own_spelling() {
+        let mut state = founded("a", 1);
+        let rule = |state: &mut ControlState, format| {
+            let asked = Stamp::from_bits(9);
+            let ruling = choose("recency").rulings(format, asked).unwrap().remove(0);
+            state.apply(&ControlCommand::Rule { ruling, asked })
+        };
+        let refused = CommandOutcome::Refused;
+        state.apply(&ControlCommand::Activate(ENTRIES_SINCE));
+        assert_eq!(
+            rule(&mut state, TYPED_SINCE),
+            refused(CommandRefusal::Early(TYPED_SINCE))
+        );
+        state.apply(&ControlCommand::Activate(TYPED_SINCE));
+        assert_eq!(
+            rule(&mut state, ENTRIES_SINCE),
+            refused(CommandRefusal::Overtaken)
+        );
+        assert_eq!(rule(&mut state, TYPED_SINCE), CommandOutcome::Changed);
+        assert_eq!(rule(&mut state, TYPED_SINCE), CommandOutcome::Unchanged);
+        assert_eq!(ControlState::decode(&state.encode()), Ok(state));
+    }
+
+    #[test]
+    fn the_bytes_of_settings_are_frozen() {
+        assert_eq!(
+            TimedRuling::encode_all(&TimedRuling::founded(TYPED_SINCE)),
+            b"\x01\x03\0\x0a\0\x06\x01\x0a\x01\x08evidence\x02\x0a\x02\x03\x02\x0a"
+        );
+        let dismissal = crate::wire::encode(1, &RuledSetting::DismissFrom(appointment("a")));
+        assert_eq!(dismissal, [&[1, 4][..], &AGENT.0, b"\x01a"].concat());
+    }
+
+    #[test]
+    fn long_prefixes_fill_the_list_of_rulings_sooner() {
+        let mut log = AuthorityLog::default();
+        let refusal = (0..400).find_map(|number| {
+            let change = RuledSetting::AppointFor(appointment(&format!("{number:01024}")));
+            log.rule(AuthorityRuling::Set(change), Stamp::ZERO).err()
+        });
+        assert_eq!(refusal, Some(CommandRefusal::Rulings));
+    }
+}
