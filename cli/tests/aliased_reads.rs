@@ -8,7 +8,7 @@ use api_types::json::envelope_json;
 use model::lens::{Cardinality, PredicatePolicy};
 use model::record::{
     Authors, Brief, GoldStandard, Object, OpaqueKind, Predicate, PredicateAlias,
-    PredicateDefinition, Retraction, Subject, Text, Validity,
+    PredicateDefinition, Retraction, RetractionScope, Subject, Text, Validity,
 };
 use model::{AgentId, Record, RecordBody, Stamp, Timestamp, acceptance};
 use serde_json::{Value, json};
@@ -145,7 +145,7 @@ pub(crate) fn retraction(target: &Record) -> Record {
             authors,
             timestamp,
             target: target.id(),
-            subject: None,
+            scope: RetractionScope::Global,
             reason: Brief::new("").unwrap(),
         }))
     })

@@ -81,7 +81,7 @@ pub(crate) fn taken_back(target: &Record) -> Record {
             authors,
             timestamp,
             target: target.id(),
-            subject: target.envelope().body().subjects()[0].cloned(),
+            scope: target.envelope().body().subjects()[0].cloned().into(),
             reason: Brief::new("").unwrap(),
         }))
     })

@@ -4,7 +4,9 @@ use crate::access::{NODES, make_key, operator};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, TestRng, client, get, key, post, program};
 use api_types::json::{envelope_json, parse_envelope};
-use model::record::{Authors, Brief, LearnedPart, LearnedRun, OpaqueKind, Retraction};
+use model::record::{
+    Authors, Brief, LearnedPart, LearnedRun, OpaqueKind, Retraction, RetractionScope,
+};
 use model::{AgentId, Record, RecordBody, RecordId, Stamp, Timestamp, acceptance};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -183,7 +185,7 @@ fn a_run_counts_for_its_prefix_until_a_curator_takes_it_back() {
         authors: Authors::new(vec![agent(1)]).unwrap(),
         timestamp: Timestamp::EPOCH,
         target: RecordId::from_hex(run.as_str().unwrap()).unwrap(),
-        subject: None,
+        scope: RetractionScope::Global,
         reason: Brief::new("").unwrap(),
     };
     node.send(&acceptance::sign(retraction.into(), &[key(1)]).unwrap());

@@ -5,7 +5,7 @@ use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post};
 use api_types::json::envelope_json;
 use ed25519_dalek::SigningKey;
-use model::record::{Authors, Brief, Retraction, Subject};
+use model::record::{Authors, Brief, Retraction, RetractionScope, Subject};
 use model::{AgentId, Timestamp, acceptance};
 use serde_json::Value;
 
@@ -113,7 +113,7 @@ fn retractions_by_strangers_change_no_answer_however_many_they_are() {
             authors: Authors::new(vec![AgentId(signer.verifying_key().to_bytes())]).unwrap(),
             timestamp: Timestamp::from_ms(number).unwrap(),
             target: target.id(),
-            subject: Some(Subject::new("a").unwrap()),
+            scope: RetractionScope::Subject(Subject::new("a").unwrap()),
             reason: Brief::new("").unwrap(),
         };
         let signed = acceptance::sign(body.into(), std::slice::from_ref(signer)).unwrap();

@@ -86,7 +86,7 @@ impl SharedNode {
             authors: Authors::new(vec![agent.agent_id()]).unwrap(),
             timestamp: Timestamp::EPOCH,
             target: RecordId::from_hex(target).unwrap(),
-            subject: subject.map(|subject| Subject::new(subject).unwrap()),
+            scope: subject.map(|subject| Subject::new(subject).unwrap()).into(),
             reason: Brief::new("").unwrap(),
         };
         let record = acceptance::sign(retraction.into(), &[agent.secret]).unwrap();

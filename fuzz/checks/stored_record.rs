@@ -83,8 +83,7 @@ fn broken_rule(envelope: &Envelope) -> Option<InputRefusal> {
         RecordBody::Alias(alias) => broken_in_alias(alias),
         RecordBody::Retraction(retraction) => {
             let subject = retraction
-                .subject
-                .as_ref()
+                .subject()
                 .and_then(|subject| Subject::new(subject.as_str()).err());
             subject.or(Brief::new(retraction.reason.as_str()).err())
         }

@@ -6,6 +6,7 @@
 //! | what | spelling |
 //! |---|---|
 //! | a bound of validity up to 1970-01-01 | its **day code**: the days since 0000-01-01 |
+//! | a quarantine | a retraction whose reason begins with `quarantine: ` |
 //!
 //! Day codes take the place of the first twelve minutes of 1970. Decoding keeps the order, so a
 //! node that compares the numbers gives the same answers as one that compares the times.
@@ -19,6 +20,7 @@ pub const TYPED_SINCE: u16 = 3;
 pub const AFTER_DAY_CODES: ValidTime = ValidTime(-ValidTime::MIN.0 / DAY_MS + 1);
 
 const DAY_MS: i64 = 86_400_000;
+const QUARANTINE: &str = "quarantine: ";
 
 /// The moment that a number stands for: a day code, or else milliseconds.
 pub fn decode_time(number: ValidTime) -> ValidTime {
@@ -36,6 +38,16 @@ pub fn encode_time(time: ValidTime) -> Option<Timestamp> {
         false => time.0,
     };
     Timestamp::from_ms(number.cast_unsigned())
+}
+
+/// Why a claim is quarantined, if the reason of a plain retraction says that it is.
+pub(crate) fn decode_quarantine(reason: &str) -> Option<&str> {
+    reason.strip_prefix(QUARANTINE)
+}
+
+/// The inverse of [`decode_quarantine`].
+pub(crate) fn encode_quarantine(why: &str) -> String {
+    format!("{QUARANTINE}{why}")
 }
 
 #[test]

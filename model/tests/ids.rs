@@ -263,7 +263,7 @@ fn retraction() -> impl Strategy<Value = Retraction> {
         any::<[u8; 32]>(),
     )
         .prop_map(|(subject, reason, target)| Retraction {
-            subject: subject.map(|subject| Subject::new(subject).unwrap()),
+            scope: subject.map(|subject| Subject::new(subject).unwrap()).into(),
             reason: Brief::new(reason).unwrap(),
             target: RecordId(target),
             ..bodies::retraction(&[key(1), key(2)], None)
@@ -336,7 +336,7 @@ fn retraction_json(retraction: &Retraction) -> Value {
     let own =
         json!({ "target": retraction.target.to_string(), "reason": retraction.reason.as_str() });
     let mut json = with_common("retraction", &retraction.authors, retraction.timestamp, own);
-    if let Some(subject) = &retraction.subject {
+    if let Some(subject) = retraction.subject() {
         json["subject"] = json!(subject.as_str());
     }
     json

@@ -4,7 +4,8 @@
 use api_types::json::envelope_json;
 use ed25519_dalek::SigningKey;
 use model::record::{
-    Alias, Authors, Brief, Content, Retraction, Source, SourceClass, Subject, SubjectPair,
+    Alias, Authors, Brief, Content, Retraction, RetractionScope, Source, SourceClass, Subject,
+    SubjectPair,
 };
 use model::{AgentId, Record, RecordBody, RecordId, Timestamp, acceptance};
 use serde_json::Value;
@@ -503,7 +504,7 @@ fn withdrawn() -> (Record, Record, Record) {
         authors,
         timestamp,
         target,
-        subject: None,
+        scope: RetractionScope::Global,
         reason,
     };
     (

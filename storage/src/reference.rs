@@ -13,7 +13,7 @@
 
 use crate::log::ArchiveKind;
 use crate::stored::StoredRecord;
-use model::record::{KnownKind, OpaqueTopic, Predicate, Retraction, Subject};
+use model::record::{KnownKind, OpaqueTopic, Predicate, Subject};
 use model::{AgentId, Home, RecordId};
 
 /// What can be referred to, in 32 bytes. Two things of one anchor would be a collision of BLAKE3,
@@ -189,7 +189,7 @@ impl StoredRecord {
         let retraction = || {
             let retraction = &self.retraction()?.body;
             let mut references = one(retraction.target.0, ReferenceKind::Retraction);
-            if Retraction::quarantined(retraction.reason.as_str()).is_some() {
+            if retraction.is_quarantine() {
                 let all = ReferenceAnchor::QUARANTINE.0;
                 references.extend(one(all, ReferenceKind::Quarantine));
             }

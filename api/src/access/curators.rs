@@ -162,7 +162,7 @@ impl GuardedDatabase<'_> {
             RecordBody::Retraction(retraction) => {
                 let mut target = self.body_of(retraction.target).await?;
                 if let RecordBody::Retraction(undone) = &target
-                    && undone.subject.is_none()
+                    && undone.subject().is_none()
                     && is_own(&target)
                 {
                     let first = undone.target;

@@ -179,7 +179,7 @@ impl FeedPlan {
             RecordBody::Assertion(claim) => ([Some(&claim.subject), None], Some(&claim.predicate)),
             RecordBody::GoldStandard(gold) => ([Some(&gold.subject), None], Some(&gold.predicate)),
             RecordBody::Vote(vote) => ([Some(&vote.subject), None], None),
-            RecordBody::Retraction(retraction) => ([retraction.subject.as_ref(), None], None),
+            RecordBody::Retraction(retraction) => ([retraction.subject(), None], None),
             RecordBody::Alias(alias) => ([Some(alias.pair.from()), Some(alias.pair.to())], None),
             RecordBody::Source(_)
             | RecordBody::Epoch(_)

@@ -57,7 +57,7 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
             let traced = app
                 .database()
                 .ok()?
-                .trace(retraction.target, retraction.subject.clone())
+                .trace(retraction.target, retraction.subject().cloned())
                 .await;
             match traced {
                 Err(error) => unknown_target(&error),
@@ -163,13 +163,13 @@ fn of_retraction(
         let was_retracted = others.iter().any(|other| {
             let is_final = matches!(
                 other.record.envelope.body(),
-                RecordBody::Retraction(it) if !sets_aside(it)
+                RecordBody::Retraction(it) if !it.is_quarantine()
             );
             is_final && other.counts && other.record.received_at < ours.record.received_at
         });
         let explanation = if was_retracted {
             "Its target was already retracted."
-        } else if sets_aside(retraction) && !is_by_author {
+        } else if retraction.is_quarantine() && !is_by_author {
             "It quarantines its target until a curator releases it."
         } else {
             "It retracts its target."
@@ -178,7 +178,7 @@ fn of_retraction(
     }
     let [subject, _] = target.subjects();
     let subject = subject.filter(|_| target.home() != Home::GLOBAL);
-    if retraction.subject.as_ref() != subject {
+    if retraction.subject() != subject {
         return Some(WriteEffect::none(match subject {
             Some(subject) => format!("its subject differs from its target's, which is {subject}"),
             None => "its subject differs from its target's, which has none".to_owned(),
@@ -199,10 +199,6 @@ fn of_retraction(
             None => WriteEffect::none("you are neither its author nor a curator"),
         },
     )
-}
-
-fn sets_aside(retraction: &Retraction) -> bool {
-    Retraction::quarantined(retraction.reason.as_str()).is_some()
 }
 
 #[expect(

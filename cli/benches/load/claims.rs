@@ -6,8 +6,8 @@ use commands::cluster::bench::{hex_noise, text_claim};
 use ed25519_dalek::SigningKey;
 use model::canonical::{canonical_bytes, signing_message};
 use model::record::{
-    Assertion, Authors, Brief, Confidence, Content, Meta, Retraction, Source, SourceClass, Subject,
-    Vector, Weight,
+    Assertion, Authors, Brief, Confidence, Content, Meta, Retraction, RetractionScope, Source,
+    SourceClass, Subject, Vector, Weight,
 };
 use model::{AgentId, RecordBody, RecordId, Signature, Timestamp, Vote, acceptance};
 use serde::Deserialize;
@@ -171,7 +171,7 @@ pub fn retractions(
             authors: Authors::new(vec![AgentId(key.verifying_key().to_bytes())]).unwrap(),
             timestamp: Timestamp::from_ms(MADE_MS + number).unwrap(),
             target: of.id(),
-            subject: Some(Subject::new(question.subject.as_str()).unwrap()),
+            scope: RetractionScope::Subject(Subject::new(question.subject.as_str()).unwrap()),
             reason: Brief::new("").unwrap(),
         };
         signed(&key, retraction.into())

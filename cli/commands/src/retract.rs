@@ -69,7 +69,7 @@ impl RetractCommand {
                 authors,
                 timestamp,
                 target,
-                subject,
+                scope: subject.into(),
                 reason: Brief::new(composed(&self.reason))?,
             }
             .into())

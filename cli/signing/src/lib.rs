@@ -14,7 +14,7 @@ pub mod own_claims;
 pub mod schemes;
 
 use crate::key_folder::NamedKey;
-use model::record::{Authors, Brief, Retraction, Subject};
+use model::record::{Authors, Brief, Retraction, RetractionScope, Subject};
 use model::{AgentId, InputRefusal, RecordBody, RecordId, RefusalCode, Timestamp, acceptance};
 use terminal::failure::CommandFailure;
 
@@ -57,7 +57,7 @@ pub fn signed_retraction(
             authors: sole_author(key.agent_id())?,
             timestamp,
             target,
-            subject: Some(Subject::new(subject)?),
+            scope: RetractionScope::Subject(Subject::new(subject)?),
             reason: reason?,
         })
     };

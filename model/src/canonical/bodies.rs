@@ -90,8 +90,11 @@ spelt! {
     Retraction or ArchivedRetraction: |body, object| {
         hex_array(body.authors.as_slice(), object.key("authors"));
         string("retraction", object.key("kind"));
+        if body.has_quarantine_scope() {
+            object.key("quarantine").extend_from_slice(b"true");
+        }
         string(body.reason.as_str(), object.key("reason"));
-        if let Some(subject) = body.subject.as_ref() {
+        if let Some(subject) = body.subject() {
             string(subject.as_str(), object.key("subject"));
         }
         hex_string(&body.target.0, object.key("target"));

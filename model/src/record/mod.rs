@@ -41,7 +41,7 @@ pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
 pub use outcome::{ArchivedOutcome, Outcome};
 pub use predicate_alias::PredicateAlias;
 pub use predicate_definition::{ObjectType, PredicateDefinition};
-pub use retraction::{ArchivedRetraction, Retraction};
+pub use retraction::{ArchivedRetraction, Retraction, RetractionScope};
 pub use source::{ArchivedSource, Source};
 pub use validity::Validity;
 pub use vote::{ArchivedVote, Vote};
@@ -111,9 +111,7 @@ impl RecordBody {
         match self {
             Self::Assertion(assertion) => Home::of(&assertion.subject),
             Self::Vote(vote) => Home::of(&vote.subject),
-            Self::Retraction(retraction) => {
-                retraction.subject.as_ref().map_or(Home::GLOBAL, Home::of)
-            }
+            Self::Retraction(retraction) => retraction.subject().map_or(Home::GLOBAL, Home::of),
             Self::Alias(_)
             | Self::Source(_)
             | Self::Epoch(_)
@@ -148,7 +146,7 @@ impl RecordBody {
             Self::GoldStandard(gold) => [Some(&gold.subject), None],
             Self::Vote(vote) => [Some(&vote.subject), None],
             Self::Alias(alias) => [Some(alias.pair.from()), Some(alias.pair.to())],
-            Self::Retraction(retraction) => [retraction.subject.as_ref(), None],
+            Self::Retraction(retraction) => [retraction.subject(), None],
             Self::Source(_) | Self::Epoch(_) | Self::Outcome(_) | Self::Opaque(_) => [None, None],
         }
     }
@@ -173,6 +171,9 @@ impl RecordBody {
         if let Self::Opaque(opaque) = self {
             return KnownKind::read(&opaque.canonical).map_or(1, |(kind, _)| kind.since);
         }
+        if matches!(self, Self::Retraction(retraction) if retraction.has_quarantine_scope()) {
+            return crate::legacy::TYPED_SINCE;
+        }
         self.assertion().map_or(1, |claim| claim.validity.since())
     }
 
@@ -184,6 +185,8 @@ impl RecordBody {
     pub fn for_format(mut self, version: u16) -> Result<Self, InputRefusal> {
         if let Self::Assertion(claim) = &mut self {
             claim.validity = claim.validity.for_format(version)?;
+        } else if let Self::Retraction(retraction) = &mut self {
+            retraction.spell_for(version)?;
         }
         Ok(self)
     }

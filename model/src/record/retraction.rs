@@ -1,7 +1,8 @@
-//! Retractions.
+//! Retractions, and quarantines.
 
-use super::field::{Authors, Brief, Subject};
+use super::field::{ArchivedSubject, Authors, Brief, Subject};
 use crate::id::RecordId;
+use crate::legacy::{self, TYPED_SINCE};
 use crate::refusal::InputRefusal;
 use crate::time::Timestamp;
 use rkyv::{Archive, Deserialize, Serialize};
@@ -20,28 +21,112 @@ pub struct Retraction {
     pub timestamp: Timestamp,
     /// The claim or the source.
     pub target: RecordId,
-    /// The subject of the target, unless the target is global.
-    pub subject: Option<Subject>,
-    /// Why. It begins with `quarantine: ` if a curator only sets the claim aside, to look at it.
+    /// Where the target lives, and whether it is only set aside.
+    pub scope: RetractionScope,
+    /// Why, as signed; [`Retraction::why`] is for people.
     pub reason: Brief,
 }
 
-/// What the reason of a retraction begins with that only sets a claim aside. It is a word in a text
-/// and no field, so earlier releases read such a retraction, and leave the claim out as well.
-const QUARANTINE: &str = "quarantine: ";
+/// What a retraction does to which kind of target. The first two variants have the archive of an
+/// `Option<Subject>`, which formats 1 and 2 store here.
+#[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
+#[rkyv(derive(Debug))]
+pub enum RetractionScope {
+    /// It takes back a record of the global home.
+    Global,
+    /// It takes back a record on this subject.
+    Subject(Subject),
+    /// It sets a claim on this subject aside, until a curator has looked at it.
+    Quarantine(Subject),
+}
+
+impl From<Option<Subject>> for RetractionScope {
+    fn from(subject: Option<Subject>) -> Self {
+        subject.map_or(Self::Global, Self::Subject)
+    }
+}
+
+macro_rules! readers {
+    ($($retraction:ident, $scope:ident, $subject:ident;)*) => {$(
+        impl $retraction {
+            /// The subject of the target, unless the target is global.
+            pub fn subject(&self) -> Option<&$subject> {
+                match &self.scope {
+                    $scope::Global => None,
+                    $scope::Subject(subject) | $scope::Quarantine(subject) => Some(subject),
+                }
+            }
+
+            /// Whether it only sets its target aside, in the spelling of any format.
+            pub fn is_quarantine(&self) -> bool {
+                self.has_quarantine_scope()
+                    || legacy::decode_quarantine(self.reason.as_str()).is_some()
+            }
+
+            /// The reason as its author gave it.
+            pub fn why(&self) -> &str {
+                let reason = self.reason.as_str();
+                match self.has_quarantine_scope() {
+                    true => reason,
+                    false => legacy::decode_quarantine(reason).unwrap_or(reason),
+                }
+            }
+
+            pub(crate) fn has_quarantine_scope(&self) -> bool {
+                matches!(self.scope, $scope::Quarantine(_))
+            }
+        }
+    )*};
+}
+
+readers! {
+    Retraction, RetractionScope, Subject;
+    ArchivedRetraction, ArchivedRetractionScope, ArchivedSubject;
+}
 
 impl Retraction {
-    /// The reason of a retraction that only sets a claim aside.
-    ///
-    /// # Errors
-    ///
-    /// [`crate::RefusalCode::TooLarge`] as for every reason.
-    pub fn quarantine(why: &str) -> Result<Brief, InputRefusal> {
-        Brief::new(format!("{QUARANTINE}{why}"))
+    /// Gives it a spelling that a format version has.
+    pub(super) fn spell_for(&mut self, version: u16) -> Result<(), InputRefusal> {
+        if version < TYPED_SINCE && self.has_quarantine_scope() {
+            self.reason = Brief::new(legacy::encode_quarantine(self.reason.as_str()))?;
+            self.scope = self.subject().cloned().into();
+        }
+        Ok(())
     }
+}
 
-    /// Why a claim was set aside, if this is the reason of a retraction that does no more.
-    pub fn quarantined(reason: &str) -> Option<&str> {
-        reason.strip_prefix(QUARANTINE)
+#[test]
+fn a_scope_has_the_archive_of_an_optional_subject() {
+    use rkyv::{rancor::Error, to_bytes};
+    for text in [None, Some("a"), Some("too long to be inline")] {
+        let subject = text.map(|text| Subject::new(text).unwrap());
+        let former = to_bytes::<Error>(&subject).unwrap();
+        assert_eq!(
+            *to_bytes::<Error>(&RetractionScope::from(subject)).unwrap(),
+            *former
+        );
+    }
+}
+
+#[test]
+fn a_quarantine_means_the_same_in_each_format() {
+    for (version, since, reason) in [
+        (2, 1, "quarantine: quarantine: odd"),
+        (3, 3, "quarantine: odd"),
+    ] {
+        let mut mark = Retraction {
+            authors: Authors::new(vec![crate::AgentId([1; 32])]).unwrap(),
+            timestamp: Timestamp::EPOCH,
+            target: RecordId([2; 32]),
+            scope: RetractionScope::Quarantine(Subject::new("a").unwrap()),
+            reason: Brief::new("quarantine: odd").unwrap(),
+        };
+        mark.spell_for(version).unwrap();
+        assert!(mark.is_quarantine());
+        assert_eq!(
+            (mark.reason.as_str(), mark.why()),
+            (reason, "quarantine: odd")
+        );
+        assert_eq!(super::RecordBody::from(mark).since(), since);
     }
 }

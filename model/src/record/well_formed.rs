@@ -53,8 +53,7 @@ well_formed! {
     ArchivedAlias: |body| is_subject(body.pair.from().as_str())
         && is_subject(body.pair.to().as_str())
         && body.pair.from() != body.pair.to();
-    ArchivedRetraction: |body| body.subject
-        .as_ref()
+    ArchivedRetraction: |body| body.subject()
         .is_none_or(|subject| is_subject(subject.as_str()))
         && body.reason.as_str().len() <= Brief::BYTES_MAX;
     ArchivedSource: |body| [&body.title, &body.url]

@@ -107,7 +107,7 @@ pub(crate) fn retraction(keys: &[SigningKey], subject: Option<&str>) -> Retracti
         authors: authors(keys),
         timestamp: Timestamp::from_ms(1_785_000_000_003).unwrap(),
         target: RecordId([0x55; 32]),
-        subject: subject.map(|subject| Subject::new(subject).unwrap()),
+        scope: subject.map(|subject| Subject::new(subject).unwrap()).into(),
         reason: Brief::new("superseded by\na later reading").unwrap(),
     }
 }

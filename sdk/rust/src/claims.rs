@@ -59,6 +59,18 @@ pub fn sign(body: impl Into<RecordBody>, key: &SigningKey) -> Result<Record, Inp
 }
 
 impl NodeClient {
+    /// The format version that is active in the node's cluster, for [`RecordBody::for_format`].
+    ///
+    /// # Errors
+    ///
+    /// [`ClientError`] if the node refuses or does not answer.
+    pub fn format_version(&self) -> Result<u16, ClientError> {
+        let health = self.get("/v1/health", &[])?.taken()?;
+        let active: Option<u16> =
+            understood(health.get("active_version").cloned().unwrap_or_default())?;
+        Ok(active.unwrap_or(1))
+    }
+
     /// Stores a signed record, and returns once it is durable. A claim's receipt tells its effect.
     ///
     /// # Errors

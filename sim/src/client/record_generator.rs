@@ -136,7 +136,7 @@ impl RecordGenerator {
                         authors,
                         timestamp,
                         target,
-                        subject,
+                        scope: subject.into(),
                         reason,
                     }
                     .into(),
@@ -188,7 +188,7 @@ impl RecordGenerator {
                         authors,
                         timestamp,
                         target,
-                        subject,
+                        scope: subject.into(),
                         reason,
                     }
                     .into(),

@@ -95,7 +95,7 @@ impl AReadWithATokenSeesItsWrites {
         };
         // A node takes the withdrawals of a source from its own copy of the global home.
         if let RecordBody::Retraction(withdrawal) = record.body()
-            && withdrawal.subject.is_none()
+            && withdrawal.subject().is_none()
         {
             let path = format!("/v1/trace/{}", withdrawal.target);
             return Some((get(path, token), vec![record.id()]));

@@ -66,8 +66,9 @@ pub(crate) struct StreamParameters {
 )]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AssertionEnvelope {
-    /// The version of the format; may be left out.
-    #[schema(required = false, minimum = 1, maximum = 1)]
+    /// 1, which may be left out. It is 2 exactly if a bound of validity from 0 to 719,528 means
+    /// milliseconds, not days since the year 0, and the other bound is not negative.
+    #[schema(required = false, minimum = 1, maximum = 2)]
     v: u8,
     /// `assertion`; may be left out where the path says it.
     #[schema(required = false, pattern = "^assertion$")]
@@ -202,6 +203,9 @@ pub(crate) struct RetractionEnvelope {
     /// The subject of the claim; left out where a source is withdrawn.
     #[schema(nullable = false, min_length = 1, max_length = 1024)]
     subject: Option<String>,
+    /// `true` if the claim is only set aside, else left out. It needs format version 3.
+    #[schema(nullable = false)]
+    quarantine: Option<bool>,
     /// Why, at most 1,024 bytes of UTF-8.
     #[schema(max_length = 1024)]
     reason: String,

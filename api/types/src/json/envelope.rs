@@ -13,8 +13,8 @@ use model::id::VisualHash;
 use model::record::{
     Authors, BODY_VERSION, Brief, Confidence, Content, Epoch, EpochSuccession, FiniteNumber,
     GoldStandard, Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateAlias,
-    PredicateDefinition, Retraction, Source, SourceClass, Subject, SubjectPair, Supersession, Text,
-    Validity, Vector, Weight,
+    PredicateDefinition, Retraction, RetractionScope, Source, SourceClass, Subject, SubjectPair,
+    Supersession, Text, Validity, Vector, Weight,
 };
 use model::{
     AgentId, Alias, Assertion, Envelope, InputRefusal, RecordBody, RecordId, RecordKind,
@@ -124,6 +124,7 @@ struct EnvelopeFields {
     weight: Option<Weight>,
     from: Option<Subject>,
     to: Option<Subject>,
+    quarantine: Option<bool>,
     reason: Option<Brief>,
     title: Option<Brief>,
     url: Option<Brief>,
@@ -191,6 +192,7 @@ impl EnvelopeFields {
             }),
             "from" => once(&mut self.from, path, || subject(reader, path)),
             "to" => once(&mut self.to, path, || subject(reader, path)),
+            "quarantine" => once(&mut self.quarantine, path, || reader.boolean(path)),
             "reason" => once(&mut self.reason, path, || brief(reader, path)),
             "title" => once(&mut self.title, path, || brief(reader, path)),
             "url" => once(&mut self.url, path, || brief(reader, path)),
@@ -250,11 +252,12 @@ impl EnvelopeFields {
             Alias, Assertion, Epoch, GoldStandard, Outcome, Predicate, PredicateAlias, Retraction,
             Source, Vote,
         };
-        let fields: [(&'static str, bool, &[RecordKind]); 29] = [
+        let fields: [(&'static str, bool, &[RecordKind]); 30] = [
             ("target", self.target.is_some(), &[Vote, Retraction]),
             ("weight", self.weight.is_some(), &[Vote]),
             ("from", self.from.is_some(), &[Alias, PredicateAlias]),
             ("to", self.to.is_some(), &[Alias, PredicateAlias]),
+            ("quarantine", self.quarantine.is_some(), &[Retraction]),
             ("reason", self.reason.is_some(), &[Retraction]),
             ("title", self.title.is_some(), &[Source]),
             ("url", self.url.is_some(), &[Source]),
@@ -371,7 +374,18 @@ impl EnvelopeFields {
             authors,
             timestamp: required(self.timestamp, "timestamp", TIME)?,
             target: required(self.target, "target", HEX_64)?,
-            subject: self.subject,
+            scope: match self.quarantine {
+                None => self.subject.into(),
+                Some(true) => RetractionScope::Quarantine(required(
+                    self.subject,
+                    "subject",
+                    "the subject of the claim",
+                )?),
+                Some(false) => {
+                    return Err(JsonPath::Field("quarantine")
+                        .refuse(RefusalCode::UnknownValue, "true, or left out"));
+                }
+            },
             reason: required(self.reason, "reason", "a string")?,
         })
     }

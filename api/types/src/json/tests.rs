@@ -403,3 +403,24 @@ fn a_predicate_alias_names_two_different_predicates() {
     assert_eq!(read("color", "color").unwrap_err().field, "to");
     assert_eq!(read(&"a".repeat(257), "color").unwrap_err().field, "from");
 }
+
+#[test]
+fn a_quarantine_has_one_spelling_and_names_its_subject() {
+    let id = "0a".repeat(32);
+    let text = |flag, subject| {
+        format!(
+            "{{\"authors\":[\"{id}\"],\"kind\":\"retraction\",\"quarantine\":{flag},\
+             \"reason\":\"odd\",{subject}\"target\":\"{id}\",\"timestamp\":1,\"v\":1,\
+             \"signatures\":[{{\"agent_id\":\"{id}\",\"signature\":\"{id}{id}\"}}]}}"
+        )
+    };
+    let subject = r#""subject":"a","#;
+    let read = |text: String| parse_envelope(text.as_bytes(), None).map_err(|refusal| refusal.code);
+    let mark = read(text(true, subject)).unwrap();
+    assert_eq!(envelope_json(&mark), text(true, subject).as_bytes());
+    assert_eq!(
+        read(text(false, subject)),
+        Err(model::RefusalCode::UnknownValue)
+    );
+    assert_eq!(read(text(true, "")), Err(model::RefusalCode::MissingField));
+}

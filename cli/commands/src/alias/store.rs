@@ -4,7 +4,8 @@ use crate::decide::no_curator;
 use api_types::answer::Receipt;
 use importer::bulk::send_all;
 use model::record::{
-    Brief, OpaqueKind as _, Predicate, PredicateAlias, Retraction, Subject, SubjectPair,
+    Brief, OpaqueKind as _, Predicate, PredicateAlias, Retraction, RetractionScope, Subject,
+    SubjectPair,
 };
 use model::{Alias, InputRefusal, RecordBody, RecordId, RecordKind, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -151,7 +152,7 @@ impl AliasWriter<'_> {
                 authors: sole_author(self.key.agent_id())?,
                 timestamp: self.time,
                 target: *target,
-                subject: None,
+                scope: RetractionScope::Global,
                 reason: Brief::new("the alias is taken back")?,
             };
             signed_line(retraction.into(), &self.key).map(|(_, line)| line)

@@ -12,7 +12,7 @@ use importer::report::RefusedLine;
 use importer::units::UnitConverter;
 use model::comparison::UNIT_META_KEY;
 use model::lens::ClaimValue;
-use model::record::{Brief, GoldStandard, Predicate, Retraction};
+use model::record::{Brief, GoldStandard, Predicate, Retraction, RetractionScope};
 use model::{InputRefusal, RecordBody, RecordId, RecordKind, RefusalCode};
 use serde_json::json;
 use signing::key_folder::NamedKey;
@@ -132,7 +132,7 @@ impl ImportGold {
                 authors: authors.clone(),
                 timestamp: time,
                 target,
-                subject: None,
+                scope: RetractionScope::Global,
                 reason: Brief::new("replaced by a newer table of gold standards")?,
             }))
         };
@@ -314,7 +314,7 @@ fn require_curator(
         authors: first.authors.clone(),
         timestamp: first.timestamp,
         target: id,
-        subject: None,
+        scope: RetractionScope::Global,
         reason,
     });
     let (_, envelope) = signed(0, retraction.map(RecordBody::from), key)?;

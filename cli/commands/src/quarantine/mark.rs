@@ -3,10 +3,10 @@
 use api_types::answer::Receipt;
 use api_types::json::submit_path;
 use host::text_input::composed;
-use model::record::{Brief, Retraction};
-use model::{InputRefusal, RecordId, RecordKind, Timestamp};
+use model::record::{Brief, Retraction, RetractionScope, Subject};
+use model::{RecordBody, RecordId, RecordKind, Timestamp};
 use signing::key_folder::NamedKey;
-use signing::signed_retraction;
+use signing::{refused, signed_line, sole_author};
 use std::time::Duration;
 use stemedb_client::retry::{self, Attempt, RetryPolicy};
 use stemedb_client::typed::understood;
@@ -28,6 +28,8 @@ const LOOKS: u32 = 3;
 pub(super) struct Curator<'a> {
     pub(super) client: &'a NodeClient,
     pub(super) key: &'a NamedKey,
+    /// The format version that is active there.
+    pub(super) format: u16,
 }
 
 /// What is said of a claim, or of a mark.
@@ -46,7 +48,7 @@ impl Curator<'_> {
     ///
     /// [`CommandFailure::Refused`] if that does not count, as the key is no curator's.
     pub(super) fn set_aside(&self, mark: &Mark<'_>) -> Result<(), CommandFailure> {
-        self.retract(mark, Retraction::quarantine(&composed(mark.why)))
+        self.retract(mark, RetractionScope::Quarantine)
     }
 
     /// Takes a claim back, or a mark.
@@ -55,16 +57,25 @@ impl Curator<'_> {
     ///
     /// As [`Curator::set_aside`].
     pub(super) fn take_back(&self, mark: &Mark<'_>) -> Result<(), CommandFailure> {
-        self.retract(mark, Brief::new(composed(mark.why)))
+        self.retract(mark, RetractionScope::Subject)
     }
 
     fn retract(
         &self,
         mark: &Mark<'_>,
-        reason: Result<Brief, InputRefusal>,
+        scope: fn(Subject) -> RetractionScope,
     ) -> Result<(), CommandFailure> {
-        let target = (mark.claim, mark.subject);
-        let (_, line) = signed_retraction(self.key, mark.timestamp, target, reason)?;
+        let sign = || {
+            let body = RecordBody::from(Retraction {
+                authors: sole_author(self.key.agent_id())?,
+                timestamp: mark.timestamp,
+                target: mark.claim,
+                scope: scope(Subject::new(mark.subject)?),
+                reason: Brief::new(composed(mark.why))?,
+            });
+            signed_line(body.for_format(self.format)?, self.key)
+        };
+        let (_, line) = sign().map_err(|refusal| refused(&refusal))?;
         for attempt in 0..LOOKS {
             let receipt: Receipt = understood(self.post(&line)?.taken()?)?;
             let counts = receipt.effect.map(|effect| effect.counts);

@@ -6,9 +6,9 @@ mod rules;
 mod watch;
 
 use api_types::answer::{Judgement, TraceShape};
+use api_types::json::parse_envelope;
 use mark::{Curator, Mark};
-use model::record::Retraction;
-use model::{RecordId, Timestamp};
+use model::{RecordBody, RecordId, Timestamp};
 use serde_json::{Value, json};
 use signing::key_folder::KeyFolder;
 use signing::options::{SigningOptions, record_id, subject_of};
@@ -118,10 +118,15 @@ impl ReviewedClaims {
         act: impl Fn(&ReviewedClaim<'_>) -> Result<(), CommandFailure>,
     ) -> Result<(), CommandFailure> {
         let (key, timestamp) = self.signing.key_and_time(keys, console.now)?;
+        let format = client.format_version()?;
         for id in &self.claims {
             let no_claim = || CommandFailure::Refused(format!("{id} is not a claim"));
             let claim = ReviewedClaim {
-                curator: Curator { client, key: &key },
+                curator: Curator {
+                    client,
+                    key: &key,
+                    format,
+                },
                 id: *id,
                 subject: subject_of(client, *id)?.ok_or_else(no_claim)?,
                 reason: &self.reason,
@@ -169,8 +174,9 @@ fn release(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
     let mut marks = Vec::new();
     let mut others = Vec::new();
     for Judgement { counts, record } in understood::<TraceShape>(trace)?.retractions {
-        let reason = record.envelope.get("reason").and_then(Value::as_str);
-        let is_mark = reason.and_then(Retraction::quarantined).is_some();
+        let is_mark = parse_envelope(record.envelope.to_string().as_bytes(), None).is_ok_and(
+            |signed| matches!(signed.body(), RecordBody::Retraction(it) if it.is_quarantine()),
+        );
         let by = RecordId::from_hex(&record.id);
         if counts {
             if is_mark { &mut marks } else { &mut others }.extend(by);

@@ -59,7 +59,12 @@ impl WatchCommand {
             timestamp: None,
         };
         let key = (!self.dry_run).then(|| signing.key(keys)).transpose()?;
-        let curator = key.as_ref().map(|key| Curator { client, key });
+        let format = client.format_version()?;
+        let curator = key.as_ref().map(|key| Curator {
+            client,
+            key,
+            format,
+        });
         let signer = key.as_ref().map(|key| key.agent_id().to_string());
         let month = console.now.ms().saturating_sub(DAYS_DEFAULT * DAY_MS);
         let since = self.since.map_or(month, Timestamp::ms);

@@ -203,7 +203,10 @@ fn said(record: &Value, console: &CommandConsole<'_>) -> String {
             format!("vote  {}  {weight} on {}", text("subject"), id("target"))
         }
         "retraction" => format!(
-            "retraction  {}  of {}: {}",
+            "{}  {}  of {}: {}",
+            record
+                .get("quarantine")
+                .map_or("retraction", |_| "quarantine"),
             text("subject"),
             id("target"),
             text("reason")

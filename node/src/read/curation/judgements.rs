@@ -50,7 +50,7 @@ pub(crate) fn under_their_targets<'r>(
 pub(crate) fn subject_of(record: &StoredRecord) -> Option<&str> {
     let claim = || Some(record.assertion()?.body.subject.as_str());
     let vote = || Some(record.vote()?.body.subject.as_str());
-    let retraction = || Some(record.retraction()?.body.subject.as_ref()?.as_str());
+    let retraction = || Some(record.retraction()?.body.subject()?.as_str());
     claim().or_else(vote).or_else(retraction)
 }
 

@@ -16,7 +16,7 @@ use model::lens::{
     AuthorStanding, ClaimRetraction, DECISION_META_KEY, KnownSource, LensContext, Millionths,
     SourceIdentity, StoredClaim, VoteCount, VotePoll,
 };
-use model::record::{Predicate, Retraction, SourceClass};
+use model::record::{Predicate, SourceClass};
 use model::{AgentId, Assertion, Home, Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -353,7 +353,7 @@ fn retracted(record: &StoredRecord) -> Option<ClaimRetraction> {
     let retraction = &record.retraction()?.body;
     Some(ClaimRetraction {
         target: RecordId::from(&retraction.target),
-        is_quarantine: Retraction::quarantined(retraction.reason.as_str()).is_some(),
+        is_quarantine: retraction.is_quarantine(),
         by: record.id(),
         signers: record.agents(),
     })

@@ -13,7 +13,6 @@ use model::lens::{
     ExclusionReason, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim, VotePoll,
 };
 use model::near::SimilarityQuery;
-use model::record::Retraction;
 use model::timeline::{QuestionTimeline, TimelinePeriod, TimelineTerms};
 use model::{RecordBody, RecordId};
 use proto::VoteForm;
@@ -191,8 +190,7 @@ fn retraction_reasons(
     let records = found.claims.iter().map(|held| &held.record);
     let said = records.filter(|record| by.contains(&record.id()));
     said.filter_map(|record| {
-        let reason = record.retraction()?.body.reason.as_str();
-        let reason = Retraction::quarantined(reason).unwrap_or(reason);
+        let reason = record.retraction()?.body.why();
         (!reason.is_empty()).then(|| (record.id(), reason.to_owned()))
     })
     .collect()

@@ -39,7 +39,7 @@ pub(crate) async fn trace(
     let standing = Arc::new(standing.on(&subjects(record.envelope.body())).into_owned());
     let Some(claim) = record.envelope.body().assertion().cloned() else {
         let judgements = match record.envelope.body() {
-            RecordBody::Retraction(retraction) if retraction.subject.is_some() => {
+            RecordBody::Retraction(retraction) if retraction.subject().is_some() => {
                 undoing(gatherer, id, retraction, &standing).await?
             }
             RecordBody::Assertion(_)
@@ -120,7 +120,7 @@ async fn undoing(
     retraction: &Retraction,
     standing: &AuthorStanding,
 ) -> Result<Vec<JudgingRecord>, RecordError> {
-    let target = match find_record(gatherer, retraction.target, retraction.subject.clone()).await {
+    let target = match find_record(gatherer, retraction.target, retraction.subject().cloned()).await {
         Ok(target) => target,
         Err(RecordError::NotFound | RecordError::Erased) => return Ok(Vec::new()),
         Err(error @ RecordError::Read(_)) => return Err(error),

@@ -5,8 +5,8 @@ use curve25519_dalek::scalar::Scalar;
 use ed25519_dalek::SigningKey;
 use model::record::{
     Authors, Brief, Confidence, Content, Epoch, EpochSuccession, FiniteNumber, GoldStandard,
-    Lifecycle, Meta, Object, Outcome, Predicate, Retraction, Source, SourceClass, Subject,
-    SubjectPair, Supersession, Validity, Vector, Weight,
+    Lifecycle, Meta, Object, Outcome, Predicate, Retraction, RetractionScope, Source, SourceClass,
+    Subject, SubjectPair, Supersession, Validity, Vector, Weight,
 };
 use model::{
     AgentId, Alias, Assertion, Envelope, Question, Record, RecordBody, RecordId, Signature,
@@ -119,7 +119,7 @@ fn other(n: usize) -> Record {
                 authors,
                 timestamp,
                 target,
-                subject,
+                scope: subject.into(),
                 reason: brief("wrong"),
             }
             .into()
@@ -128,7 +128,7 @@ fn other(n: usize) -> Record {
             authors,
             timestamp,
             target: SOURCE,
-            subject: None,
+            scope: RetractionScope::Global,
             reason: brief(""),
         }
         .into(),

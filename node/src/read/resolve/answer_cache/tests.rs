@@ -211,7 +211,7 @@ pub(crate) fn record(
                     authors: authors(author),
                     timestamp,
                     target,
-                    subject,
+                    scope: subject.into(),
                     reason,
                 }
                 .into(),
@@ -228,7 +228,7 @@ pub(crate) fn record(
                     authors: authors(author),
                     timestamp,
                     target,
-                    subject,
+                    scope: subject.into(),
                     reason,
                 }
                 .into(),
