@@ -2,11 +2,9 @@
 
 mod clock;
 mod period;
-mod validity;
 
 pub use clock::split_time;
 pub use period::{Period, PeriodStyle, period};
-pub use validity::{valid_at_ms, validity_ms};
 
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};

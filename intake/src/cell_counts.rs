@@ -51,9 +51,9 @@ pub struct PeriodSpan {
     /// The latest.
     pub last: String,
     #[serde(skip)]
-    first_ms: u64,
+    first_ms: i64,
     #[serde(skip)]
-    last_ms: u64,
+    last_ms: i64,
 }
 
 impl CellCounts {
@@ -92,7 +92,7 @@ impl CellCounts {
     }
 
     /// Notes the period of a value, which begins at that time.
-    pub(crate) fn note_period(&mut self, start_ms: u64, text: &str) {
+    pub(crate) fn note_period(&mut self, start_ms: i64, text: &str) {
         let span = self.periods.get_or_insert_with(|| PeriodSpan {
             first: text.to_owned(),
             last: text.to_owned(),

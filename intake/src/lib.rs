@@ -43,7 +43,7 @@ mod yaml;
 
 pub use cell_counts::{CellCounts, PeriodSpan};
 pub use columnar::{is_parquet, read_parquet};
-pub use dates::{DateOrder, ReadDay, day as read_day, valid_at_ms, validity_ms};
+pub use dates::{DateOrder, ReadDay, day as read_day, day_start_ms};
 pub use json_fault::json_fault;
 pub use mapper::RowMapper;
 pub use mapping::{ColumnRule, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal};

@@ -3,7 +3,7 @@
 use crate::mapping::{Mapping, RowRefusal};
 use crate::table::{Row, Table};
 use crate::value::AmbiguousCell;
-use dates::{PeriodStyle, ReadDay, day, period, split_time, validity_ms};
+use dates::{PeriodStyle, ReadDay, day, day_start_ms, period, split_time};
 
 /// Where a claim with a validity names its period.
 pub const PERIOD_META_KEY: &str = "period";
@@ -13,18 +13,23 @@ pub const PERIOD_META_KEY: &str = "period";
 pub(crate) struct ClaimPeriod {
     /// As the table writes it.
     pub(crate) text: String,
-    pub(crate) valid_from_ms: u64,
-    pub(crate) valid_to_ms: u64,
+    pub(crate) valid_from_ms: i64,
+    pub(crate) valid_to_ms: i64,
 }
 
 impl ClaimPeriod {
+    /// The `v` that its claim needs: without it, a `valid_from` of 0 means the year 0.
+    pub(crate) fn body_version(&self) -> Option<serde_json::Value> {
+        (self.valid_from_ms == 0).then(|| 2.into())
+    }
+
     /// Reads the period that a column or a template gives.
     pub(crate) fn read(field: &str, text: &str, style: PeriodStyle) -> Result<Self, RowRefusal> {
         let read = period(text, style).and_then(|period| {
-            Some(Self {
+            (period.start.year() >= 0).then(|| Self {
                 text: text.strip_suffix(".0").unwrap_or(text).to_owned(),
-                valid_from_ms: validity_ms(period.start)?,
-                valid_to_ms: validity_ms(period.end)?,
+                valid_from_ms: day_start_ms(period.start),
+                valid_to_ms: day_start_ms(period.end),
             })
         });
         read.ok_or_else(|| match day(text, style.order) {

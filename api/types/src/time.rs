@@ -40,6 +40,8 @@ pub fn period(text: &str) -> Option<Validity> {
 pub fn valid_time(text: &str) -> Option<ValidTime> {
     let early = || {
         let ms = match text.strip_prefix('-').and_then(whole) {
+            // A small number is more likely one of seconds, or a year.
+            Some(before) if before < SECONDS_MAX && !before.is_multiple_of(DAY_MS) => return None,
             Some(before) => 0_i64.checked_sub_unsigned(before)?,
             None => text.parse::<jiff::Timestamp>().ok()?.as_millisecond(),
         };
@@ -90,6 +92,8 @@ fn whole(digits: &str) -> Option<u64> {
 }
 
 const DAY_MS: u64 = 86_400_000;
+/// As seconds 317 years, as milliseconds 116 days.
+const SECONDS_MAX: u64 = 10_000_000_000;
 
 /// When a day begins in UTC; nothing if it may be one of two.
 fn day_ms(text: &str) -> Option<u64> {
@@ -123,7 +127,7 @@ fn an_early_day_is_asked_for_by_its_time_or_by_its_day_code() {
     }
     assert_eq!(ms("1969-12-31T23:00:00Z"), Some(-3_600_000));
     assert_eq!(ms("2019-Q1"), Some(1_546_300_800_000));
-    for wrong in ["any", "-", "1785000000", "-62167219200001"] {
+    for wrong in ["any", "-", "-315619200", "1785000000", "-62167219200001"] {
         assert_eq!(ms(wrong), None, "{wrong}");
     }
 }

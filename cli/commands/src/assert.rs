@@ -5,7 +5,7 @@ use host::text_input::composed;
 use model::record::{
     Confidence, Lifecycle, Meta, Predicate, SourceClass, Subject, Validity, Vector,
 };
-use model::{AgentId, Assertion, InputRefusal, RecordId, RecordKind, Timestamp};
+use model::{AgentId, Assertion, InputRefusal, RecordId, RecordKind, Timestamp, ValidTime};
 use signing::options::{SigningOptions, object, post_for_effect, record_id, source_class, tell};
 use signing::schemes::SchemeChoice;
 use signing::{refused, signed_line, sole_author};
@@ -13,7 +13,8 @@ use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
-use terminal::text::{parse_moment, words};
+use terminal::text::words;
+use terminal::time_flags::valid_bound;
 
 /// Signs one claim.
 #[derive(Clone, Debug, clap::Args)]
@@ -52,11 +53,11 @@ pub struct AssertCommand {
     #[arg(long, value_name = "ID", value_parser = record_id)]
     pub parent: Option<RecordId>,
     /// The start of its validity
-    #[arg(long, value_name = "TIME", value_parser = parse_moment)]
-    pub valid_from: Option<Timestamp>,
+    #[arg(long, value_name = "TIME", value_parser = valid_bound)]
+    pub valid_from: Option<ValidTime>,
     /// The end of its validity
-    #[arg(long, value_name = "TIME", value_parser = parse_moment)]
-    pub valid_to: Option<Timestamp>,
+    #[arg(long, value_name = "TIME", value_parser = valid_bound)]
+    pub valid_to: Option<ValidTime>,
     /// Any other metadata, as KEY=TEXT; may be repeated
     #[arg(long, value_name = "KEY=TEXT", value_parser = pair)]
     pub meta: Vec<(String, String)>,
@@ -105,9 +106,13 @@ impl AssertCommand {
     ) -> Result<(), CommandFailure> {
         let key = self.signing.key(keys)?;
         let time = self.signing.time(console.now);
-        let assertion = time
+        let mut assertion = time
             .and_then(|time| self.assertion(key.agent_id(), time))
             .map_err(|refusal| refused(&refusal))?;
+        if assertion.validity.since() > 1 {
+            let spelt = assertion.validity.for_format(client.format_version()?);
+            assertion.validity = spelt.map_err(|refusal| refused(&refusal))?;
+        }
         let (id, line) =
             signed_line(assertion.into(), &key).map_err(|refusal| refused(&refusal))?;
         let is_signed = self.receipt.is_some();
@@ -140,10 +145,7 @@ impl AssertCommand {
             epoch: self.epoch,
             visual_hash: None,
             vector: Vector::default(),
-            validity: Validity::new(
-                self.valid_from.map(Into::into),
-                self.valid_to.map(Into::into),
-            )?,
+            validity: Validity::new(self.valid_from, self.valid_to)?,
             meta: if self.meta.is_empty() {
                 Meta::default()
             } else {

@@ -162,6 +162,7 @@ impl ImportCommand {
         fingerprint: Option<String>,
         now: Timestamp,
     ) -> Result<LineSigner, CommandFailure> {
+        let format = client.format_version()?;
         let sources = self
             .sources
             .as_deref()
@@ -182,7 +183,8 @@ impl ImportCommand {
         };
         Ok(LineSigner {
             sources: sources.unwrap_or_default(),
-            keys: KeyFolder::new(keys, self.dry_run).of_sources(resumed.unwrap_or(now)),
+            keys: KeyFolder::new(keys, self.dry_run).of_sources(resumed.unwrap_or(now), format),
+            format,
             sources_met: BTreeMap::new(),
             source_counts: SourceCounts::default(),
             shared_questions: SharedQuestions::default(),
@@ -206,7 +208,6 @@ impl ImportCommand {
         keys: &std::path::Path,
         console: &mut CommandConsole<'_>,
     ) -> Result<ImportSummary, CommandFailure> {
-        client.get("/v1/health", &[])?.taken()?;
         let stop = inputs.stop;
         let progress = ImportProgress::new(console.progress);
         let signer = self.signer(client, keys, inputs.fingerprint, console.now)?;

@@ -33,6 +33,8 @@ pub(super) struct LineSigner {
     pub(super) units: UnitConverter,
     pub(super) timestamp: Option<Timestamp>,
     pub(super) now: Timestamp,
+    /// The format version that is active in the cluster.
+    pub(super) format: u16,
     /// Whether dated claims are known to be newer than all that their authors said before.
     pub(super) is_newest: bool,
     /// When this import first began, if it was interrupted.
@@ -90,6 +92,9 @@ impl LineSigner {
             }
         }
         let agent = key.agent_id();
+        claim
+            .spell_for(self.format.min(key.import_format))
+            .map_err(UnsentReason::Refused)?;
         let mut assertion = claim
             .into_assertion(agent, &defaults, date.unwrap_or(UNDATED))
             .map_err(UnsentReason::Refused)?;
@@ -145,8 +150,8 @@ impl LineSigner {
         let date = self.sources.defaults(title).timestamp;
         let titled = NamedKey {
             name: title.to_owned(),
-            secret: key.secret.clone(),
             source_since: date.filter(|_| is_edition).or(key.source_since),
+            ..key.clone()
         };
         let source = titled.source(self.sources.url(title), class);
         let signed = source.map(|source| signed_line(source.into(), key));

@@ -24,6 +24,7 @@ pub const OWN_KEY: &str = "default.key";
 const DIGITS_MIN: usize = 4;
 /// How each key file begins.
 const HEADING: &str = "# A StemeDB secret key";
+const IMPORT_FORMAT: &str = "# its imports have format version: ";
 
 /// A secret key and what it is called.
 #[derive(Clone, Debug)]
@@ -35,6 +36,9 @@ pub struct NamedKey {
     /// Since when there is a source of that name, on which the claims that it signs rest. So a
     /// source that several people import has one voice. Older keys have none.
     pub source_since: Option<Timestamp>,
+    /// The newest format version in which imports spell its claims: the one that was active when an
+    /// import made it. So a file gives the same records before and after an activation.
+    pub import_format: u16,
 }
 
 impl NamedKey {
@@ -51,6 +55,7 @@ impl NamedKey {
             name: name.to_owned(),
             secret: SigningKey::from_bytes(&seed),
             source_since: None,
+            import_format: 1,
         })
     }
 
@@ -115,9 +120,13 @@ impl NamedKey {
         let source = self.source_since.map_or_else(String::new, |since| {
             format!("# its claims rest on a source since: {}\n", since.ms())
         });
+        let format = match self.import_format {
+            1 => String::new(),
+            version => format!("{IMPORT_FORMAT}{version}\n"),
+        };
         format!(
             "{HEADING}: its holder can sign as this agent.\n# agent_id: {}\n# name: \
-             {}\n{source}{}\n",
+             {}\n{source}{format}{}\n",
             self.agent_id(),
             serde_json::Value::from(self.name.as_str()),
             String::from_utf8_lossy(&secret),
@@ -192,6 +201,9 @@ fn parse(text: &str) -> Option<NamedKey> {
         let since = line.strip_prefix("# its claims rest on a source since: ")?;
         Timestamp::from_ms(since.trim().parse().ok()?)
     });
+    let format = text
+        .lines()
+        .find_map(|line| line.strip_prefix(IMPORT_FORMAT)?.trim().parse().ok());
     let mut secrets = text
         .lines()
         .map(str::trim)
@@ -201,6 +213,7 @@ fn parse(text: &str) -> Option<NamedKey> {
         name: name.unwrap_or_default(),
         secret,
         source_since: since,
+        import_format: format.unwrap_or(1),
     })
 }
 
@@ -217,6 +230,8 @@ pub struct KeyFolder {
     ephemeral: bool,
     /// When keys are made for sources, the time of these sources.
     sources_since: Option<Timestamp>,
+    /// See [`NamedKey::import_format`].
+    import_format: u16,
 }
 
 impl KeyFolder {
@@ -229,12 +244,14 @@ impl KeyFolder {
             by_reading: None,
             ephemeral,
             sources_since: None,
+            import_format: 1,
         }
     }
 
     /// The same folder, for somebody who imports what sources say: a key that is made has one.
     #[must_use]
-    pub fn of_sources(mut self, now: Timestamp) -> Self {
+    pub fn of_sources(mut self, now: Timestamp, format: u16) -> Self {
+        self.import_format = format;
         self.sources_since = Some(now);
         self
     }
@@ -322,6 +339,7 @@ impl KeyFolder {
         }
         let key = Arc::new(NamedKey {
             source_since: self.sources_since,
+            import_format: self.import_format,
             ..NamedKey::generate(&composed)?
         });
         if !self.ephemeral {

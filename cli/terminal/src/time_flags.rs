@@ -3,9 +3,9 @@
 //! A duration is a whole number and a unit. A time is RFC 3339, a day, milliseconds since 1970, or
 //! a stamp such as the `as_of` of an answer.
 
-use crate::text::moment;
+use crate::text::{moment, parse_moment};
 use host::units::{MILLI_UNITS, read_scaled};
-use model::{Stamp, Timestamp};
+use model::{Stamp, Timestamp, ValidTime, legacy};
 use std::convert::Infallible;
 use std::ops::RangeInclusive;
 
@@ -70,13 +70,17 @@ pub fn for_stamp_parameter(text: &str) -> Result<String, Infallible> {
     Ok(stamp.unwrap_or_else(|| text.to_owned()))
 }
 
-/// A time for a parameter that takes no stamp, such as `valid_at`. A period becomes milliseconds:
-/// older nodes would take the year 2019 for a number of them.
+/// A time for a parameter that takes no stamp, such as `valid_at`.
 pub fn for_time_parameter(text: &str) -> Result<String, Infallible> {
-    let is_plain = |ms: &u64| moment(text).is_ok_and(|time| time.ms() == *ms);
-    let named = intake::valid_at_ms(text).filter(|ms| !is_plain(ms));
-    let ms = named.or_else(|| stamp_time(text).map(Timestamp::ms));
-    Ok(ms.map_or_else(|| text.to_owned(), |ms| ms.to_string()))
+    Ok(stamp_time(text).map_or_else(|| text.to_owned(), |time| time.ms().to_string()))
+}
+
+/// A bound of validity: a time as in every flag, or one before 1970.
+pub fn valid_bound(text: &str) -> Result<ValidTime, String> {
+    let is_unsigned = text.parse::<u64>().is_ok();
+    let early =
+        api_types::time::valid_time(text).filter(|time| !is_unsigned && *time <= ValidTime::EPOCH);
+    early.map_or_else(|| Ok(legacy::decode_time(parse_moment(text)?.into())), Ok)
 }
 
 /// A half-life as nodes take it: a duration in seconds, or a word.
@@ -126,9 +130,7 @@ mod tests {
         let end = Stamp::end_of_ms(1_785_000_000_000).to_string();
         assert_eq!(for_stamp_parameter(ms), Ok(end));
         assert_eq!(for_time_parameter(stamp).unwrap(), ms);
-        assert_eq!(for_time_parameter("2019").unwrap(), "1546300800000");
-        let parse = crate::text::parse_moment;
-        assert_eq!(parse(stamp), parse(ms));
+        assert_eq!(parse_moment(stamp), parse_moment(ms));
         for text in ["any", "2026-07-25", "25.7", "1785000000"] {
             assert_eq!(for_stamp_parameter(text).unwrap(), text);
             assert_eq!(for_time_parameter(text).unwrap(), text);

@@ -295,6 +295,7 @@ impl RowMapper {
             let more = [
                 ("published", date.clone().map(Value::from)),
                 ("confidence", mapping.confidence.map(Value::from)),
+                ("v", period.and_then(ClaimPeriod::body_version)),
                 ("valid_from", period.map(|one| one.valid_from_ms.into())),
                 ("valid_to", period.map(|one| one.valid_to_ms.into())),
                 ("meta", (!meta.is_empty()).then(|| meta.into())),
@@ -327,6 +328,7 @@ impl RowMapper {
             ("source", mapping.source.fill(row).map(Value::from)),
             ("published", date.map(Value::from)),
             ("confidence", mapping.confidence.map(Value::from)),
+            ("v", period.and_then(ClaimPeriod::body_version)),
             ("valid_from", period.map(|one| one.valid_from_ms.into())),
             ("valid_to", period.map(|one| one.valid_to_ms.into())),
             ("meta", period.map(|one| json!({PERIOD_META_KEY: one.text}))),

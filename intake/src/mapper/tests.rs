@@ -136,9 +136,9 @@ fn the_periods_of_one_table_never_overlap_however_early_they_are() {
         let bounds = claims
             .iter()
             .map(|claim| ["valid_from", "valid_to"].map(|end| &claim[end]));
-        let bounds: Vec<_> = bounds.flatten().map(|ms| ms.as_u64().unwrap()).collect();
+        let bounds: Vec<_> = bounds.flatten().map(|ms| ms.as_i64().unwrap()).collect();
         assert!(bounds.len() == 10 && bounds.is_sorted(), "{bounds:?}");
-        assert_eq!(Some(bounds[0]), crate::valid_at_ms("1960"));
+        assert_eq!(bounds[0], -315_619_200_000);
     }
 }
 

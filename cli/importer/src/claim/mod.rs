@@ -4,13 +4,15 @@
 //! node. Numbers are read from their literals, never through a lossy type; text is signed with its
 //! letters composed.
 
+mod validity;
+
 use super::sources::LineDefaults;
 use host::text_input::composed;
 use intake::{ReadDay, json_fault};
 use model::id::VisualHash;
 use model::record::{
     Confidence, FiniteNumber, Lifecycle, Meta, Object, Predicate, SourceClass, Subject, Text,
-    Validity, Vector,
+    Vector,
 };
 use model::{AgentId, Assertion, InputRefusal, RecordId, RefusalCode, Timestamp, canonical};
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
@@ -18,6 +20,7 @@ use serde_json::value::RawValue;
 use signing::sole_author;
 use std::borrow::Cow;
 use terminal::text::{moment, words};
+use validity::LineValidity;
 
 /// What a line of an import is.
 #[derive(Debug)]
@@ -53,7 +56,7 @@ pub struct UnsignedClaim {
     epoch: Option<RecordId>,
     visual_hash: Option<VisualHash>,
     vector: Vector,
-    validity: Validity,
+    validity: LineValidity,
     /// Its notes, among them the unit of its number.
     pub meta: Meta,
     /// The names of fields that no body has: they are kept in `meta`.
@@ -95,7 +98,7 @@ impl UnsignedClaim {
             epoch: self.epoch,
             visual_hash: self.visual_hash,
             vector: self.vector,
-            validity: self.validity,
+            validity: self.validity.spelt,
             meta: self.meta,
         })
     }
@@ -145,7 +148,8 @@ fn fed(fields: &JsonFields<'_>) -> Option<ImportLine> {
 }
 
 fn unsigned(mut fields: JsonFields<'_>) -> Result<UnsignedClaim, InputRefusal> {
-    fields.only("v", "1")?;
+    let is_exact = fields.raw("v") == Some("2");
+    fields.only("v", if is_exact { "2" } else { "1" })?;
     fields.only("kind", "\"assertion\"")?;
     if fields.take("authors").is_some() {
         return Err(InputRefusal::new(
@@ -155,27 +159,13 @@ fn unsigned(mut fields: JsonFields<'_>) -> Result<UnsignedClaim, InputRefusal> {
         ));
     }
     fields.no_misspelt()?;
-    let time =
-        |fields: &mut JsonFields<'_>, name| fields.optional(name, |raw| timestamp(name, raw));
-    let stated = time(&mut fields, "timestamp")?;
+    let stated = fields.optional("timestamp", |raw| timestamp("timestamp", raw))?;
     // An early day is not taken out of the fields, so `meta` keeps it.
     let published = match fields.early_day("published") {
         None => fields.optional("published", published)?.flatten(),
         early => early,
     };
-    // Only a validity that ends early needs the milliseconds that stand for early days.
-    let early = ["valid_from", "valid_to"].map(|name| fields.early_bound(name));
-    let [valid_from, valid_to] = match early {
-        [Some(_), Some(_)] => early,
-        [None, to @ Some(_)] => [time(&mut fields, "valid_from")?, to],
-        [_, None] if fields.early_day("valid_from").is_some() => {
-            [None, time(&mut fields, "valid_to")?]
-        }
-        [_, None] => [
-            time(&mut fields, "valid_from")?,
-            time(&mut fields, "valid_to")?,
-        ],
-    };
+    let validity = LineValidity::take(&mut fields, is_exact)?;
     Ok(UnsignedClaim {
         source: fields.required("source", source)?,
         timestamp: stated.or(published),
@@ -210,10 +200,7 @@ fn unsigned(mut fields: JsonFields<'_>) -> Result<UnsignedClaim, InputRefusal> {
             })
         })?,
         vector: fields.optional("vector", vector)?.unwrap_or_default(),
-        validity: Validity::from_signed(
-            valid_from.map(|it| it.ms().cast_signed()),
-            valid_to.map(|it| it.ms().cast_signed()),
-        )?,
+        validity,
         unread: fields.unread(),
         meta: meta(fields)?,
     })
@@ -411,8 +398,6 @@ const FIELDS: [&str; 12] = [
     "epoch",
     "vector",
 ];
-/// The first day of timestamps, as a line has it.
-const FIRST_DAY: &str = "\"1970-01-01\"";
 /// Of shorter names a neighbour may be a word of its own, like `sector`.
 const LONG_NAME: usize = 9;
 
@@ -454,22 +439,19 @@ impl<'a> JsonFields<'a> {
         Timestamp::from_ms(days * MS_FOR_A_DAY)
     }
 
-    /// The bound of a validity that is a time before 1970, or the day on which that year begins.
-    fn early_bound(&self, name: &str) -> Option<Timestamp> {
-        let day = self.day(name)?;
-        let is_first_day = || {
-            self.0
-                .iter()
-                .any(|(known, raw)| known == name && raw.get() == FIRST_DAY)
-        };
-        let is_early = day.year() < 1970 || is_first_day();
-        Timestamp::from_ms(intake::validity_ms(day).filter(|_| is_early)?)
+    /// The JSON text of a field.
+    fn raw(&self, name: &str) -> Option<&'a str> {
+        let (_, raw) = self.0.iter().find(|(known, _)| known == name)?;
+        Some(raw.get())
     }
 
     /// The day of a field that is a day or a time.
     fn day(&self, name: &str) -> Option<jiff::civil::Date> {
-        let (_, raw) = self.0.iter().find(|(known, _)| known == name)?;
-        let text = raw.get().strip_prefix('"')?.split(['T', '"']).next()?;
+        let text = self
+            .raw(name)?
+            .strip_prefix('"')?
+            .split(['T', '"'])
+            .next()?;
         match intake::read_day(text, None)? {
             ReadDay::Day(day) => Some(day),
             ReadDay::Either(..) => None,

@@ -1,0 +1,132 @@
+//! The validity that a line states, as each format version signs it.
+
+use super::{JsonFields, UnsignedClaim, timestamp};
+use api_types::time::valid_time;
+use model::legacy::TYPED_SINCE;
+use model::record::Validity;
+use model::{InputRefusal, ValidTime};
+use serde_json::value::RawValue;
+use terminal::text::iso_moment;
+
+const BOUNDS: [&str; 2] = ["valid_from", "valid_to"];
+
+/// When the claim of a line holds.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LineValidity {
+    stated: Validity,
+    /// What is signed. Before format 3 it lacks an early first day unless the last is early too:
+    /// a line must give the record that it gave in earlier releases.
+    pub(super) spelt: Validity,
+}
+
+impl UnsignedClaim {
+    /// Spells its validity as a format version does.
+    ///
+    /// # Errors
+    ///
+    /// [`InputRefusal`] if that version cannot hold it.
+    pub fn spell_for(&mut self, format: u16) -> Result<(), InputRefusal> {
+        let LineValidity { stated, spelt } = self.validity;
+        let meant = if format < TYPED_SINCE { spelt } else { stated };
+        self.validity.spelt = meant.for_format(format)?;
+        Ok(())
+    }
+}
+
+impl LineValidity {
+    /// Takes the bounds out of a line, but for early days, which `meta` keeps. With `is_exact` no
+    /// number is a day code.
+    pub(super) fn take(fields: &mut JsonFields<'_>, is_exact: bool) -> Result<Self, InputRefusal> {
+        let [first_day, last_day] = BOUNDS.map(|name| early_day(fields, name));
+        let [from_epoch, to_epoch] = BOUNDS.map(|name| epoch(fields, name));
+        let first_day = first_day.filter(|day| *day < ValidTime::EPOCH || last_day.is_some());
+        let mut take = |name, day: Option<ValidTime>| match day {
+            Some(_) => Ok(None),
+            None => fields.optional(name, |raw| bound(name, raw)),
+        };
+        let from = take("valid_from", first_day)?;
+        let to = take("valid_to", last_day)?;
+        let taken = match is_exact {
+            true => Validity::new(from, to)?,
+            false => Validity::from_signed(from.map(ValidTime::ms), to.map(ValidTime::ms))?,
+        };
+        let stated = Validity::new(
+            first_day.or(from_epoch).or(taken.from()),
+            last_day.or(to_epoch).or(taken.to()),
+        )?;
+        let spelt = if last_day.is_some() { stated } else { taken };
+        Ok(Self { stated, spelt })
+    }
+}
+
+/// The day of a bound that is written as a time before 1970, or as the first day of that year.
+fn early_day(fields: &JsonFields<'_>, name: &str) -> Option<ValidTime> {
+    let day = fields.day(name)?;
+    let is_early = day.year() < 1970 || fields.raw(name) == Some("\"1970-01-01\"");
+    ValidTime::from_ms(intake::day_start_ms(day)).filter(|_| is_early)
+}
+
+/// The beginning of 1970, if a bound is written as that time. Its number is also a day code.
+fn epoch(fields: &JsonFields<'_>, name: &str) -> Option<ValidTime> {
+    let text = fields.raw(name)?.strip_prefix('"')?.strip_suffix('"')?;
+    (iso_moment(text)?.ms() == 0).then_some(ValidTime::EPOCH)
+}
+
+fn bound(name: &str, raw: &RawValue) -> Result<ValidTime, InputRefusal> {
+    let negative = Some(raw.get())
+        .filter(|number| number.starts_with('-'))
+        .and_then(valid_time);
+    negative.map_or_else(|| timestamp(name, raw).map(ValidTime::from), Ok)
+}
+
+#[test]
+fn a_line_keeps_its_numbers_before_format_3_and_has_true_times_from_then_on() {
+    const YEAR: i64 = 365 * 86_400_000;
+    for (from, to, former, typed) in [
+        (
+            "-31536000000",
+            "0",
+            [Some(719_163), Some(719_528)],
+            [-YEAR, 0],
+        ),
+        (
+            "719163",
+            "719528",
+            [Some(719_163), Some(719_528)],
+            [-YEAR, 0],
+        ),
+        (
+            "\"1969-01-01\"",
+            "\"1970-01-01\"",
+            [Some(719_163), Some(719_528)],
+            [-YEAR, 0],
+        ),
+        (
+            "\"1969-01-01\"",
+            "\"1971-01-01\"",
+            [None, Some(YEAR)],
+            [-YEAR, YEAR],
+        ),
+        (
+            "\"1970-01-01\"",
+            "\"1971-01-01\"",
+            [Some(0), Some(YEAR)],
+            [0, YEAR],
+        ),
+        (
+            "0,\"v\":2",
+            "31536000000",
+            [Some(719_528), Some(YEAR)],
+            [0, YEAR],
+        ),
+    ] {
+        let said = r#""subject":"s","predicate":"p","object":{"type":"Number","value":1}"#;
+        let line = format!(r#"{{{said},"source":"x","valid_from":{from},"valid_to":{to}}}"#);
+        let signed = [2, 3].map(|format| {
+            let mut claim = super::unsigned(serde_json::from_str(&line).unwrap()).unwrap();
+            claim.spell_for(format).unwrap();
+            claim.validity.spelt.signed()
+        });
+        assert_eq!(signed, [former, typed.map(Some)], "{line}");
+    }
+}
