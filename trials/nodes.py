@@ -451,18 +451,9 @@ def find_stemedb():
     return Path(os.environ.get("STEMEDB") or build("stemedb")).absolute()
 
 
-def find_next():
-    """A release that speaks one version more, for upgrades: STEMEDB_NEXT, or a build if `stemedb`
-    is built here, too."""
-    named = os.environ.get("STEMEDB_NEXT") or (
-        "STEMEDB" not in os.environ and build("stemedb-next", "--features", "next")
-    )
-    return Path(named).absolute() if named else None
-
-
-def build(program, *features):
+def build(program):
     command = ["cargo", "build", "--release", "--locked", "-p", "stemedb", "--bin", program]
-    subprocess.run([*command, *features], cwd=ROOT, check=True)
+    subprocess.run(command, cwd=ROOT, check=True)
     return ROOT / os.environ.get("CARGO_TARGET_DIR", "target") / "release" / program
 
 

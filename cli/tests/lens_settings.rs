@@ -10,6 +10,8 @@ use std::path::Path;
 use std::process::Command;
 
 const NODES: usize = 3;
+const NEW: &str = "evidence 6";
+/// Of a cluster that was founded before format version 3.
 const FOUNDED: &str = "evidence 5";
 const INHERITED: &str = "authority 4";
 const UPGRADED: &str = "authority 5";
@@ -18,18 +20,18 @@ const UPGRADED: &str = "authority 5";
 fn a_new_cluster_has_evidence_until_an_operator_chooses_another_default() {
     let mut cluster = ProcessCluster::start(NODES);
     for node in 0..NODES {
-        assert_eq!(lenses_at(cluster.admins[node].url()), FOUNDED);
+        assert_eq!(lenses_at(cluster.admins[node].url()), NEW);
     }
     let before = write_rivals(cluster.clients[0].url(), "test://a");
     let answer = stable_answer(cluster.clients[0].url(), before);
-    assert_eq!(answer.0, FOUNDED);
+    assert_eq!(answer.0, NEW);
     // Each node is asked at once, when it may not have heard of the choice before.
     for (node, lens) in [(0, "recency"), (1, "evidence"), (2, "recency")] {
         let shown = cluster.done(node, &["settings", "set", "--default-lens", lens]);
         let is_shown = |line: &str| line.split_whitespace().eq(["default_lens", lens]);
         assert!(shown.lines().any(is_shown), "{shown}");
     }
-    until_all_have(&cluster, 0..NODES, "recency 5");
+    until_all_have(&cluster, 0..NODES, "recency 6");
     let refusal = cluster.refused(0, &["settings", "set", "--default-lens", "skeptic"]);
     assert!(refusal.contains("picks a winner"), "{refusal}");
 
@@ -46,7 +48,7 @@ fn a_new_cluster_has_evidence_until_an_operator_chooses_another_default() {
     let after = write_rivals(cluster.clients[1].url(), "test://b");
     for url in cluster.urls() {
         assert_eq!(stable_answer(&url, before), answer);
-        assert_eq!(stable_answer(&url, after).0, "recency 5");
+        assert_eq!(stable_answer(&url, after).0, "recency 6");
     }
     cluster.stop();
 }
@@ -55,14 +57,14 @@ fn a_new_cluster_has_evidence_until_an_operator_chooses_another_default() {
 fn a_restored_node_has_the_lenses_of_its_backup() {
     let folder = tempfile::tempdir().unwrap();
     let node = start_with_backups(&program(), folder.path());
-    assert_eq!(lenses_at(&node.admin_url), FOUNDED);
+    assert_eq!(lenses_at(&node.admin_url), NEW);
     let before = write_rivals(&node.url, "test://a");
     let answer = stable_answer(&node.url, before);
     order(&node, "settings", r#"{"default_lens":"consensus"}"#);
     order(&node, "backup", "");
     assert!(node.terminate().success());
     let node = restored(folder.path());
-    assert_eq!(lenses_at(&node.admin_url), "consensus 5");
+    assert_eq!(lenses_at(&node.admin_url), "consensus 6");
     assert_eq!(stable_answer(&node.url, before), answer);
 }
 

@@ -1,80 +1,341 @@
-//! Real processes of two builds: the one that is shipped, and one that speaks the next version, on
-//! loopback.
+//! A cluster is upgraded and activates format version 3. Its settings, curators, quarantines and
+//! early years mean the same afterwards, and answers as of earlier times keep their bytes.
 //!
-//! Both are built by the one command that runs all tests, with the feature `next`; the shipped
-//! one's `main` sets the versions that it speaks. A client writes all the time, never twice, and
-//! not to the node that is being restarted, as a load balancer has it. Not one write may fail.
+//! A client writes all the time, never twice, and not to the node that is being restarted, as a
+//! load balancer has it. Not one write may fail.
 
 use crate::support::cluster::{ProcessCluster, pause_between_writes, until};
-use crate::support::{claim, key};
+use crate::support::{claim, client, get, key, program, released};
 use api_types::json::envelope_json;
-use model::record::{Authors, Note, OpaqueKind as _, Subject, Text};
-use model::{AgentId, Record, RecordBody, Timestamp, acceptance};
-use serde_json::Value;
+use model::{Assertion, Record, Stamp, acceptance};
+use serde_json::value::RawValue;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
+use std::path::Path;
 use std::process::Command;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use stemedb_client::NodeClient;
 
-const SHIPPED: &str = env!("CARGO_BIN_EXE_stemedb");
-const NEXT: &str = env!("CARGO_BIN_EXE_stemedb-next");
 const NODES: usize = 3;
 /// No node: all may be written to.
 const NOBODY: usize = usize::MAX;
+/// The beginning of 1950 as a day code, and in milliseconds.
+const CODE_1950: i64 = 712_223;
+const MS_1950: i64 = -631_152_000_000;
+const YEARS: [&str; 5] = ["1950", "1960", "1969", "1970", "2020"];
 
-fn note(text: &str) -> Record {
-    let author = key(1);
-    let note = Note {
-        authors: Authors::new(vec![AgentId(author.verifying_key().to_bytes())]).unwrap(),
-        timestamp: Timestamp::from_ms(1).unwrap(),
-        subject: Subject::new("test://note").unwrap(),
-        text: Text::new(text).unwrap(),
+#[test]
+#[ignore = "needs earlier releases"]
+fn a_released_cluster_means_the_same_after_it_activates_version_3_under_writes() {
+    let has_settings = |release: &Path| {
+        let version = Command::new(release).arg("--version").output().unwrap();
+        String::from_utf8(version.stdout)
+            .unwrap()
+            .contains("formats 1 to 2")
     };
-    acceptance::sign(
-        RecordBody::Opaque(Box::new(note.into_opaque())),
-        std::slice::from_ref(&author),
-    )
-    .unwrap()
+    for release in released().iter().filter(|release| has_settings(release)) {
+        let mut cluster = ProcessCluster::prepare(NODES);
+        for node in 0..NODES {
+            cluster.install(node, release);
+            cluster.run(node);
+        }
+        until("the released nodes are one cluster", || cluster.whole());
+        check_activation(&mut cluster, release, |cluster, away| {
+            for node in 0..NODES {
+                replace(cluster, node, program().to_str().unwrap(), away);
+                if node + 1 < NODES {
+                    let said = cluster.refused(node, &["node", "activate", "3"]);
+                    assert!(said.contains("speaks 1 to 2"), "{said}");
+                }
+            }
+        });
+        cluster.terminate(0);
+        cluster.install(0, release);
+        cluster.run(0);
+        let said = cluster.refusal(0);
+        assert!(
+            said.contains("run a release that speaks version 3"),
+            "{said}"
+        );
+        cluster.install(0, program());
+        cluster.run(0);
+        until("the cluster is whole again", || cluster.whole());
+        cluster.stop();
+    }
 }
 
-/// Has a node store a record of any kind, with one attempt; what it says.
-fn store(cluster: &ProcessCluster, node: usize, record: &Record) -> Value {
-    let body = envelope_json(record.envelope());
-    let reply = cluster.clients[node]
-        .post("/v1/records", &[], "application/x-ndjson", &body)
+#[test]
+fn a_cluster_at_version_1_can_do_all_and_means_the_same_at_version_3() {
+    let mut cluster =
+        ProcessCluster::start_with(NODES, &[("STEMEDB_BOOTSTRAP_COMPATIBLE", "true")]);
+    check_activation(&mut cluster, &program(), |_, _| {});
+    cluster.stop();
+}
+
+/// Fills a cluster at version 1 with the commands of `former`, upgrades it, and activates 3.
+fn check_activation(
+    cluster: &mut ProcessCluster,
+    former: &Path,
+    upgrade: impl FnOnce(&mut ProcessCluster, &Mutex<usize>),
+) {
+    for words in [
+        "cluster config set --default-lens recency",
+        "cluster config set --ack local --zone-lag-max 77",
+        "identity add cora",
+        "agent curator add cora --prefix town://",
+    ] {
+        run(cluster, former, words);
+    }
+    import_years(cluster, former, "Aldmere");
+    let rumour = quarantine_a_rumour(cluster, former, "Aldmere");
+    let past = stable_time(cluster);
+    let answers = results(cluster, 0, past);
+    assert!(answers[0].contains(&format!("\"valid_from\":{CODE_1950}")));
+    let meant = meaning(cluster, 0);
+    assert_eq!(meant["years"], json!([5, null, 6, 7, 8]));
+    assert_eq!(meant["quarantine"], json!(["quarantined", "a_rumour"]));
+
+    let written = write_during(cluster, |cluster, away| {
+        upgrade(cluster, away);
+        until("all are known to speak version 3", || {
+            let plan = cluster.command(2, &["node", "activate", "3", "--plan"]);
+            plan.status
+                .success()
+                .then_some(())
+                .ok_or(format!("{plan:?}"))
+        });
+        until_all_go_by(cluster, 1);
+        assert_eq!(store_early_between_others(cluster), [false, true, false]);
+        assert_eq!(ask(cluster, 2, "subject=a")["meta"]["lens_version"], 5);
+        let said = cluster.done(2, &["node", "activate", "3"]);
+        assert!(said.contains("version 3 is active"), "{said}");
+        assert_eq!(ask(cluster, 2, "subject=a")["meta"]["lens_version"], 6);
+        until_all_go_by(cluster, 3);
+        assert_eq!(store_early_between_others(cluster), [false; 3]);
+        stable_time(cluster);
+    });
+    assert!(!written.is_empty());
+    for record in &written {
+        fetch(cluster, &record.id().to_string());
+    }
+    for node in 0..NODES {
+        assert_eq!(meaning(cluster, node), meant, "at node {node}");
+    }
+    check_both_spellings(cluster, former, &rumour);
+    for node in 0..NODES {
+        assert_eq!(results(cluster, node, past), answers, "at node {node}");
+    }
+}
+
+/// Under version 3 the former commands still work, and the present ones sign typed records and undo
+/// what was decided before.
+fn check_both_spellings(cluster: &ProcessCluster, former: &Path, rumour: &str) {
+    let present = program();
+    assert_eq!(import_years(cluster, &present, "Aldmere"), 0);
+    for (commands, town) in [(former, "Brill"), (&present, "Cray")] {
+        assert!(import_years(cluster, commands, town) > 0);
+        quarantine_a_rumour(cluster, commands, town);
+        stable_time(cluster);
+        assert_eq!(populations(cluster, 1, town), json!([5, null, 6, 7, 8]));
+        assert_eq!(exclusion(cluster, 1, town)["reason"], "quarantined");
+    }
+    let early = answer(cluster, 1, "Cray", "population&valid_at=1950");
+    assert_eq!(early["winner"]["valid_from"], MS_1950);
+    let mark = fetch(
+        cluster,
+        exclusion(cluster, 1, "Cray")["retracted_by"]
+            .as_str()
+            .unwrap(),
+    );
+    assert_eq!(
+        json!([mark["quarantine"], mark["reason"]]),
+        json!([true, "a_rumour"])
+    );
+    for claim in [rumour, mark["target"].as_str().unwrap()] {
+        run(
+            cluster,
+            &present,
+            &format!("quarantine release {claim} --key cora"),
+        );
+    }
+    stable_time(cluster);
+    assert!(exclusion(cluster, 1, "Aldmere").is_null() && exclusion(cluster, 1, "Cray").is_null());
+    run(cluster, &present, "agent curator remove cora");
+    run(
+        cluster,
+        &present,
+        "cluster config set --default-lens evidence --ack nodes",
+    );
+    let changed = meaning(cluster, 0);
+    assert_eq!(changed["settings"], json!(["evidence", "nodes", 77]));
+    assert_eq!(changed["authorities"]["curators"], json!([]));
+}
+
+/// Runs a command against node 0, and returns what it prints.
+fn run(cluster: &ProcessCluster, commands: &Path, words: &str) -> String {
+    let output = Command::new(commands)
+        .args(words.split(' '))
+        .current_dir(cluster.folder())
+        .env("STEMEDB_KEY_DIR", cluster.folder().join("keys"))
+        .env("STEMEDB_URL", cluster.clients[0].url())
+        .env("STEMEDB_ADMIN_URL", cluster.admins[0].url())
+        .output()
         .unwrap();
-    serde_json::from_slice(&reply.body).unwrap()
+    assert!(output.status.success(), "{words}: {output:?}");
+    String::from_utf8(output.stdout).unwrap()
 }
 
-fn active_version(cluster: &ProcessCluster, node: usize) -> Option<u64> {
-    let health = cluster.clients[node].get("/v1/health", &[]).ok()?;
-    serde_json::from_slice::<Value>(&health.body).ok()?["active_version"].as_u64()
+/// Imports a town's census as a source of its own. Returns how many records are new.
+fn import_years(cluster: &ProcessCluster, commands: &Path, town: &str) -> u64 {
+    let table = format!("Town,1950,1969,1970,2020\n{town},5,6,7,8\n");
+    std::fs::write(cluster.folder().join("census.csv"), table).unwrap();
+    let import = "import census.csv --subject town://{Town} --predicate population --json";
+    let said = run(cluster, commands, &format!("{import} --source {town}"));
+    let summary: Value = serde_json::from_str(said.lines().last().unwrap()).unwrap();
+    summary["created"].as_u64().unwrap()
 }
 
-/// `stemedb node activate`: whether it succeeded, and what it said.
-fn activate(
-    cluster: &ProcessCluster,
-    node: usize,
-    version: &str,
-    flags: &[&str],
-) -> (bool, String) {
-    let mut command = Command::new(SHIPPED);
-    command
-        .args(["node", "activate", version])
-        .args(flags)
-        .env("STEMEDB_ADMIN_URL", cluster.admins[node].url());
-    let output = command.output().unwrap();
-    let said = [output.stdout, output.stderr].concat();
-    (output.status.success(), String::from_utf8(said).unwrap())
+/// Returns the id of the claim.
+fn quarantine_a_rumour(cluster: &ProcessCluster, commands: &Path, town: &str) -> String {
+    let rumour = claim(&key(2), &format!("town://{town}"), "mayor", "a cat", 1);
+    cluster.clients[0].submit(&rumour).unwrap();
+    let id = rumour.id().to_string();
+    run(
+        cluster,
+        commands,
+        &format!("quarantine add {id} --reason a_rumour --key cora"),
+    );
+    id
+}
+
+/// Sends three claims at once, the second with a true early time. Returns which are refused.
+fn store_early_between_others(cluster: &ProcessCluster) -> Vec<bool> {
+    let lines = ["2019", "1950", "2020"].map(|year| {
+        let plain = claim(&key(1), "test://early", "is", year, 1);
+        let dated = Assertion {
+            validity: api_types::time::period(year).unwrap(),
+            ..plain.body().assertion().unwrap().clone()
+        };
+        envelope_json(
+            acceptance::sign(dated.into(), &[key(1)])
+                .unwrap()
+                .envelope(),
+        )
+    });
+    let client = NodeClient::new(cluster.clients[0].url()).unwrap();
+    let reply = client.post(
+        "/v1/records",
+        &[],
+        "application/x-ndjson",
+        &lines.join(&b'\n'),
+    );
+    let results = String::from_utf8(reply.unwrap().body).unwrap();
+    let is_refused = |result: &str| {
+        assert_ne!(
+            result.contains("node activate 3"),
+            result.contains("received_at"),
+            "{result}"
+        );
+        !result.contains("received_at")
+    };
+    results.lines().map(is_refused).collect()
+}
+
+/// What an activation must not change, as a node tells it now.
+fn meaning(cluster: &ProcessCluster, node: usize) -> Value {
+    let shown = |words: &[&str]| serde_json::from_str::<Value>(&cluster.done(node, words)).unwrap();
+    let described = cluster.admins[node]
+        .get("/v1/admin/cluster", &[])
+        .unwrap()
+        .taken()
+        .unwrap();
+    let settings =
+        ["default_lens", "ack", "zone_lag_max_s"].map(|name| &described["settings"][name]);
+    let excluded = exclusion(cluster, node, "Aldmere");
+    json!({
+        "settings": settings,
+        "authorities": shown(&["agent", "curator", "list", "--json"]),
+        "years": populations(cluster, node, "Aldmere"),
+        "quarantine": [excluded["reason"], excluded["retraction_reason"]],
+    })
+}
+
+fn populations(cluster: &ProcessCluster, node: usize, town: &str) -> Value {
+    let then = |year| answer(cluster, node, town, &format!("population&valid_at={year}"));
+    json!(YEARS.map(|year| then(year)["winner"]["object"]["value"].clone()))
+}
+
+fn exclusion(cluster: &ProcessCluster, node: usize, town: &str) -> Value {
+    answer(cluster, node, town, "mayor")["excluded"][0].clone()
+}
+
+fn answer(cluster: &ProcessCluster, node: usize, town: &str, predicate: &str) -> Value {
+    let terms = format!("subject=town://{town}&predicate={predicate}");
+    ask(cluster, node, &terms)["result"]["answers"][0].clone()
+}
+
+/// The bytes of `result` for all towns as of a time, by several lenses and for several years.
+fn results(cluster: &ProcessCluster, node: usize, as_of: Stamp) -> Vec<String> {
+    let mut results = Vec::new();
+    for lens in ["", "&lens=evidence", "&lens=skeptic", "&lens=none"] {
+        for time in YEARS.into_iter().chain(["any", "712223"]) {
+            let text = page(
+                cluster,
+                node,
+                &format!("prefix=town://&as_of={as_of}&valid_at={time}{lens}"),
+            );
+            let parts: BTreeMap<&str, &RawValue> = serde_json::from_str(&text).unwrap();
+            results.push(parts["result"].get().to_owned());
+        }
+    }
+    results
+}
+
+/// A time after all writes so far, once it is stable at every node.
+fn stable_time(cluster: &ProcessCluster) -> Stamp {
+    let time = |node, field: &str| {
+        ask(cluster, node, "prefix=town://")["meta"][field]
+            .as_str()?
+            .parse::<Stamp>()
+            .ok()
+    };
+    let now = time(0, "as_of").unwrap();
+    until("the present has become stable", || {
+        let is_stable = (0..NODES).all(|node| time(node, "stable_at") >= Some(now));
+        is_stable.then_some(()).ok_or(now)
+    });
+    now
+}
+
+fn ask(cluster: &ProcessCluster, node: usize, terms: &str) -> Value {
+    serde_json::from_str(&page(cluster, node, terms)).unwrap()
+}
+
+fn page(cluster: &ProcessCluster, node: usize, terms: &str) -> String {
+    let (status, text) = get(
+        &client(),
+        &format!("{}/v1/query?{terms}", cluster.clients[node].url()),
+    );
+    assert_eq!(status, 200, "{text}");
+    text
+}
+
+fn fetch(cluster: &ProcessCluster, id: &str) -> Value {
+    cluster.clients[1]
+        .get(&format!("/v1/records/{id}"), &[])
+        .unwrap()
+        .taken()
+        .unwrap()
 }
 
 /// Waits until every node uses a version.
-fn until_all_go_by(cluster: &ProcessCluster, version: u64) {
+fn until_all_go_by(cluster: &ProcessCluster, version: u16) {
     until("all nodes use the version", || {
         let said: Vec<_> = (0..NODES)
-            .map(|node| active_version(cluster, node))
+            .map(|node| cluster.clients[node].format_version().ok())
             .collect();
         if said == [Some(version); NODES] {
             Ok(())
@@ -144,82 +405,4 @@ pub(crate) fn write_during(
         wrote.unwrap_or_else(|panic| resume_unwind(panic));
     });
     written.into_inner().unwrap()
-}
-
-#[test]
-fn a_cluster_is_upgraded_node_by_node_and_back_and_activated_and_no_write_fails() {
-    let mut cluster = ProcessCluster::start(NODES);
-    let (done, said) = activate(&cluster, 0, "2", &[]);
-    assert!(done && said.contains("version 2 is active"), "{said}");
-    until_all_go_by(&cluster, 2);
-    let written = write_during(&mut cluster, |cluster, away| {
-        for node in 0..NODES {
-            assert_eq!(
-                store(cluster, node, &note("too early"))["code"],
-                "unknown_kind"
-            );
-            replace(cluster, node, NEXT, away);
-        }
-        replace(cluster, 1, SHIPPED, away);
-        let (done, said) = activate(cluster, 0, "3", &[]);
-        assert!(
-            !done
-                && said.contains("not every member speaks version 3")
-                && said.contains("speaks 1 to 2"),
-            "{said}"
-        );
-        replace(cluster, 1, NEXT, away);
-        assert_eq!(
-            store(cluster, 0, &note("too early"))["code"],
-            "unknown_kind"
-        );
-        until("the last one is known to speak version 3", || {
-            let (done, said) = activate(cluster, 2, "3", &["--plan"]);
-            let is_known =
-                done && said.contains("2 to 3") && said.contains("version 3 would be active");
-            if is_known { Ok(()) } else { Err(said) }
-        });
-        assert_eq!(
-            active_version(cluster, 2),
-            Some(2),
-            "a plan changes nothing"
-        );
-        let (done, said) = activate(cluster, 2, "3", &[]);
-        assert!(done && said.contains("version 3 is active"), "{said}");
-        until_all_go_by(cluster, 3);
-    });
-    assert!(written.len() > 10, "only {} writes", written.len()); // how many depends on the machine
-    let notes: Vec<_> = (0..NODES)
-        .map(|node| note(&format!("by way of {node}")))
-        .collect();
-    for (node, note) in notes.iter().enumerate() {
-        let said = store(&cluster, node, note);
-        assert_eq!(said["copies"], 2, "{said}");
-    }
-    for node in 0..NODES {
-        for record in written.iter().chain(&notes) {
-            let reply = cluster.clients[node]
-                .get(&format!("/v1/records/{}", record.id()), &[])
-                .unwrap();
-            assert!(
-                reply.is_success(),
-                "node {node} does not have {}",
-                record.id()
-            );
-        }
-    }
-    let before = std::fs::read(cluster.data_dir(0).join("wal/MANIFEST")).unwrap();
-    cluster.terminate(0);
-    cluster.install(0, SHIPPED);
-    cluster.run(0);
-    let said = cluster.refusal(0);
-    assert!(
-        said.contains("run a release that speaks version 3"),
-        "{said}"
-    );
-    assert!(before.starts_with(b"stemedb-log-manifest 3"));
-    cluster.install(0, NEXT);
-    cluster.run(0);
-    until("the cluster is whole again", || cluster.whole());
-    cluster.stop();
 }

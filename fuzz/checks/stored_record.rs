@@ -129,17 +129,13 @@ fn broken_in_assertion(assertion: &Assertion) -> Option<InputRefusal> {
         ..
     } = assertion;
     let elements: Vec<f64> = vector.as_slice().iter().copied().map(f64::from).collect();
-    assert!(
-        [Some(*timestamp), validity.from(), validity.to()]
-            .into_iter()
-            .flatten()
-            .all(is_in_range)
-    );
+    assert!(is_in_range(*timestamp));
     let object = broken_in_object(object);
     let subject = Subject::new(subject.as_str()).err();
     let predicate = Predicate::new(predicate.as_str()).err();
     let confidence = Confidence::new(confidence.get()).err();
-    let validity = Validity::new(validity.from(), validity.to()).err();
+    let [from, to] = validity.signed();
+    let validity = Validity::from_signed(from, to).err();
     let vector = if elements.is_empty() {
         None
     } else {

@@ -6,7 +6,7 @@ import socketserver
 import threading
 import time
 
-from nodes import HOST, ROOT, Unheld, ask_once, find_next, get, question, run, stuttering, write
+from nodes import HOST, ROOT, Unheld, ask_once, get, question, run, stuttering, write
 from trial import Balancer
 
 MANY = 10_000  # claims, where few would be over at once
@@ -252,19 +252,12 @@ def high_query_latency(trial):
 
 
 def upgrade(trial):
-    """Nothing is broken: three nodes get a release that speaks one version more."""
-    release = find_next()
-    site, places = trial.found(), {"any node": 0, "each node": range(3)}
+    """Nothing is broken: three nodes at format version 1 are restarted, and activate the newest."""
+    site = trial.found(more={"STEMEDB_BOOTSTRAP_COMPATIBLE": "true"})
+    places = {"any node": 0, "each node": range(3)}
     for node in range(3):
-        (site.folder(node) / "home/stemedb").symlink_to(release or trial.program)
-    # A cluster begins with an older version than the newest that its nodes speak.
-    trial.follow(places, "The new version")
+        (site.folder(node) / "home/stemedb").symlink_to(trial.program)
     trial.follow(places, "Before", "The new release")
-    if not release:
-        raise Unheld(
-            "only the restarts were tried: "
-            "name a build of `stemedb-next` with STEMEDB_NEXT to go on"
-        )
     trial.follow(places, "The new version")
     if any(site.status(node)["cluster"]["active_version"] != 3 for node in range(3)):
         raise Unheld("version 3 is not active everywhere")

@@ -14,8 +14,7 @@ exist, and no alert.
 
 Exits 1 if a page does not hold, 2 if nothing could be tried. Takes about seven minutes for all
 pages. Wants Linux, bash, curl, jq, xfsprogs, faketime, and root. A node that is built already can
-be named with STEMEDB; then upgrades want a second one as well, `stemedb-next`, which is built with
-the feature `next`: STEMEDB_NEXT.
+be named with STEMEDB.
 """
 
 import argparse

@@ -5,7 +5,7 @@ use host::text_input::composed;
 use model::record::{
     Confidence, Lifecycle, Meta, Predicate, SourceClass, Subject, Validity, Vector,
 };
-use model::{AgentId, Assertion, InputRefusal, RecordId, RecordKind, Timestamp, ValidTime};
+use model::{AgentId, Assertion, InputRefusal, RecordId, RecordKind, Timestamp, ValidTime, legacy};
 use signing::options::{SigningOptions, object, post_for_effect, record_id, source_class, tell};
 use signing::schemes::SchemeChoice;
 use signing::{refused, signed_line, sole_author};
@@ -13,8 +13,8 @@ use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
+use terminal::text::parse_moment;
 use terminal::text::words;
-use terminal::time_flags::valid_bound;
 
 /// Signs one claim.
 #[derive(Clone, Debug, clap::Args)]
@@ -153,6 +153,14 @@ impl AssertCommand {
             },
         })
     }
+}
+
+/// A bound of validity: a time as in every flag, or one before 1970.
+fn valid_bound(text: &str) -> Result<ValidTime, String> {
+    let is_unsigned = text.parse::<u64>().is_ok();
+    let early =
+        api_types::time::valid_time(text).filter(|time| !is_unsigned && *time <= ValidTime::EPOCH);
+    early.map_or_else(|| Ok(legacy::decode_time(parse_moment(text)?.into())), Ok)
 }
 
 fn lifecycle(word: &str) -> Result<Lifecycle, String> {

@@ -3,9 +3,9 @@
 //! A duration is a whole number and a unit. A time is RFC 3339, a day, milliseconds since 1970, or
 //! a stamp such as the `as_of` of an answer.
 
-use crate::text::{moment, parse_moment};
+use crate::text::moment;
 use host::units::{MILLI_UNITS, read_scaled};
-use model::{Stamp, Timestamp, ValidTime, legacy};
+use model::{Stamp, Timestamp};
 use std::convert::Infallible;
 use std::ops::RangeInclusive;
 
@@ -75,14 +75,6 @@ pub fn for_time_parameter(text: &str) -> Result<String, Infallible> {
     Ok(stamp_time(text).map_or_else(|| text.to_owned(), |time| time.ms().to_string()))
 }
 
-/// A bound of validity: a time as in every flag, or one before 1970.
-pub fn valid_bound(text: &str) -> Result<ValidTime, String> {
-    let is_unsigned = text.parse::<u64>().is_ok();
-    let early =
-        api_types::time::valid_time(text).filter(|time| !is_unsigned && *time <= ValidTime::EPOCH);
-    early.map_or_else(|| Ok(legacy::decode_time(parse_moment(text)?.into())), Ok)
-}
-
 /// A half-life as nodes take it: a duration in seconds, or a word.
 pub fn for_half_life(text: &str) -> Result<String, Infallible> {
     let ms = duration_ms(text).ok().filter(|ms| ms.is_multiple_of(1000));
@@ -92,6 +84,7 @@ pub fn for_half_life(text: &str) -> Result<String, Infallible> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::text::parse_moment;
 
     #[test]
     fn a_duration_has_a_unit() {

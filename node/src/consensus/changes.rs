@@ -17,7 +17,7 @@ use api_types::admin::{
     Speaks,
 };
 use proto::NodeGreeting;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::num::NonZeroU8;
 use std::sync::Arc;
 use std::time::Duration;
@@ -132,7 +132,12 @@ impl ConsensusMember {
             },
             MembershipChange::Pause => ControlCommand::Pause(true),
             MembershipChange::Resume => ControlCommand::Pause(false),
-            MembershipChange::Activate(version) => ControlCommand::Activate(FormatVersion(version)),
+            // Scripts that set up a cluster may ask for a version that it began beyond.
+            MembershipChange::Activate(version) => {
+                let active = self.node.control_state().active_version();
+                let later = active.filter(|active| (1..active.0).contains(&version));
+                ControlCommand::Activate(later.unwrap_or(FormatVersion(version)))
+            }
         })
     }
 

@@ -5,7 +5,7 @@
 
 use crate::chance::SimRng;
 use node_world::{CallFate, RpcFaults};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -51,6 +51,7 @@ struct NetworkFaultState {
     held_up: Option<&'static str>,
     /// To whom the last call was that was held up.
     held: Option<SocketAddr>,
+    chance: SimRng,
 }
 
 impl NetworkFaults {

@@ -418,9 +418,6 @@ fn a_quarantine_has_one_spelling_and_names_its_subject() {
     let read = |text: String| parse_envelope(text.as_bytes(), None).map_err(|refusal| refusal.code);
     let mark = read(text(true, subject)).unwrap();
     assert_eq!(envelope_json(&mark), text(true, subject).as_bytes());
-    assert_eq!(
-        read(text(false, subject)),
-        Err(model::RefusalCode::UnknownValue)
-    );
-    assert_eq!(read(text(true, "")), Err(model::RefusalCode::MissingField));
+    assert_eq!(read(text(false, subject)), Err(RefusalCode::UnknownValue));
+    assert_eq!(read(text(true, "")), Err(RefusalCode::MissingField));
 }

@@ -155,7 +155,7 @@ pub(crate) fn record(
     let target = |back: usize| claims.iter().rev().nth(back).copied();
     let subject = |number: usize| Subject::new(SUBJECTS[number]).unwrap();
     let reason = match number % 3 {
-        0 => Retraction::quarantine("odd").unwrap(),
+        0 => Brief::new("quarantine: odd").unwrap(),
         _ => Brief::new("").unwrap(),
     };
     let (author, body): (u8, RecordBody) = match written {
