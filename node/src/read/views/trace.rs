@@ -120,7 +120,8 @@ async fn undoing(
     retraction: &Retraction,
     standing: &AuthorStanding,
 ) -> Result<Vec<JudgingRecord>, RecordError> {
-    let target = match find_record(gatherer, retraction.target, retraction.subject().cloned()).await {
+    let target = match find_record(gatherer, retraction.target, retraction.subject().cloned()).await
+    {
         Ok(target) => target,
         Err(RecordError::NotFound | RecordError::Erased) => return Ok(Vec::new()),
         Err(error @ RecordError::Read(_)) => return Err(error),
