@@ -76,7 +76,7 @@ impl SurveyNews {
             RecordBody::Assertion(claim) => Some(&claim.subject),
             RecordBody::Vote(vote) => Some(&vote.subject),
             RecordBody::GoldStandard(gold) => Some(&gold.subject),
-            RecordBody::Retraction(it) => it.subject.as_ref(),
+            RecordBody::Retraction(it) => it.subject(),
             // It comes before the claims that cite it.
             RecordBody::Source(_) => return,
             RecordBody::Alias(_)
