@@ -59,7 +59,7 @@ struct CellStatement {
     predicate: String,
     value: Value,
     period: Option<ClaimPeriod>,
-    /// Its unit, flag and factor.
+    /// Its unit, flag and factor, and its place in an array.
     notes: Map<String, Value>,
 }
 
@@ -195,7 +195,13 @@ impl RowMapper {
         let kinds = kinds_of(&mut self.kinds, predicate);
         let before = reading.statements.len();
         let mut mark = None;
-        for part in parts(cell, column.rule.separator.as_deref()).iter() {
+        let array = cell.as_array().filter(|array| array.len() > 1);
+        // Numbers mean something by their places. Texts are mostly names or tags, in any order.
+        let is_set = array.is_some_and(|array| array.iter().any(Value::is_string));
+        for (position, part) in parts(cell, column.rule.separator.as_deref())
+            .iter()
+            .enumerate()
+        {
             let read = context.read(part, &kinds.known);
             let (value, flag, own_unit) =
                 match read.map_err(|why| RowRefusal::ambiguous(&column.name, why))? {
@@ -232,6 +238,8 @@ impl RowMapper {
             let notes = [
                 ("unit", unit.map(|unit| unit.trim_end().to_owned())),
                 ("flag", flag),
+                ("position", array.map(|_| position.to_string())),
+                ("order", is_set.then(|| "any".to_owned())),
                 ("scaled_by", factor.map(|one| one.as_str().to_owned())),
             ];
             let notes = notes.into_iter();

@@ -470,3 +470,19 @@ fn members_that_are_alike_are_rows() {
     let unlike = r#"{"a":{"host":1,"port":2},"b":{"port":3}}"#;
     assert_eq!(table(unlike).rows().count(), 1);
 }
+
+#[test]
+fn the_elements_of_an_array_keep_their_places() {
+    let text = r#"[{"id": "a", "at": [10, 45.5, 10], "only": [7], "tags": ["old", "big"]}]"#;
+    assert_eq!(
+        claims(text, "subject = 't://{id}'"),
+        [
+            "a at 10 position=0",
+            "a at 45.5 position=1",
+            "a at 10 position=2",
+            "a only 7",
+            "a tags \"old\" order=any position=0",
+            "a tags \"big\" order=any position=1"
+        ]
+    );
+}
