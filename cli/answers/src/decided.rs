@@ -1,12 +1,13 @@
 //! The answer of a lens that decides: which claims support it, which oppose it, and how sure it is.
 //!
-//! A node of an earlier release tells neither stances nor values. There, claims agree if their
-//! values are equal.
+//! An answer as of a time under lens version 4 has neither stances nor values. There, claims agree
+//! if their values are equal.
 
 use api_types::answer::{
     Claim, ClaimObject, Decided, Decimal, ShownDecision, ShownReliability, ShownSpread,
     SupportedValue,
 };
+use std::collections::BTreeMap;
 use terminal::text::{fraction, grouped, harmless, millionths, number, percent};
 
 /// How a claim or a value came out.
@@ -53,8 +54,25 @@ impl ClaimPlace {
     }
 }
 
-/// The listed claims in the order of the node, each with how it came out.
+/// The listed claims, each with how it came out: those that hold in the order of their list, then
+/// the others, best first.
 pub fn placed(decided: &Decided) -> impl Iterator<Item = (&Claim, ClaimPlace)> {
+    let mut claims: Vec<_> = best_first(decided).collect();
+    sort_as_held(decided, &mut claims, |(claim, _)| Some(claim));
+    claims.into_iter()
+}
+
+/// Puts the rows whose claims hold first, in the order of their list.
+fn sort_as_held<Row>(decided: &Decided, rows: &mut [Row], claim: impl Fn(&Row) -> Option<&Claim>) {
+    let places: BTreeMap<_, _> = decided.held().map(|held| &held.id).zip(0..).collect();
+    rows.sort_by_key(|row| {
+        claim(row)
+            .and_then(|claim| places.get(&claim.id).copied())
+            .unwrap_or(usize::MAX)
+    });
+}
+
+fn best_first(decided: &Decided) -> impl Iterator<Item = (&Claim, ClaimPlace)> {
     let winner = decided
         .winner
         .iter()
@@ -96,7 +114,7 @@ pub(crate) fn value_of<'a>(
     row.map_or((&claim.object, None), |row| (&row.object, row.share))
 }
 
-/// The values, the best first.
+/// The values, in the order of [`placed`].
 pub(crate) fn value_lines(decided: &Decided) -> Vec<ValueLine<'_>> {
     let mut lines: Vec<_> = values(decided).iter().map(ValueLine::of).collect();
     for (claim, place) in placed(decided) {
@@ -115,6 +133,7 @@ pub(crate) fn value_lines(decided: &Decided) -> Vec<ValueLine<'_>> {
             }),
         }
     }
+    sort_as_held(decided, &mut lines, |line| line.claims.first().copied());
     // A decision goes by no weights: beside it they would make another value look the winner.
     if decided.support.decision.is_some() {
         for line in &mut lines {

@@ -135,8 +135,14 @@ impl<'a> ClaimRows<'a> {
                         stance: tier_place(&tier.winner, layered).stance(),
                         ..as_is("tier_winner")
                     };
-                    self.claims(answer, std::slice::from_ref(&tier.winner), won)?;
-                    self.claims(answer, &tier.beside, as_is("beside"))?;
+                    for claim in tier.held() {
+                        let standing = if claim.id == tier.winner.id {
+                            won
+                        } else {
+                            as_is("beside")
+                        };
+                        self.claims(answer, std::slice::from_ref(claim), standing)?;
+                    }
                 }
             }
         }

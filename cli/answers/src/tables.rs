@@ -6,10 +6,11 @@
 use super::decided::{ClaimPlace, difference, ruling, track_record};
 use super::labels::{labelled, listed, other_periods, with_stated_names, with_unit};
 use super::survey::counting;
+use super::value_table::more;
 use crate::constraints::RuleRow;
 use api_types::answer::{
     Abridged, Answer, Claim, ClaimObject, Conflict, Decimal, Excluded, Layered, Meta, MoreClaims,
-    NamedSource, Position, QueryAnswer, Unanswered, Votes,
+    NamedSource, Position, QueryAnswer, ShownStatement, Unanswered, Votes,
 };
 use comfy_table::{Attribute, Cell, CellAlignment, Color, ColumnConstraint, Table};
 use intake::PERIOD_META_KEY;
@@ -259,13 +260,22 @@ impl ShowOptions<'_, '_> {
         self.console.line(table.trim_fmt())
     }
 
-    /// A row a value, with its share drawn.
+    /// A row for each value, or for each list where their order counts.
     fn conflict(&mut self, conflict: &Conflict) -> io::Result<()> {
         let mut table = self
             .console
             .table(&["Value", "Share", "", "Who", "Tier", "When"]);
-        for position in &conflict.values {
-            table.add_row(self.position(position));
+        if conflict.statements.iter().any(|one| one.ordered) {
+            let claims = conflict.values.iter().flat_map(|value| &value.claims);
+            let claims = claims.map(|claim| (&claim.id, claim)).collect();
+            table.add_rows(
+                conflict
+                    .statements
+                    .iter()
+                    .map(|one| self.statement(one, &claims)),
+            );
+        } else {
+            table.add_rows(conflict.values.iter().map(|one| self.position(one)));
         }
         if !conflict.values.is_empty() {
             self.console.line(table.trim_fmt())?;
@@ -274,22 +284,50 @@ impl ShowOptions<'_, '_> {
     }
 
     fn position(&self, position: &Position) -> Vec<Cell> {
+        let claims = Vec::from_iter(&position.claims);
+        let value = Cell::new(self.with_variants(&position.object, &position.variants, &claims));
+        self.rival(
+            value.set_alignment(alignment(&position.object)),
+            position.share,
+            &claims,
+        )
+    }
+
+    fn statement(
+        &self,
+        statement: &ShownStatement,
+        by_id: &BTreeMap<&String, &Claim>,
+    ) -> Vec<Cell> {
+        let mut claims: Vec<_> = statement
+            .claims
+            .iter()
+            .filter_map(|id| by_id.get(id).copied())
+            .collect();
+        claims.dedup_by(|one, other| one.authors == other.authors);
+        self.rival(Cell::new(self.stated(statement)), statement.share, &claims)
+    }
+
+    /// The values of a statement, in their order.
+    pub(crate) fn stated(&self, statement: &ShownStatement) -> String {
+        let values = statement.values.iter().map(|one| match &one.unit {
+            Some(unit) => format!("{} {}", self.value(&one.object), harmless(unit)),
+            None => self.value(&one.object),
+        });
+        let values: Vec<_> = values
+            .chain(statement.values_left_out.and_then(more))
+            .collect();
+        values.join(", ")
+    }
+
+    /// A row of a conflict, with its share drawn.
+    fn rival(&self, stated: Cell, share: Option<Decimal>, claims: &[&Claim]) -> Vec<Cell> {
         let each = |show: &dyn Fn(&Claim) -> String| {
-            position
-                .claims
-                .iter()
-                .map(show)
-                .collect::<Vec<_>>()
-                .join("\n")
+            let lines: Vec<_> = claims.iter().copied().map(show).collect();
+            lines.join("\n")
         };
-        let share = position.share.map(|share| millionths(share.get()));
+        let share = share.map(|share| millionths(share.get()));
         vec![
-            Cell::new(self.with_variants(
-                &position.object,
-                &position.variants,
-                &Vec::from_iter(&position.claims),
-            ))
-            .set_alignment(alignment(&position.object)),
+            stated,
             Cell::new(share.map_or_else(|| "-".to_owned(), percent))
                 .set_alignment(CellAlignment::Right),
             Cell::new(share.map_or_else(String::new, |share| bar(share, BAR_CELLS)))
@@ -336,8 +374,7 @@ impl ShowOptions<'_, '_> {
             let cells = [
                 Cell::new(place.mark()),
                 Cell::new(&tier.tier),
-                Cell::new(self.values(&tier.winner, &tier.beside))
-                    .set_alignment(alignment(&tier.winner.object)),
+                Cell::new(self.values(tier.held())).set_alignment(alignment(&tier.winner.object)),
                 Cell::new(self.who(&tier.winner)),
                 Cell::new(self.when(&tier.winner)),
                 Cell::new(match tier.conflict.score.map(Decimal::get) {
@@ -431,21 +468,24 @@ impl ShowOptions<'_, '_> {
     }
 
     /// The values that stand in a tier, one a line.
-    fn values(&self, winner: &Claim, beside: &[Claim]) -> String {
-        let claims = [winner].into_iter().chain(beside);
+    fn values<'a>(&self, claims: impl Iterator<Item = &'a Claim>) -> String {
         let values: Vec<_> = claims.map(|claim| self.claimed(claim)).collect();
         values.join("\n")
     }
 
-    /// The authors, by their names here. Strangers go by the source that they give, or by what they
-    /// call themselves, with their keys: others may say the same.
+    /// The authors, by their names here. Strangers go by the source that they signed, or by what
+    /// they call themselves, with their keys: others may say the same.
     pub fn who(&self, claim: &Claim) -> String {
         with_stated_names(self.authors(claim), claim)
     }
 
     fn authors(&self, claim: &Claim) -> String {
-        let source = claim.source_hash.as_ref();
-        if let Some(source) = source.and_then(|id| self.sources.get(id))
+        let source = claim
+            .source_hash
+            .as_ref()
+            .and_then(|id| self.sources.get(id));
+        if let Some(source) = source
+            && !claim.cites
             && let [author] = claim.authors.as_slice()
         {
             let Some(name) = self.names.get(author) else {
@@ -457,7 +497,10 @@ impl ShowOptions<'_, '_> {
             }
         }
         let names: Vec<_> = claim.authors.iter().map(|id| self.agent(id)).collect();
-        names.join(", ")
+        match source.filter(|_| claim.cites) {
+            Some(source) => format!("{}, citing {}", names.join(", "), harmless(&source.title)),
+            None => names.join(", "),
+        }
     }
 
     /// An agent by its name here, else by what it calls itself, with its key.
@@ -493,14 +536,12 @@ pub(crate) fn tier_place(claim: &Claim, layered: &Layered) -> ClaimPlace {
     }
 }
 
-/// Whether two claims state the same, be it in other spellings.
+/// Whether the node counts two claims for one value.
 fn agree(conflict: &Conflict, one: &Claim, other: &Claim) -> bool {
-    let has_both = |position: &Position| {
-        let has =
-            |object: &ClaimObject| position.object == *object || position.variants.contains(object);
-        has(&one.object) && has(&other.object)
-    };
-    one.object == other.object || conflict.values.iter().any(has_both)
+    conflict.values.iter().any(|position| {
+        let has = |claim: &Claim| position.claims.iter().any(|it| it.id == claim.id);
+        has(one) && has(other)
+    })
 }
 
 /// The tier that counts, and the one that is claimed if that is another.

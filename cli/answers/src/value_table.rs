@@ -22,6 +22,12 @@ impl ShowOptions<'_, '_> {
             true => self.value_table(&value_lines(decided))?,
             false => self.claims(placed(decided).map(|(claim, place)| (claim, Some(place))))?,
         }
+        // A value has one row, however often its list has it.
+        if decided.held().count() > decided.beside.len() + 1 {
+            let values: Vec<_> = decided.held().map(|claim| self.measured(claim)).collect();
+            self.console
+                .line(format_args!("In order: {}", values.join(", ")))?;
+        }
         self.sentence(&decided.explanation)?;
         let remarks = self.remarks(decided);
         remarks.iter().try_for_each(|line| self.console.line(line))
@@ -113,6 +119,6 @@ impl ShowOptions<'_, '_> {
     }
 }
 
-fn more(count: usize) -> Option<String> {
+pub(crate) fn more(count: usize) -> Option<String> {
     (count > 0).then(|| format!("and {} more", grouped(count as u64)))
 }

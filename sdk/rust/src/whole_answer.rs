@@ -10,16 +10,17 @@ use api_types::answer::QueryAnswer;
 use serde_json::Value;
 
 /// The lists that come in parts.
-const IN_PARTS: [&str; 6] = [
+const IN_PARTS: [&str; 7] = [
     "candidates",
     "excluded",
     "beside",
+    "held",
     "runners_up",
     "claims",
     "authors",
 ];
 /// What each part has alike, and holds such lists.
-const AROUND_LISTS: [&str; 4] = ["conflict", "cross_tier", "tiers", "values"];
+const AROUND_LISTS: [&str; 5] = ["conflict", "cross_tier", "statements", "tiers", "values"];
 /// The parameters that choose questions, or a part of their lists.
 const CHOOSING: [&str; 10] = [
     "subject",

@@ -6,7 +6,7 @@ use super::known::{
 };
 use api_types::answer::Answer;
 use importer::bulk::send_all;
-use model::comparison::{unit_key, unit_of_truth};
+use model::comparison::{Quantity, unit_in_force, unit_key, unit_of_truth};
 use model::record::Outcome;
 use model::{AgentId, InputRefusal, RecordId, Timestamp};
 use serde_json::json;
@@ -126,11 +126,19 @@ fn measure(
     let mut judged = Vec::new();
     for claim in claims {
         // Nodes name no unit under lens version 4.
-        let is_comparable = claim.unit.is_empty() || unit_key(&claim.unit) == unit;
+        let stated_unit = unit_in_force(&claim.unit, unit);
+        let stated = claim.object.compared().map(|value| Quantity {
+            value,
+            unit: stated_unit,
+        });
         let agreeing = gold.iter().find(|truth| {
-            let values = truth.object.compared().zip(claim.object.compared());
-            is_comparable
-                && values.is_some_and(|(truth, value)| rules.comparison.agree(truth, value))
+            let truth = truth
+                .object
+                .compared()
+                .map(|value| Quantity { value, unit });
+            truth.zip(stated).is_some_and(|(truth, stated)| {
+                rules.comparison.compatible(predicate, truth, stated)
+            })
         });
         judged.extend(claim.authors.iter().map(|agent| (*agent, claim, agreeing)));
     }
