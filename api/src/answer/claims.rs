@@ -11,8 +11,11 @@ use model::lens::{
     self, ClaimAppraisal, LensVersion, Rule, ValueSummary, VotePoll, WinnerSupport, clamped,
 };
 use model::{AgentId, RecordId};
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The most outdated claims that a brief answer lists.
+const BRIEF_OUTDATED_MAX: usize = 10;
 /// The most values that a competing statement shows.
 const STATED_VALUES_MAX: usize = 1_000;
 
@@ -323,6 +326,38 @@ impl<'a> NumberedClaims<'a> {
         })
     }
 
+    /// The excluded claims that are shown. A brief answer does not grow with its authors' past.
+    pub(super) fn all_excluded(&self, all: &[lens::ExcludedClaim]) -> Vec<Excluded> {
+        let is_cut = self.version >= LensVersion::V6
+            && self.detail == AnswerDetail::Brief
+            && self.window == ClaimWindow::ALL
+            && all.len() > BRIEF_OUTDATED_MAX;
+        let outdated_at = |one: &lens::ExcludedClaim| {
+            let is_outdated = matches!(one.reason, lens::ExclusionReason::Outdated(_));
+            let view = self
+                .views
+                .get(one.claim)
+                .filter(|_| is_cut && is_outdated)?;
+            Some((view.assertion.timestamp, view.id))
+        };
+        let mut times: Vec<_> = all.iter().filter_map(outdated_at).collect();
+        times.sort_unstable();
+        let left_out = times.len().saturating_sub(BRIEF_OUTDATED_MAX);
+        let oldest = times.get(left_out).copied().filter(|_| left_out > 0);
+        let shown = self.window.of(all).iter().filter_map(|one| {
+            let older_left_out = match outdated_at(one).map(|time| Some(time).cmp(&oldest)) {
+                Some(Ordering::Less) => return None,
+                Some(Ordering::Equal) => Some(left_out),
+                Some(Ordering::Greater) | None => None,
+            };
+            Some(Excluded {
+                older_left_out,
+                ..self.excluded(one)?
+            })
+        });
+        shown.collect()
+    }
+
     pub(super) fn excluded(&self, excluded: &lens::ExcludedClaim) -> Option<Excluded> {
         let explain::ExclusionExcuse {
             reason,
@@ -341,6 +376,7 @@ impl<'a> NumberedClaims<'a> {
             retraction_reason: retraction_reason.cloned(),
             superseded_by,
             outdated_by,
+            older_left_out: None,
             claim: self.other(self.claim(excluded.claim))?,
         })
     }

@@ -8,16 +8,16 @@ use api_types::answer::Decimal;
 use model::RecordId;
 use model::comparison::unit_key;
 use model::lens::{
-    ClaimValue, ConflictVerdict, DecidingReason, ExclusionReason, LensConflict, RankedClaim, Rule,
-    RuleValue, WinnerSupport, WinningClaim, clamped,
+    ClaimValue, ConflictVerdict, DecidingReason, ExclusionReason, LensConflict, LensVersion,
+    RankedClaim, Rule, RuleValue, WinnerSupport, WinningClaim, clamped,
 };
 use model::record::{Lifecycle, Object, SourceClass};
 use std::collections::BTreeMap;
 
 /// The most characters of a value that a sentence quotes.
 const QUOTED_CHARS_MAX: usize = 60;
-/// The most units that a sentence lists.
-const UNITS_NAMED_MAX: usize = 5;
+/// The most units or values that a sentence lists.
+const NAMED_MAX: usize = 5;
 
 /// Why this claim won.
 pub(super) fn decision(decision: Option<&WinningClaim>, claims: NumberedClaims<'_>) -> String {
@@ -41,21 +41,23 @@ fn unlike_units(among: impl Iterator<Item = usize>, claims: NumberedClaims<'_>) 
     if units.len() < 2 {
         return String::new();
     }
-    let named = units
-        .values()
-        .take(UNITS_NAMED_MAX)
-        .map(|unit| match *unit {
-            "" => "no unit".to_owned(),
-            unit => shortened(unit),
-        });
-    let more = (units.len() > UNITS_NAMED_MAX).then(|| "…".to_owned());
+    let named = units.values().take(NAMED_MAX).map(|unit| match *unit {
+        "" => "no unit".to_owned(),
+        unit => shortened(unit),
+    });
+    let more = (units.len() > NAMED_MAX).then(|| "…".to_owned());
     let named = named.chain(more).collect::<Vec<_>>().join(", ");
-    format!(" Numbers in different units are not compared: {named}.")
+    // Of two units, neither converts to the other. Of more, some may.
+    match claims.version >= LensVersion::V6 && units.len() > 2 {
+        true => format!(" Not all of these units are compared: {named}."),
+        false => format!(" Numbers in different units are not compared: {named}."),
+    }
 }
 
 fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
     if let Some(support) = claims.support().filter(|_| claims.rule == Rule::Evidence) {
-        return evidence(decision, support, claims);
+        return opposed_list(decision, claims)
+            .unwrap_or_else(|| evidence(decision, support, claims));
     }
     if let Some(tie) = tied_count(decision, claims) {
         return tie + &beside(decision, claims);
@@ -165,6 +167,46 @@ fn beside(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
         1 if claims.support().is_some() => " 1 more stands beside it.".into(),
         count => format!(" {count} more stand beside it."),
     }
+}
+
+/// Why an ordered list holds under `evidence`, if something opposes it. Its rival may have the very
+/// same values, so to compare one of each would tell nothing.
+fn opposed_list(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<String> {
+    let list = &decision.list;
+    if claims.version < LensVersion::V6 || !list.is_ordered {
+        return None;
+    }
+    let reasons = [
+        (
+            DecidingReason::MostEvidence,
+            "The",
+            "its sources weigh most",
+        ),
+        (
+            DecidingReason::HigherTier,
+            "The",
+            "what opposes it is of a weaker tier",
+        ),
+        (
+            DecidingReason::TieNewer,
+            "A tie: the",
+            "it is newer than what opposes it",
+        ),
+        (
+            DecidingReason::TieSmallerId,
+            "A tie: the",
+            "its id is the smaller",
+        ),
+    ];
+    let (_, start, why) = reasons.iter().find(|(it, ..)| *it == decision.reason)?;
+    let values = list
+        .claims
+        .iter()
+        .take(NAMED_MAX)
+        .map(|claim| quoted_claim(*claim, claims));
+    let more = (list.claims.len() > NAMED_MAX).then(|| "…".to_owned());
+    let values = values.chain(more).collect::<Vec<_>>().join(", ");
+    Some(format!("{start} list [{values}] holds because {why}."))
 }
 
 /// Why a value won under `evidence`.
@@ -335,15 +377,20 @@ pub(super) fn constraint(constraint: &RuleValue, tier: SourceClass) -> String {
 pub(super) fn conflict(conflict: &LensConflict, claims: NumberedClaims<'_>) -> String {
     let rows = conflict.values.iter();
     let firsts = rows.filter_map(|row| row.claims.first().copied());
-    verdict(conflict) + &unlike_units(firsts, claims)
+    verdict(conflict, claims.version) + &unlike_units(firsts, claims)
 }
 
-fn verdict(conflict: &LensConflict) -> String {
+fn verdict(conflict: &LensConflict, version: LensVersion) -> String {
     let values = conflict.values.len();
     let score = conflict.score.map_or_else(
         || "unknown".into(),
         |score| Decimal::of_millionths(score).0.to_string(),
     );
+    let has_order = conflict.statements.iter().any(|one| one.list.is_ordered);
+    let (count, rivals) = match version >= LensVersion::V6 && has_order {
+        true => (conflict.statements.len(), "lists"),
+        false => (values, "values"),
+    };
     match conflict.verdict {
         ConflictVerdict::Silent => "No author states a value.".into(),
         ConflictVerdict::Unanimous if values > 1 => {
@@ -354,10 +401,10 @@ fn verdict(conflict: &LensConflict) -> String {
             format!("{values} values, and those that carry weight do not contradict each other.")
         }
         ConflictVerdict::Agreed => {
-            format!("{values} values, but one clearly prevails (conflict {score}).")
+            format!("{count} {rivals}, but one clearly prevails (conflict {score}).")
         }
         ConflictVerdict::Contested => {
-            format!("{values} values and none clearly prevails (conflict {score}).")
+            format!("{count} {rivals} and none clearly prevails (conflict {score}).")
         }
     }
 }

@@ -255,11 +255,7 @@ fn answer(
     let claims = NumberedClaims::of(answer, detail).within(window);
     let subject = answer.question.subject.to_string();
     let predicate = answer.question.predicate.to_string();
-    let excluded = window
-        .of(&answer.resolution.excluded)
-        .iter()
-        .filter_map(|excluded| claims.excluded(excluded))
-        .collect();
+    let excluded = claims.all_excluded(&answer.resolution.excluded);
     match &answer.resolution.outcome {
         LensOutcome::All(all) => Answer::Candidates(Candidates {
             subject,

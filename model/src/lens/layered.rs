@@ -2,8 +2,8 @@
 //!
 //! Each populated tier is resolved for itself, as if there were no other: its winner by
 //! [`super::authority`], its conflict by [`super::skeptic`]. Between tiers each winner is one
-//! voice, with what stands beside it, all its authors together, and the weight it won by. No tier
-//! ever changes what another says.
+//! voice, with what stands beside it, all its authors together, and the weight it won by. From
+//! version 6 on, no tier changes which values agree in a stronger one.
 
 use super::conflict::{StatedValue, between};
 use super::decay::WeightDecay;

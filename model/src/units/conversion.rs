@@ -11,7 +11,7 @@ use super::written::{UnitTerm, WrittenUnit};
 /// arithmetic lie beyond them.
 const DIGITS: i32 = 14;
 /// A result of up to so many digits is stated as it is: 6 ft are 1.8288 m.
-const SHORT_DIGITS_MAX: i32 = 7;
+const SHORT_DIGITS_MAX: i32 = 8;
 /// A longer one keeps at least so many.
 const STATED_DIGITS_MIN: i32 = 4;
 /// The most that rounding is taken to have changed a number by, so that 1 mi is not 2 km.

@@ -48,8 +48,11 @@ impl<'s, 'c, 'a> AuthorList<'s, 'c, 'a> {
     }
 
     fn is_ordered(&self, context: &LensContext) -> bool {
+        // A table may have a column `position` of its own, which all values of a row share.
+        let share_one = matches!(self.0.as_slice(), [first, .., last] if first.claim.position == last.claim.position);
         context.cardinality == Cardinality::One
             && self.has_positions()
+            && !share_one
             && !self.0.iter().any(|one| one.claim.is_of_a_set)
     }
 }

@@ -206,6 +206,7 @@ fn lists_oppose_each_other_by_their_order_and_sets_do_not() {
         ("[1;2] [2;1]", "", false),
         ("[1:kg;2:kg] [1000:g;2000:g]", "", true),
         ("{a;b} {b;a}", "", true),
+        ("{a;b}|position=3 {b;a}|position=3", "", true),
         ("[1;2] {2;1}", "", true),
         ("[a;b] [b;a]|order=any", "", true),
         ("[a;b] [b;a]", "many values", true),
