@@ -63,7 +63,10 @@ pub(super) fn archive(claim: &Json) -> Vec<u8> {
                 claim["valid_to"].as_i64(),
             )
             .unwrap(),
-            meta: Meta::new(meta.collect()).unwrap(),
+            meta: match claim["meta"].is_null() {
+                true => Meta::default(),
+                false => Meta::new(meta.collect()).unwrap(),
+            },
         },
     };
     rkyv::to_bytes::<Error>(&stored).unwrap().to_vec()
