@@ -533,3 +533,32 @@ fn learning_compares_claims_across_names_and_within_each_period() {
         (&json!(6), None)
     );
 }
+
+#[test]
+fn references_agree_through_the_aliases_that_a_key_may_read() {
+    let cluster = AliasCluster::start();
+    let born = |author, place: &str| {
+        let plain = claim(&key(author), "who://kipling", "born_in", place, 1);
+        let mut body = plain.body().assertion().unwrap().clone();
+        body.object = Object::Reference(Subject::new(place).unwrap());
+        acceptance::sign(body.into(), &[key(author)]).unwrap()
+    };
+    let opposing = |clients: &[NodeClient]| -> Vec<_> {
+        let ask = |client| {
+            answers(
+                client,
+                "/v1/query",
+                "subject=who://kipling&predicate=born_in",
+            )
+        };
+        clients
+            .iter()
+            .map(|client| ask(client)[0]["opposing"].clone())
+            .collect()
+    };
+    cluster.store(&[born(1, "geo://Bombay"), born(2, "geo://Mumbai")]);
+    assert_eq!(opposing(&cluster.0.clients), [1; 3]);
+    cluster.store(&[same("geo://Bombay", "geo://Mumbai")]);
+    assert_eq!(opposing(&cluster.0.clients), [0; 3]);
+    assert_eq!(opposing(&cluster.clients_with(&["read who://"])), [1; 3]);
+}

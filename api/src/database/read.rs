@@ -340,6 +340,15 @@ impl AnswerPage {
                 .any(|it| it.claims.len() == it.resolution.excluded.len())
     }
 
+    /// Whether the value of a claim in it is a reference.
+    pub fn has_references(&self) -> bool {
+        let mut claims = self.answers.iter().flat_map(|it| &it.claims);
+        self.relayed
+            .iter()
+            .any(|it| it.text.get().contains("\"type\":\"Reference\""))
+            || claims.any(|it| matches!(it.assertion.object, model::record::Object::Reference(_)))
+    }
+
     /// Two pages of one moment as one: the answers of `other` follow, and the metadata holds for
     /// both.
     #[must_use]

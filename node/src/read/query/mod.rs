@@ -128,6 +128,15 @@ impl QueryCoordinator {
             return self.with_votes(plan).await;
         };
         let page = self.with_votes(&plain).await?;
+        // The question has no other name, but its values may.
+        if page.has_references() {
+            let aliases = self
+                .gatherer
+                .aliases_within(&plan.selection.within, Stamp::MAX);
+            if !aliases.await?.is_empty() {
+                return self.with_votes(plan).await;
+            }
+        }
         Ok(AnswerPage {
             names: Vec::from_iter(plan.selection.subject.clone()),
             stable_at: page.stable_at.min(stable_at),

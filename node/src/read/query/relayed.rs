@@ -44,6 +44,8 @@ impl QueryCoordinator {
         let plain = QueryPlan {
             limit: plan.limit,
             detail: plan.detail,
+            // From version 6 on, an answer is the same with and without.
+            statements: plan.statements && settings.version >= LensVersion::V6,
             ..QueryPlan::by_default(question.clone(), plan.lens)
         };
         // A caller that asks for constraints also needs the claims behind them.

@@ -128,6 +128,9 @@ impl<'a> ClaimContext<'a> {
         let predicate = &found.question.predicate;
         let predicate = (self.aliases).map_or(predicate, |aliases| aliases.preferred(predicate));
         let (cardinality, policy, unit) = self.defined(predicate)?;
+        let referents = self
+            .aliases
+            .map(|aliases| aliases.referents(&found.question.subject, claims));
         Ok(LensContext {
             predicate: predicate.to_string(),
             policy,
@@ -140,7 +143,7 @@ impl<'a> ClaimContext<'a> {
             retractions,
             sources,
             citations: self.citations(claims),
-            referents: BTreeMap::new(),
+            referents: referents.unwrap_or_default(),
             superseded_epochs,
             trust,
             polls,

@@ -91,7 +91,16 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
     /// `names`, then the other names that count for an answer on the first, nearest first. `None`
     /// if they are more than [`NAMES_MAX`]. Aliases lead both ways.
     pub(crate) fn names(&self, names: &[Name], is_seen: SeenNames<'_, Name>) -> Option<Vec<Name>> {
-        let asked = names.first()?;
+        self.names_for(names.first()?, names, is_seen)
+    }
+
+    /// The same by the aliases that count for an answer on `asked`.
+    pub(crate) fn names_for(
+        &self,
+        asked: &Name,
+        names: &[Name],
+        is_seen: SeenNames<'_, Name>,
+    ) -> Option<Vec<Name>> {
         let counts = |link: &NameLink| link.reaches.iter().any(|reach| reach.covers(asked));
         let names = self.walk(names, is_seen, &counts, NAMES_MAX + 1);
         (names.len() <= NAMES_MAX).then(|| names.into_iter().cloned().collect())
@@ -238,6 +247,10 @@ mod tests {
         graph.link(&"own/a", &"own/b", &own);
         graph.link(&"own/b", &"other", &AliasReach::EVERYWHERE);
         let rows = graph.rows(&"other", &|_| true, &|_| true);
+        assert_eq!(
+            graph.names_for(&"other", &["own/a"], &|_| true).unwrap(),
+            ["own/a"]
+        );
         assert_eq!(*rows["other"], ["other", "own/b"]);
         assert_eq!(*rows["own/a"], ["own/a", "own/b", "other"]);
     }

@@ -11,6 +11,7 @@ use crate::read::curation::aliases::set::AliasSet;
 use api::database::QuestionSelection;
 use api_types::access::SubjectScope;
 use host::text_input::composed;
+use model::lens::{ClaimValue, StoredClaim};
 use model::record::{Predicate, Subject};
 use model::search::SubjectPart;
 use model::{Question, Stamp};
@@ -75,6 +76,46 @@ impl FollowedAliases {
         let spellings = Vec::from_iter([subject.clone()].into_iter().chain(composed));
         let names = (self.set.subjects).names(&spellings, &|name| self.sees(name));
         names.unwrap_or(spellings)
+    }
+
+    /// Whether no alias counts, for any reader.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.set.by_id.is_empty()
+    }
+
+    /// For all names of the things that claims on `subject` refer to, the least name of the thing.
+    /// Things without an alias are left out.
+    pub(crate) fn referents(
+        &self,
+        subject: &Subject,
+        claims: &[StoredClaim<'_>],
+    ) -> BTreeMap<String, String> {
+        let mut referents = BTreeMap::new();
+        if self.is_empty() {
+            return referents;
+        }
+        for claim in claims {
+            if let ClaimValue::Reference(name) = claim.value
+                && !referents.contains_key(name)
+                && let Ok(name) = Subject::new(name)
+                && self.sees(&name)
+                && self.is_aliased(&name)
+            {
+                let alone = vec![name];
+                let names = self
+                    .set
+                    .subjects
+                    .names_for(subject, &alone, &|name| self.sees(name));
+                let names = names.unwrap_or(alone);
+                let least = names.iter().min().map_or("", Subject::as_str);
+                referents.extend(
+                    names
+                        .iter()
+                        .map(|name| (name.to_string(), least.to_owned())),
+                );
+            }
+        }
+        referents
     }
 
     /// The names of a predicate, the preferred one first.

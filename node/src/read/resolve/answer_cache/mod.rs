@@ -283,8 +283,19 @@ pub(crate) fn key(plan: &QueryPlan) -> Option<String> {
         true => "epochs",
         false => "",
     };
+    let statements = if plan.statements { "statements" } else { "" };
     // A control character separates them: no subject or predicate has one.
-    Some([subject.as_str(), predicate.as_str(), rule, epochs, &terms].join("\n"))
+    Some(
+        [
+            subject.as_str(),
+            predicate.as_str(),
+            rule,
+            epochs,
+            statements,
+            &terms,
+        ]
+        .join("\n"),
+    )
 }
 
 #[cfg(test)]
