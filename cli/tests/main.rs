@@ -48,6 +48,7 @@ mod kills;
 mod learning;
 mod lens_settings;
 mod limits;
+mod lists;
 mod login;
 mod long_questions;
 mod lost_log;

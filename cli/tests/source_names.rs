@@ -70,3 +70,22 @@ fn a_source_that_never_came_holds_up_no_answer() {
     assert_eq!(rows.matches("Handbook").count(), 1, "{rows}");
     cluster.stop();
 }
+
+#[test]
+fn whoever_only_cites_a_source_is_not_shown_as_that_source() {
+    let cluster = ProcessCluster::start_with(1, &LONG_DEADLINES);
+    let mut records = records().split_off(UNKNOWN.into());
+    let plain = claim(&key(2), "test://b", "is", "so", 1);
+    let mut citing = plain.body().assertion().unwrap().clone();
+    citing.source_hash = records.last().map(Record::id);
+    records.push(acceptance::sign(citing.into(), &[key(2)]).unwrap());
+    for record in records {
+        let body = envelope_json(record.envelope());
+        let stored = cluster.clients[0].post("/v1/records", &[], "application/x-ndjson", &body);
+        assert!(stored.unwrap().is_success());
+    }
+    let [own, cited] = ["test://a", "test://b"]
+        .map(|subject| String::from_utf8(cluster.command(0, &["query", subject]).stdout).unwrap());
+    assert!(own.contains("Handbook") && !own.contains("citing"), "{own}");
+    assert!(cited.contains(", citing Handbook"), "{cited}");
+}

@@ -10,6 +10,7 @@ use model::comparison::{UNIT_META_KEY, unit_in_force};
 use model::lens::{
     self, ClaimAppraisal, LensVersion, Rule, ValueSummary, VotePoll, WinnerSupport, clamped,
 };
+use model::timeline::PERIOD_META_KEY;
 use model::{AgentId, RecordId};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
@@ -385,7 +386,7 @@ impl<'a> NumberedClaims<'a> {
         if !self.tells_statements || !claim.validity.is_bounded() {
             return None;
         }
-        let name = claim.meta.pairs().find(|(key, _)| *key == "period");
+        let name = claim.meta.pairs().find(|(key, _)| *key == PERIOD_META_KEY);
         ShownPeriod::of(claim.validity, name.map(|(_, name)| name))
     }
 

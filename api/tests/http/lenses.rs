@@ -367,3 +367,26 @@ async fn rules_for_a_context_are_those_on_it_and_above_it() {
             .all(|plan| plan.as_of == Some(Stamp::end_of_ms(AS_OF_MS)))
     );
 }
+
+#[test]
+fn a_brief_answer_counts_the_outdated_claims_that_it_leaves_out() {
+    let excluded = |version| {
+        let mut context = LensContext::default();
+        context.standing.lenses.version = version;
+        let claims =
+            (20..50).map(|id| claim(id, 1, ("sky", "colour", "blue"), SourceClass::Expert));
+        let page = page(
+            model::lens::Rule::Evidence.into(),
+            claims.collect(),
+            &context,
+        );
+        let text = page.answers[0].text(api::database::AnswerDetail::Brief);
+        let excluded = &serde_json::from_str::<Json>(text.get()).unwrap()["excluded"];
+        (
+            excluded.as_array().unwrap().len(),
+            excluded[0]["older_left_out"].as_u64(),
+        )
+    };
+    assert_eq!(excluded(model::lens::LensVersion::V5), (29, None));
+    assert_eq!(excluded(model::lens::LensVersion::V6), (10, Some(19)));
+}

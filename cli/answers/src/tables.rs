@@ -266,14 +266,9 @@ impl ShowOptions<'_, '_> {
             .console
             .table(&["Value", "Share", "", "Who", "Tier", "When"]);
         if conflict.statements.iter().any(|one| one.ordered) {
-            let claims = conflict.values.iter().flat_map(|value| &value.claims);
-            let claims = claims.map(|claim| (&claim.id, claim)).collect();
-            table.add_rows(
-                conflict
-                    .statements
-                    .iter()
-                    .map(|one| self.statement(one, &claims)),
-            );
+            for (list, claims) in with_claims(conflict) {
+                table.add_row(self.rival(Cell::new(self.stated(list)), list.share, &claims));
+            }
         } else {
             table.add_rows(conflict.values.iter().map(|one| self.position(one)));
         }
@@ -291,20 +286,6 @@ impl ShowOptions<'_, '_> {
             position.share,
             &claims,
         )
-    }
-
-    fn statement(
-        &self,
-        statement: &ShownStatement,
-        by_id: &BTreeMap<&String, &Claim>,
-    ) -> Vec<Cell> {
-        let mut claims: Vec<_> = statement
-            .claims
-            .iter()
-            .filter_map(|id| by_id.get(id).copied())
-            .collect();
-        claims.dedup_by(|one, other| one.authors == other.authors);
-        self.rival(Cell::new(self.stated(statement)), statement.share, &claims)
     }
 
     /// The values of a statement, in their order.
@@ -525,6 +506,20 @@ impl ShowOptions<'_, '_> {
             false => self.console.id(id),
         }
     }
+}
+
+/// The competing statements, each with one claim for each of its authors.
+pub(crate) fn with_claims(
+    conflict: &Conflict,
+) -> impl Iterator<Item = (&ShownStatement, Vec<&Claim>)> {
+    let claims = conflict.values.iter().flat_map(|value| &value.claims);
+    let by_id: BTreeMap<_, _> = claims.map(|claim| (&claim.id, claim)).collect();
+    conflict.statements.iter().map(move |statement| {
+        let ids = statement.claims.iter();
+        let mut claims: Vec<_> = ids.filter_map(|id| by_id.get(id).copied()).collect();
+        claims.dedup_by(|one, other| one.authors == other.authors);
+        (statement, claims)
+    })
 }
 
 /// How a claim that holds in its tier stands to the winner of all tiers.

@@ -9,7 +9,9 @@ mod sorted;
 use crate::labels::{shortest_period, with_unit};
 use crate::source_titles::{SourceTitles, sources_in};
 use crate::survey::{QuestionSurvey, SurveyedAnswer, counting};
+use crate::tables::with_claims;
 use crate::tables::{ShowOptions, show_column};
+use crate::value_table::more;
 use crate::{AliasTerms, ComparisonTerms};
 use api_types::answer::{Answer, Conflict, Contested, Decimal, conflict_weight};
 use base64::Engine as _;
@@ -452,8 +454,21 @@ impl ContestedCommand {
     }
 }
 
-/// The values with the largest shares, and who holds each.
+/// The values or lists with the largest shares, and who holds each.
 fn values(conflict: &Conflict, show: &ShowOptions<'_, '_>) -> String {
+    if conflict.statements.iter().any(|one| one.ordered) {
+        let lists = with_claims(conflict)
+            .take(VALUES_MAX)
+            .map(|(list, claims)| {
+                format!(
+                    "{} ({})",
+                    show.stated(list),
+                    show.sources_of(&claims, claims.len())
+                )
+            });
+        let more = more(conflict.statements.len().saturating_sub(VALUES_MAX));
+        return lists.chain(more).collect::<Vec<_>>().join("\n");
+    }
     let mut positions: Vec<_> = conflict.values.iter().collect();
     positions.sort_by_key(|position| Reverse(position.claims.len()));
     let shown = positions.iter().take(VALUES_MAX).map(|position| {
