@@ -133,7 +133,7 @@ impl CommonAmount<'_> {
     }
 }
 
-/// The digits of a text that looks like a number with a unit, and that unit. Commas group thousands.
+/// The digits of a text such as `5,000 g`, and what may be its unit. Commas group thousands.
 pub(super) fn split_amount(text: &str) -> Option<(&str, &str)> {
     let text = text.trim();
     let unsigned = text.strip_prefix('-').unwrap_or(text);

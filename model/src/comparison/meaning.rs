@@ -1,7 +1,7 @@
 //! Joins groups of spellings by what their values mean, as lenses do from version 6 on.
 //!
 //! First, values that are the same become one: equal amounts, and references to one thing. These
-//! are put on a line, on which [`super::centres`] gathers those that are near or contain each other.
+//! are put on a line, where [`super::centres`] gathers those that are near or contain each other.
 
 use super::amount::{CommonAmount, CommonUnits, split_amount};
 use super::centres::ValueCentres;

@@ -521,8 +521,8 @@ pub struct Conflict {
     /// different value, and all have equal weight); null if no author has any weight.
     #[schema(value_type = Option<f64>)]
     pub score: Option<Decimal>,
-    /// Sorts conflicts as `/v1/contested` does, the worst greatest; omitted without a `kind`. Before
-    /// lens version 6 only with `statements=true`.
+    /// Sorts conflicts as `/v1/contested` does, the worst greatest; omitted without a `kind`.
+    /// Before lens version 6 only with `statements=true`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub severity: Option<u64>,

@@ -49,7 +49,9 @@ impl<'s, 'c, 'a> AuthorList<'s, 'c, 'a> {
 
     fn is_ordered(&self, context: &LensContext) -> bool {
         // A table may have a column `position` of its own, which all values of a row share.
-        let share_one = matches!(self.0.as_slice(), [first, .., last] if first.claim.position == last.claim.position);
+        let mut pairs = self.0.array_windows();
+        let share_one =
+            self.0.len() > 1 && pairs.all(|[a, b]| a.claim.position == b.claim.position);
         context.cardinality == Cardinality::One
             && self.has_positions()
             && !share_one
