@@ -60,7 +60,10 @@ impl ClaimPeriod {
 
 /// When a claim holds.
 pub fn validity(claim: &Claim) -> Validity {
-    Validity::from_signed(claim.valid_from, claim.valid_to).unwrap_or_default()
+    // Answers under earlier lens versions have only the signed numbers.
+    let signed = || Validity::from_signed(claim.valid_from, claim.valid_to).ok();
+    let told = claim.period.as_ref().and_then(ShownPeriod::validity);
+    told.or_else(signed).unwrap_or_default()
 }
 
 /// The name of the shortest period among those of some claims; empty if they have none.

@@ -46,8 +46,10 @@ impl ShownPeriod {
 
 fn label(validity: Validity) -> String {
     let text = |time| valid_time_text(time).replace("T00:00:00Z", "");
-    match (validity.from().map(text), validity.to().map(text)) {
-        (None, None) => String::new(),
+    // A `valid_from` of 0 is the first day code, and was meant as no beginning.
+    let from = validity.from().filter(|from| *from > ValidTime::MIN);
+    match (from.map(text), validity.to().map(text)) {
+        (None, None) => "always".to_owned(),
         (None, Some(to)) => format!("before {to}"),
         (Some(from), None) => format!("from {from}"),
         (Some(from), Some(to)) => match from.strip_suffix("-01-01") {
@@ -75,6 +77,7 @@ fn a_period_has_true_dates_and_a_moment_that_reads_back() {
         (period("1950").unwrap(), "1950"),
         (period("1950").unwrap().for_format(2).unwrap(), "1950"),
         (period("1970").unwrap(), "1970"),
+        (Validity::from_signed(Some(0), None).unwrap(), "always"),
         (
             period("1950-Q1").unwrap(),
             "from 1950-01-01, before 1950-04-01",

@@ -150,7 +150,8 @@ impl ProposeAliases {
                         .unwrap_or_else(|| claim.authors.concat());
                     thing.sources.insert(numbered(&mut sources, source));
                     if thing.values.len() < VALUES_MAX {
-                        let property = (other.clone(), claim.valid_from, claim.valid_to);
+                        let validity = answers::labels::validity(&claim);
+                        let property = (other.clone(), validity.from(), validity.to());
                         let text =
                             || StatedValue::Text(claim.object.value().to_string().to_lowercase());
                         let value = claim.object.number().map_or_else(text, StatedValue::Number);
