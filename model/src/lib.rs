@@ -6,6 +6,7 @@
 //! answer from the same records.
 
 pub mod acceptance;
+pub mod acts;
 pub mod canonical;
 pub mod clock;
 pub mod comparison;

@@ -410,6 +410,12 @@ impl Meta {
         &self.0
     }
 
+    /// The text under a key.
+    pub fn get(&self, key: &str) -> Option<&str> {
+        self.pairs()
+            .find_map(|(other, text)| (other == key).then_some(text))
+    }
+
     /// The pairs, one by one.
     pub fn pairs(&self) -> impl ExactSizeIterator<Item = (&str, &str)> {
         self.0

@@ -1,0 +1,137 @@
+//! The period of an act: as it is asked for, and as it is signed.
+
+use super::ActRefusal;
+use super::question::{AgentView, ClaimSet};
+use crate::record::Validity;
+use crate::timeline::PERIOD_META_KEY;
+use crate::{Assertion, InputRefusal, RefusalCode};
+use std::collections::BTreeMap;
+
+/// The time that an act is about.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ActPeriod {
+    /// None is named: all time, unless that is ambiguous.
+    Unnamed,
+    /// These bounds; without any, all time.
+    Exact(NamedPeriod),
+    /// The period that claims on the question call so, else that of the calendar.
+    Named {
+        /// Such as `2015-2020`, which a table may end where 2020 begins.
+        name: String,
+        /// What the calendar makes of it. The act never reaches beyond that.
+        calendar: Option<Validity>,
+    },
+}
+
+/// A validity, and what people call it. By default all time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NamedPeriod {
+    /// The bounds.
+    pub validity: Validity,
+    /// The name that is signed with them.
+    pub name: Option<String>,
+}
+
+/// The periods that an act could name, beside all time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PeriodChoices {
+    /// The last [`PeriodChoices::LISTED_MAX`], ascending.
+    pub listed: Vec<NamedPeriod>,
+    /// How many earlier ones there are.
+    pub left_out: usize,
+}
+
+impl ActPeriod {
+    /// The period that is meant, if one is named.
+    pub(super) fn on(&self, view: &AgentView<'_>) -> Result<Option<NamedPeriod>, ActRefusal> {
+        let (name, calendar) = match self {
+            Self::Unnamed => return Ok(None),
+            Self::Exact(period) => return Ok(Some(period.clone())),
+            Self::Named { name, calendar } => (name, *calendar),
+        };
+        let upheld = view.upheld.iter().copied();
+        let namesakes = upheld.filter(|at| view.period_name(*at) == Some(name));
+        let mut choices = PeriodChoices::of(view, &namesakes.collect());
+        let is_calendar = |it: &NamedPeriod| Some(it.validity) == calendar;
+        let validity = match choices.listed.as_slice() {
+            [only] if covers(calendar.unwrap_or_default(), only.validity) => Some(only.validity),
+            all if all.is_empty() || all.iter().any(is_calendar) => calendar,
+            _ => {
+                // The name does not tell them apart; their bounds do.
+                choices.listed.iter_mut().for_each(|it| it.name = None);
+                return Err(ActRefusal::AmbiguousPeriod(choices));
+            }
+        };
+        let expected = "`all`, or a period such as 2020, 2020-Q1, 2020-03, 2015-2020 or a day";
+        let unknown = || InputRefusal::new(RefusalCode::UnknownValue, "period", expected);
+        Ok(Some(NamedPeriod {
+            validity: validity.ok_or_else(unknown)?,
+            name: Some(name.clone()),
+        }))
+    }
+
+    /// The time beyond which the act must not reach, whatever the claims are.
+    pub(super) fn reach(&self) -> Validity {
+        match self {
+            Self::Unnamed => Validity::default(),
+            Self::Exact(period) => period.validity,
+            Self::Named { calendar, .. } => calendar.unwrap_or_default(),
+        }
+    }
+}
+
+impl NamedPeriod {
+    /// The period of a claim.
+    pub fn of(claim: &Assertion) -> Self {
+        let name = claim
+            .meta
+            .get(PERIOD_META_KEY)
+            .filter(|_| claim.validity.is_bounded());
+        Self {
+            validity: claim.validity,
+            name: name.map(str::to_owned),
+        }
+    }
+}
+
+impl PeriodChoices {
+    /// The most periods that are listed.
+    pub const LISTED_MAX: usize = 100;
+
+    /// The distinct periods of these claims.
+    pub(super) fn of(view: &AgentView<'_>, claims: &ClaimSet) -> Self {
+        let mut periods = BTreeMap::new();
+        for (at, claim) in view.each(claims).filter(|(_, it)| it.validity.is_bounded()) {
+            let bounds = (claim.validity.from(), claim.validity.to());
+            let (_, name) = periods.entry(bounds).or_insert((claim.validity, None));
+            *name = view.period_name(at).max(*name);
+        }
+        let left_out = periods.len().saturating_sub(Self::LISTED_MAX);
+        let listed = periods.into_values().skip(left_out);
+        let listed = listed.map(|(validity, name)| NamedPeriod {
+            validity,
+            name: name.map(str::to_owned),
+        });
+        Self {
+            listed: listed.collect(),
+            left_out,
+        }
+    }
+}
+
+/// The moments that two periods share, if there are any.
+pub(super) fn overlap(one: Validity, other: Validity) -> Option<Validity> {
+    let to = one.to().into_iter().chain(other.to()).min();
+    Validity::new(one.from().max(other.from()), to).ok()
+}
+
+/// Whether all of `inner` lies in `outer`.
+pub(super) fn covers(outer: Validity, inner: Validity) -> bool {
+    overlap(outer, inner) == Some(inner)
+}
+
+/// The moments at which all of these claims are valid, if there are any.
+pub(super) fn shared(view: &AgentView<'_>, claims: &ClaimSet) -> Option<Validity> {
+    let mut periods = view.each(claims).map(|(_, claim)| claim.validity);
+    periods.try_fold(Validity::default(), overlap)
+}

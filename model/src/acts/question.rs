@@ -1,0 +1,194 @@
+//! A question as an act sees it: which claims are the agent's, and which count in a period.
+
+use super::period::overlap;
+use super::{ActEffect, OwnClaim, OwnClaims};
+use crate::lens::{self, Cardinality, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
+use crate::record::{ArchivedStoredBody, StoredBody, Validity};
+use crate::timeline::{PERIOD_META_KEY, QuestionTimeline, TimelineTerms};
+use crate::{AgentId, Assertion, Stamp, ValidTime};
+use rkyv::rancor::{Panic, ResultExt as _};
+use std::collections::BTreeSet;
+
+/// The claims on one question under all its names, and the terms of drafting.
+#[derive(Clone, Copy)]
+pub struct ActQuestion<'a> {
+    /// All of the agent's, and of others if [`super::Act::reads_others`]. In any order.
+    pub claims: &'a [StoredClaim<'a>],
+    /// The archive of each.
+    pub archives: &'a [&'a ArchivedStoredBody<Assertion>],
+    /// What is known beside them.
+    pub context: &'a LensContext,
+    /// The node's time. No claim was accepted later.
+    pub as_of: Stamp,
+    /// The version of the formats that is active.
+    pub format: u16,
+    /// How many bytes of retractions, with their targets, one round should have.
+    pub room_bytes: usize,
+}
+
+/// Claims by their positions in a question. Drafts are numbered after its claims.
+pub(super) type ClaimSet = BTreeSet<usize>;
+
+/// The claims on a question, sorted out for one agent.
+pub(super) struct AgentView<'a> {
+    pub question: &'a ActQuestion<'a>,
+    /// Everybody's claims that nothing takes out for all periods.
+    pub upheld: ClaimSet,
+    /// Those that the agent signed, also with others, whatever became of them.
+    pub signed: ClaimSet,
+    /// Those that it signed alone, and that are not retracted.
+    pub own: ClaimSet,
+}
+
+impl<'a> AgentView<'a> {
+    pub(super) fn of(question: &'a ActQuestion<'a>, agent: AgentId) -> Self {
+        let mut view = Self {
+            question,
+            upheld: (0..question.claims.len()).collect(),
+            signed: ClaimSet::new(),
+            own: ClaimSet::new(),
+        };
+        let is_signed =
+            |claim: &StoredClaim<'_>| claim.authors.iter().any(|it| AgentId::from(it) == agent);
+        view.signed = view.those(&view.upheld, is_signed);
+        view.own = view.those(&view.signed, |claim| claim.authors.len() == 1);
+        let terms = LensTerms::at(question.as_of);
+        let sifted = lens::resolve(Rule::None.into(), question.claims, &terms, question.context);
+        for excluded in sifted.excluded {
+            if !matches!(
+                excluded.reason,
+                ExclusionReason::Outdated(_) | ExclusionReason::Inactive(_)
+            ) {
+                view.upheld.remove(&excluded.claim);
+            }
+            if matches!(excluded.reason, ExclusionReason::Retracted(_)) {
+                view.own.remove(&excluded.claim);
+            }
+        }
+        view
+    }
+
+    pub(super) fn has_many_values(&self) -> bool {
+        self.question.context.cardinality == Cardinality::Many
+    }
+
+    /// The stored claims of a set, with their positions.
+    pub(super) fn each(
+        &self,
+        set: &ClaimSet,
+    ) -> impl Iterator<Item = (usize, &'a StoredClaim<'a>)> {
+        set.iter()
+            .filter_map(|at| Some((*at, self.question.claims.get(*at)?)))
+    }
+
+    pub(super) fn those(
+        &self,
+        set: &ClaimSet,
+        is_meant: impl Fn(&StoredClaim<'_>) -> bool,
+    ) -> ClaimSet {
+        self.each(set)
+            .filter_map(|(at, claim)| is_meant(claim).then_some(at))
+            .collect()
+    }
+
+    /// The oldest statement first, and each in the order of its list.
+    pub(super) fn in_order(&self, set: &ClaimSet) -> Vec<usize> {
+        let mut claims: Vec<_> = self.each(set).collect();
+        claims.sort_unstable_by_key(|(_, claim)| (claim.timestamp, claim.list_order(), claim.id));
+        claims.into_iter().map(|(at, _)| at).collect()
+    }
+
+    pub(super) fn period_name(&self, at: usize) -> Option<&'a str> {
+        let mut meta = self.question.archives.get(at)?.body.meta.pairs();
+        meta.find_map(|(key, name)| (key == PERIOD_META_KEY).then_some(name))
+    }
+
+    pub(super) fn decoded(&self, at: usize) -> Option<StoredBody<Assertion>> {
+        let archive = *self.question.archives.get(at)?;
+        Some(rkyv::deserialize::<StoredBody<Assertion>, Panic>(archive).always_ok())
+    }
+
+    /// The agent's own claims that count at some moment of a period.
+    pub(super) fn before(&self, period: Validity) -> ClaimSet {
+        &self.after(period, &[], &ClaimSet::new()) & &self.own
+    }
+
+    /// The agent's own claims that count at one moment.
+    pub(super) fn list_at(&self, moment: ValidTime) -> ClaimSet {
+        let period = Validity::new(Some(moment), ValidTime::from_ms(moment.ms() + 1));
+        period.map(|period| self.before(period)).unwrap_or_default()
+    }
+
+    /// The claims with the agent's signature that would count, with some drafts and retractions.
+    pub(super) fn after(
+        &self,
+        period: Validity,
+        drafts: &[StoredClaim<'_>],
+        retracted: &ClaimSet,
+    ) -> ClaimSet {
+        self.counting(
+            period,
+            &(&(&self.signed & &self.upheld) - retracted),
+            drafts,
+        )
+    }
+
+    /// Of upheld claims and drafts, those that count at some moment of a period.
+    pub(super) fn counting(
+        &self,
+        period: Validity,
+        stored: &ClaimSet,
+        drafts: &[StoredClaim<'_>],
+    ) -> ClaimSet {
+        let mut all: Vec<_> = self.each(stored).collect();
+        all.extend((self.question.claims.len()..).zip(drafts));
+        let clipped = all.into_iter().filter_map(|(at, claim)| {
+            let validity = overlap(period, claim.validity)?;
+            Some((at, StoredClaim { validity, ..*claim }))
+        });
+        let (positions, claims): (Vec<_>, Vec<_>) = clipped.unzip();
+        let how = TimelineTerms {
+            lens: Some(Rule::None.into()),
+            terms: LensTerms::at(self.question.as_of),
+            chosen: &|_| true,
+        };
+        let timeline = QuestionTimeline::new(&claims, self.question.context, how);
+        let mut counting = ClaimSet::new();
+        for period in timeline.periods() {
+            counting.extend(period.claims.iter().filter_map(|at| positions.get(*at)));
+        }
+        counting
+    }
+
+    /// What changes for the agent's own claims between two sets that count.
+    pub(super) fn effect(&self, before: &ClaimSet, after: &ClaimSet) -> ActEffect {
+        ActEffect {
+            ended: self.listed(&(before - after)),
+            kept: self.listed(&(before & after)),
+            restored: self.listed(&(&(after & &self.own) - before)),
+            ..ActEffect::default()
+        }
+    }
+
+    fn listed(&self, set: &ClaimSet) -> OwnClaims {
+        let first = self.in_order(set).into_iter().take(OwnClaims::LISTED_MAX);
+        let listed = first.filter_map(|at| {
+            let stored = self.question.claims.get(at)?;
+            Some(OwnClaim {
+                id: stored.id,
+                received_at: stored.received_at,
+                claim: self.decoded(at)?.body,
+            })
+        });
+        OwnClaims {
+            count: set.len(),
+            listed: listed.collect(),
+        }
+    }
+}
+
+impl std::fmt::Debug for ActQuestion<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_list().entries(self.claims).finish()
+    }
+}

@@ -1,0 +1,114 @@
+//! The records of an act, once the little is settled that depends on earlier claims.
+//!
+//! A node builds its drafts here, and a client builds them again to compare.
+
+use super::{Act, ActKind, ActValue, DraftedRetraction, NamedPeriod};
+use crate::canonical::{canonical_bytes, id_of};
+use crate::comparison::UNIT_META_KEY;
+use crate::lens::{ADDED_META_KEY, DECISION_META_KEY, ORDER_META_KEY, POSITION_META_KEY};
+use crate::record::{
+    Authors, Brief, Confidence, Lifecycle, Meta, Object, Retraction, SourceClass, Vector,
+};
+use crate::timeline::PERIOD_META_KEY;
+use crate::{Assertion, InputRefusal, RecordId, RefusalCode, Timestamp};
+
+/// The confidence of an agent that names none.
+pub const CONFIDENCE_DEFAULT: f64 = 0.5;
+
+/// All that a node settles about the claims of an act.
+pub(super) struct StatementTerms<'a> {
+    pub timestamp: Timestamp,
+    pub period: &'a NamedPeriod,
+    /// The position of the first value, if they are a list.
+    pub first_position: u64,
+    /// As [`super::ActDraft::follows`].
+    pub follows: Option<&'a Assertion>,
+}
+
+impl Act {
+    /// The claim of a value that has `offset` others before it.
+    pub(super) fn claim(
+        &self,
+        value: &ActValue,
+        offset: u64,
+        terms: &StatementTerms<'_>,
+    ) -> Result<Assertion, InputRefusal> {
+        let joined = terms.follows.filter(|_| self.kind == ActKind::Add);
+        let decision = self.decision(terms.follows);
+        let (confidence, source_class, lifecycle) = match (joined, decision) {
+            (Some(last), _) => (last.confidence.get(), last.source_class, last.lifecycle),
+            (None, Some(_)) => (1.0, SourceClass::Expert, Lifecycle::Approved),
+            (None, None) => (
+                CONFIDENCE_DEFAULT,
+                SourceClass::Community,
+                Lifecycle::Proposed,
+            ),
+        };
+        let is_list = self.is_list || self.values.len() > 1 || self.kind == ActKind::Add;
+        let position = terms.first_position.saturating_add(offset);
+        let of_list = |key| joined.and_then(|last| last.meta.get(key));
+        let list_unit =
+            of_list(UNIT_META_KEY).filter(|_| matches!(value.object, Object::Number(_)));
+        let meta = [
+            // It also gives a value that was removed and is added again a new id.
+            (ADDED_META_KEY, joined.map(|_| self.now.ms().to_string())),
+            (DECISION_META_KEY, decision.map(str::to_owned)),
+            (ORDER_META_KEY, of_list(ORDER_META_KEY).map(str::to_owned)),
+            (PERIOD_META_KEY, terms.period.name.clone()),
+            (POSITION_META_KEY, is_list.then(|| position.to_string())),
+            (
+                UNIT_META_KEY,
+                value.unit.as_deref().or(list_unit).map(str::to_owned),
+            ),
+        ];
+        let meta = meta
+            .into_iter()
+            .filter_map(|(key, text)| Some((key.to_owned(), text?)));
+        let meta: Vec<_> = meta.collect();
+        let missing = || InputRefusal::new(RefusalCode::MissingField, "predicate", "a string");
+        Ok(Assertion {
+            authors: Authors::new(vec![self.agent])?,
+            timestamp: terms.timestamp,
+            subject: self.subject.clone(),
+            predicate: self.predicate.clone().ok_or_else(missing)?,
+            object: value.object.clone(),
+            confidence: self.confidence.unwrap_or(Confidence::new(confidence)?),
+            source_class: self.source_class.unwrap_or(source_class),
+            lifecycle: self.lifecycle.unwrap_or(lifecycle),
+            source_hash: None,
+            parent_hash: None,
+            epoch: None,
+            visual_hash: None,
+            vector: Vector::default(),
+            validity: terms.period.validity,
+            meta: if meta.is_empty() {
+                Meta::default()
+            } else {
+                Meta::new(meta)?
+            },
+        })
+    }
+
+    /// The reason of the new claims, if they are a decision.
+    pub(super) fn decision<'a>(&'a self, follows: Option<&'a Assertion>) -> Option<&'a str> {
+        let earlier = follows.and_then(|claim| claim.meta.get(DECISION_META_KEY));
+        let reason = self.reason.as_ref().map(Brief::as_str).or(earlier);
+        reason.filter(|_| self.kind == ActKind::Decide || earlier.is_some())
+    }
+
+    /// The retraction of a claim, under the name of the subject that the claim has.
+    pub(super) fn retraction(&self, target: Assertion) -> Result<DraftedRetraction, InputRefusal> {
+        let retraction = Retraction {
+            authors: Authors::new(vec![self.agent])?,
+            timestamp: self.timestamp.unwrap_or(self.now),
+            target: claim_id(&target),
+            scope: Some(target.subject.clone()).into(),
+            reason: self.reason.clone().unwrap_or(Brief::new("")?),
+        };
+        Ok(DraftedRetraction { retraction, target })
+    }
+}
+
+pub(super) fn claim_id(claim: &Assertion) -> RecordId {
+    id_of(&canonical_bytes(&claim.clone().into()))
+}

@@ -1,0 +1,117 @@
+//! The acts that retract: remove and forget.
+//!
+//! Retracting a statement would restore the one that it replaced. So with the last value of a
+//! statement, the agent's replaced claims on the same period are retracted too.
+
+use super::matching::ValueIndex;
+use super::period::{covers, shared};
+use super::question::{AgentView, ClaimSet};
+use super::{Act, ActDraft, ActKind, ActRefusal, PeriodChoices};
+use crate::canonical::canonical_bytes;
+use crate::lens::StoredClaim;
+use crate::record::Validity;
+use std::collections::BTreeSet;
+
+pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefusal> {
+    let named = act.period.on(view)?;
+    let period = named.as_ref().map(|it| it.validity).unwrap_or_default();
+    let before = view.before(period);
+    let now = act.now.into();
+    let needs_period = act.kind == ActKind::Remove && named.is_none();
+    let meant = match needs_period.then(|| view.list_at(now)) {
+        // As for an addition, the list that holds now is meant, if there is one.
+        Some(list) if !list.is_empty() => view.those(&meant(act, view, &list), |claim| {
+            claim.validity.contains(now)
+        }),
+        Some(_) | None => meant(act, view, &before),
+    };
+    let counting = &meant & &before;
+    if needs_period && shared(view, &counting).is_none() {
+        return Err(ActRefusal::AmbiguousPeriod(PeriodChoices::of(
+            view, &counting,
+        )));
+    }
+    // Of a whole subject, the claims that are not about the period just stay.
+    if act.predicate.is_some() {
+        must_lie_in(period, view, &counting)?;
+    }
+    let targets = view.those(&meant, |claim| covers(period, claim.validity));
+    let ending = &targets & &before;
+    let hidden = &(&targets | &replaced_by(view, &ending, &before)) - &before;
+
+    // The next round finds the hidden claims by the values that count, so these go last, together.
+    let divisible = hidden.len()
+        + if act.values.is_empty() {
+            ending.len()
+        } else {
+            0
+        };
+    let mut draft = ActDraft {
+        period: named.unwrap_or_default(),
+        ..ActDraft::default()
+    };
+    let mut retracted = ClaimSet::new();
+    let ordered = [view.in_order(&hidden), view.in_order(&ending)].concat();
+    for (at, target) in ordered
+        .into_iter()
+        .filter_map(|at| Some((at, view.decoded(at)?.body)))
+    {
+        if draft.used_bytes > view.question.room_bytes && retracted.len() <= divisible {
+            draft.is_cut = true;
+            break;
+        }
+        let drafted = act.retraction(target)?;
+        draft.used_bytes += canonical_bytes(&drafted.target.clone().into()).len();
+        draft.used_bytes += canonical_bytes(&drafted.retraction.clone().into()).len();
+        draft.retractions.push(drafted);
+        retracted.insert(at);
+    }
+    draft.effect = view.effect(&before, &view.after(period, &[], &retracted));
+    Ok(draft)
+}
+
+/// Refuses to retract claims that also hold outside the period of the act.
+pub(super) fn must_lie_in(
+    period: Validity,
+    view: &AgentView<'_>,
+    claims: &ClaimSet,
+) -> Result<(), ActRefusal> {
+    let wider = view.those(claims, |claim| !covers(period, claim.validity));
+    match wider.is_empty() {
+        true => Ok(()),
+        false => Err(ActRefusal::WiderClaim(PeriodChoices::of(view, &wider))),
+    }
+}
+
+/// The agent's claims of the values. A removal passes over a value that is not in the list.
+fn meant(act: &Act, view: &AgentView<'_>, counting: &ClaimSet) -> ClaimSet {
+    if act.values.is_empty() {
+        return view.own.clone();
+    }
+    let index = ValueIndex::of(view, &view.own);
+    let mut meant = ClaimSet::new();
+    for value in &act.values {
+        let claims = index.meant(value, counting);
+        if act.kind == ActKind::Forget || !claims.is_disjoint(counting) {
+            meant.extend(claims);
+        }
+    }
+    meant
+}
+
+/// The agent's claims on the periods whose statements lose their last value.
+fn replaced_by(view: &AgentView<'_>, ending: &ClaimSet, counting: &ClaimSet) -> ClaimSet {
+    if view.has_many_values() {
+        return ClaimSet::new();
+    }
+    let bounds = |claim: &StoredClaim<'_>| (claim.validity.from(), claim.validity.to());
+    let periods = |claims: &ClaimSet| {
+        view.each(claims)
+            .map(|(_, it)| bounds(it))
+            .collect::<BTreeSet<_>>()
+    };
+    let emptied = &periods(ending) - &periods(&(counting - ending));
+    view.those(&(&view.own & &view.upheld), |claim| {
+        emptied.contains(&bounds(claim))
+    })
+}

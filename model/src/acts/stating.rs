@@ -1,0 +1,229 @@
+//! The acts that make claims: say, correct, decide and add.
+//!
+//! A new statement replaces the agent's earlier one by its later timestamp. An added value takes
+//! the timestamp of its list, so the others keep their votes and sources, and concurrent additions
+//! all stay.
+
+use super::matching::{ValueIndex, text};
+use super::period::{covers, shared};
+use super::question::{AgentView, ClaimSet};
+use super::records::{StatementTerms, claim_id};
+use super::retracting::must_lie_in;
+use super::{
+    Act, ActDraft, ActKind, ActRefusal, ActValue, DraftedClaim, NamedPeriod, PeriodChoices,
+};
+use crate::comparison::comparison_key;
+use crate::lens::{ClaimValue, StoredClaim, TIMESTAMP_LEAD_MS_MAX};
+use crate::record::{ArchivedStoredBody, Lifecycle, StoredBody, Validity};
+use crate::{Assertion, Envelope, Timestamp, ValidTime};
+use rkyv::rancor::{Panic, ResultExt as _};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefusal> {
+    let is_curator = view.question.context.standing.curators.contains(&act.agent);
+    if act.kind == ActKind::Decide && !is_curator {
+        return Err(ActRefusal::NotCurator(act.agent));
+    }
+    let named = act.period.on(view)?.or_else(|| period_of_list(act, view));
+    let mut period = named.clone().unwrap_or_default();
+    period.validity = period.validity.for_format(view.question.format)?;
+    let before = view.before(period.validity);
+    let followed = match act.kind {
+        ActKind::Add => view.those(&before, |claim| covers(claim.validity, period.validity)),
+        ActKind::Correct if is_curator => decisions(view, &before),
+        ActKind::Say if is_curator && !view.has_many_values() => decisions(view, &before),
+        ActKind::Say | ActKind::Correct | ActKind::Decide | ActKind::Remove | ActKind::Forget => {
+            ClaimSet::new()
+        }
+    };
+    let last = view
+        .in_order(&followed)
+        .pop()
+        .and_then(|at| view.decoded(at));
+    let follows = last.as_ref().map(|signed| &signed.body);
+    let decides = is_curator && act.decision(follows).is_some();
+    if named.is_none() {
+        must_be_of_one_time(view, decides.then_some(act.now.into()))?;
+    }
+
+    let joined = follows.filter(|_| act.kind == ActKind::Add);
+    let timestamp = act.timestamp.or(joined.map(|last| last.timestamp));
+    let terms = StatementTerms {
+        timestamp: timestamp.unwrap_or_else(|| next_timestamp(act, view)),
+        period: &period,
+        first_position: joined.map_or(0, |_| next_position(view, &followed)),
+        follows,
+    };
+    let mut claims = Vec::new();
+    for (offset, (value, stated)) in (0..).zip(values(act, view, &followed)) {
+        claims.push(DraftedClaim {
+            value,
+            claim: act.claim(stated, offset, &terms)?,
+        });
+    }
+    let follows = last
+        .map(|it| Envelope::new(it.body.into(), it.signatures))
+        .transpose()?;
+    let mut draft = ActDraft {
+        claims,
+        follows,
+        period,
+        ..ActDraft::default()
+    };
+    replace(act, view, &before, &mut draft)?;
+    draft.effect.decides = decides;
+    Ok(draft)
+}
+
+/// The period of the list that an addition joins if it names none: the one that holds now.
+fn period_of_list(act: &Act, view: &AgentView<'_>) -> Option<NamedPeriod> {
+    let now = (act.kind == ActKind::Add).then_some(ValidTime::from(act.now))?;
+    let last = view.in_order(&view.list_at(now)).pop()?;
+    Some(NamedPeriod::of(&view.decoded(last)?.body))
+}
+
+/// Refuses a statement for all time where the claims that count share no moment. A decision
+/// overrides everybody, so for one they must share the moment of deciding.
+fn must_be_of_one_time(
+    view: &AgentView<'_>,
+    decided_at: Option<ValidTime>,
+) -> Result<(), ActRefusal> {
+    let is_of_one_time = |claims: &ClaimSet| {
+        shared(view, claims).is_some_and(|time| decided_at.is_none_or(|now| time.contains(now)))
+    };
+    // Most questions have no dates, and need no sweep.
+    if is_of_one_time(&view.upheld) {
+        return Ok(());
+    }
+    let counting = view.counting(Validity::default(), &view.upheld, &[]);
+    match is_of_one_time(&counting) {
+        true => Ok(()),
+        false => Err(ActRefusal::AmbiguousPeriod(PeriodChoices::of(
+            view, &counting,
+        ))),
+    }
+}
+
+fn decisions(view: &AgentView<'_>, claims: &ClaimSet) -> ClaimSet {
+    view.those(claims, |claim| {
+        view.question.context.decisions.contains(&claim.id)
+    })
+}
+
+/// Later than all that the agent said, also within a millisecond or after a clock that was fast.
+fn next_timestamp(act: &Act, view: &AgentView<'_>) -> Timestamp {
+    let later = view
+        .each(&view.signed)
+        .map(|(_, claim)| claim.clamped_timestamp().ms() + 1);
+    let believed = later.filter(|ms| *ms <= act.now.ms() + TIMESTAMP_LEAD_MS_MAX);
+    believed
+        .filter_map(Timestamp::from_ms)
+        .fold(act.now, Timestamp::max)
+}
+
+fn next_position(view: &AgentView<'_>, list: &ClaimSet) -> u64 {
+    let taken = view.each(list).filter_map(|(_, claim)| claim.position);
+    taken
+        .map(|position| position.saturating_add(1))
+        .fold(list.len() as u64, u64::max)
+}
+
+/// The values to state, with their numbers. Of an addition: those that its list lacks, each once.
+fn values<'a>(act: &'a Act, view: &AgentView<'_>, list: &ClaimSet) -> Vec<(usize, &'a ActValue)> {
+    let mut values: Vec<_> = act.values.iter().enumerate().collect();
+    if act.kind == ActKind::Add {
+        let listed = ValueIndex::of(view, list);
+        let is_exact = view.question.context.policy.comparison.exact;
+        let mut seen = BTreeSet::new();
+        values.retain(|&(_, wanted)| {
+            let value = ClaimValue::from(&wanted.object);
+            let key = (
+                comparison_key(value),
+                is_exact.then(|| text(value)),
+                &wanted.unit,
+            );
+            seen.insert(key) && listed.same(wanted).is_empty()
+        });
+    }
+    values
+}
+
+/// Tries the new claims on the timeline, retracts what they should replace and do not, and notes
+/// the effect.
+fn replace(
+    act: &Act,
+    view: &AgentView<'_>,
+    before: &ClaimSet,
+    draft: &mut ActDraft,
+) -> Result<(), ActRefusal> {
+    let period = draft.period.validity;
+    let archives = draft.claims.iter().map(|DraftedClaim { claim, .. }| {
+        let unsigned = StoredBody {
+            body: claim.clone(),
+            signatures: Vec::new(),
+        };
+        (
+            claim_id(claim),
+            rkyv::to_bytes::<Panic>(&unsigned).always_ok(),
+        )
+    });
+    let mut archives: BTreeMap<_, _> = archives.collect();
+    // An act with a timestamp may have been carried out before.
+    let mut stated = view.those(&view.signed, |claim| archives.contains_key(&claim.id));
+    for (_, claim) in view.each(&stated) {
+        archives.remove(&claim.id);
+    }
+    stated.extend((view.question.claims.len()..).take(archives.len()));
+    let drafts = archives.iter().map(|(id, bytes)| {
+        let archive = rkyv::access::<ArchivedStoredBody<Assertion>, Panic>(bytes).always_ok();
+        StoredClaim::of(*id, view.question.as_of, archive)
+    });
+    let drafts: Vec<_> = drafts.collect();
+
+    let mut after = view.after(period, &drafts, &ClaimSet::new());
+    let earlier = &unreplaced(act, view) - &stated;
+    if !earlier.is_disjoint(&after) {
+        must_lie_in(period, view, &(&earlier & &after))?;
+        let retracted = view.those(&earlier, |claim| covers(period, claim.validity));
+        for target in view
+            .in_order(&retracted)
+            .into_iter()
+            .filter_map(|at| view.decoded(at))
+        {
+            draft.retractions.push(act.retraction(target.body)?);
+        }
+        after = view.after(period, &drafts, &retracted);
+    }
+    // The agent has other lists in parts of the period, which the addition would replace.
+    if act.kind == ActKind::Add
+        && act.timestamp.is_none()
+        && !view.has_many_values()
+        && !before.is_subset(&after)
+    {
+        return Err(ActRefusal::AmbiguousPeriod(PeriodChoices::of(view, before)));
+    }
+    let is_inactive = matches!(
+        act.lifecycle,
+        Some(Lifecycle::Deprecated | Lifecycle::Rejected)
+    );
+    draft.effect = view.effect(before, &after);
+    draft.effect.is_void = !is_inactive && !stated.is_subset(&after);
+    draft.effect.is_new_question = act.kind == ActKind::Decide && view.question.claims.is_empty();
+    match act.kind == ActKind::Decide && draft.effect.is_void {
+        true => Err(ActRefusal::WithoutEffect),
+        false => Ok(()),
+    }
+}
+
+/// The claims that the act must retract to replace them, since the predicate has many values.
+fn unreplaced(act: &Act, view: &AgentView<'_>) -> ClaimSet {
+    let is_earlier =
+        |claim: &StoredClaim<'_>| act.timestamp.is_none_or(|time| claim.timestamp < time);
+    let earlier = || view.those(&(&view.own & &view.upheld), is_earlier);
+    match act.kind {
+        _ if !view.has_many_values() => ClaimSet::new(),
+        ActKind::Correct => earlier(),
+        ActKind::Decide => decisions(view, &earlier()),
+        ActKind::Say | ActKind::Add | ActKind::Remove | ActKind::Forget => ClaimSet::new(),
+    }
+}

@@ -1,0 +1,89 @@
+use super::*;
+use proptest::prelude::*;
+use proptest::sample::{select, subsequence};
+use proptest::test_runner::RngSeed;
+
+const YEARS: [i64; 4] = [9, 10, 11, 50];
+
+fn line() -> impl Strategy<Value = String> {
+    let kinds = select(vec!["say", "correct", "decide", "add", "remove", "forget"]);
+    let values = subsequence(vec!["a", "b", "c"], 1..3).prop_shuffle();
+    let periods = select(vec!["", "@all", "@10", "@11", "@10-12", "@11-60"]);
+    (kinds, values, periods)
+        .prop_map(|(kind, values, period)| format!("{kind} {} {period}", values.join(" ")))
+}
+
+fn scene(is_many: bool) -> ActScene {
+    ActScene::after(
+        if is_many {
+            Cardinality::Many
+        } else {
+            Cardinality::One
+        },
+        "say a by2",
+    )
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        rng_seed: RngSeed::Fixed(1),
+        ..ProptestConfig::with_cases(200)
+    })]
+
+    #[test]
+    fn an_act_does_what_it_says_in_its_period_and_nothing_else(
+        is_many: bool,
+        lines in prop::collection::vec(line(), 1..10),
+    ) {
+        let mut scene = scene(is_many);
+        for act in lines.iter().map(|line| act(line)) {
+            let Ok(draft) = scene.draft(&act) else { continue };
+            let is_about_now = act.kind == ActKind::Remove && act.period == ActPeriod::Unnamed;
+            let before = YEARS.map(|year| scene.said(1, year));
+            scene.run(act.clone()).unwrap();
+            for (year, before) in YEARS.into_iter().zip(before) {
+                let after = scene.said(1, year);
+                match period::covers(draft.period.validity, years(year, year + 1)) {
+                    true if is_about_now && year != 50 => {}
+                    true => assert_done(&act, &draft.effect, &before, &after),
+                    false => assert_eq!(before, after),
+                }
+                assert_eq!(scene.said(2, year), "a");
+            }
+        }
+    }
+
+    #[test]
+    fn the_size_of_a_round_changes_nothing(
+        is_many: bool,
+        lines in prop::collection::vec(line(), 1..10),
+    ) {
+        let retracted = [0, usize::MAX].map(|room_bytes| {
+            let mut scene = ActScene { room_bytes, ..scene(is_many) };
+            for line in lines.iter().map(String::as_str).chain(["forget @10-12"]) {
+                scene.run(act(line)).ok();
+            }
+            scene.context.retractions
+        });
+        assert_eq!(retracted[0], retracted[1]);
+    }
+}
+
+fn assert_done(act: &Act, effect: &ActEffect, before: &str, after: &str) {
+    let values = act
+        .values
+        .iter()
+        .map(|it| matching::text((&it.object).into()));
+    let values: Vec<_> = values.collect();
+    let has_all = values.iter().all(|value| after.contains(value));
+    let is_done = match act.kind {
+        ActKind::Say => has_all,
+        ActKind::Correct => after.replace('!', "") == values.join(" "),
+        ActKind::Decide => after.ends_with(&(values.join("! ") + "!")),
+        ActKind::Add => has_all && before.split([' ', '!']).all(|value| after.contains(value)),
+        ActKind::Remove | ActKind::Forget => {
+            effect.restored.count > 0 || !values.iter().any(|value| after.contains(value))
+        }
+    };
+    assert!(is_done, "{act:?} made {after:?} of {before:?}");
+}

@@ -1,0 +1,212 @@
+//! Acts are carried out as a client does it, and the lens says what holds afterwards.
+
+mod cases;
+mod forgeries;
+mod laws;
+
+use super::records::claim_id;
+use super::*;
+use crate::acceptance::sign;
+use crate::lens::{
+    self, Cardinality, ClaimRetraction, DECISION_META_KEY, LensContext, LensOutcome, LensTerms,
+    Rule, StoredClaim,
+};
+use crate::record::{ArchivedStoredBody, FiniteNumber, StoredBody, Text, Validity};
+use crate::{Assertion, RecordId, Stamp, ValidTime};
+use ed25519_dalek::SigningKey;
+use rkyv::rancor::Error;
+
+/// Tests count years from 1970, and act in the year 50, all in one millisecond.
+const YEAR_MS: i64 = 365 * 86_400_000;
+const NOW_MS: u64 = 50 * YEAR_MS.unsigned_abs();
+
+/// The records on one question. Agent 1 is a curator.
+#[derive(Clone)]
+struct ActScene {
+    archives: Vec<(RecordId, rkyv::util::AlignedVec)>,
+    context: LensContext,
+    room_bytes: usize,
+    acts: u64,
+}
+
+fn key(agent: u8) -> SigningKey {
+    SigningKey::from_bytes(&[agent; 32])
+}
+
+fn agent(number: u8) -> AgentId {
+    AgentId(key(number).verifying_key().to_bytes())
+}
+
+fn years(from: i64, to: i64) -> Validity {
+    Validity::new(
+        ValidTime::from_ms(from * YEAR_MS),
+        ValidTime::from_ms(to * YEAR_MS),
+    )
+    .unwrap()
+}
+
+/// Reads `correct Rome 5:kg @20`. A period is `@all`, a year, or `@20-23` without its end. `by2`
+/// names another agent than 1.
+fn act(line: &str) -> Act {
+    let mut words = line.split_whitespace();
+    let kind = ActKind::from_word(words.next().unwrap()).unwrap();
+    let mut act = Act {
+        kind,
+        agent: agent(if line.contains("by2") { 2 } else { 1 }),
+        now: Timestamp::from_ms(NOW_MS).unwrap(),
+        timestamp: None,
+        subject: Subject::new("a://b").unwrap(),
+        predicate: Predicate::new("is").ok(),
+        follows_aliases: true,
+        values: Vec::new(),
+        is_list: false,
+        period: ActPeriod::Unnamed,
+        reason: (kind == ActKind::Decide).then(|| Brief::new("so").unwrap()),
+        confidence: None,
+        source_class: None,
+        lifecycle: None,
+    };
+    for word in words.filter(|word| *word != "by2") {
+        match word.strip_prefix('@') {
+            Some("all") => act.period = ActPeriod::Exact(NamedPeriod::default()),
+            Some(name) => {
+                let ends: Vec<i64> = name.split('-').map(|it| it.parse().unwrap()).collect();
+                let calendar = Some(years(ends[0], *ends.get(1).unwrap_or(&(ends[0] + 1))));
+                act.period = ActPeriod::Named {
+                    name: name.to_owned(),
+                    calendar,
+                };
+            }
+            None => {
+                let mut parts = word.split(':');
+                let value = parts.next().unwrap();
+                let object = match value.parse() {
+                    Ok(number) => Object::Number(FiniteNumber::new(number).unwrap()),
+                    Err(_) => Object::Text(Text::new(value.trim_matches('"')).unwrap()),
+                };
+                act.values.push(ActValue {
+                    object,
+                    unit: parts.next().map(str::to_owned),
+                });
+            }
+        }
+    }
+    act
+}
+
+impl ActScene {
+    /// After acts with semicolons between them.
+    fn after(cardinality: Cardinality, lines: &str) -> Self {
+        let mut context = LensContext {
+            cardinality,
+            ..LensContext::default()
+        };
+        context.standing.curators.insert(agent(1));
+        let mut scene = Self {
+            archives: Vec::new(),
+            context,
+            room_bytes: usize::MAX,
+            acts: 0,
+        };
+        for line in lines.split_terminator(';') {
+            scene.run(act(line)).unwrap();
+        }
+        scene
+    }
+
+    /// Carries out an act in as many rounds as it takes, and returns the last effect.
+    fn run(&mut self, mut act: Act) -> Result<ActEffect, ActRefusal> {
+        self.acts += 1;
+        if act.kind == ActKind::Add {
+            act.now = Timestamp::from_ms(NOW_MS + self.acts).unwrap();
+        }
+        loop {
+            let draft = self.draft(&act)?;
+            act.verify(&draft, &OtherNames::default()).unwrap();
+            self.store(&draft);
+            if !draft.is_cut {
+                return Ok(draft.effect);
+            }
+        }
+    }
+
+    fn draft(&self, act: &Act) -> Result<ActDraft, ActRefusal> {
+        let (claims, archives) = self.claims();
+        act.draft(&ActQuestion {
+            claims: &claims,
+            archives: &archives,
+            context: &self.context,
+            as_of: Stamp::end_of_ms(NOW_MS),
+            format: 3,
+            room_bytes: self.room_bytes,
+        })
+    }
+
+    fn store(&mut self, draft: &ActDraft) {
+        for DraftedClaim { claim, .. } in &draft.claims {
+            let id = claim_id(claim);
+            let author = if claim.authors.as_slice() == [agent(1)] {
+                1
+            } else {
+                2
+            };
+            let record = sign(claim.clone().into(), &[key(author)]).unwrap();
+            let stored = StoredBody {
+                body: claim.clone(),
+                signatures: record.envelope().signatures().to_vec(),
+            };
+            self.archives.retain(|(other, _)| *other != id);
+            self.archives
+                .push((id, rkyv::to_bytes::<Error>(&stored).unwrap()));
+            self.context
+                .decisions
+                .extend(claim.meta.get(DECISION_META_KEY).map(|_| id));
+        }
+        for DraftedRetraction { retraction, .. } in &draft.retractions {
+            self.context.retractions.push(ClaimRetraction {
+                target: retraction.target,
+                by: RecordId(retraction.target.0.map(|byte| !byte)),
+                signers: retraction.authors.as_slice().to_vec(),
+                is_quarantine: false,
+            });
+        }
+    }
+
+    fn claims(&self) -> (Vec<StoredClaim<'_>>, Vec<&ArchivedStoredBody<Assertion>>) {
+        let claims = self.archives.iter().map(|(id, bytes)| {
+            let archive = rkyv::access::<ArchivedStoredBody<Assertion>, Error>(bytes).unwrap();
+            (
+                StoredClaim::of(*id, Stamp::end_of_ms(NOW_MS), archive),
+                archive,
+            )
+        });
+        claims.unzip()
+    }
+
+    /// An agent's values that count in a year, each decided one with an exclamation mark.
+    fn said(&self, by: u8, year: i64) -> String {
+        let (claims, _) = self.claims();
+        let terms = LensTerms {
+            valid_at: ValidTime::from_ms(year * YEAR_MS),
+            ..LensTerms::at(Stamp::end_of_ms(NOW_MS))
+        };
+        let LensOutcome::All(counting) =
+            lens::resolve(Rule::None.into(), &claims, &terms, &self.context).outcome
+        else {
+            unreachable!("the lens `none` lists its candidates");
+        };
+        let author = agent(by);
+        let mut own: Vec<_> = counting.iter().map(|at| claims[*at]).collect();
+        own.retain(|claim| AgentId::from(&claim.authors[0]) == author);
+        own.sort_by_key(|claim| (claim.timestamp, claim.list_order()));
+        let shown = own.iter().map(|claim| {
+            let mark = if self.context.decisions.contains(&claim.id) {
+                "!"
+            } else {
+                ""
+            };
+            format!("{}{}{mark}", matching::text(claim.value), claim.unit)
+        });
+        shown.collect::<Vec<_>>().join(" ")
+    }
+}

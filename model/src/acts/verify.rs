@@ -1,0 +1,146 @@
+//! A client's check that drafts say what it asked, before it signs them.
+//!
+//! It cannot tell whether the node left something out, whether two names are aliases, or which of
+//! the agent's claims on the question had to be retracted.
+
+use super::period::covers;
+use super::records::StatementTerms;
+use super::{Act, ActDraft, ActKind, ActPeriod, NamedPeriod};
+use crate::acceptance::accept;
+use crate::lens::{POSITION_META_KEY, TIMESTAMP_LEAD_MS_MAX};
+use crate::{Assertion, InputRefusal, RefusalCode};
+use std::collections::BTreeSet;
+
+/// The aliases under which the agent made the earlier claims of a draft, as the node tells them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OtherNames {
+    /// Of the subject.
+    pub subjects: BTreeSet<String>,
+    /// Of the predicate.
+    pub predicates: BTreeSet<String>,
+}
+
+impl Act {
+    /// The names in the earlier claims of a draft that differ from those of the act.
+    pub fn other_names(&self, draft: &ActDraft) -> OtherNames {
+        let mut names = OtherNames::default();
+        for claim in earlier_claims(draft) {
+            if claim.subject != self.subject {
+                names.subjects.insert(claim.subject.to_string());
+            }
+            if self
+                .predicate
+                .as_ref()
+                .is_some_and(|asked| *asked != claim.predicate)
+            {
+                names.predicates.insert(claim.predicate.to_string());
+            }
+        }
+        names
+    }
+
+    /// Checks the records of a draft against the act. The rest of the draft plays no part.
+    ///
+    /// # Errors
+    ///
+    /// An [`InputRefusal`] that names the part which differs. Sign nothing.
+    pub fn verify(&self, draft: &ActDraft, aliases: &OtherNames) -> Result<(), InputRefusal> {
+        let is_own = |claim: &Assertion| claim.authors.as_slice() == [self.agent];
+        ensure(
+            earlier_claims(draft).all(is_own),
+            "authors",
+            "only the agent's own claims",
+        )?;
+        let names = self.other_names(draft);
+        let is_of_question =
+            names == OtherNames::default() || (self.follows_aliases && names == *aliases);
+        ensure(is_of_question, "subject", "only claims on the question")?;
+        draft.follows.clone().map(accept).transpose()?;
+        for drafted in &draft.retractions {
+            let is_asked = !matches!(self.kind, ActKind::Say | ActKind::Add)
+                && covers(self.period.reach(), drafted.target.validity)
+                && *drafted == self.retraction(drafted.target.clone())?;
+            ensure(
+                is_asked,
+                "retractions",
+                "only those of the act, within its period",
+            )?;
+        }
+        self.verify_claims(draft)
+    }
+
+    fn verify_claims(&self, draft: &ActDraft) -> Result<(), InputRefusal> {
+        let count = if self.kind.states() {
+            self.values.len()
+        } else {
+            0
+        };
+        let has_each_once = draft
+            .claims
+            .is_sorted_by(|one, next| one.value < next.value)
+            && (self.kind == ActKind::Add || draft.claims.len() == count);
+        ensure(
+            has_each_once,
+            "claims",
+            "one for each value that the act states",
+        )?;
+        let Some(first) = draft.claims.first().map(|it| &it.claim) else {
+            return Ok(());
+        };
+        let follows = followed(draft);
+        let joined = follows.filter(|_| self.kind == ActKind::Add);
+        let is_timely = match self.timestamp.or(joined.map(|last| last.timestamp)) {
+            Some(timestamp) => first.timestamp == timestamp,
+            None => (self.now.ms()..=self.now.ms() + TIMESTAMP_LEAD_MS_MAX)
+                .contains(&first.timestamp.ms()),
+        };
+        ensure(
+            is_timely,
+            "timestamp",
+            "that of the act or its list, or a little after now",
+        )?;
+        let period = NamedPeriod::of(first);
+        let is_in_period = match &self.period {
+            ActPeriod::Unnamed => period == joined.map(NamedPeriod::of).unwrap_or_default(),
+            ActPeriod::Exact(asked) => period == *asked,
+            ActPeriod::Named { name, .. } => {
+                period.name.as_ref() == Some(name) && covers(self.period.reach(), period.validity)
+            }
+        };
+        ensure(is_in_period, "period", "that of the act")?;
+        let position = joined.and_then(|_| first.meta.get(POSITION_META_KEY)?.parse().ok());
+        let terms = StatementTerms {
+            timestamp: first.timestamp,
+            period: &period,
+            first_position: position.unwrap_or(0),
+            follows,
+        };
+        for (offset, drafted) in (0..).zip(&draft.claims) {
+            let asked = self
+                .values
+                .get(drafted.value)
+                .map(|it| self.claim(it, offset, &terms));
+            let is_asked = asked.transpose()?.as_ref() == Some(&drafted.claim);
+            ensure(is_asked, "claims", "only what the act states")?;
+        }
+        Ok(())
+    }
+}
+
+fn followed(draft: &ActDraft) -> Option<&Assertion> {
+    draft.follows.as_ref()?.body().assertion()
+}
+
+fn earlier_claims(draft: &ActDraft) -> impl Iterator<Item = &Assertion> {
+    draft
+        .retractions
+        .iter()
+        .map(|it| &it.target)
+        .chain(followed(draft))
+}
+
+fn ensure(holds: bool, field: &'static str, expected: &'static str) -> Result<(), InputRefusal> {
+    holds
+        .then_some(())
+        .ok_or_else(|| InputRefusal::new(RefusalCode::UnknownValue, field, expected))
+}
