@@ -7,13 +7,14 @@ use super::App;
 use crate::access::GuardedDatabase;
 use crate::database::{
     AnswerPage, ClaimView, Consistency, QueryPlan, RecordTrace, ResolvedQuestion, SubmitError,
+    ValidAt,
 };
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::answer::{ReplacedClaim, WriteEffect};
 use model::lens::{DECISION_META_KEY, ExclusionReason, LensOutcome, Rule};
-use model::record::{Object, Retraction};
-use model::{AgentId, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Vote};
+use model::record::{Object, Retraction, Validity};
+use model::{AgentId, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Timestamp, Vote};
 
 /// The most claims that are listed as replaced.
 const REPLACED_MAX: usize = 20;
@@ -37,7 +38,8 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 subject: claim.subject.clone(),
                 predicate: claim.predicate.clone(),
             };
-            let plan = QueryPlan::about(question, Rule::None.into()).unrelayed();
+            let mut plan = QueryPlan::about(question, Rule::None.into()).unrelayed();
+            plan.valid_at = own_moment(claim.validity, app.wall_ms());
             let database = app.database().ok()?;
             let page = with_claim(database, plan, id).await?;
             let is_decision = claim.meta.pairs().any(|(key, _)| key == DECISION_META_KEY);
@@ -73,6 +75,15 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         | RecordBody::GoldStandard(_)
         | RecordBody::Outcome(_)
         | RecordBody::Opaque(_) => of_curated(app.database().ok()?, envelope.body()),
+    }
+}
+
+/// When a claim is judged: now if it holds now, else at the beginning of its period.
+fn own_moment(validity: Validity, now_ms: u64) -> ValidAt {
+    let now = Timestamp::from_ms(now_ms).map(Into::into);
+    match validity.moment() {
+        Some(first) => ValidAt::Moment(now.filter(|now| validity.contains(*now)).unwrap_or(first)),
+        None => ValidAt::AsOf,
     }
 }
 

@@ -50,7 +50,7 @@ pub struct Receipt {
 #[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Effect)]
 pub struct WriteEffect {
-    /// Whether it counts in answers now.
+    /// Whether it counts in answers; for a claim, in those about its own period.
     pub counts: bool,
     /// A human-readable explanation.
     pub explanation: String,
