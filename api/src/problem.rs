@@ -8,9 +8,11 @@ use crate::database::{
     ChangeError, EraseError, FeedError, LoginError, ReadError, RecordError, SubmitError,
 };
 use api_types::admin::{ReadinessPart, ReportedFinding};
+use api_types::answer::ShownPeriod;
 use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use model::acts::{ActRefusal, PeriodChoices};
 use model::{InputRefusal, RefusalCode};
 use serde::Serialize;
 use std::borrow::Cow;
@@ -22,6 +24,8 @@ pub(crate) const PROBLEM_JSON: &str = "application/problem+json";
 const ENCODING: &str = "gzip";
 /// After how many seconds to try again where the database did not say.
 const RETRY_AFTER_S: u32 = 1;
+/// The most periods that the `detail` of a problem names.
+const PERIODS_NAMED_MAX: usize = 12;
 
 /// Why a request was not answered.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -66,6 +70,8 @@ pub(crate) enum RequestFault {
     Submit(SubmitError),
     /// The database did not answer.
     Read(ReadError),
+    /// An act cannot be carried out as it is.
+    Act(ActRefusal),
     /// The cluster as it is does not allow a change.
     Conflict(String),
     /// Parts of the node that must hold do not; what is not well, with what helps.
@@ -87,6 +93,12 @@ impl From<AccessDenied> for RequestFault {
             return Self::Read(ReadError::NotReady { what });
         }
         Self::Unauthorized(denied)
+    }
+}
+
+impl From<ActRefusal> for RequestFault {
+    fn from(refusal: ActRefusal) -> Self {
+        Self::Act(refusal)
     }
 }
 
@@ -204,6 +216,10 @@ pub(crate) struct Problem {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     findings: Vec<ReportedFinding>,
+    /// For an act that is ambiguous: the last 100 periods that it could name, beside `all`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    periods: Option<Vec<ShownPeriod>>,
     #[serde(skip)]
     retry_after_s: Option<u32>,
     /// Whether the answer names the encodings that are taken (RFC 9110, section 12.5.3).
@@ -234,6 +250,7 @@ impl Problem {
             expected: None,
             parts: Vec::new(),
             findings: Vec::new(),
+            periods: None,
             retry_after_s: None,
             accept_encoding: false,
             wants_key: false,
@@ -301,6 +318,30 @@ impl Problem {
                 title,
                 detail,
             )
+        }
+    }
+
+    fn ambiguous_period(why: &str, choices: &PeriodChoices) -> Self {
+        let listed = choices.listed.iter();
+        let periods = Vec::from_iter(
+            listed.filter_map(|it| ShownPeriod::of(it.validity, it.name.as_deref())),
+        );
+        let unnamed = periods.len().saturating_sub(PERIODS_NAMED_MAX);
+        let earlier = choices.left_out + unnamed;
+        let mut names =
+            Vec::from_iter((earlier > 0).then(|| format!("one of {earlier} earlier ones")));
+        names.extend(
+            periods
+                .iter()
+                .skip(unnamed)
+                .map(|it| format!("{:?}", it.label)),
+        );
+        names.push("\"all\" for all time".to_owned());
+        let detail = format!("{why}. Name the period: {}", names.join(", "));
+        let title = "The act needs another period";
+        Self {
+            periods: Some(periods),
+            ..Self::new(StatusCode::CONFLICT, "ambiguous_period", title, detail)
         }
     }
 
@@ -440,6 +481,7 @@ impl From<RequestFault> for Problem {
                 "a write may still become durable; sending it again is safe",
                 RETRY_AFTER_S,
             ),
+            RequestFault::Act(refusal) => refusal.into(),
             RequestFault::Submit(error) => error.into(),
             RequestFault::Read(error) => error.into(),
             RequestFault::Conflict(detail) => Self::new(
@@ -460,6 +502,25 @@ impl From<RequestFault> for Problem {
                 }
             }
             RequestFault::Internal => Self::internal(),
+        }
+    }
+}
+
+impl From<ActRefusal> for Problem {
+    fn from(refusal: ActRefusal) -> Self {
+        let why = refusal.to_string();
+        match refusal {
+            ActRefusal::AmbiguousPeriod(choices) | ActRefusal::WiderClaim(choices) => {
+                Self::ambiguous_period(&why, &choices)
+            }
+            ActRefusal::NotCurator(_) => Self::new(
+                StatusCode::FORBIDDEN,
+                "not_curator",
+                "Only a curator decides",
+                why,
+            ),
+            ActRefusal::WithoutEffect => RequestFault::Conflict(why).into(),
+            ActRefusal::Input(refusal) => RequestFault::Body(refusal).into(),
         }
     }
 }

@@ -160,7 +160,8 @@ static_resources:
                             idle_timeout: 3600s
                             retry_policy: *stream
                         # A source's text can be up to 1.2 MiB, and up to twice that as JSON.
-                        - match: {path: /v1/sources}
+                        # An act may have a long list.
+                        - match: {safe_regex: {regex: "/v1/(sources|acts)"}}
                           route: {cluster: stemedb, timeout: 12s}
                           request_body_buffer_limit: 2621440
                           typed_per_filter_config:

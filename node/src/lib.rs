@@ -14,6 +14,7 @@ pub mod serve;
 pub mod settings;
 
 mod access;
+mod acts;
 mod anti_entropy;
 mod audit;
 mod backup;

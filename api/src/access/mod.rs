@@ -9,6 +9,7 @@
 //! rights. One lookup in `routes/context.rs` reads records without it: the names of the agents
 //! whose claims the request was already shown.
 
+mod acts;
 mod aliases;
 mod audit;
 mod curators;

@@ -448,10 +448,5 @@ fn votes(poll: VotePoll) -> Option<Votes> {
 }
 
 pub(super) fn object(object: &model::record::Object) -> ClaimObject {
-    match object {
-        model::record::Object::Text(text) => ClaimObject::Text(text.to_string()),
-        model::record::Object::Number(number) => ClaimObject::Number(Decimal(number.get())),
-        model::record::Object::Boolean(boolean) => ClaimObject::Boolean(*boolean),
-        model::record::Object::Reference(subject) => ClaimObject::Reference(subject.to_string()),
-    }
+    object.into()
 }

@@ -3,6 +3,7 @@
 //! This crate declares it and never implements it, except as a fake in tests. All futures are
 //! boxed, so that handlers know a `dyn Database` and are compiled once.
 
+mod acts;
 mod aliases;
 mod audit;
 mod change;
@@ -16,6 +17,7 @@ mod timeline;
 mod trace;
 mod write;
 
+pub use acts::{ActError, ActPlan, ActRound};
 pub use aliases::{AliasPlan, AliasedNames, CountingAlias};
 pub use audit::{
     AskedQuestion, AuditPage, AuditPlan, AuditPosition, DigestedResult, ResultDigest, ServedRequest,

@@ -3,6 +3,7 @@
 //! Every route is registered together with its description, so none is missing from the OpenAPI
 //! document.
 
+mod acts;
 mod admin;
 mod agent_names;
 mod aliases;
@@ -138,6 +139,7 @@ fn admin_openapi() -> utoipa::openapi::OpenApi {
 fn answers() -> DescribedRoutes {
     DescribedRoutes::default()
         .merge(write::routes())
+        .routes(routes!(acts::draft_act))
         .merge(read::routes())
         .merge(search::routes())
         .merge(disputes::routes())

@@ -7,6 +7,8 @@ pub mod json;
 #[cfg(feature = "messages")]
 pub mod access;
 #[cfg(feature = "messages")]
+pub mod acts;
+#[cfg(feature = "messages")]
 pub mod admin;
 #[cfg(feature = "messages")]
 pub mod answer;

@@ -1,10 +1,10 @@
 //! The role [`DatabaseReads`].
 
 use crate::database::{
-    AliasPlan, AnswerPage, ChangesPage, ChangesPlan, CountPage, CountPlan, CountingAlias, Database,
-    DatabaseFuture, DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan,
-    GoldPage, HistoryPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPage, SearchPlan,
-    StoredEnvelope,
+    ActError, ActPlan, ActRound, AliasPlan, AnswerPage, ChangesPage, ChangesPlan, CountPage,
+    CountPlan, CountingAlias, Database, DatabaseFuture, DefinedPredicate, ExportPage,
+    ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage, QueryPlan, ReadError,
+    RecordError, RecordTrace, SearchPage, SearchPlan, StoredEnvelope,
 };
 use api_types::write_tokens::JoinedTokens;
 use model::record::{Source, Subject};
@@ -46,6 +46,11 @@ pub trait DatabaseReads: Send + Sync {
 
     /// Finds questions by what is claimed on them.
     fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>>;
+
+    /// Drafts the records of an act from the claims that there are. It stores nothing.
+    fn draft(&self, _plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {
+        Box::pin(async { Err(ReadError::Fault.into()) })
+    }
 
     /// Counts claims by name, in the order of the names' bytes.
     fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>>;

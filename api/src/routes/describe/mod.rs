@@ -97,6 +97,8 @@ problems! {
     QueryProblems: 400 422 429 500 503;
     /// Of a query whose parameters are in the body.
     LongQueryProblems: 400 408 413 415 422 429 500 503;
+    /// Of an act.
+    ActProblems: 400 408 409 413 415 422 429 500 503;
     /// Of a read by id.
     RecordProblems: 400 404 410 429 500 503;
     /// Of an erasure.

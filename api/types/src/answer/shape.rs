@@ -618,6 +618,17 @@ pub enum ClaimObject {
     },
 }
 
+impl From<&model::record::Object> for ClaimObject {
+    fn from(object: &model::record::Object) -> Self {
+        match ClaimValue::from(object) {
+            ClaimValue::Text(text) => Self::Text(text.to_owned()),
+            ClaimValue::Number(number) => Self::Number(Decimal(number)),
+            ClaimValue::Boolean(boolean) => Self::Boolean(boolean),
+            ClaimValue::Reference(subject) => Self::Reference(subject.to_owned()),
+        }
+    }
+}
+
 impl ClaimObject {
     /// The value without its type.
     pub fn value(&self) -> Value {

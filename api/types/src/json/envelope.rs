@@ -50,6 +50,33 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
 ///
 /// A [`InputRefusal`] that names the first rule broken and the field, as a path in the text.
 pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope, InputRefusal> {
+    let (body, signatures) = parse_record(bytes, kind, |fields| {
+        signed(fields.authors.take(), fields.signatures.take())
+    })?;
+    Envelope::new(body, signatures)
+}
+
+/// Reads a record that is yet to be signed. It names its `kind` and its `authors`.
+///
+/// # Errors
+///
+/// Those of [`parse_envelope`].
+pub fn parse_body(bytes: &[u8]) -> Result<RecordBody, InputRefusal> {
+    let (body, _) = parse_record(bytes, None, |fields| {
+        refuse_foreign([("signatures", fields.signatures.is_some(), false)])?;
+        Ok((
+            required(fields.authors.take(), "authors", "public keys")?,
+            Vec::new(),
+        ))
+    })?;
+    Ok(body)
+}
+
+fn parse_record(
+    bytes: &[u8],
+    kind: Option<RecordKind>,
+    signers: impl FnOnce(&mut EnvelopeFields) -> Result<(Authors, Vec<Signature>), InputRefusal>,
+) -> Result<(RecordBody, Vec<Signature>), InputRefusal> {
     let mut reader = JsonReader::new(bytes)?;
     let mut fields = EnvelopeFields::default();
     reader.object(JsonPath::Body, |reader, key| fields.read(reader, key))?;
@@ -62,7 +89,7 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope
     fields.definition.all_belong_to(kind)?;
     let has_timestamp = fields.timestamp.is_some();
     fields.learned.all_belong_to(kind, has_timestamp)?;
-    let (authors, signatures) = signed(fields.authors.take(), fields.signatures.take())?;
+    let (authors, signatures) = signers(&mut fields)?;
     let version = fields.version.unwrap_or(BODY_VERSION);
     let body: RecordBody = match kind {
         RecordKind::Assertion => fields.assertion(authors)?.into(),
@@ -95,7 +122,7 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope
     {
         return Err(JsonPath::Field("v").refuse(RefusalCode::UnknownValue, "1"));
     }
-    Envelope::new(body, signatures)
+    Ok((body, signatures))
 }
 
 /// Every field of every kind, as far as it was met.

@@ -13,6 +13,6 @@ pub(crate) mod reader;
 #[cfg(test)]
 mod tests;
 
-pub use envelope::{parse_envelope, submit_path};
+pub use envelope::{parse_body, parse_envelope, submit_path};
 pub use print::{envelope_json, write_envelope};
 pub use reader::DEPTH_MAX;

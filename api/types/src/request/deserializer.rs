@@ -1,12 +1,13 @@
 //! Lets serde read a type through the strict [`JsonReader`], so that a refusal has a code and names
 //! its field.
 //!
-//! It reads what request bodies consist of: structs, lists, strings, booleans, unsigned numbers and
+//! It reads what request bodies consist of: structs, lists, strings, booleans, numbers, values and
 //! enums without data. It refuses unknown fields whatever the type says, and `null` except for an
 //! `Option<Option<_>>`.
 
 use crate::json::path::JsonPath;
 use crate::json::reader::JsonReader;
+use model::canonical::number_literal;
 use model::{InputRefusal, RefusalCode};
 use serde::de::value::StrDeserializer;
 use serde::de::{self, DeserializeOwned, DeserializeSeed, Visitor};
@@ -91,15 +92,38 @@ struct StrictValue<'r, 'de> {
     is_nullable: bool,
 }
 
+macro_rules! whole_numbers {
+    ($($method:ident $visit:ident),*) => {$(
+        fn $method<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ValueError> {
+            match self.reader.number(self.path)?.parse() {
+                Ok(number) => visitor.$visit(number),
+                Err(_) => Err((self.path.refuse(RefusalCode::OutOfRange, "a whole number")).into()),
+            }
+        }
+    )*};
+}
+
 impl<'de> de::Deserializer<'de> for StrictValue<'_, 'de> {
     type Error = ValueError;
 
-    /// Every type without a method of its own is an unsigned number.
+    /// Reads what the text has, as the value of a claim needs it.
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ValueError> {
-        match self.reader.number(self.path)?.parse() {
-            Ok(number) => visitor.visit_u64(number),
-            Err(_) => Err((self.path.refuse(RefusalCode::OutOfRange, "a whole number")).into()),
+        match self.reader.peek() {
+            Some(b'{') => visitor.visit_map(StrictObject::open(self, None)?),
+            Some(b'"') => self.deserialize_string(visitor),
+            Some(b't' | b'f') => self.deserialize_bool(visitor),
+            _ => self.deserialize_f64(visitor),
         }
+    }
+
+    whole_numbers! {
+        deserialize_u8 visit_u64, deserialize_u16 visit_u64, deserialize_u32 visit_u64,
+        deserialize_u64 visit_u64, deserialize_i64 visit_i64
+    }
+
+    fn deserialize_f64<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ValueError> {
+        let number = number_literal(self.reader.number(self.path)?);
+        visitor.visit_f64(number.map_err(|refusal| self.path.relocate(refusal))?.get())
     }
 
     fn deserialize_bool<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ValueError> {
@@ -133,12 +157,7 @@ impl<'de> de::Deserializer<'de> for StrictValue<'_, 'de> {
         fields: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, ValueError> {
-        self.reader.open(b'{', self.path, "an object")?;
-        visitor.visit_map(StrictObject {
-            object: self,
-            fields,
-            key: None,
-        })
+        visitor.visit_map(StrictObject::open(self, Some(fields))?)
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -151,7 +170,7 @@ impl<'de> de::Deserializer<'de> for StrictValue<'_, 'de> {
     }
 
     serde::forward_to_deserialize_any! {
-        u8 u16 u32 u64 u128 i8 i16 i32 i64 i128 f32 f64 char str bytes byte_buf unit unit_struct
+        u128 i8 i16 i32 i128 f32 char str bytes byte_buf unit unit_struct
         newtype_struct tuple tuple_struct map identifier ignored_any
     }
 }
@@ -179,9 +198,24 @@ impl<'de> de::SeqAccess<'de> for StrictArray<'_, 'de> {
 
 struct StrictObject<'r, 'de> {
     object: StrictValue<'r, 'de>,
-    fields: &'static [&'static str],
+    /// Those of its struct, if it is one.
+    fields: Option<&'static [&'static str]>,
     /// The key that was read last.
     key: Option<Cow<'de, str>>,
+}
+
+impl<'r, 'de> StrictObject<'r, 'de> {
+    fn open(
+        object: StrictValue<'r, 'de>,
+        fields: Option<&'static [&'static str]>,
+    ) -> Result<Self, InputRefusal> {
+        object.reader.open(b'{', object.path, "an object")?;
+        Ok(Self {
+            object,
+            fields,
+            key: None,
+        })
+    }
 }
 
 impl<'de> de::MapAccess<'de> for StrictObject<'_, 'de> {
@@ -195,9 +229,9 @@ impl<'de> de::MapAccess<'de> for StrictObject<'_, 'de> {
             return Ok(None);
         }
         let key: &str = self.key.insert(self.object.reader.key()?);
-        if !self.fields.contains(&key) {
+        if let Some(fields) = self.fields.filter(|fields| !fields.contains(&key)) {
             let path = JsonPath::Member(&self.object.path, key);
-            return Err((path.refuse(RefusalCode::UnknownField, one_of(self.fields))).into());
+            return Err((path.refuse(RefusalCode::UnknownField, one_of(fields))).into());
         }
         seed.deserialize(StrDeserializer::new(key)).map(Some)
     }

@@ -14,10 +14,10 @@ use crate::read::views::search::search;
 use crate::read::views::trace::gold_standards;
 use crate::read::views::trace::trace;
 use api::database::{
-    AliasPlan, AnswerPage, ChangesPage, ChangesPlan, CountPage, CountPlan, CountingAlias, Database,
-    DatabaseFuture, DatabaseReads, DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError,
-    FeedPlan, GoldPage, HistoryPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPage,
-    SearchPlan, StoredEnvelope,
+    ActError, ActPlan, ActRound, AliasPlan, AnswerPage, ChangesPage, ChangesPlan, CountPage,
+    CountPlan, CountingAlias, Database, DatabaseFuture, DatabaseReads, DefinedPredicate,
+    ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage, QueryPlan,
+    ReadError, RecordError, RecordTrace, SearchPage, SearchPlan, StoredEnvelope,
 };
 use api_types::write_tokens::JoinedTokens;
 use model::record::{Source, Subject};
@@ -133,6 +133,11 @@ impl DatabaseReads for SharedDatabase {
         plan: AliasPlan,
     ) -> DatabaseFuture<'_, Result<Vec<CountingAlias>, ReadError>> {
         Box::pin(async move { list_aliases(self.gatherer().await?, plan).await })
+    }
+
+    fn draft(&self, plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {
+        self.0.state.note_request();
+        Box::pin(async move { crate::acts::draft(self.gatherer().await?, plan).await })
     }
 
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {

@@ -1,0 +1,59 @@
+//! The acts that a key may have drafted: on subjects that it writes, from claims that it reads.
+
+use super::guard::GuardedDatabase;
+use crate::database::{ActError, ActPlan, ActRound, ReadError};
+use crate::problem::RequestFault;
+use api_types::acts::ActOrder;
+use model::acts::ActKind;
+use model::record::Subject;
+
+impl GuardedDatabase<'_> {
+    /// As [`crate::database::DatabaseReads::draft`]. An agent can `say` something wherever it can
+    /// write: also with a key that may not read, and while no owner answers.
+    pub(crate) async fn draft(self, order: ActOrder) -> Result<ActRound, RequestFault> {
+        let act = &order.act;
+        self.must_write_on(&act.subject)?;
+        let format = self.database.versions().active.unwrap_or(1);
+        let unread = |fault| match act.kind == ActKind::Say {
+            true => Ok(ActRound {
+                draft: act.draft_unread(format)?,
+                cursor: None,
+            }),
+            false => Err(fault),
+        };
+        let Some(within) = self.reads().ok().filter(|it| it.contains(&act.subject)) else {
+            let why = format!(
+                "`{}` needs a key that may read this subject",
+                act.kind.as_str()
+            );
+            return unread(RequestFault::Forbidden(why));
+        };
+        let plan = ActPlan {
+            order: order.clone(),
+            within: within.clone(),
+            format,
+        };
+        let round = match self.database.draft(plan).await {
+            Ok(round) => round,
+            Err(ActError::Read(
+                error @ (ReadError::Unavailable { .. } | ReadError::NotReady { .. }),
+            )) => unread(error.into())?,
+            Err(ActError::Read(error)) => return Err(error.into()),
+            Err(ActError::Refused(refusal)) => return Err(refusal.into()),
+        };
+        // Half an act could restore a claim under an alias.
+        for drafted in &round.draft.retractions {
+            self.must_write_on(&drafted.target.subject)?;
+        }
+        Ok(round)
+    }
+
+    fn must_write_on(self, subject: &Subject) -> Result<(), RequestFault> {
+        match self.writes().contains(subject) {
+            true => Ok(()),
+            false => Err(RequestFault::Forbidden(format!(
+                "the key may not write on the subject {subject:?}, which this act changes"
+            ))),
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! The route that turns an act into unsigned records.
+
+use super::describe::ActProblems;
+use super::{App, body};
+use crate::database::ActRound;
+use crate::problem::RequestFault;
+use api_types::acts::{ActDrafts, ActRequest};
+use api_types::request::RequestBody as _;
+use axum::Json;
+use axum::body::Body;
+use axum::http::HeaderMap;
+use axum::response::IntoResponse;
+
+/// Draft the records of an act: say, correct, decide, add, remove or forget.
+///
+/// Nothing is stored. Check that the records say what you asked, sign them, and send them to
+/// `POST /v1/records`. An act that could mean several periods gets the status 409, with `periods`.
+#[utoipa::path(
+    post, path = "/v1/acts", tag = "read", request_body = ActRequest,
+    responses(
+        (status = 200, description = "The unsigned records, and their effect.", body = ActDrafts),
+        ActProblems,
+    ),
+)]
+pub(crate) async fn draft_act(
+    app: App,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<impl IntoResponse, RequestFault> {
+    let database = app.database()?;
+    database.must_write()?;
+    body::check_media_type(&headers, body::JSON)?;
+    // A list has the values of many claims, so it gets the room of the largest record.
+    let bytes = body::read(&app, app.settings.source_bytes_max, &headers, body).await?;
+    let order = ActRequest::parse(&bytes).map_err(RequestFault::Body)?;
+    let act = order.act.clone();
+    let ActRound { draft, cursor } = database.draft(order).await?;
+    Ok((app.loss_header(), Json(ActDrafts::of(&act, draft, cursor))))
+}

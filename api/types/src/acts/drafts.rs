@@ -1,0 +1,148 @@
+//! The answer of `POST /v1/acts`.
+
+use super::ShownActEffect;
+use crate::answer::ShownPeriod;
+use crate::json::{envelope_json, parse_body, parse_envelope};
+use model::acts::{Act, ActDraft, DraftedClaim, DraftedRetraction, OtherNames};
+use model::canonical::canonical_bytes;
+use model::{Assertion, InputRefusal, RecordBody, RecordKind, RefusalCode};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use std::collections::BTreeSet;
+use utoipa::ToSchema;
+
+/// The unsigned records of an act. Check and sign them; send the claims, then the retractions.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ActDrafts {
+    /// The new claims.
+    pub claims: Vec<ClaimDraft>,
+    /// The retractions.
+    pub retractions: Vec<RetractionDraft>,
+    /// The agent's signed claim from which the new ones inherit: the end of the list that they
+    /// join, or the decision that they correct.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>, nullable = false)]
+    pub follows: Option<Box<RawValue>>,
+    /// The aliases of the subject that `follows` and the targets of retractions have.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub subjects: BTreeSet<String>,
+    /// The aliases of the predicate that they have.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub predicates: BTreeSet<String>,
+    /// The period of the act; omitted for all time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub period: Option<ShownPeriod>,
+    /// What these records will change.
+    pub effect: ShownActEffect,
+    /// If more is to be done: store these records, then ask again with this and their write token.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub cursor: Option<String>,
+}
+
+/// A new claim.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ClaimDraft {
+    /// Which of the act's values it states, from 0.
+    pub value: usize,
+    /// The claim, without `signatures`.
+    #[schema(value_type = Object)]
+    pub record: Box<RawValue>,
+}
+
+/// A new retraction.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct RetractionDraft {
+    /// The retraction, without `signatures`.
+    #[schema(value_type = Object)]
+    pub record: Box<RawValue>,
+    /// The claim whose id it names, without `signatures`.
+    #[schema(value_type = Object)]
+    pub target: Box<RawValue>,
+}
+
+impl ActDrafts {
+    /// A draft as it is sent.
+    pub fn of(act: &Act, draft: ActDraft, cursor: Option<String>) -> Self {
+        let OtherNames {
+            subjects,
+            predicates,
+        } = act.other_names(&draft);
+        let effect = ShownActEffect::of(&draft);
+        let claims = draft.claims.into_iter().map(|it| ClaimDraft {
+            value: it.value,
+            record: unsigned(it.claim),
+        });
+        let retractions = draft.retractions.into_iter().map(|it| RetractionDraft {
+            record: unsigned(it.retraction),
+            target: unsigned(it.target),
+        });
+        Self {
+            claims: claims.collect(),
+            retractions: retractions.collect(),
+            follows: draft.follows.map(|signed| raw(&envelope_json(&signed))),
+            subjects,
+            predicates,
+            period: ShownPeriod::of(draft.period.validity, draft.period.name.as_deref()),
+            effect,
+            cursor,
+        }
+    }
+
+    /// The records, if they say what the act asks: see [`Act::verify`].
+    ///
+    /// # Errors
+    ///
+    /// An [`InputRefusal`] that names the part which differs. Sign nothing.
+    pub fn verified(&self, act: &Act) -> Result<ActDraft, InputRefusal> {
+        let follows = self
+            .follows
+            .as_ref()
+            .map(|it| parse_envelope(it.get().as_bytes(), Some(RecordKind::Assertion)));
+        let mut draft = ActDraft {
+            follows: follows.transpose()?,
+            ..ActDraft::default()
+        };
+        for ClaimDraft { value, record } in &self.claims {
+            draft.claims.push(DraftedClaim {
+                value: *value,
+                claim: claim(record)?,
+            });
+        }
+        for RetractionDraft { record, target } in &self.retractions {
+            let RecordBody::Retraction(retraction) = parse_body(record.get().as_bytes())? else {
+                return Err(other_kind("`retraction`"));
+            };
+            draft.retractions.push(DraftedRetraction {
+                retraction: *retraction,
+                target: claim(target)?,
+            });
+        }
+        let aliases = OtherNames {
+            subjects: self.subjects.clone(),
+            predicates: self.predicates.clone(),
+        };
+        act.verify(&draft, &aliases)?;
+        Ok(draft)
+    }
+}
+
+fn unsigned(body: impl Into<RecordBody>) -> Box<RawValue> {
+    raw(&canonical_bytes(&body.into()))
+}
+
+fn raw(canonical: &[u8]) -> Box<RawValue> {
+    serde_json::from_slice(canonical).expect("canonical bytes are JSON")
+}
+
+fn claim(record: &RawValue) -> Result<Assertion, InputRefusal> {
+    let RecordBody::Assertion(claim) = parse_body(record.get().as_bytes())? else {
+        return Err(other_kind("`assertion`"));
+    };
+    Ok(*claim)
+}
+
+fn other_kind(expected: &'static str) -> InputRefusal {
+    InputRefusal::new(RefusalCode::UnknownKind, "kind", expected)
+}

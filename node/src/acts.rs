@@ -1,0 +1,167 @@
+//! Gathers the claims that bear on an act, and has [`model::acts`] draft its records.
+
+use crate::read::error::ContextError;
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::page::{GatheredPage, gather_page};
+use crate::read::plan::WantedClaims;
+use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::scan::ScannedQuestion;
+use api::database::{ActError, ActPlan, ActRound, QueryPlan, ReadError, ValidAt};
+use api_types::acts::ActOrder;
+use model::acts::{ActDraft, ActKind, ActPeriod, ActQuestion, ActRefusal, PeriodChoices};
+use model::lens::{Rule, StoredClaim};
+use model::{Question, Stamp};
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+/// The most questions of a subject in one round.
+const QUESTIONS_MAX: NonZeroUsize = NonZeroUsize::new(200).unwrap();
+/// The bytes of retractions and their targets after which a round ends: some 1,700 short claims.
+const ROUND_BYTES: usize = 1 << 20;
+
+/// The drafts of one round of an act.
+pub(crate) async fn draft(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: ActPlan,
+) -> Result<ActRound, ActError> {
+    let (gathered, wanted) = gather(gatherer, &plan).await?;
+    let GatheredPage {
+        page,
+        mut found,
+        aliases,
+        standing,
+    } = gathered;
+    let act = &plan.order.act;
+    if let Some(predicate) = act.predicate.clone().filter(|_| found.is_empty()) {
+        found.push(unclaimed(Question {
+            subject: act.subject.clone(),
+            predicate,
+        }));
+    }
+    let next = page.next.filter(|_| act.predicate.is_none());
+    let caches = Arc::clone(&gatherer.caches);
+    let drafted = gatherer.node.store.read(move |reader| {
+        let mut drafter = RoundDrafter {
+            plan: &plan,
+            context: ClaimContext::new((reader, &caches), standing, page.as_of).following(&aliases),
+            as_of: page.as_of,
+            is_abridged: wanted != WantedClaims::All,
+        };
+        drafter.round(&found, next)
+    });
+    drafted.await.or(Err(ReadError::Fault))?
+}
+
+/// All claims that the act reads. If they are too many, the agent's newest.
+async fn gather(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: &ActPlan,
+) -> Result<(GatheredPage, WantedClaims), ActError> {
+    let ActOrder { act, after } = &plan.order;
+    let mut query = QueryPlan::every(Rule::None.into());
+    query.selection.subject = Some(act.subject.clone());
+    query.selection.predicate.clone_from(&act.predicate);
+    query.selection.follow_aliases = act.follows_aliases;
+    query.selection.within = plan.within.clone();
+    query.filter.agent = (!act.reads_others()).then_some(act.agent);
+    query.valid_at = ValidAt::Any;
+    query.limit = QUESTIONS_MAX;
+    query.after = after.clone().map(|predicate| Question {
+        subject: act.subject.clone(),
+        predicate,
+    });
+    match Box::pin(gather_page(gatherer, &query, WantedClaims::All)).await {
+        Err(ReadError::TooManyClaims { .. } | ReadError::TooLarge { .. }) => {}
+        gathered => return Ok((gathered?, WantedClaims::All)),
+    }
+    // Without the claims of others, it is unknown which periods a decision would override.
+    if act.kind == ActKind::Decide && act.period == ActPeriod::Unnamed {
+        return Err(ActRefusal::AmbiguousPeriod(PeriodChoices::default()).into());
+    }
+    query.filter.agent = Some(act.agent);
+    let wanted = WantedClaims::ThatCount;
+    Ok((
+        Box::pin(gather_page(gatherer, &query, wanted)).await?,
+        wanted,
+    ))
+}
+
+fn unclaimed(question: Question) -> ScannedQuestion {
+    ScannedQuestion {
+        question,
+        claims: Vec::new(),
+        damaged: None,
+        polls: BTreeMap::new(),
+        left_out: 0,
+    }
+}
+
+/// Drafts an act on the questions of one page.
+struct RoundDrafter<'a> {
+    plan: &'a ActPlan,
+    context: ClaimContext<'a>,
+    as_of: Stamp,
+    /// Whether claims were left out, which show once the newer ones are retracted.
+    is_abridged: bool,
+}
+
+impl RoundDrafter<'_> {
+    fn round(
+        &mut self,
+        questions: &[ScannedQuestion],
+        next: Option<Question>,
+    ) -> Result<ActRound, ActError> {
+        let mut cursor = next.map(|last| ActOrder::cursor(Some(&last.predicate)));
+        let mut done = self.plan.order.after.as_ref();
+        let mut all = None::<ActDraft>;
+        for found in questions {
+            let used_bytes = all.as_ref().map_or(0, |all| all.used_bytes);
+            let draft = self.draft(found, ROUND_BYTES.saturating_sub(used_bytes))?;
+            let is_cut = draft.is_cut;
+            match &mut all {
+                Some(all) => all.append(draft),
+                None => all = Some(draft),
+            }
+            if !is_cut {
+                done = Some(&found.question.predicate);
+            }
+            if is_cut || used_bytes > ROUND_BYTES {
+                cursor = Some(ActOrder::cursor(done));
+                break;
+            }
+        }
+        Ok(ActRound {
+            draft: all.unwrap_or_default(),
+            cursor,
+        })
+    }
+
+    fn draft(&mut self, found: &ScannedQuestion, room_bytes: usize) -> Result<ActDraft, ActError> {
+        if let Some(position) = found.damaged.clone() {
+            return Err(ReadError::from(ContextError::Damaged(position)).into());
+        }
+        let stored = found.claims.iter().filter_map(|held| {
+            let archive = held.record.assertion()?;
+            Some((
+                StoredClaim::of(held.record.id(), held.record.stamp(), archive),
+                archive,
+            ))
+        });
+        let (claims, archives): (Vec<_>, Vec<_>) = stored.unzip();
+        let act = &self.plan.order.act;
+        let mut draft = act.draft(&ActQuestion {
+            claims: &claims,
+            archives: &archives,
+            context: &self.context.of(&claims, found).map_err(ReadError::from)?,
+            as_of: self.as_of,
+            format: self.plan.format,
+            room_bytes,
+        })?;
+        if self.is_abridged {
+            draft.is_cut |= !act.kind.states() && !draft.retractions.is_empty();
+            draft.effect.is_new_question = false;
+        }
+        Ok(draft)
+    }
+}
