@@ -383,3 +383,34 @@ fn a_decided_list_is_shown_in_the_curators_spelling() {
     node.says("decide book://1 author celine --reason imprint");
     assert_eq!(values(&node.answer("book://1 author")), ["celine"]);
 }
+
+#[test]
+fn a_decision_on_one_year_leaves_the_others_and_survives_its_correction() {
+    let node = CuratedNode::start();
+    let stated = node.says("assert t://a mayor Ann --valid-from 2020-01-01 --valid-to 2021-01-01");
+    assert_eq!(stated["effect"]["counts"], true, "in its own period");
+    node.says("record value correct t://a mayor Bo --period 1950");
+    let told = node.refuses("decide t://a mayor Cy --reason vote");
+    assert!(told.contains(r#""1950", "2020", "all""#), "{told}");
+    assert_eq!(
+        node.says("decide t://a mayor Cy --reason vote --period 1950")["decides"],
+        true
+    );
+    node.says("record value correct t://a mayor Di --period 1950");
+    let decided = node.answer("t://a mayor --valid-at 1950");
+    assert_eq!(values(&decided), ["Di"]);
+    assert_eq!(decided["decision"]["reason"], "vote");
+    assert_eq!(values(&node.answer("t://a mayor --valid-at 2020")), ["Ann"]);
+}
+
+#[test]
+fn a_list_is_changed_and_retracted_under_all_its_names() {
+    let node = CuratedNode::start();
+    node.says("record value correct t://old stop a b");
+    node.says("record add alias t://old t://new");
+    node.says("record value add t://new stop b c");
+    node.says("record value remove t://new stop a");
+    assert_eq!(values(&node.answer("t://new stop")), ["b", "c"]);
+    node.says("retract t://new stop");
+    assert!(values(&node.answer("t://old stop")).is_empty());
+}

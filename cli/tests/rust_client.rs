@@ -1,12 +1,14 @@
 //! The Rust client against three nodes with access keys.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
-use crate::support::{access_key, key, program};
+use crate::support::{NodeServer, access_key, key, program};
+use model::acts::ActKind;
 use model::record::{Authors, Object, OpaqueKind as _, Predicate, PredicateAlias, Text};
 use model::{AgentId, RecordBody, Timestamp};
 use std::process::Command;
+use stemedb_client::api_types::acts::ActRequest;
 use stemedb_client::api_types::answer::Answer;
-use stemedb_client::{ClientError, claim, sign};
+use stemedb_client::{ClientError, NodeClient, claim, sign};
 
 /// Its characters mean something in a URL.
 const SUBJECT: &str = "team://a/São Tomé+1&x=%20#?";
@@ -70,4 +72,34 @@ fn a_rust_program_writes_at_one_node_and_reads_at_another_within_its_rights() {
     assert_eq!(writer.submit(&alias).unwrap().status, "created");
     assert!(writer.session().token().is_some());
     cluster.stop();
+}
+
+#[test]
+fn a_subject_that_is_too_large_for_one_round_is_forgotten_in_several() {
+    let folder = tempfile::tempdir().unwrap();
+    let node = NodeServer::start(folder.path(), &[]);
+    let client = NodeClient::new(&node.url).unwrap();
+    let agent = AgentId(key(1).verifying_key().to_bytes());
+    let request = |kind| ActRequest::new(kind, agent, Timestamp::EPOCH, SUBJECT);
+    let pages = vec![Object::Text(Text::new("-".repeat(60_000)).unwrap()); 10];
+    for (predicate, year) in [("a", "2019"), ("b", "2019"), ("b", "2020"), ("c", "2020")] {
+        let act = ActRequest {
+            predicate: Some(predicate.into()),
+            period: Some(year.into()),
+            ..request(ActKind::Say)
+        };
+        client.act(&act.with_values(&pages, None), &key(1)).unwrap();
+    }
+    let years = || {
+        let answers = client.periods(SUBJECT, "b").unwrap();
+        Vec::from_iter(
+            answers
+                .iter()
+                .filter_map(|it| Some(it.period()?.label.clone())),
+        )
+    };
+    assert_eq!(years(), ["2019", "2020"]);
+    let done = client.act(&request(ActKind::Forget), &key(1)).unwrap();
+    assert_eq!((done.retracted.len(), done.effect.ended.count), (40, 40));
+    assert!(years().is_empty());
 }

@@ -14,8 +14,7 @@ const LISTED_MAX: usize = 8;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClaimPeriod {
     from: i64,
-    /// The first millisecond after it.
-    pub to: i64,
+    to: i64,
     /// As its source wrote it, else by its ends; empty if it has none.
     pub name: String,
 }
@@ -35,20 +34,6 @@ impl ClaimPeriod {
                 .and_then(|it| it.valid_to)
                 .unwrap_or(i64::MAX),
             name: shown.map(|it| it.label).unwrap_or_default(),
-        }
-    }
-
-    /// True if the moment lies in it.
-    pub fn contains(&self, ms: u64) -> bool {
-        (self.from..self.to).contains(&ms.cast_signed())
-    }
-
-    /// Its first moment, else its last one.
-    pub fn moment(&self) -> i64 {
-        if self.from > i64::MIN {
-            self.from
-        } else {
-            self.to - 1
         }
     }
 
@@ -124,11 +109,4 @@ pub fn listed(periods: &BTreeSet<ClaimPeriod>) -> String {
         _ if names.iter().any(|name| name.contains(',')) => names.join("; "),
         _ => names.join(", "),
     }
-}
-
-/// A moment as `valid_at` takes it.
-pub fn time_parameter(ms: i64) -> String {
-    model::ValidTime::from_ms(ms)
-        .map(api_types::time::valid_time_text)
-        .unwrap_or_default()
 }

@@ -3,13 +3,13 @@
 //! [`run`] parses, acts and prints; it holds no rule of the database. Commands that talk to a node
 //! know it only by its HTTP interface.
 
+mod acts;
 mod agent;
 mod alias;
 pub mod arguments;
 mod assert;
 mod backup;
 pub mod cluster;
-mod decide;
 pub mod demo;
 mod gold;
 mod help;
@@ -21,7 +21,6 @@ mod predicate;
 mod quarantine;
 mod record;
 mod restore;
-mod retract;
 mod search;
 mod show;
 mod status;
@@ -128,7 +127,7 @@ fn act(
     use FormerCommand as Old;
     use KeyOrLoginCommand::{Login, Logout};
     use NodeTaskCommand::{Init, Membership, Repair};
-    use RecordCommand::{Add, Erase, Export, Verify};
+    use RecordCommand::{Add, Erase, Export, Value, Verify};
     use ShowCommand::{Completions, Constraints, Feed, Manual, Names, Report, Table, Trace};
 
     let CliArguments {
@@ -175,6 +174,7 @@ fn act(
         Record(Add(Source(it))) | Former(Old::Source(it)) => it.run(&client()?, &keys, console),
         Record(Add(Epoch(it))) | Former(Old::Epoch(it)) => it.run(&client()?, &keys, console),
         Record(Add(Alias(it))) => it.run(&client()?, &keys, console),
+        Record(Value(it)) => it.run(&client()?, &keys, console),
         Record(Export(it)) | Former(Old::Export(it)) => it.run(&client()?, console),
         Record(Verify(it)) | Former(Old::Verify(it)) => {
             it.run(node.verify, node.verify_backup, console)

@@ -160,8 +160,7 @@ impl SetPredicate {
     }
 }
 
-/// Asks for what counts on the subjects of a curator. A node of an earlier release has no curators
-/// with prefixes, and refuses to be told one.
+/// Asks for what counts on the subjects of a curator.
 pub(super) fn get_for_curator(
     client: &NodeClient,
     path: &str,
@@ -170,10 +169,7 @@ pub(super) fn get_for_curator(
 ) -> Result<Value, CommandFailure> {
     let mut named = terms.to_vec();
     named.extend(curator.map(|curator| ("curator", curator.to_string())));
-    match client.get(path, &named)? {
-        reply if reply.refuses("curator") => Ok(client.get(path, terms)?.taken()?),
-        reply => Ok(reply.taken()?),
-    }
+    Ok(client.get(path, &named)?.taken()?)
 }
 
 /// What keeps the median of a definition from ever being taken, and the flag that removes it.

@@ -5,8 +5,8 @@
 
 use super::stated::{SourceQuestion, StatedAnswer};
 use super::stated_questions::no_temporary_file;
+use crate::known_claims::{ClaimState, KnownClaim, claims_by_author};
 use model::{AgentId, RecordId};
-use signing::known_claims::{ClaimState, KnownClaim, claims_by_author};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use stemedb_client::NodeClient;

@@ -13,6 +13,7 @@ mod download;
 mod edition;
 pub mod input;
 mod journal;
+mod known_claims;
 pub mod ledger;
 mod ledger_index;
 mod places;

@@ -5,8 +5,8 @@
 //! computes the rest from the node's claims: it retracts claims of the same date, and signs anew
 //! those that the file repeats.
 
+use crate::known_claims::{ClaimState, KnownClaim};
 use model::{AgentId, RecordId, Timestamp};
-use signing::known_claims::{ClaimState, KnownClaim};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Claims of one date that were said anew have times up to that much after it.

@@ -2,12 +2,12 @@
 //! number. They have no id, since no tool takes one.
 
 use super::authors::AuthorNames;
-use super::size::{BYTES_MAX, MENTION_BYTES_MAX, cut, fitted, page};
-use super::statements::{CONFIDENCE_DEFAULT, ClaimList, RankedStatements, said_at, with_fates};
+use super::lists::{ClaimList, RankedLists, by_author, said_at};
+use super::size::{BYTES_MAX, MENTION_BYTES_MAX, fitted, page};
+use super::values::{period, values};
 use answers::certainty;
-use answers::labels::{labelled, listed, other_periods};
 use api_types::answer::{Answer, Claim, Decided};
-use terminal::escaping::printable;
+use model::acts::CONFIDENCE_DEFAULT;
 use terminal::text::grouped;
 
 /// The most statements that are named as supporting: they must not push out those that oppose.
@@ -29,26 +29,13 @@ impl AgentReply<'_> {
         }
     }
 
-    /// Every statement, the latest first, with what became of it; nothing if there is none.
-    pub(super) fn history(self, answers: &[Answer]) -> Option<String> {
-        let statements = with_fates(answers);
-        let lines = |value_bytes_max| {
-            let line = |(list, fate): &(ClaimList<'_>, String)| {
-                format!("{}: {fate}", self.statement(list, value_bytes_max))
-            };
-            statements.iter().map(line).collect()
-        };
-        (!statements.is_empty()).then(|| fitted(lines))
-    }
-
     /// What holds, why, who supports it and what it overruled.
     fn full(self, answer: &Answer, value_bytes_max: usize) -> Vec<String> {
         let line = |what: &str, list: &ClaimList<'_>| {
             format!("{what}: {}", self.statement(list, value_bytes_max))
         };
-        let (subject, predicate) = answer.question();
         let ranked = ranked(answer);
-        let mut lines = vec![format!("{subject} {predicate}")];
+        let mut lines = vec![heading(answer)];
         let mut held = ranked.held.iter();
         lines.push(
             held.next()
@@ -67,7 +54,6 @@ impl AgentReply<'_> {
             lines.push(format!("{more} more support it: see the history"));
         }
         lines.extend(ranked.overruled.iter().map(|list| line("overruled", list)));
-        lines.extend(periods(answer));
         let excluded = answer.excluded().iter();
         let excluded = excluded.filter(|one| one.reason != "not_valid").count();
         if excluded > 0 {
@@ -81,7 +67,6 @@ impl AgentReply<'_> {
 
     /// What holds, in one line.
     pub(super) fn brief(self, answer: &Answer) -> String {
-        let (subject, predicate) = answer.question();
         let ranked = ranked(answer);
         let held = ranked.held.iter().map(|list| {
             let time = time(list);
@@ -111,10 +96,9 @@ impl AgentReply<'_> {
                 false => count(&ranked.overruled, "overruled"),
             },
             answer.decision().map(|_| "decided by a curator".to_owned()),
-            periods(answer),
         ];
         let parts: Vec<_> = held.chain(remarks.into_iter().flatten()).collect();
-        format!("{subject} {predicate}: {}", parts.join("; "))
+        format!("{}: {}", heading(answer), parts.join("; "))
     }
 
     pub(super) fn why(self, decided: &Decided) -> String {
@@ -126,7 +110,7 @@ impl AgentReply<'_> {
     }
 
     /// Values, author, time and how sure the author is.
-    fn statement(self, list: &[&Claim], value_bytes_max: usize) -> String {
+    pub(super) fn statement(self, list: &[&Claim], value_bytes_max: usize) -> String {
         let sure = confidence(list);
         let values = values(list, value_bytes_max);
         format!(
@@ -146,48 +130,19 @@ impl AgentReply<'_> {
     }
 
     fn who(self, list: &[&Claim]) -> String {
-        list.first()
-            .map(|claim| self.0.of(claim))
-            .unwrap_or_default()
+        let lists = by_author(list.iter().copied());
+        let names = lists.iter().filter_map(|it| Some(self.0.of(it.first()?)));
+        Vec::from_iter(names).join(" and ")
     }
 }
 
 /// The statements of an answer. A default lens always picks a winner.
-pub(super) fn ranked(answer: &Answer) -> RankedStatements<'_> {
-    answer
-        .decided()
-        .map(RankedStatements::of)
-        .unwrap_or_default()
+pub(super) fn ranked(answer: &Answer) -> RankedLists<'_> {
+    answer.decided().map(RankedLists::of).unwrap_or_default()
 }
 
 pub(super) fn is_tie(decided: &Decided) -> bool {
     decided.support.tie == Some(true)
-}
-
-/// One value, or several as a list. Values are cut before any is left out.
-pub(super) fn values(list: &[&Claim], bytes_max: usize) -> String {
-    let share = (bytes_max / list.len().max(1)).max(MENTION_BYTES_MAX);
-    let value = |claim: &&Claim| {
-        let value = printable(&claim.object.value().to_string(), false).into_owned();
-        labelled(cut(value, share), Some(claim))
-    };
-    if let [only] = list {
-        return value(only);
-    }
-    let mut shown = Vec::new();
-    let mut bytes = 0;
-    for text in list.iter().map(value) {
-        if bytes > bytes_max {
-            shown.push(format!(
-                "… {} more",
-                grouped((list.len() - shown.len()) as u64)
-            ));
-            break;
-        }
-        bytes += text.len() + ", ".len();
-        shown.push(text);
-    }
-    format!("[{}]", shown.join(", "))
 }
 
 /// Whether there is more to say than that one author says so.
@@ -200,10 +155,16 @@ fn needs_reasons(decided: &Decided) -> bool {
         || decided.support.decision.is_some()
 }
 
-/// For which other times there are claims, if there are any.
-fn periods(answer: &Answer) -> Option<String> {
-    let periods = other_periods(answer);
-    (!periods.is_empty()).then(|| format!("valid_at finds other periods: {}", listed(&periods)))
+/// The question, and the period of the answer unless its value shows that.
+fn heading(answer: &Answer) -> String {
+    let (subject, predicate) = answer.question();
+    let shown = answer
+        .decided()
+        .and_then(|it| it.winner.as_ref()?.period.as_ref());
+    format!(
+        "{subject} {predicate}{}",
+        period(answer.period().filter(|it| Some(*it) != shown))
+    )
 }
 
 /// How sure the author of these claims is.
@@ -242,6 +203,7 @@ mod tests {
 
     fn claim(agent: usize, value: &str, timestamp: u64) -> Value {
         json!({
+            "id": agent.to_string(),
             "object": {"type": "Text", "value": value},
             "authors": [agent.to_string().repeat(64)],
             "timestamp": timestamp,
@@ -249,8 +211,10 @@ mod tests {
         })
     }
 
-    fn written(answers: &[&Value], write: impl Fn(AgentReply<'_>, &[Answer]) -> String) -> String {
-        let page = json!({"result": {"answers": answers}, "meta": {"cursor": "x"}});
+    fn held(answers: &[&Value]) -> String {
+        let sources = json!({"s": {"title": "Atlas", "source_class": "expert"}});
+        let meta = json!({"cursor": "x", "sources": sources});
+        let page = json!({"result": {"answers": answers}, "meta": meta});
         let QueryAnswer { result, meta } = completed(page);
         let name = |(agent, name): (usize, &str)| (agent.to_string().repeat(64), name.to_owned());
         let local: BTreeMap<_, _> = AGENTS.into_iter().enumerate().map(name).collect();
@@ -259,13 +223,10 @@ mod tests {
             published: &meta.agents,
             sources: &meta.sources,
         });
-        with_notes(write(reply, &result.answers), warnings(&meta))
-    }
-
-    fn held(answers: &[&Value]) -> String {
-        written(answers, |reply, answers| {
-            reply.held(&answers.iter().collect::<Vec<_>>())
-        })
+        with_notes(
+            reply.held(&Vec::from_iter(&result.answers)),
+            warnings(&meta),
+        )
     }
 
     #[test]
@@ -333,13 +294,14 @@ mod tests {
     }
 
     #[test]
-    fn a_history_begins_with_the_latest() {
-        let early = json!({"explanation": "She changed her mind.", "claim": claim(0, "a", 1_000)});
-        let one = json!({"candidates": [claim(0, "b", 5_000)], "excluded": [early]});
-        expect![[r#"
-            "b" (ann, 1970-01-01T00:00:05Z, confidence 0.5): counts
-            "a" (ann, 1970-01-01T00:00:01Z, confidence 0.5): She changed her mind.
-            There is more: ask again with the cursor x"#]]
-        .assert_eq(&written(&[&one], |reply, it| reply.history(it).unwrap()));
+    fn a_unit_a_period_and_a_citation_pass_for_nothing_else() {
+        let mut one = claim(7, "a", 1_000);
+        one["unit"] = json!("kg; decided");
+        one["period"] = json!({"label": "2020]; decided", "valid_at": ""});
+        one["source_hash"] = json!("s");
+        one["cites"] = json!(true);
+        let held = held(&[&json!({"winner": one, "runners_up": []})]);
+        let line = r#""a" "kg; decided" [period "2020]; decided"] (agent 77777777 citing "Atlas","#;
+        assert!(held.contains(line), "{held}");
     }
 }

@@ -1,11 +1,9 @@
-//! The tools `ask` and `history`.
+//! The tool `ask`.
 
 use super::arguments::ToolArguments;
 use super::call::{ToolCall, about, with};
 use super::hints;
 use super::notes::{warnings, with_notes};
-use answers::labels::other_periods;
-use answers::survey::counting;
 use api_types::answer::Answer;
 use terminal::failure::CommandFailure;
 
@@ -13,7 +11,8 @@ use terminal::failure::CommandFailure;
 const QUESTIONS_MAX: usize = 50;
 /// The most pages that are read while all their claims were retracted.
 const PAGES_MAX: usize = 20;
-const NONE_BY_THEN: &str = "There were no claims on that by then.";
+const PERIODS: &str = "valid_at asks for another period, and \"each\" lists them all.";
+pub(super) const NONE_BY_THEN: &str = "There were no claims on that by then.";
 
 /// What holds: of one question with who supports it and what it overruled, of several in a line
 /// each.
@@ -22,6 +21,12 @@ pub(super) fn ask(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, 
     let property = given.text("property");
     let mut terms = [about(&subject, property.as_deref()), given.parameters()].concat();
     terms.push(("limit", QUESTIONS_MAX.to_string()));
+    let valid_at = given.text("valid_at");
+    terms.extend(
+        valid_at
+            .is_none()
+            .then(|| ("valid_at", "latest".to_owned())),
+    );
     let mut found = call.query(terms.clone())?;
     for _ in 1..PAGES_MAX {
         if found.meta.cursor.is_none() || found.result.answers.iter().any(is_known) {
@@ -33,66 +38,29 @@ pub(super) fn ask(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, 
     let shown: Vec<_> = answers
         .filter(|it| property.is_some() || is_known(it))
         .collect();
-    let is_now = ["as_of", "valid_at"]
-        .iter()
-        .all(|it| given.text(it).is_none());
+    let held = call.reply(&found.meta).held(&shown);
     let text = match shown.as_slice() {
         [] if given.text("as_of").is_some() => NONE_BY_THEN.to_owned(),
-        [answer] if is_now && let Some(text) = last_held(call, answer)? => text,
-        answers => call.reply(&found.meta).held(answers),
+        [only] if valid_at.is_none() && only.period().is_some() => {
+            format!("Nothing holds now. In the latest period:\n{held}")
+        }
+        _ => held,
     };
-    let is_a_miss = !shown.into_iter().any(is_known) && given.text("cursor").is_none();
+    let is_a_miss = !shown.iter().copied().any(is_known) && given.text("cursor").is_none();
     let hints = is_a_miss.then(|| hints::for_miss(call, &subject, property.as_deref()));
-    Ok(with_notes(
-        text,
-        hints.into_iter().flatten().chain(warnings(&found.meta)),
-    ))
+    let has_periods = valid_at.as_deref() != Some("each") && shown.into_iter().any(is_dated);
+    let notes = hints
+        .into_iter()
+        .flatten()
+        .chain(has_periods.then(|| PERIODS.to_owned()));
+    Ok(with_notes(text, notes.chain(warnings(&found.meta))))
 }
 
-/// Every statement, the latest first, with what became of it.
-pub(super) fn history(
-    call: &ToolCall<'_>,
-    given: &ToolArguments,
-) -> Result<String, CommandFailure> {
-    let subject = given.name("subject")?;
-    let property = given.name("property")?;
-    let mut terms = [about(&subject, Some(&property)), given.parameters()].concat();
-    terms.extend([("lens", "none".to_owned()), ("valid_at", "any".to_owned())]);
-    let found = call.query(terms)?;
-    let nothing = match given.text("as_of") {
-        Some(_) => NONE_BY_THEN,
-        None => "There were never any claims on that.",
-    };
-    let (text, hints) = match call.reply(&found.meta).history(&found.result.answers) {
-        Some(text) => (text, Vec::new()),
-        None => (
-            nothing.to_owned(),
-            hints::for_miss(call, &subject, Some(&property)),
-        ),
-    };
-    Ok(with_notes(
-        text,
-        hints.into_iter().chain(warnings(&found.meta)),
-    ))
-}
-
-/// What held in the latest period that is over, if nothing holds now.
-fn last_held(call: &ToolCall<'_>, answer: &Answer) -> Result<Option<String>, CommandFailure> {
-    let past = other_periods(answer).into_iter();
-    let past = past.filter(|period| period.to <= call.now().ms().cast_signed());
-    let latest = past.max_by_key(|period| period.to);
-    let Some(period) = latest.filter(|_| counting(answer).is_empty()) else {
-        return Ok(None);
-    };
-    let then = call.query_in(answer, &period)?;
-    let answers: Vec<_> = then.result.answers.iter().collect();
-    let held = call.reply(&then.meta).held(&answers);
-    Ok(Some(format!(
-        "Nothing holds now. In the latest period:\n{held}"
-    )))
-}
-
-/// Whether something holds, now or at another time.
+/// Whether something holds, at the time that was asked for or at another.
 fn is_known(answer: &Answer) -> bool {
-    answer.decided().is_some_and(|it| it.winner.is_some()) || !other_periods(answer).is_empty()
+    answer.decided().is_some_and(|it| it.winner.is_some()) || is_dated(answer)
+}
+
+fn is_dated(answer: &Answer) -> bool {
+    answer.period().is_some() || answer.excluded().iter().any(|it| it.reason == "not_valid")
 }

@@ -41,7 +41,7 @@ impl AuthorNames<'_> {
             }
         });
         let who = match title.filter(|title| !title.is_empty() && **title != authors) {
-            Some(title) if is_named => format!("{authors} citing {}", quoted(title)),
+            Some(title) if is_named || claim.cites => format!("{authors} citing {}", quoted(title)),
             Some(title) => format!("source {}", quoted(title)),
             None => authors,
         };
@@ -78,6 +78,6 @@ fn unnamed(id: &str) -> String {
     format!("agent {id:.8}")
 }
 
-fn quoted(name: &str) -> String {
+pub(super) fn quoted(name: &str) -> String {
     json!(cut(name.to_owned(), NAME_BYTES_MAX)).to_string()
 }

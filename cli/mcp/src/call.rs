@@ -3,23 +3,18 @@
 use super::AgentMemory;
 use super::answers::AgentReply;
 use super::authors::AuthorNames;
-use answers::labels::{ClaimPeriod, time_parameter};
-use answers::reply;
 use answers::source_titles::SourceTitles;
-use api_types::answer::{Answer, Claim, Meta, QueryAnswer};
+use api_types::answer::{Claim, Meta, QueryAnswer};
 use host::clock::NodeClock as _;
 use model::Timestamp;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
-use stemedb_client::whole_answer::whole;
-use stemedb_client::{NodeClient, describe, in_turn};
 use terminal::failure::CommandFailure;
 
-/// The most records of one request.
-const RECORDS_MAX: usize = 256;
 /// How many subjects can be changed at once, at best.
 const LOCKS: usize = 32;
 
@@ -69,40 +64,14 @@ impl ToolCall<'_> {
     /// A page of answers, with aliases followed and all sources named.
     pub(super) fn get(&self, path: &str, mut terms: RequestTerms) -> Result<Value, CommandFailure> {
         terms.push(("aliases", "follow".to_owned()));
-        let mut page = reply(&self.client, path, &terms)?.taken()?;
+        terms.push(("statements", "true".to_owned()));
+        let mut page = self.client.get_with_names(path, &terms)?.taken()?;
         SourceTitles::default().complete(&self.client, &mut page)?;
         Ok(page)
     }
 
     pub(super) fn query(&self, terms: RequestTerms) -> Result<QueryAnswer, CommandFailure> {
         Ok(understood(self.get("/v1/query", terms)?)?)
-    }
-
-    /// The question of an answer, answered for another period.
-    pub(super) fn query_in(
-        &self,
-        answer: &Answer,
-        period: &ClaimPeriod,
-    ) -> Result<QueryAnswer, CommandFailure> {
-        let (subject, property) = answer.question();
-        let mut terms = about(subject, Some(property));
-        terms.push(("valid_at", time_parameter(period.moment())));
-        self.query(terms)
-    }
-
-    /// A page with all of the agent's claims, whether they count or not.
-    pub(super) fn own_claims(
-        &self,
-        mut terms: RequestTerms,
-    ) -> Result<QueryAnswer, CommandFailure> {
-        terms.push(("lens", "none".to_owned()));
-        terms.push(("agent", self.memory.key.agent_id().to_string()));
-        let first = reply(&self.client, "/v1/query", &terms)?;
-        Ok(understood(whole(
-            &self.client,
-            ("/v1/query", &terms),
-            first,
-        )?)?)
     }
 
     /// A page of questions with one claim of each, which tells whether any counts. It comes from
@@ -115,12 +84,7 @@ impl ToolCall<'_> {
             ("claims", "1"),
         ];
         terms.extend(brief.map(|(name, value)| (name, value.to_owned())));
-        let mut reply = self.client.get_in_turn("/v1/query", &terms)?;
-        // The first release lists all claims.
-        if reply.refuses("claims") {
-            terms.pop();
-            reply = self.client.get_in_turn("/v1/query", &terms)?;
-        }
+        let reply = self.client.get_in_turn("/v1/query", &terms)?;
         Ok(understood(reply.taken()?)?)
     }
 
@@ -131,44 +95,8 @@ impl ToolCall<'_> {
         mut terms: RequestTerms,
     ) -> Option<A> {
         terms.push(("wait", "false".to_owned()));
-        let mut reply = self.client.get(path, &terms).ok()?;
-        // Earlier releases never wait.
-        if reply.refuses("wait") {
-            terms.pop();
-            reply = self.client.get(path, &terms).ok()?;
-        }
+        let reply = self.client.get(path, &terms).ok()?;
         understood(reply.taken().ok()?).ok()
-    }
-
-    /// Sends signed records in their order, and fails unless the node takes all.
-    pub(super) fn send(&self, records: &[Vec<u8>]) -> Result<(), CommandFailure> {
-        let mut stored = 0;
-        for batch in records.chunks(RECORDS_MAX) {
-            let mut lines = batch.join(&b'\n');
-            lines.push(b'\n');
-            let post = || (self.client).post("/v1/records", &[], "application/x-ndjson", &lines);
-            // The reads before it may have used up the rate of the key.
-            let reply = in_turn(post)?;
-            if !reply.is_success() {
-                return Err(reply.refusal().into());
-            }
-            let outcomes = serde_json::Deserializer::from_slice(&reply.body).into_iter::<Value>();
-            let (taken, others): (Vec<_>, Vec<_>) =
-                outcomes.map_while(Result::ok).partition(is_taken);
-            stored += taken.len();
-            if taken.len() < batch.len() {
-                let why = others.first().and_then(describe);
-                let why = why.unwrap_or_else(|| "the node's answer broke off".to_owned());
-                return Err(CommandFailure::Failed(match stored {
-                    0 => why,
-                    _ => format!(
-                        "{why}. Only {stored} of {} are stored: call again",
-                        records.len()
-                    ),
-                }));
-            }
-        }
-        Ok(())
     }
 }
 
@@ -187,9 +115,4 @@ pub(super) fn with(
 ) -> RequestTerms {
     let others = terms.iter().filter(|(other, _)| *other != name).cloned();
     others.chain(value.map(|value| (name, value))).collect()
-}
-
-fn is_taken(outcome: &Value) -> bool {
-    let status = outcome.get("status").and_then(Value::as_str);
-    matches!(status, Some("created" | "exists"))
 }

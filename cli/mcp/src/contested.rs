@@ -1,15 +1,16 @@
 //! The tool `contested`: the findings of the command of that name, in a line each.
 
-use super::answers::values;
 use super::arguments::ToolArguments;
 use super::call::{ToolCall, about};
+use super::lists::{ClaimList, by_author};
 use super::notes::{INCOMPLETE, more, with_notes};
 use super::size::{MENTION_BYTES_MAX, page};
-use super::statements::by_author;
+use super::values::{period, values};
 use answers::contested::{ContestedCommand, ContestedCursor};
 use answers::{AliasTerms, ComparisonTerms};
-use api_types::answer::Contested;
+use api_types::answer::{Conflict, Contested};
 use serde::Deserialize;
+use std::collections::BTreeMap;
 use stemedb_client::typed::understood;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
@@ -100,16 +101,7 @@ fn line(call: &ToolCall<'_>, answer: &Contested) -> Result<String, CommandFailur
         decision,
         ..
     } = answer;
-    let lists = by_author(conflict.values.iter().flat_map(|value| &value.claims));
-    let mut statements = Vec::<(String, Vec<_>)>::new();
-    for list in &lists {
-        let text = values(list, MENTION_BYTES_MAX);
-        if let Some((_, claims)) = statements.iter_mut().find(|(other, _)| *other == text) {
-            claims.extend(list.first());
-        } else if statements.len() <= SHOWN_MAX {
-            statements.push((text, Vec::from_iter(list.first())));
-        }
-    }
+    let statements = sides(conflict);
     // The command tells no names: they come with an answer.
     let mut terms = about(subject, Some(predicate));
     terms.extend([("lens", "none".to_owned()), ("valid_at", "any".to_owned())]);
@@ -132,4 +124,34 @@ fn line(call: &ToolCall<'_>, answer: &Contested) -> Result<String, CommandFailur
         .as_ref()
         .map_or("", |_| "; a curator's decision is challenged");
     Ok(format!("{subject} {predicate}: {shown}{since}"))
+}
+
+/// The statements that compete, heaviest first, each with one claim of each of its authors.
+fn sides(conflict: &Conflict) -> Vec<(String, ClaimList<'_>)> {
+    let claims = conflict.values.iter().flat_map(|value| &value.claims);
+    let claims: BTreeMap<_, _> = claims.map(|claim| (&claim.id, claim)).collect();
+    let lists = conflict.statements.iter().map(|statement| {
+        let authors = by_author(
+            statement
+                .claims
+                .iter()
+                .filter_map(|id| claims.get(id).copied()),
+        );
+        let firsts = Vec::from_iter(authors.iter().filter_map(|it| it.first().copied()));
+        let during = period(firsts.first().and_then(|it| it.period.as_ref()));
+        (
+            values(&Vec::from_iter(&statement.values), MENTION_BYTES_MAX) + &during,
+            firsts,
+        )
+    });
+    let single = conflict.values.iter().filter_map(|value| {
+        Some((
+            values(&[value.claims.first()?], MENTION_BYTES_MAX),
+            Vec::from_iter(&value.claims),
+        ))
+    });
+    match conflict.statements.is_empty() {
+        true => single.collect(),
+        false => lists.collect(),
+    }
 }

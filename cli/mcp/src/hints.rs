@@ -211,7 +211,7 @@ fn near_in_index(call: &ToolCall<'_>, subject: &str) -> Option<String> {
     let terms = vec![
         ("q", name.clone()),
         ("limit", NEIGHBOURS_MAX.to_string()),
-        ("valid_at", "any".to_owned()),
+        ("valid_at", "each".to_owned()),
         ("detail", "brief".to_owned()),
         ("claims", "1".to_owned()),
     ];

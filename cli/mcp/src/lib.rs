@@ -3,6 +3,7 @@
 //! Each tool asks a node by HTTP, and answers in a few lines of text. The key folder has the
 //! agent's key, so the node never signs for it. Nothing is kept between two calls.
 
+mod acts;
 mod answers;
 mod arguments;
 mod ask;
@@ -10,18 +11,18 @@ mod authors;
 mod call;
 mod client_key;
 mod contested;
-mod forget;
 mod hints;
+mod history;
 mod http;
 mod listing;
+mod lists;
 mod notes;
 mod outcome;
-mod remember;
 mod search;
 mod similar;
 mod size;
-mod statements;
 mod tools;
+mod values;
 
 use arguments::ToolArguments;
 use axum::http::HeaderMap;
@@ -57,11 +58,8 @@ const TOOLS_KEPT_MS: u64 = 3_600_000;
 /// How long the start waits to learn whether there is a node.
 const PROBE_WAIT_MAX: Duration = Duration::from_secs(1);
 /// What tools call the fields that refusals name.
-const FIELD_NAMES: [(&str, &str); 3] = [
-    ("predicate: ", "property: "),
-    ("object.value: ", "value: "),
-    ("text: ", "reason: "),
-];
+const FIELD_NAMES: [(&str, &str); 2] =
+    [("predicate: ", "property: "), ("object.value: ", "value: ")];
 /// What agents read before they use a tool.
 const INSTRUCTIONS: &str = "A memory that many agents share. Each says what it holds true; \
                             nothing is overwritten, and contradictions stay visible. Subjects \

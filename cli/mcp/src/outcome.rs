@@ -1,20 +1,28 @@
-//! What `remember` tells of a write: whether it holds, against whom, and what it replaced.
+//! What `remember` and `forget` tell of an act: what holds now, against whom, and what is gone.
 
-use super::answers::{AgentReply, is_tie, ranked, values};
+use super::answers::{AgentReply, is_tie, ranked};
 use super::call::ToolCall;
+use super::history::fate;
+use super::lists::{ClaimList, in_order};
 use super::size::MENTION_BYTES_MAX;
-use super::statements::{ClaimList, fate, in_order, states};
+use super::values::values;
 use answers::survey::counting;
-use api_types::answer::{Answer, Claim};
-use std::collections::BTreeSet;
+use api_types::acts::AffectedClaim;
+use api_types::answer::{Answer, Claim, QueryAnswer};
+use std::collections::{BTreeMap, BTreeSet};
+use stemedb_client::ActReceipt;
 
-/// How the claims with the `new` ids came out, and what became of the agent's claims from `before`.
+/// The most properties that an answer names.
+const NAMED_MAX: usize = 20;
+
+/// How the new claims came out, and what became of the agent's earlier ones.
 pub(super) fn outcome(
     call: &ToolCall<'_>,
     reply: AgentReply<'_>,
     answer: &Answer,
-    (before, new): (&[&Claim], &BTreeSet<String>),
+    receipt: &ActReceipt,
 ) -> Vec<String> {
+    let new: BTreeSet<_> = receipt.stated.iter().map(|claim| &claim.id).collect();
     let mention = |list: &[&Claim]| values(list, MENTION_BYTES_MAX);
     let own = in_order(
         counting(answer)
@@ -56,7 +64,12 @@ pub(super) fn outcome(
                 .map(|it| reply.why(it)),
         );
     } else {
-        let is_own_value = |claim: &Claim| is_among(claim, &own);
+        let is_own_value = |claim: &Claim| {
+            call.is_own(claim)
+                || own
+                    .iter()
+                    .any(|it| it.value_row.is_some() && it.value_row == claim.value_row)
+        };
         let others = ranked.held.into_iter().map(|list| {
             list.into_iter()
                 .filter(|claim| !is_own_value(claim))
@@ -78,13 +91,15 @@ pub(super) fn outcome(
     if own.len() > 1 && own.iter().any(|claim| !new.contains(&claim.id)) {
         lines.push(format!("Your list is now {}.", mention(&own)));
     }
-    let replaced: Vec<_> = before
-        .iter()
-        .copied()
-        .filter(|it| !is_among(it, &own))
-        .collect();
+    let is_gone = |old: &&AffectedClaim| {
+        !receipt
+            .stated
+            .iter()
+            .any(|it| it.object == old.object && it.unit == old.unit)
+    };
+    let replaced: Vec<_> = receipt.effect.ended.claims.iter().filter(is_gone).collect();
     if is_listed && !replaced.is_empty() {
-        let replaced = mention(&replaced);
+        let replaced = values(&replaced, MENTION_BYTES_MAX);
         lines.push(format!(
             "It replaces your {replaced}. If that is true too, `add` it again."
         ));
@@ -92,11 +107,52 @@ pub(super) fn outcome(
     lines
 }
 
-/// Whether a list has the value of a claim.
-fn is_among(claim: &Claim, list: &[&Claim]) -> bool {
-    let value = claim.object.compared();
-    list.iter().any(|other| {
-        let is_in_row = claim.value_row.is_some() && claim.value_row == other.value_row;
-        is_in_row || claim.id == other.id || value.is_some_and(|it| states(&other.object, it))
-    })
+/// The values that were retracted, by property: those that counted, if any did.
+pub(super) fn forgotten(done: &ActReceipt) -> Vec<String> {
+    let ended = &done.effect.ended;
+    let counted = |claim: &&AffectedClaim| ended.claims.iter().any(|it| it.id == claim.id);
+    let mut properties = BTreeMap::<_, Vec<_>>::new();
+    for claim in &done.retracted {
+        properties.entry(&claim.predicate).or_default().push(claim);
+    }
+    let unnamed = properties.len().saturating_sub(NAMED_MAX);
+    let mut lines = Vec::new();
+    for (property, mut claims) in properties.into_iter().take(NAMED_MAX) {
+        // The replaced ones are retracted first.
+        claims.drain(..claims.iter().position(counted).unwrap_or(0));
+        lines.push(format!(
+            "Forgot {property}: {}.",
+            values(&claims, MENTION_BYTES_MAX)
+        ));
+    }
+    lines.extend((unnamed > 0).then(|| format!("Forgot {unnamed} more properties.")));
+    lines.extend((done.effect.restored.count > 0).then(|| done.effect.explanation.clone()));
+    lines
+}
+
+/// What holds on the questions of a page, and the agent's own values that do not.
+pub(super) fn remaining(call: &ToolCall<'_>, page: &QueryAnswer) -> Vec<String> {
+    let reply = call.reply(&page.meta);
+    let answers = page.result.answers.iter();
+    let line = |answer: &Answer| {
+        let ranked = ranked(answer);
+        let lost = ranked.overruled.iter().flatten().copied();
+        let lost: Vec<_> = lost.filter(|claim| call.is_own(claim)).collect();
+        let yours = match lost.is_empty() {
+            true => String::new(),
+            false => format!(", against your {}", values(&lost, MENTION_BYTES_MAX)),
+        };
+        let property = answer.question().1;
+        format!(
+            "Still holds of {property}: {}{yours}.",
+            reply.mention(&ranked.held)
+        )
+    };
+    let known = answers.filter(|answer| !counting(answer).is_empty());
+    let mut lines: Vec<_> = known.map(line).take(NAMED_MAX + 1).collect();
+    if lines.len() > NAMED_MAX {
+        lines.truncate(NAMED_MAX);
+        lines.push("There is more: see `ask`.".to_owned());
+    }
+    lines
 }

@@ -3,12 +3,10 @@
 use super::answers::{AgentReply, is_tie, ranked};
 use super::arguments::ToolArguments;
 use super::authors::AuthorNames;
-use super::call::{RequestTerms, ToolCall, with};
+use super::call::{ToolCall, with};
 use super::notes::{INCOMPLETE, INDEX_BEHIND, more, with_notes};
 use super::size::page;
-use answers::labels::ClaimPeriod;
-use answers::survey::counting;
-use api_types::answer::{Answer, SearchAnswer, SearchHit};
+use api_types::answer::{SearchAnswer, SearchHit};
 use model::search::ClaimSearch;
 use std::collections::BTreeSet;
 use stemedb_client::typed::understood;
@@ -24,25 +22,25 @@ pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
         words.truncate(words.floor_char_boundary(ClaimSearch::WORDS_BYTES_MAX));
         words
     });
-    let terms = with(&given.parameters(), "q", words);
+    let mut terms = with(&given.parameters(), "q", words);
     let mut cursor = given.text("cursor");
     let mut found = FoundLines::default();
-    let dated = match cursor.is_none() && given.text("valid_at").is_none() {
-        true => found.read_other_periods(call, &terms, limit)?,
-        false => Vec::new(),
-    };
-    let wanted = limit.saturating_sub(dated.len()).max(1);
+    terms.extend(
+        given
+            .text("valid_at")
+            .is_none()
+            .then(|| ("valid_at", "each".to_owned())),
+    );
     for _ in 0..PAGES_MAX {
         let mut terms = with(&terms, "cursor", cursor);
-        terms.push(("limit", (wanted - found.lines.len()).to_string()));
+        terms.push(("limit", (limit - found.lines.len()).to_string()));
         let page: SearchAnswer = understood(call.get("/v1/search", terms)?)?;
         found.add(call, &page);
         cursor = page.meta.cursor;
-        if cursor.is_none() || found.lines.len() >= wanted {
+        if cursor.is_none() || found.lines.len() >= limit {
             break;
         }
     }
-    found.merge(dated, limit);
     let is_listing = given.text("words").is_none_or(|it| it.trim().is_empty());
     let listing = is_listing.then(|| "No words were given: these are the latest.".to_owned());
     let notes = listing.into_iter().chain(found.notes());
@@ -69,9 +67,7 @@ struct FoundLines {
 /// A hit as the agent reads it.
 struct FoundLine {
     text: String,
-    question: (String, String),
     has_all_words: bool,
-    score: f64,
 }
 
 impl FoundLines {
@@ -82,56 +78,12 @@ impl FoundLines {
             sources: &meta.sources,
         });
         let hits = result.hits.iter();
-        self.lines
-            .extend(hits.map(|hit| FoundLine::of(reply, hit, &hit.answer)));
+        self.lines.extend(hits.map(|hit| FoundLine::of(reply, hit)));
         if result.hits.iter().any(|hit| hit.guessed) {
             self.guessed_words.extend(meta.guessed_words.clone());
         }
         self.is_behind |= meta.index_behind;
         self.may_be_incomplete |= meta.may_be_incomplete;
-    }
-
-    /// Those of the best matches that are not valid now, each answered for its own period. Without
-    /// them a figure of last year would be found only by an agent that knows its year.
-    fn read_other_periods(
-        &mut self,
-        call: &ToolCall<'_>,
-        terms: &RequestTerms,
-        limit: usize,
-    ) -> Result<Vec<FoundLine>, CommandFailure> {
-        let mut terms = terms.clone();
-        terms.extend([("valid_at", "any".to_owned()), ("limit", limit.to_string())]);
-        let found: SearchAnswer = match call.get("/v1/search", terms) {
-            // The search for now will tell why, unless the node is too old for periods.
-            Err(CommandFailure::Refused(_)) => return Ok(Vec::new()),
-            page => understood(page?)?,
-        };
-        self.is_behind |= found.meta.index_behind;
-        let mut lines = Vec::new();
-        for hit in &found.result.hits {
-            let outdated = hit.answer.excluded().iter().map(|it| &it.claim);
-            let mut claims = counting(&hit.answer).into_iter().chain(outdated);
-            let period = claims.find(|it| it.id == hit.claim).map(ClaimPeriod::of);
-            let Some(period) = period.filter(|it| !it.contains(call.now().ms())) else {
-                continue;
-            };
-            let then = call.query_in(&hit.answer, &period)?;
-            let answer = then.result.answers.first();
-            lines.extend(answer.map(|it| FoundLine::of(call.reply(&then.meta), hit, it)));
-        }
-        Ok(lines)
-    }
-
-    /// Puts lines on other questions at their ranks, while there is room.
-    fn merge(&mut self, others: Vec<FoundLine>, limit: usize) {
-        let rank = |line: &FoundLine| (line.has_all_words, line.score);
-        for other in others {
-            let is_new = self.lines.iter().all(|it| it.question != other.question);
-            if is_new && self.lines.len() < limit {
-                let place = self.lines.partition_point(|it| rank(it) >= rank(&other));
-                self.lines.insert(place, other);
-            }
-        }
     }
 
     fn notes(&self) -> Vec<String> {
@@ -150,7 +102,8 @@ impl FoundLines {
 
 impl FoundLine {
     /// What holds, and the claim that was found if that lost.
-    fn of(reply: AgentReply<'_>, hit: &SearchHit, answer: &Answer) -> Self {
+    fn of(reply: AgentReply<'_>, hit: &SearchHit) -> Self {
+        let answer = &hit.answer;
         // In front, where a line that is cut keeps it.
         let mark = if hit.guessed { "(a guess) " } else { "" };
         let mut text = format!("{mark}{}", reply.brief(answer));
@@ -160,12 +113,9 @@ impl FoundLine {
             text.push_str("; the match is overruled: ");
             text.push_str(&reply.mention(&overruled));
         }
-        let (subject, property) = answer.question();
         Self {
             text,
-            question: (subject.to_owned(), property.to_owned()),
             has_all_words: hit.all_words,
-            score: hit.score.get(),
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use super::arguments::{FieldKind, ToolArguments, ToolField};
 use super::call::ToolCall;
-use super::{ask, contested, forget, listing, remember, search};
+use super::{acts, ask, contested, history, listing, search};
 use rmcp::model::{JsonObject, Tool, ToolAnnotations};
 use serde_json::{Value, json};
 use terminal::failure::CommandFailure;
@@ -40,6 +40,11 @@ const VALID_AT: ToolField = ToolField::text(
     "valid_at",
     "The time that the values are about: a year like 2019, a month or a day",
 );
+const PERIOD: ToolField = ToolField::text(
+    "period",
+    "The time that it is about: 2019, 2019-Q1, 2019-03, a day, 2015-2020; or all",
+);
+const UNIT: ToolField = ToolField::text("unit", "The unit of a number, like kg");
 
 pub(super) static TOOLS: [AgentTool; 8] = [
     AgentTool {
@@ -63,14 +68,17 @@ pub(super) static TOOLS: [AgentTool; 8] = [
             .of(FieldKind::Boolean),
             ToolField::text("confidence", "How sure you are, 0 to 1; 0.5 if not given")
                 .of(FieldKind::Number),
+            PERIOD,
+            UNIT,
         ],
         effect: ToolEffect::Adds,
-        run: remember::remember,
+        run: acts::remember,
     },
     AgentTool {
         name: "ask",
         about: "What is held true of a subject, who supports it, why it counts, how sure that is, \
-                and what it overruled. Without a property: all that is known.",
+                and what it overruled. Without a property: all that is known. With valid_at \
+                each: every period.",
         fields: &[SUBJECT, PROPERTY, AS_OF, VALID_AT, CURSOR],
         effect: ToolEffect::Reads,
         run: ask::ask,
@@ -83,6 +91,7 @@ pub(super) static TOOLS: [AgentTool; 8] = [
             ToolField::text("words", "Some words, or a whole question").required(),
             ToolField::text("limit", "The most answers, up to 100; 10 if not given")
                 .of(FieldKind::Integer),
+            PREFIX,
             VALID_AT,
             CURSOR,
         ],
@@ -103,7 +112,7 @@ pub(super) static TOOLS: [AgentTool; 8] = [
                 as_of reaches the end of a long history.",
         fields: &[SUBJECT, PROPERTY.required(), AS_OF],
         effect: ToolEffect::Reads,
-        run: ask::history,
+        run: history::history,
     },
     AgentTool {
         name: "forget",
@@ -121,9 +130,11 @@ pub(super) static TOOLS: [AgentTool; 8] = [
             )
             .of(FieldKind::Values),
             ToolField::text("reason", "Why, for those who read the history"),
+            PERIOD,
+            UNIT,
         ],
         effect: ToolEffect::Removes,
-        run: forget::forget,
+        run: acts::forget,
     },
     AgentTool {
         name: "subjects",

@@ -8,9 +8,7 @@
 )]
 
 pub mod key_folder;
-pub mod known_claims;
 pub mod options;
-pub mod own_claims;
 pub mod schemes;
 
 use crate::key_folder::NamedKey;
@@ -94,7 +92,3 @@ pub fn refused(refusal: &InputRefusal) -> CommandFailure {
         refusal.field, refusal.expected, refusal.code
     ))
 }
-
-#[cfg(test)]
-#[path = "../../tests/support/samples.rs"]
-mod samples;

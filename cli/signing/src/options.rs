@@ -148,7 +148,7 @@ pub fn tell(
     Ok(())
 }
 
-/// Sends a record and asks what came of it, which a node of an earlier release does not say.
+/// Sends a record and asks what came of it.
 ///
 /// # Errors
 ///
@@ -159,19 +159,9 @@ pub fn post_for_effect(
     line: &[u8],
     is_signed: bool,
 ) -> Result<Value, CommandFailure> {
-    let post = |parameters: &[(&str, String)]| {
-        client.post(submit_path(kind), parameters, "application/json", line)
-    };
-    let effect = ("effect", "true".to_owned());
-    let signed = ("signed", "true".to_owned());
-    let reply = if is_signed {
-        post(&[effect, signed])?
-    } else {
-        post(&[effect])?
-    };
-    if reply.refuses("effect") {
-        return Ok(post(&[])?.taken()?);
-    }
+    let mut terms = vec![("effect", "true".to_owned())];
+    terms.extend(is_signed.then(|| ("signed", "true".to_owned())));
+    let reply = client.post(submit_path(kind), &terms, "application/json", line)?;
     Ok(reply.taken()?)
 }
 

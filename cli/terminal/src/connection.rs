@@ -117,6 +117,9 @@ impl From<ClientError> for CommandFailure {
             ClientError::Problem { status: 401, .. } => Self::Refused(format!(
                 "{message}. Name a key with --access-key, or in {VARIABLE}. {MACHINE_HINT}"
             )),
+            ClientError::AmbiguousPeriod { .. } | ClientError::InvalidAct(_) => {
+                Self::Refused(message)
+            }
             ClientError::Problem { .. } if error.is_refusal() => Self::Refused(message),
             ClientError::NotUnderstood(source) => Self::Failed(format!(
                 "{error} ({source}): is it of another release? Try --json"
@@ -124,6 +127,8 @@ impl From<ClientError> for CommandFailure {
             ClientError::Problem { .. }
             | ClientError::MalformedUrl { .. }
             | ClientError::MalformedRequest(_)
+            | ClientError::WrongDrafts(_)
+            | ClientError::ActStalled
             | ClientError::Setup(_)
             | ClientError::NoAnswer { .. }
             | ClientError::NotJson(_)

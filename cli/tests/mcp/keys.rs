@@ -70,3 +70,27 @@ fn a_key_that_may_only_write_or_only_slowly_is_enough_to_remember() {
         assert!(stores(&ann, &[("authorization", &key)], &subject), "{name}");
     }
 }
+
+#[test]
+fn an_act_reaches_only_the_aliases_that_its_key_reads_and_writes() {
+    let node = MemoryNode::start();
+    let ann = node.agent("ann");
+    assert!(stores(&ann, &[], "hr://ada"));
+    node.run("agent curator add ann");
+    node.run("record add alias hr://ada app://ada --key ann");
+    key(&node, "ops", "--root");
+    for (name, rights, expected) in [
+        ("blind", "--write app://", "needs a key that may read"),
+        ("narrow", "--read app:// --write app://", "no such claim"),
+        ("reader", "--read * --write app://", "may not write"),
+        ("wide", "--read * --write *", "Forgot is: 1."),
+    ] {
+        let key = key(&node, name, rights);
+        let said = ann.call(
+            &[("authorization", &key)],
+            "forget",
+            &json!({"subject": "app://ada"}),
+        );
+        assert!(said.contains(expected), "{name}: {said}");
+    }
+}

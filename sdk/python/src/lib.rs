@@ -3,10 +3,14 @@
 //! Records come and go as JSON, like over HTTP, and are read by the same strict reader as on a
 //! node.
 
+use api_types::acts::{ActDrafts, ActRequest};
 use api_types::json::{envelope_json, parse_envelope};
+use api_types::request::RequestBody as _;
 use ed25519_dalek::SigningKey;
+use model::acts::ActRefusal;
 use model::{
-    AgentId, Envelope, InputRefusal, RecordId, RecordKind, Signature, StorageProof, acceptance,
+    AgentId, Envelope, InputRefusal, RecordId, RecordKind, RefusalCode, Signature, StorageProof,
+    acceptance,
 };
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
@@ -15,7 +19,7 @@ use pyo3::prelude::*;
 #[pymodule]
 mod _model {
     #[pymodule_export]
-    use super::{accept, holds, public_key, sign};
+    use super::{accept, check_act, draft_unread, holds, public_key, sign};
 }
 
 /// A refusal, with its code, field and what is expected there.
@@ -61,6 +65,34 @@ fn accept(py: Python<'_>, envelope: &str, kind: Option<&str>) -> PyResult<String
     });
     let record = accepted.map_err(|refusal| refused(&refusal))?;
     Ok(record.id().to_string())
+}
+
+/// Refuses the drafts of a node unless they say what an act asks.
+#[pyfunction]
+fn check_act(py: Python<'_>, request: &str, reply: &str) -> PyResult<()> {
+    let checked = py.detach(|| {
+        let act = ActRequest::parse(request.as_bytes())?.act;
+        let drafts: ActDrafts = serde_json::from_str(reply).map_err(|error| of_body(&error))?;
+        drafts.verified(&act).map(drop)
+    });
+    checked.map_err(|refusal| refused(&refusal))
+}
+
+/// The drafts of the act `say` without a node, in the first format, which every cluster takes.
+#[pyfunction]
+fn draft_unread(request: &str) -> PyResult<String> {
+    let drafted = ActRequest::parse(request.as_bytes()).and_then(|order| {
+        let draft = match order.act.draft_unread(1) {
+            Err(ActRefusal::Input(refusal)) => Err(refusal),
+            drafted => drafted.map_err(|refusal| of_body(&refusal)),
+        };
+        serde_json::to_string(&ActDrafts::of(&order.act, draft?, None)).map_err(|it| of_body(&it))
+    });
+    drafted.map_err(|refusal| refused(&refusal))
+}
+
+fn of_body(error: &dyn std::error::Error) -> InputRefusal {
+    InputRefusal::new(RefusalCode::WrongType, "body", error.to_string())
 }
 
 /// Whether a node signed that it has a record on its disk.

@@ -4,7 +4,7 @@ use crate::reply::problem_error;
 use crate::typed::understood;
 use crate::whole_answer::whole_query;
 use crate::{ClientError, NodeClient, in_turn};
-use api_types::answer::{QueryAnswer, Receipt};
+use api_types::answer::{Answer, QueryAnswer, Receipt};
 use api_types::json::{envelope_json, submit_path};
 use ed25519_dalek::SigningKey;
 use model::record::{
@@ -12,10 +12,13 @@ use model::record::{
     Validity, Vector,
 };
 use model::{AgentId, InputRefusal, Record, RecordBody, Timestamp, acceptance};
+use serde::Deserialize as _;
 use serde_json::Value;
 
 /// The route that takes records of any kind, one in each line.
 const RECORDS: &str = "/v1/records";
+/// The most records of one request.
+const BATCH_RECORDS_MAX: usize = 512;
 
 /// An unsigned claim by the holder of `key`, with the defaults of `stemedb assert`: the tier
 /// `community` and a confidence of 0.5. Change its fields as needed.
@@ -36,7 +39,7 @@ pub fn claim(
         subject: Subject::new(subject)?,
         predicate: Predicate::new(predicate)?,
         object,
-        confidence: Confidence::new(0.5)?,
+        confidence: Confidence::new(model::acts::CONFIDENCE_DEFAULT)?,
         source_class: SourceClass::Community,
         lifecycle: Lifecycle::Proposed,
         source_hash: None,
@@ -89,11 +92,48 @@ impl NodeClient {
 
     /// For kinds without a route of their own. A refusal comes in the line, under the status 200.
     fn submit_line(&self, line: &[u8]) -> Result<Receipt, ClientError> {
-        let result = in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", line))?.taken()?;
-        match result.get("status").and_then(Value::as_str) {
-            Some("refused") => Err(problem_error(422, &result)),
-            Some("failed") => Err(problem_error(503, &result)),
-            _ => understood(result),
+        let reply = in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", line))?;
+        line_receipt(reply.taken()?)
+    }
+
+    /// Stores records batch by batch, in their order, and fails unless the node takes all.
+    pub(crate) fn submit_all(&self, records: &[Record]) -> Result<(), ClientError> {
+        for batch in records.chunks(BATCH_RECORDS_MAX) {
+            let lines: Vec<_> = batch
+                .iter()
+                .map(|it| envelope_json(it.envelope()))
+                .collect();
+            let lines = lines.join(&b'\n');
+            let reply = in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", &lines))?;
+            let mut results = serde_json::Deserializer::from_slice(reply.accepted()?);
+            for _ in batch {
+                line_receipt(
+                    Value::deserialize(&mut results).map_err(ClientError::NotUnderstood)?,
+                )?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The answers to a question under all its names: one for each period, in their order.
+    ///
+    /// # Errors
+    ///
+    /// [`ClientError`] if the node refuses or does not answer.
+    pub fn periods(&self, subject: &str, predicate: &str) -> Result<Vec<Answer>, ClientError> {
+        let mut answers = Vec::new();
+        let mut cursor = None::<String>;
+        loop {
+            let mut terms = vec![("subject", subject), ("predicate", predicate)];
+            terms.extend([("valid_at", "each"), ("aliases", "follow")]);
+            terms.push(("statements", "true"));
+            terms.extend(cursor.as_deref().map(|cursor| ("cursor", cursor)));
+            let page = self.query(&terms)?;
+            answers.extend(page.result.answers);
+            cursor = page.meta.cursor;
+            if cursor.is_none() {
+                return Ok(answers);
+            }
         }
     }
 
@@ -106,5 +146,13 @@ impl NodeClient {
     pub fn query(&self, parameters: &[(&str, &str)]) -> Result<QueryAnswer, ClientError> {
         let owned = parameters.iter().map(|&(name, value)| (name, value.into()));
         whole_query(self, &owned.collect::<Vec<_>>())
+    }
+}
+
+fn line_receipt(result: Value) -> Result<Receipt, ClientError> {
+    match result.get("status").and_then(Value::as_str) {
+        Some("refused") => Err(problem_error(422, &result)),
+        Some("failed") => Err(problem_error(503, &result)),
+        _ => understood(result),
     }
 }

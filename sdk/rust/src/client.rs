@@ -172,7 +172,7 @@ impl NodeClient {
         in_turn(|| self.get(path, parameters))
     }
 
-    /// [`NodeClient::get_in_turn`], with the names of authors if the node tells them.
+    /// [`NodeClient::get_in_turn`], with the names of authors.
     ///
     /// # Errors
     ///
@@ -183,11 +183,7 @@ impl NodeClient {
         parameters: &[(&str, String)],
     ) -> Result<NodeReply, ClientError> {
         let named = [("names", "true".to_owned())];
-        let reply = self.get_in_turn(path, &[parameters, named.as_slice()].concat())?;
-        if reply.refuses("names") {
-            return self.get_in_turn(path, parameters);
-        }
-        Ok(reply)
+        self.get_in_turn(path, &[parameters, named.as_slice()].concat())
     }
 
     /// Asks for `path` and hands the body over as it comes.

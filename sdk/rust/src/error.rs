@@ -1,5 +1,7 @@
 //! Why a request has no usable answer.
 
+use api_types::answer::ShownPeriod;
+use model::InputRefusal;
 use std::path::PathBuf;
 
 /// An error of a library, whose type is no part of this crate's interface.
@@ -82,6 +84,23 @@ pub enum ClientError {
         /// The problem in one line.
         description: String,
     },
+    /// An act could mean several periods. Ask again with one of them, or with `all`.
+    #[error("{description}")]
+    AmbiguousPeriod {
+        /// The choices.
+        periods: Vec<ShownPeriod>,
+        /// The problem in one line.
+        description: String,
+    },
+    /// An act, or one of its records, breaks a rule.
+    #[error("{}: expected {} ({})", .0.field, .0.expected, .0.code)]
+    InvalidAct(InputRefusal),
+    /// The node's drafts do not say what the act asks. They were not signed.
+    #[error("the node drafted other records than were asked for, and they are not signed")]
+    WrongDrafts(#[source] InputRefusal),
+    /// The node drafts the same retractions again.
+    #[error("the retractions are stored, but have no effect: is the agent blocked?")]
+    ActStalled,
     /// The answer or the feed, as named, is not JSON.
     #[error("the {0} is not JSON: is this a StemeDB node?")]
     NotJson(&'static str),
@@ -114,10 +133,17 @@ pub enum CertificateFault {
     Unverified,
 }
 
+impl From<InputRefusal> for ClientError {
+    fn from(refusal: InputRefusal) -> Self {
+        Self::InvalidAct(refusal)
+    }
+}
+
 impl ClientError {
     /// True if the node refused the request, and will refuse it again.
     pub fn is_refusal(&self) -> bool {
         matches!(self, Self::Problem { status: status @ 400..500, .. } if !is_transient(*status))
+            || matches!(self, Self::AmbiguousPeriod { .. } | Self::InvalidAct(_))
     }
 }
 

@@ -14,6 +14,7 @@ pub mod typed;
 pub mod whole_answer;
 
 mod access_key;
+mod acts;
 mod claims;
 mod client;
 mod error;
@@ -23,6 +24,7 @@ mod tls;
 mod transport;
 
 pub use access_key::AccessKey;
+pub use acts::ActReceipt;
 pub use claims::{claim, sign};
 pub use client::{NodeClient, in_turn};
 pub use ed25519_dalek::SigningKey;

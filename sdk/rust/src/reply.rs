@@ -5,6 +5,10 @@ use crate::error::is_transient;
 use serde_json::Value;
 use std::time::Duration;
 
+/// What follows the refusal of a route or a parameter that the node does not know.
+const OLDER_NODE: &str = ". The node may be of an earlier release than this client: upgrade it, \
+                          or use the client of its release";
+
 /// A warning that a node attaches to an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnswerMark {
@@ -38,10 +42,14 @@ impl NodeReply {
     ///
     /// [`ClientError::Problem`] unless the status is 2xx, or [`ClientError::NotJson`].
     pub fn taken(&self) -> Result<Value, ClientError> {
-        if !self.is_success() {
-            return Err(self.refusal());
-        }
-        serde_json::from_slice(&self.body).or(Err(ClientError::NotJson("answer")))
+        serde_json::from_slice(self.accepted()?).or(Err(ClientError::NotJson("answer")))
+    }
+
+    /// The body of an answer that is no refusal.
+    pub(crate) fn accepted(&self) -> Result<&[u8], ClientError> {
+        self.is_success()
+            .then_some(&*self.body)
+            .ok_or_else(|| self.refusal())
     }
 
     /// Whether the status is 2xx.
@@ -62,9 +70,24 @@ impl NodeReply {
 }
 
 pub(crate) fn problem_error(status: u16, problem: &Value) -> ClientError {
-    let description =
+    let mut description =
         describe(problem).unwrap_or_else(|| format!("the node answered with status {status}"));
     let code = problem.get("code").and_then(Value::as_str);
+    if let Some(Ok(periods)) = problem.get("periods").map(serde::Deserialize::deserialize) {
+        return ClientError::AmbiguousPeriod {
+            periods,
+            description,
+        };
+    }
+    // No client works around an older node: this is the one place that tells of it.
+    let is_unknown = match status {
+        400 => code == Some("unknown_field"),
+        404 => description.starts_with("there is no such path"),
+        _ => false,
+    };
+    if is_unknown {
+        description.push_str(OLDER_NODE);
+    }
     ClientError::Problem {
         status,
         code: code.map(str::to_owned),
@@ -120,6 +143,8 @@ fn a_problem_is_reported_in_a_line() {
         error_text(r#"{"code":"not_found","detail":"no such record"}"#, 404),
         "no such record (not_found)"
     );
+    let no_route = r#"{"code":"not_found","detail":"there is no such path"}"#;
+    assert!(error_text(no_route, 404).ends_with(OLDER_NODE));
     assert_eq!(
         error_text("<html>", 502),
         "the node answered with status 502"

@@ -5,7 +5,7 @@ mod propose;
 mod store;
 mod table;
 
-use crate::decide::no_curator;
+use crate::acts::decide::no_curator;
 use crate::record::add::AliasCommand;
 use host::text_input::composed;
 use model::RecordId;

@@ -1,6 +1,6 @@
 //! The aliases that a node has: listing, adding and retracting them.
 
-use crate::decide::no_curator;
+use crate::acts::decide::no_curator;
 use api_types::answer::Receipt;
 use importer::bulk::send_all;
 use model::record::{

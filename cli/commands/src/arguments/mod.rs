@@ -3,6 +3,9 @@
 
 pub(crate) mod former;
 
+use crate::acts::decide::DecideCommand;
+use crate::acts::retract::RetractCommand;
+use crate::acts::value::ValueCommand;
 use crate::agent::{AgentCommand, CuratorCommand, TierCommand};
 use crate::alias::AliasArguments;
 use crate::arguments::former::FormerCommand;
@@ -13,7 +16,6 @@ use crate::cluster::bench::BenchCommand;
 use crate::cluster::config::SettingsCommand;
 use crate::cluster::doctor::DoctorCommand;
 use crate::cluster::sizing::SizingCommand;
-use crate::decide::DecideCommand;
 use crate::demo::DemoCommand;
 use crate::gold::GoldCommand;
 use crate::identity::KeysCommand;
@@ -33,7 +35,6 @@ use crate::record::export::ExportCommand;
 use crate::record::verify::VerifyCommand;
 use crate::record::vote::VoteCommand;
 use crate::restore::RestoreCommand;
-use crate::retract::RetractCommand;
 use crate::search::SearchCommand;
 use crate::show::feed::FeedCommand;
 use crate::show::names::ListCommand;
@@ -101,7 +102,7 @@ pub enum CliCommand {
     Retract(RetractCommand),
     /// Imports claims from a file; lists or undoes earlier imports
     Import(ImportAction),
-    /// Adds votes, sources, epochs and aliases; exports, verifies and erases records
+    /// Changes your values; adds votes and sources; exports, verifies and erases records
     #[command(subcommand)]
     Record(RecordCommand),
     /// Signs a curator's decision on a question, with its reason
@@ -190,6 +191,9 @@ pub enum ShowCommand {
 /// The commands below `record`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum RecordCommand {
+    /// Corrects, adds, removes or forgets your own values, for a period or for all time
+    #[command(subcommand)]
+    Value(ValueCommand),
     /// Signs and sends a vote, a source, an epoch or an alias
     #[command(subcommand)]
     Add(AddRecordCommand),

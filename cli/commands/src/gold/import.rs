@@ -3,7 +3,7 @@
 //! It signs only what the node lacks, so it can be stopped and repeated without harm.
 
 use super::known::{ListedStatement, QuestionName, gold_by_question, rules_by_predicate};
-use crate::decide::no_curator;
+use crate::acts::decide::no_curator;
 use api_types::answer::Receipt;
 use importer::TableOptions;
 use importer::bulk::{read_claims, send_envelopes};

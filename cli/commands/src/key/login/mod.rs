@@ -164,7 +164,8 @@ impl<'a> LoginPlace<'a> {
     }
 }
 
-/// Exchanges tokens for a key. A node of an earlier release takes the ID token alone.
+/// Exchanges tokens for a key. A node of an earlier release takes the ID token alone, and an
+/// operator logs in there to upgrade it.
 fn buy_key(client: &NodeClient, mut tokens: LoginTokens) -> Result<Value, CommandFailure> {
     if tokens.access_token.is_some() {
         let body = json!(tokens).to_string();

@@ -1,13 +1,14 @@
 //! `stemedb retract`: retracts a claim, or a source with the claims that cite it.
 
+use super::value::show;
+use super::{ActOptions, TypedAct};
 use crate::record::add::state;
 use answers::record_name::RecordName;
 use host::text_input::composed;
 use model::RecordKind;
+use model::acts::ActKind;
 use model::record::{Brief, Retraction, Subject};
-use signing::options::{SigningOptions, subject_of};
-use signing::own_claims::OwnQuestion;
-use signing::refused;
+use signing::options::subject_of;
 use std::path::Path;
 use stemedb_client::NodeClient;
 use terminal::console::CommandConsole;
@@ -21,15 +22,15 @@ pub struct RetractCommand {
     pub target: String,
     /// Retracts all your claims with this predicate on the subject
     pub predicate: Option<String>,
-    /// Retracts only this value
+    /// Retracts only this value. The one that it replaced returns only if you name an ID instead
     #[arg(allow_hyphen_values = true)]
     pub value: Option<String>,
     /// The reason
     #[arg(long, default_value = "")]
     pub reason: String,
-    /// The signing key, of an author of the record or of a curator, and the time.
+    /// The period, and the key of an author of the record or of a curator.
     #[command(flatten)]
-    pub signing: SigningOptions,
+    pub options: ActOptions,
 }
 
 impl RetractCommand {
@@ -45,18 +46,21 @@ impl RetractCommand {
         keys: &Path,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        if let Some(predicate) = &self.predicate {
-            let key = self.signing.key(keys)?;
-            let question = OwnQuestion {
+        if self.predicate.is_some() {
+            let act = TypedAct {
+                kind: ActKind::Forget,
                 subject: &self.target,
-                predicate,
-                value: self.value.as_deref(),
+                predicate: self.predicate.as_deref(),
+                values: self.value.as_slice(),
+                reason: &self.reason,
+                options: &self.options,
             };
-            let timestamp = self
-                .signing
-                .time(console.now)
-                .map_err(|refusal| refused(&refusal))?;
-            return question.take_back(client, (&key, timestamp, &self.reason), console);
+            return show(&act, &act.run(client, keys, console.now)?, console);
+        }
+        if self.options.period.is_some() {
+            return Err(CommandFailure::Usage(
+                "--period needs a subject and a predicate".to_owned(),
+            ));
         }
         let target = RecordName::parse(&self.target).map_err(|expected| {
             CommandFailure::Usage(format!("ID: {expected}, or a subject and a predicate"))
@@ -77,7 +81,7 @@ impl RetractCommand {
         state(
             RecordKind::Retraction,
             body,
-            &self.signing,
+            &self.options.signing,
             (client, keys),
             console,
         )

@@ -11,7 +11,7 @@ use terminal::failure::CommandFailure;
 
 /// A claim that one agent signed alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct KnownClaim {
+pub(crate) struct KnownClaim {
     /// Its id.
     pub id: RecordId,
     /// The time that its author signed.
@@ -28,7 +28,7 @@ pub struct KnownClaim {
 
 /// What became of a claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ClaimState {
+pub(crate) enum ClaimState {
     /// It counts.
     Counts,
     /// Its author has said something else since, in this claim.
@@ -41,7 +41,7 @@ pub enum ClaimState {
 
 /// Whose claims, and on what.
 #[derive(Clone, Copy, Debug)]
-pub struct AgentQuestion<'a> {
+pub(crate) struct AgentQuestion<'a> {
     /// The author.
     pub agent: AgentId,
     /// The subject of the question.
@@ -56,7 +56,7 @@ impl AgentQuestion<'_> {
     /// # Errors
     ///
     /// [`CommandFailure`] if the node refuses or does not answer.
-    pub fn ask(self, client: &NodeClient) -> Result<Vec<KnownClaim>, CommandFailure> {
+    pub(crate) fn ask(self, client: &NodeClient) -> Result<Vec<KnownClaim>, CommandFailure> {
         let parameters = [
             ("lens", "none".to_owned()),
             ("subject", composed(self.subject)),
@@ -75,7 +75,7 @@ fn known_claims(page: &QueryAnswer) -> Vec<KnownClaim> {
 }
 
 /// The claims in an answer of the lens `none` at any time, each with its only author.
-pub fn claims_by_author(answer: &Answer) -> Vec<(AgentId, KnownClaim)> {
+pub(crate) fn claims_by_author(answer: &Answer) -> Vec<(AgentId, KnownClaim)> {
     let counting = answer.candidates().iter();
     let counting = counting.filter_map(|claim| known_claim(claim, ClaimState::Counts));
     let excluded = answer.excluded().iter().filter_map(|excluded| {

@@ -1,0 +1,115 @@
+//! `stemedb record value`: corrects, adds, removes and forgets one's own values.
+
+use super::{ActOptions, TypedAct, shown};
+use model::acts::ActKind;
+use serde_json::json;
+use std::path::Path;
+use stemedb_client::{ActReceipt, NodeClient};
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+use terminal::text::{grouped, harmless};
+
+/// The commands below `record value`.
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum ValueCommand {
+    /// States values in place of your earlier ones; your decision stays a decision
+    #[command(mut_args = required)]
+    Correct(ValueArguments),
+    /// Appends values to your list, unless they are in it
+    #[command(mut_args = required)]
+    Add(ValueArguments),
+    /// Takes values out of your list
+    #[command(mut_args = required)]
+    Remove(ValueArguments),
+    /// Retracts your claims of some values, of a predicate or of a whole subject
+    Forget(ValueArguments),
+}
+
+/// A question and some values.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ValueArguments {
+    /// The subject, like geo://country/BO
+    pub subject: String,
+    /// The predicate, like capital
+    pub predicate: Option<String>,
+    /// The values, as in `assert`
+    #[arg(value_name = "VALUE", allow_negative_numbers = true)]
+    pub values: Vec<String>,
+    /// The reason of retractions, or of a corrected decision
+    #[arg(long, value_name = "TEXT")]
+    pub reason: Option<String>,
+    /// The period, the unit and the key.
+    #[command(flatten)]
+    pub options: ActOptions,
+}
+
+impl ValueCommand {
+    pub(crate) fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let (kind, given) = match self {
+            Self::Correct(given) => (ActKind::Correct, given),
+            Self::Add(given) => (ActKind::Add, given),
+            Self::Remove(given) => (ActKind::Remove, given),
+            Self::Forget(given) => (ActKind::Forget, given),
+        };
+        let act = TypedAct {
+            kind,
+            subject: &given.subject,
+            predicate: given.predicate.as_deref(),
+            values: &given.values,
+            reason: given.reason.as_deref().unwrap_or_default(),
+            options: &given.options,
+        };
+        show(&act, &act.run(client, keys, console.now)?, console)
+    }
+}
+
+/// Prints what an act has done. One that found nothing to retract is refused.
+pub(super) fn show(
+    act: &TypedAct<'_>,
+    done: &ActReceipt,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    if !act.kind.states() && done.retracted.is_empty() {
+        let named = [
+            act.subject,
+            act.predicate.unwrap_or_default(),
+            &act.values.join(" "),
+        ]
+        .join(" ");
+        return Err(CommandFailure::Refused(format!(
+            "you have no such claim: {}",
+            named.trim_end()
+        )));
+    }
+    if console.is_json {
+        return Ok(console.json(&json!({
+            "ids": Vec::from_iter(done.stated.iter().map(|claim| &claim.id)),
+            "retracted": Vec::from_iter(done.retracted.iter().map(|claim| &claim.id)),
+            "period": done.period,
+            "effect": done.effect,
+        }))?);
+    }
+    let (claims, what) = match act.kind.states() {
+        true => (&done.stated, "stated"),
+        false => (&done.retracted, "of your claims retracted"),
+    };
+    for claim in claims {
+        console.line(format_args!("{}  {}", console.id(&claim.id), shown(claim)))?;
+    }
+    console.line(format_args!("{} {what}", grouped(claims.len() as u64)))?;
+    if act.kind.states() || done.effect.restored.count > 0 {
+        console.line(harmless(&done.effect.explanation))?;
+    }
+    Ok(())
+}
+
+/// Only `forget` does without a predicate and values.
+fn required(argument: clap::Arg) -> clap::Arg {
+    let is_positional = argument.is_positional();
+    argument.required(is_positional)
+}

@@ -1,0 +1,132 @@
+//! The tools `remember` and `forget`. The node drafts their records.
+
+use super::answers::ranked;
+use super::arguments::ToolArguments;
+use super::call::{ToolCall, about};
+use super::hints;
+use super::outcome::{forgotten, outcome, remaining};
+use super::size::{bounded, joined};
+use api_types::acts::ActRequest;
+use api_types::answer::QueryAnswer;
+use model::acts::ActKind;
+use model::record::{Object, SourceClass};
+use stemedb_client::ActReceipt;
+use terminal::failure::CommandFailure;
+
+/// An agent signs no value that it did not name, so the lists of two agents compete.
+const OWN_LIST_ONLY: &str =
+    "`add` extends only your own list. If the values of others are true too, `add` them.";
+const QUOTED_LIST: &str = "The value is one text. For a list, send an array without quotes.";
+
+pub(super) fn remember(
+    call: &ToolCall<'_>,
+    given: &ToolArguments,
+) -> Result<String, CommandFailure> {
+    let property = given.name("property")?;
+    let adds = given.is_set("add")?;
+    let mut act = request(call, given, if adds { ActKind::Add } else { ActKind::Say })?;
+    let tier = call.memory.schemes.class_of(&act.subject);
+    act.source_class = (tier != SourceClass::Community).then(|| tier.as_str().to_owned());
+
+    let lock = call.lock(&act.subject);
+    act.now = call.now().ms();
+    let mut hints = Vec::new();
+    let done = call
+        .client
+        .act_with(&act, &call.memory.key.secret, |_, effect| {
+            // Before the write, while the new names are not yet in use.
+            if !effect.unread && effect.kept.count == 0 && effect.ended.count == 0 {
+                hints = hints::for_write(call, &act.subject, &property);
+            }
+        })?;
+    let after = afterwards(call, &act, &done).ok();
+    drop(lock);
+
+    let answer = after
+        .as_ref()
+        .and_then(|page| Some((page.result.answers.first()?, &page.meta)));
+    let mut lines = match answer {
+        Some((answer, meta)) => outcome(call, call.reply(meta), answer, &done),
+        None => vec!["Stored. Whether it holds could not be read.".to_owned()],
+    };
+    let is_opposed = answer.is_some_and(|(answer, _)| !ranked(answer).overruled.is_empty());
+    lines.extend((adds && is_opposed).then(|| OWN_LIST_ONLY.to_owned()));
+    lines.extend(is_quoted_list(&given.values()?).then(|| QUOTED_LIST.to_owned()));
+    lines.extend(hints);
+    Ok(bounded(joined(&lines)))
+}
+
+pub(super) fn forget(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
+    let act = request(call, given, ActKind::Forget)?;
+    if act.predicate.is_none() && given.has("property") {
+        let what = "property is empty: leave it out to forget the whole subject";
+        return Err(CommandFailure::Usage(what.to_owned()));
+    }
+    let lock = call.lock(&act.subject);
+    let done = call.client.act(&act, &call.memory.key.secret)?;
+    drop(lock);
+
+    let left = afterwards(call, &act, &done).map(|page| remaining(call, &page));
+    if !done.retracted.is_empty() {
+        return Ok(bounded(joined(
+            &[forgotten(&done), left.unwrap_or_default()].concat(),
+        )));
+    }
+    let mut left = left?;
+    if left.is_empty() {
+        left = hints::for_miss(call, &act.subject, act.predicate.as_deref());
+    }
+    left.insert(
+        0,
+        "you have no such claim, and can forget only your own.".to_owned(),
+    );
+    Err(CommandFailure::Refused(left.join(" ")))
+}
+
+fn request(
+    call: &ToolCall<'_>,
+    given: &ToolArguments,
+    kind: ActKind,
+) -> Result<ActRequest, CommandFailure> {
+    let values = given.values()?;
+    let unit = given.text("unit");
+    if unit.is_some() && !values.iter().any(|it| matches!(it, Object::Number(_))) {
+        return Err(CommandFailure::Usage(
+            "unit: the value must be a number, without quotes".to_owned(),
+        ));
+    }
+    let act = ActRequest {
+        predicate: given.text("property"),
+        period: given.text("period"),
+        reason: given.text("reason"),
+        confidence: given.number("confidence")?,
+        ..ActRequest::new(
+            kind,
+            call.memory.key.agent_id(),
+            call.now(),
+            &given.name("subject")?,
+        )
+    };
+    Ok(act.with_values(&values, unit.as_deref()))
+}
+
+/// What holds in the period of an act.
+fn afterwards(
+    call: &ToolCall<'_>,
+    act: &ActRequest,
+    done: &ActReceipt,
+) -> Result<QueryAnswer, CommandFailure> {
+    let mut terms = about(&act.subject, act.predicate.as_deref());
+    let named = done.period.as_ref().filter(|_| act.period.is_some());
+    terms.push((
+        "valid_at",
+        named.map_or("latest", |it| &it.valid_at).to_owned(),
+    ));
+    call.query(terms)
+}
+
+/// Whether a value is a list as JSON in a text, as some clients send one.
+fn is_quoted_list(values: &[Object]) -> bool {
+    let is_list = |text: &str| serde_json::from_str::<Vec<serde_json::Value>>(text).is_ok();
+    matches!(values, [Object::Text(text)] if is_list(text.as_str()))
+}

@@ -1,0 +1,66 @@
+//! Puts the claims of an answer into lines: those of one author stand together.
+
+use answers::{ClaimPlace, placed};
+use api_types::answer::{Claim, Decided};
+use model::lens::{ADDED_META_KEY, POSITION_META_KEY};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The claims of one line, in their order.
+pub(super) type ClaimList<'a> = Vec<&'a Claim>;
+
+/// The lines of an answer, by how the node says that their claims came out.
+#[derive(Default)]
+pub(super) struct RankedLists<'a> {
+    pub(super) held: Vec<ClaimList<'a>>,
+    pub(super) supporting: Vec<ClaimList<'a>>,
+    pub(super) overruled: Vec<ClaimList<'a>>,
+}
+
+impl<'a> RankedLists<'a> {
+    pub(super) fn of(decided: &'a Decided) -> Self {
+        let held: BTreeSet<_> = decided.held().map(|claim| &claim.id).collect();
+        let others = |opposes: bool| {
+            let claims = placed(decided).filter(|(_, it)| (*it == ClaimPlace::Opposing) == opposes);
+            let claims = claims
+                .map(|(claim, _)| claim)
+                .filter(|it| !held.contains(&it.id));
+            by_author(claims).into_iter().map(in_order).collect()
+        };
+        Self {
+            held: match decided.list.ordered {
+                true => vec![decided.held().collect()],
+                false => by_author(decided.held()),
+            },
+            supporting: others(false),
+            overruled: others(true),
+        }
+    }
+}
+
+/// The claims of each author and source, in the order in which they first appear.
+pub(super) fn by_author<'a>(claims: impl Iterator<Item = &'a Claim>) -> Vec<ClaimList<'a>> {
+    let mut ranks = BTreeMap::new();
+    let mut lists = BTreeMap::<_, ClaimList<'a>>::new();
+    for (rank, claim) in claims.enumerate() {
+        let first = ranks
+            .entry((&claim.authors, &claim.source_hash))
+            .or_insert(rank);
+        lists.entry(*first).or_default().push(claim);
+    }
+    lists.into_values().collect()
+}
+
+/// Claims as their author wrote them. The node orders only those that hold.
+pub(super) fn in_order(mut list: ClaimList<'_>) -> ClaimList<'_> {
+    list.sort_by_key(|it| (it.timestamp, noted(it, POSITION_META_KEY), said_at(it)));
+    list
+}
+
+/// When a claim was made, in milliseconds.
+pub(super) fn said_at(claim: &Claim) -> u64 {
+    noted(claim, ADDED_META_KEY).unwrap_or(claim.timestamp)
+}
+
+fn noted(claim: &Claim, key: &str) -> Option<u64> {
+    claim.meta.get(key)?.parse().ok()
+}

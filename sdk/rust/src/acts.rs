@@ -1,0 +1,87 @@
+//! Carries out acts: the node drafts the records, and the client checks, signs and sends them.
+
+use crate::{ClientError, NodeClient, in_turn, sign};
+use api_types::acts::{ACTS_PATH, ActDrafts, ActRequest, AffectedClaim, ShownActEffect};
+use api_types::answer::ShownPeriod;
+use api_types::request::RequestBody as _;
+use ed25519_dalek::SigningKey;
+use model::acts::DraftedClaim;
+use serde::Serialize;
+use serde_json::json;
+
+/// What an act has done.
+#[derive(Debug, Default, Serialize)]
+pub struct ActReceipt {
+    /// The new claims.
+    pub stated: Vec<AffectedClaim>,
+    /// The claims that were retracted, whether they counted or not.
+    pub retracted: Vec<AffectedClaim>,
+    /// The period of the act; none for all time.
+    pub period: Option<ShownPeriod>,
+    /// What became of the agent's earlier claims.
+    pub effect: ShownActEffect,
+}
+
+impl NodeClient {
+    /// Carries out an act with the key of its agent, and returns once its records are durable.
+    ///
+    /// # Errors
+    ///
+    /// [`ClientError`], such as [`ClientError::AmbiguousPeriod`]. If it broke off, some records may
+    /// be stored, and repeating the act completes it.
+    pub fn act(&self, request: &ActRequest, key: &SigningKey) -> Result<ActReceipt, ClientError> {
+        self.act_with(request, key, |_, _| ())
+    }
+
+    /// [`NodeClient::act`], which hands the checked claims to `amend` before it signs them: to give
+    /// them a source or a vector.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`NodeClient::act`].
+    pub fn act_with(
+        &self,
+        request: &ActRequest,
+        key: &SigningKey,
+        mut amend: impl FnMut(&mut [DraftedClaim], &ShownActEffect),
+    ) -> Result<ActReceipt, ClientError> {
+        let act = request.clone().check()?.act;
+        let mut request = request.clone();
+        let mut receipt = ActReceipt::default();
+        let mut sent = Vec::new();
+        loop {
+            let drafts = self.drafts(&request)?;
+            let mut draft = drafts.verified(&act).map_err(ClientError::WrongDrafts)?;
+            amend(&mut draft.claims, &drafts.effect);
+            let mut records = Vec::new();
+            for DraftedClaim { claim, .. } in draft.claims {
+                let record = sign(claim.clone(), key)?;
+                receipt.stated.push(AffectedClaim::of(record.id(), &claim));
+                records.push(record);
+            }
+            for it in draft.retractions {
+                receipt
+                    .retracted
+                    .push(AffectedClaim::of(it.retraction.target, &it.target));
+                records.push(sign(it.retraction, key)?);
+            }
+            self.submit_all(&records)?;
+            receipt.effect = receipt.effect.then(drafts.effect);
+            receipt.period = drafts.period.or(receipt.period);
+            if drafts.cursor.is_none() || act.kind.states() {
+                return Ok(receipt);
+            }
+            if drafts.cursor == request.cursor && records == sent {
+                return Err(ClientError::ActStalled);
+            }
+            request.cursor = drafts.cursor;
+            sent = records;
+        }
+    }
+
+    fn drafts(&self, request: &ActRequest) -> Result<ActDrafts, ClientError> {
+        let body = json!(request).to_string();
+        let reply = in_turn(|| self.post(ACTS_PATH, &[], "application/json", body.as_bytes()))?;
+        serde_json::from_slice(reply.accepted()?).map_err(ClientError::NotUnderstood)
+    }
+}
