@@ -13,7 +13,6 @@ mod proxies;
 mod query;
 mod routes;
 mod settings;
-mod survey;
 
 pub use database::{Database, HttpObservation};
 pub use proxies::ProxyNetworks;

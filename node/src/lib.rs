@@ -21,6 +21,7 @@ mod backup;
 mod consensus;
 mod crashes;
 mod data_folder;
+mod disputes;
 mod erasure;
 mod feed;
 mod founding_file;

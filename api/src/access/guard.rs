@@ -10,8 +10,8 @@ use super::ring::{Access, AccessDenied, KeyGrant, KeySigners};
 use super::write_limits::{in_order, unrefused};
 use crate::database::{
     AnswerPage, AuditPage, AuditPlan, CountPage, CountPlan, Database, DatabaseFuture, DatabaseKeys,
-    ExportPage, ExportPosition, Feed, FeedItem, FeedPlan, HiddenAncestors, QueryPlan, ReadError,
-    RecordTrace, SearchPage, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WriteReceipt,
+    ExportPage, ExportPosition, Feed, FeedItem, FeedPlan, HiddenAncestors, HitPage, QueryPlan,
+    ReadError, RecordTrace, SearchPlan, StoredEnvelope, SubmitError, SubmitTerms, WriteReceipt,
 };
 use crate::problem::RequestFault;
 use api_types::access::{ClientKey, KeyScope, SubjectScope};
@@ -20,7 +20,7 @@ use model::record::Subject;
 use model::search::{ClaimSearch, SubjectPart};
 use model::{AgentId, Envelope, Home, RecordBody, RecordId, StorageProof};
 use std::collections::BTreeSet;
-use std::num::NonZeroUsize;
+
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -238,15 +238,13 @@ impl<'a> GuardedDatabase<'a> {
         let selection = &mut plan.selection;
         let Some(subject) = &selection.subject else {
             selection.within = scope.clone();
-            // The nearest claims have one order whatever they are about.
-            let parts = match selection.near {
-                Some(_) => None,
-                None => scope.parts(selection.prefix.as_ref()),
-            };
-            return match parts {
-                Some(parts) => Box::pin(self.query_parts(plan, parts)).await,
-                None => Ok(self.database.query(plan).await?),
-            };
+            if scope
+                .parts(selection.prefix.as_ref())
+                .is_some_and(|parts| parts.is_empty())
+            {
+                return Box::pin(self.query_nobody(plan)).await;
+            }
+            return Ok(self.database.query(plan).await?);
         };
         if !scope.contains(subject) {
             return Box::pin(self.query_nobody(plan)).await;
@@ -259,14 +257,17 @@ impl<'a> GuardedDatabase<'a> {
     }
 
     /// As [`crate::database::DatabaseReads::search`].
-    pub(crate) async fn search(self, mut plan: SearchPlan) -> Result<SearchPage, RequestFault> {
+    pub(crate) async fn search(
+        self,
+        mut plan: SearchPlan,
+        mut terms: QueryPlan,
+    ) -> Result<HitPage, RequestFault> {
         if self.narrows_to_nothing(&mut plan.search)? {
-            return Ok(SearchPage::default());
+            return Ok(HitPage::default());
         }
-        if let Some(within) = &mut plan.aliases {
-            *within = self.reads()?.clone();
-        }
-        Ok(self.database.search(plan).await?)
+        terms.selection.within = self.reads()?.clone();
+        plan.aliases = plan.aliases.map(|_| terms.selection.within.clone());
+        Ok(self.database.search(plan, terms).await?)
     }
 
     /// As [`crate::database::DatabaseReads::count_claims`].
@@ -278,7 +279,7 @@ impl<'a> GuardedDatabase<'a> {
     }
 
     /// Cuts a search to what the key may read. Returns whether nothing is left.
-    fn narrows_to_nothing(self, search: &mut ClaimSearch) -> Result<bool, RequestFault> {
+    pub(super) fn narrows_to_nothing(self, search: &mut ClaimSearch) -> Result<bool, RequestFault> {
         let scope = self.reads()?;
         search.is_confined = *scope != SubjectScope::Every;
         let asked = match search.subjects.as_slice() {
@@ -291,47 +292,6 @@ impl<'a> GuardedDatabase<'a> {
         };
         search.subjects = parts;
         Ok(search.subjects.is_empty())
-    }
-
-    /// One page over several parts of all subjects, which are in order.
-    async fn query_parts(
-        self,
-        plan: QueryPlan,
-        parts: Vec<SubjectPart>,
-    ) -> Result<AnswerPage, RequestFault> {
-        let mut page = None::<AnswerPage>;
-        let mut left = plan.limit.get();
-        let after = plan.after.as_ref().map(|after| &after.subject);
-        let mut parts = parts.into_iter().filter(|part| part.ends_behind(after));
-        while let Some(limit) = NonZeroUsize::new(left) {
-            let Some(part) = parts.next() else { break };
-            let mut one = plan.clone();
-            one.limit = limit;
-            one.selection.narrow(part);
-            one.as_of = page.as_ref().map_or(plan.as_of, |page| Some(page.as_of));
-            let next = self.database.query(one).await?;
-            left = left.saturating_sub(next.answers.len());
-            let is_cut = next.next.is_some();
-            page = Some(match page.take() {
-                Some(before) => before.and(next),
-                None => next,
-            });
-            if is_cut {
-                return page.ok_or(RequestFault::Internal);
-            }
-        }
-        let has_more = parts.next().is_some();
-        match page {
-            Some(page) => Ok(AnswerPage {
-                next: page
-                    .answers
-                    .last()
-                    .filter(|_| has_more)
-                    .map(|last| last.question.clone()),
-                ..page
-            }),
-            None => Box::pin(self.query_nobody(plan)).await,
-        }
     }
 
     /// The answer to the same question about a subject that has no claims.

@@ -30,4 +30,3 @@ pub use quota::{KeyTotals, QuotaExceeded, QuotaMeter, QuotaUse};
 pub(crate) use quota::{QuotaHolder, QuotaLimit, QuotaPass, QuotaStanding};
 pub use ring::{Access, AccessDenied, KeyRing};
 pub use storage::{StorageMeter, StoredBytes, add, retraction_account};
-pub(crate) use timeline::PAGE_PERIODS;

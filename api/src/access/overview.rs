@@ -1,14 +1,14 @@
 //! What a request may know of the database as a whole: its own rights, and when things changed.
 
 use super::guard::{GuardedDatabase, NOBODY};
-use crate::database::{AnswerPage, Feed, FeedPlan, FeedStart, QueryPlan};
+use crate::database::{AnswerPage, QueryPlan};
 use crate::problem::RequestFault;
 use api_types::access::{KeyScope, SubjectScope};
 use model::lens::Rule;
 use model::record::{Predicate, Subject};
 use model::{AgentId, Question};
 use serde::Serialize;
-use std::time::Duration;
+
 use utoipa::ToSchema;
 
 /// What the sender of a request may do. In a list of prefixes, `*` stands for all subjects.
@@ -73,11 +73,6 @@ impl GuardedDatabase<'_> {
         self.access.is_anybody()
     }
 
-    /// As [`crate::database::DatabaseHealth::monotonic`].
-    pub(crate) fn monotonic(self) -> Duration {
-        self.database.monotonic()
-    }
-
     /// An empty page, for its time and its lenses.
     pub(crate) async fn present(self) -> Result<AnswerPage, RequestFault> {
         let question = Question {
@@ -86,26 +81,6 @@ impl GuardedDatabase<'_> {
         };
         let plan = QueryPlan::about(question, Rule::None.into()).unrelayed();
         Box::pin(self.query(plan)).await
-    }
-
-    /// As [`crate::database::DatabaseReads::has_recent_gaps`].
-    pub(crate) fn has_recent_gaps(self) -> bool {
-        self.database.has_recent_gaps()
-    }
-
-    /// How many rulings operators have made.
-    pub(crate) fn rulings(self) -> usize {
-        self.database.authorities().history.len()
-    }
-
-    /// All records since a time, to tell which answers to read again; nothing if there is no feed
-    /// now. They are not cut to the key's rights, so none may reach the client.
-    pub(crate) async fn all_records(self, from: FeedStart) -> Option<Box<dyn Feed>> {
-        let plan = FeedPlan {
-            from,
-            ..FeedPlan::default()
-        };
-        self.database.feed(plan).await.ok()
     }
 }
 

@@ -1,15 +1,14 @@
-//! The reads over time, cut to the subjects of a key.
+//! The views of timelines, cut to the subjects of a key.
 
 use super::guard::GuardedDatabase;
-use crate::database::{AnswerPage, ChangesPage, ChangesPlan, HistoryPage, QueryPlan};
+use crate::database::{
+    AuthorsPlan, ChangesPage, ChangesPlan, ContestedPage, ContestedPlan, HistoryPage, QueryPlan,
+    SurveyedAuthors,
+};
 use crate::problem::RequestFault;
-use model::Question;
-use std::num::NonZeroUsize;
-
-/// The most further pages that are read for the periods of one question.
-const PERIOD_PAGES_MAX: usize = 10;
-/// The most periods on each of them.
-pub(crate) const PAGE_PERIODS: NonZeroUsize = NonZeroUsize::new(20_000).unwrap();
+use model::search::ClaimSearch;
+use model::{Question, RecordId, Stamp};
+use std::ops::RangeInclusive;
 
 impl GuardedDatabase<'_> {
     /// As [`crate::database::DatabaseReads::history`].
@@ -31,22 +30,33 @@ impl GuardedDatabase<'_> {
         Ok(self.database.changes(plan).await?)
     }
 
-    /// A page of periods that ends with the last one of a question, unless that has too many.
-    pub(crate) async fn whole_timelines(self, plan: QueryPlan) -> Result<AnswerPage, RequestFault> {
-        let mut page = Box::pin(self.query(plan.clone())).await?;
-        for _ in 0..PERIOD_PAGES_MAX {
-            let (Some(question), Some(_)) = (page.next.clone(), page.next_period) else {
-                break;
-            };
-            let rest = QueryPlan {
-                as_of: Some(page.as_of),
-                first_period: page.next_period,
-                limit: PAGE_PERIODS,
-                ..plan.on(&question)
-            };
-            page = page.and(Box::pin(self.query(rest)).await?);
-            page.next = Some(question);
+    /// As [`crate::database::DatabaseReads::contested`].
+    pub(crate) async fn contested(
+        self,
+        plan: ContestedPlan,
+    ) -> Result<ContestedPage, RequestFault> {
+        Ok(self.database.contested(self.reads()?.clone(), plan).await?)
+    }
+
+    /// As [`crate::database::DatabaseReads::authors`].
+    pub(crate) async fn authors(self, plan: AuthorsPlan) -> Result<SurveyedAuthors, RequestFault> {
+        Ok(self.database.authors(self.reads()?.clone(), plan).await?)
+    }
+
+    /// As [`crate::database::DatabaseReads::import_times`].
+    pub(crate) async fn import_times(
+        self,
+        source: RecordId,
+        until: Option<Stamp>,
+    ) -> Result<Option<RangeInclusive<Stamp>>, RequestFault> {
+        let mut claims = ClaimSearch {
+            source: Some(source),
+            until,
+            ..ClaimSearch::default()
+        };
+        match self.narrows_to_nothing(&mut claims)? {
+            true => Ok(None),
+            false => Ok(self.database.import_times(claims).await?),
         }
-        Ok(page)
     }
 }

@@ -9,9 +9,11 @@ use model::lens::{LensConflict, LensOutcome};
 /// The most values whose support a contested question shows.
 const SUPPORTED_VALUES_MAX: usize = 100;
 
-/// The skeptic's conflict as clients are told it.
-pub(crate) fn shown_conflict(answer: &ResolvedQuestion, conflict: &LensConflict) -> Conflict {
-    NumberedClaims::of(answer, AnswerDetail::Brief).conflict(conflict)
+impl ResolvedQuestion {
+    /// The skeptic's conflict as clients are told it.
+    pub fn shown_conflict(&self, conflict: &LensConflict) -> Conflict {
+        NumberedClaims::of(self, AnswerDetail::Brief).conflict(conflict)
+    }
 }
 
 /// The values of an answer with their support, best first; none unless its lens picks a winner.

@@ -8,6 +8,7 @@ mod aliases;
 mod audit;
 mod change;
 mod conflicts;
+mod disputes;
 mod feed;
 mod read;
 mod roles;
@@ -24,6 +25,7 @@ pub use audit::{
 };
 pub use change::{ChangeError, LoginError};
 pub use conflicts::ConflictFilter;
+pub use disputes::*;
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
 pub use read::{
     AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,
@@ -32,7 +34,7 @@ pub use read::{
     ValidAt, VoteTarget, WholeList,
 };
 pub use roles::*;
-pub use search::{CountPage, CountPlan, SearchPage, SearchPlan};
+pub use search::{AnsweredMatch, CountPage, CountPlan, HitPage, SearchPage, SearchPlan};
 pub use status::{HttpObservation, NodeIdentity};
 pub use timeline::{
     AnswerChange, ChangesPage, ChangesPlan, HistoryPage, PastAnswer, hold_the_same,

@@ -258,7 +258,8 @@ impl QueryPlan {
 
     /// The same for a caller that looks into [`AnswerPage::answers`]. It asks to show no claims,
     /// since only answers that show all are relayed as text.
-    pub(crate) fn unrelayed(self) -> Self {
+    #[must_use]
+    pub fn unrelayed(self) -> Self {
         let claims = ClaimWindow { from: 0, max: 0 };
         Self { claims, ..self }
     }

@@ -1,8 +1,10 @@
 //! Types of searches: by words, and by properties that claims share.
 
+use super::AnswerPage;
 use api_types::access::SubjectScope;
-use model::Stamp;
-use model::search::{ClaimSearch, CountedField, FoundClaim, SearchWeights};
+use model::lens::Millionths;
+use model::search::{ClaimSearch, CountedField, FoundClaim, SearchRank, SearchWeights};
+use model::{RecordId, Stamp};
 use std::num::NonZeroUsize;
 
 /// What is searched for.
@@ -38,6 +40,30 @@ pub struct SearchPage {
     pub is_behind: bool,
     /// The default lens of the cluster at the time of the search, if a node was asked.
     pub default_lens: Option<model::lens::Lens>,
+}
+
+/// Some of what was found, with the answers.
+#[derive(Debug, Default)]
+pub struct HitPage {
+    /// The best first.
+    pub hits: Vec<AnsweredMatch>,
+    /// The rank below which the next page begins, if more may follow.
+    pub next: Option<SearchRank>,
+    /// The first batch of matches, without them. Its time and weights are those of all pages.
+    pub first: SearchPage,
+}
+
+/// A question that was found.
+#[derive(Debug)]
+pub struct AnsweredMatch {
+    /// Its best claim that counts.
+    pub best: FoundClaim,
+    /// That claim, or one of a later period that matches as well.
+    pub shown: RecordId,
+    /// How like that is to the vector of the search.
+    pub likeness: Option<Millionths>,
+    /// Its one answer.
+    pub page: AnswerPage,
 }
 
 /// By what claims are counted.

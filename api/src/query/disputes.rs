@@ -2,6 +2,7 @@
 
 use super::describe::{self, AccessQuery, ContestedQuery};
 use super::{QueryDigest, QueryParameters, RankedCursor, limit_within, place, refuse};
+use crate::database::{AuthorRole, ContestedPlan};
 use crate::problem::RequestFault;
 use model::comparison::ConflictKind;
 use model::record::Predicate;
@@ -12,24 +13,10 @@ use std::time::Duration;
 /// How long a request advances the survey unless it says otherwise, and at most.
 const WAIT_MS: (usize, usize) = (150, 5_000);
 
-/// What an author is to a dispute.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AuthorRole {
-    /// It opposes the answer.
-    Loses,
-    /// The answer would be another without it.
-    Decides,
-}
-
 /// A request for contested questions.
 #[derive(Debug)]
 pub(crate) struct ContestedRequest {
-    pub(crate) scope: QuestionScope,
-    pub(crate) kind: Option<ConflictKind>,
-    pub(crate) author: Option<(AgentId, AuthorRole)>,
-    pub(crate) limit: usize,
-    pub(crate) cursor: Option<RankedCursor>,
-    pub(crate) wait: Duration,
+    pub(crate) plan: ContestedPlan,
     pub(crate) digest: QueryDigest,
     pub(crate) parameters: QueryParameters,
 }
@@ -61,7 +48,7 @@ pub(crate) fn contested(query: Option<&str>) -> Result<ContestedRequest, Request
         return Err(refuse(RefusalCode::MissingField, "author", expected));
     }
 
-    Ok(ContestedRequest {
+    let plan = ContestedPlan {
         scope: QuestionScope {
             subjects: super::search::subjects(&parameters)?,
             predicate: parameters.field("predicate", |text| Predicate::new(text))?,
@@ -69,8 +56,13 @@ pub(crate) fn contested(query: Option<&str>) -> Result<ContestedRequest, Request
         kind: parameters.get("kind", unknown, describe::KINDS, ConflictKind::from_word)?,
         author: author.map(|author| (author, role.unwrap_or(AuthorRole::Loses))),
         limit: limit_within(&parameters, 20, 1_000)?.get().min(100),
-        cursor: cursor.transpose()?,
+        after: cursor
+            .transpose()?
+            .map(|cursor| (cursor.weight, cursor.after)),
         wait: wait(&parameters)?,
+    };
+    Ok(ContestedRequest {
+        plan,
         digest,
         parameters,
     })

@@ -24,11 +24,11 @@ pub(crate) use describe::{
     AccessQuery, AuthorQuery, AuthorsQuery, ChangesQuery, ConstraintsQuery, ContestedQuery,
     CountQuery, HistoryQuery, LensedQuery, Query, QueryBody, SearchBody, SearchQuery, SkepticQuery,
 };
-pub(crate) use disputes::{AuthorRole, ContestedRequest, authors, contested, named_agent};
+pub(crate) use disputes::{authors, contested, named_agent};
 pub(crate) use feed::{FeedQuery, feed};
 pub(crate) use gold::{GoldQuery, curator, gold};
 pub(crate) use parameters::{QueryParameters, refuse};
-pub(crate) use past::{ChangesRequest, changes, history};
+pub(crate) use past::{changes, history};
 pub(crate) use redaction::{named_prefix, without_cursor};
 pub use redaction::{named_subjects, without_words};
 pub(crate) use search::{SearchRequest, count, search};

@@ -13,7 +13,6 @@ use crate::places::SharedPlaces;
 use crate::problem::RequestFault;
 use crate::query::QueryParameters;
 use crate::settings::ApiSettings;
-use crate::survey::DisputeSurveys;
 use api_types::access::{AccessToken, IssuedKey, LoginTokens, TokenIssuer};
 use api_types::admin::Versions;
 use api_types::answer::{NamedSource, PageMeta};
@@ -48,7 +47,6 @@ pub(crate) struct HandlerState {
     pub(crate) results_room: Arc<Semaphore>,
     /// The OpenAPI document as JSON, made at the first request for it.
     pub(crate) openapi: LazyLock<String>,
-    pub(crate) surveys: DisputeSurveys,
     sources: KnownSources,
     agents: KnownAgents,
 }
@@ -87,7 +85,6 @@ impl HandlerState {
             arriving,
             results_room,
             openapi: LazyLock::new(openapi),
-            surveys: DisputeSurveys::default(),
             sources: KnownSources::default(),
             agents: KnownAgents::default(),
         }

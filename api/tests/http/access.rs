@@ -294,7 +294,7 @@ async fn records_outside_a_prefix_appear_not_to_exist() {
     http.fake.plans.lock().unwrap().clear();
     send("/v1/query?prefix=else", &other, "").await;
     let plans = http.fake.plans.lock().unwrap();
-    let selected = plans[0].selection.prefix.as_ref().unwrap();
+    let selected = &plans[0].selection.within.prefixes().unwrap()[0];
     assert_eq!(selected.as_str(), "elsewhere://");
 }
 

@@ -11,19 +11,20 @@ use api::database::{
 };
 use api_types::access::{
     ClientKey, IssuedKey, KeyId, KeyLimits, KeyScope, KeyUpdate, LoginTokens, MachineToken, NewKey,
-    TokenIssuer,
+    SubjectScope, TokenIssuer,
 };
 use api_types::admin::*;
 use model::acceptance::accept;
 use model::canonical::canonical_bytes;
 use model::lens::Lens;
 use model::record::{OpaqueKind as _, PredicateDefinition, Source, Subject};
-use model::search::FoundClaim;
+use model::search::{ClaimSearch, FoundClaim};
 use model::{
     AgentId, Envelope, Home, RecordBody, RecordId, Signature, Stamp, StorageProof, SubjectPrefix,
 };
 use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZeroU8;
+use std::ops::RangeInclusive;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -228,24 +229,52 @@ impl DatabaseReads for FakeDatabase {
         Box::pin(async { Ok(ChangesPage::default()) })
     }
 
-    fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>> {
-        let found = self.found.lock().unwrap();
-        let fits = |found: &&FoundClaim| {
-            let subject = found.question.subject.as_str();
-            let parts = &plan.search.subjects;
-            parts.is_empty() || parts.iter().any(|part| subject.starts_with(part.text()))
+    fn search(
+        &self,
+        _: SearchPlan,
+        _: QueryPlan,
+    ) -> DatabaseFuture<'_, Result<HitPage, ReadError>> {
+        let hit = |found: &FoundClaim| AnsweredMatch {
+            best: found.clone(),
+            shown: found.rank.id,
+            likeness: None,
+            page: self.page.lock().unwrap().clone().unwrap().unwrap(),
         };
-        let mut found: Vec<_> = found.iter().filter(fits).cloned().collect();
-        let has_more = found.len() > plan.limit.get();
-        found.truncate(plan.limit.get());
-        Box::pin(async move {
-            Ok(SearchPage {
-                found,
-                has_more,
-                default_lens: Some(model::lens::Rule::Recency.into()),
-                ..SearchPage::default()
+        let hits = self.found.lock().unwrap().iter().map(hit).collect();
+        let first = SearchPage {
+            default_lens: Some(model::lens::Rule::Recency.into()),
+            ..SearchPage::default()
+        };
+        Box::pin(async {
+            Ok(HitPage {
+                hits,
+                next: None,
+                first,
             })
         })
+    }
+
+    fn import_times(
+        &self,
+        _: ClaimSearch,
+    ) -> DatabaseFuture<'_, Result<Option<RangeInclusive<Stamp>>, ReadError>> {
+        Box::pin(async { Err(ReadError::Overloaded) })
+    }
+
+    fn contested(
+        &self,
+        _: SubjectScope,
+        _: ContestedPlan,
+    ) -> DatabaseFuture<'_, Result<ContestedPage, ReadError>> {
+        Box::pin(async { Err(ReadError::Overloaded) })
+    }
+
+    fn authors(
+        &self,
+        _: SubjectScope,
+        _: AuthorsPlan,
+    ) -> DatabaseFuture<'_, Result<SurveyedAuthors, ReadError>> {
+        Box::pin(async { Err(ReadError::Overloaded) })
     }
 
     fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>> {
@@ -358,7 +387,7 @@ impl DatabaseReads for FakeDatabase {
 
     fn predicates(
         &self,
-        _: api_types::access::SubjectScope,
+        _: SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
         let records = self.records.lock().unwrap();
         let defined = records.iter().filter_map(|(id, envelope)| {

@@ -6,8 +6,7 @@
 use super::{to_wire, wire_homes};
 use crate::feed::change_source::{FeedListener, SILENCE_MAX, send_changes};
 use crate::membership::reachability::MembershipView;
-use crate::read::gather::lookup::KnownRecord;
-use crate::read::gather::lookup::look_up;
+use crate::read::gather::lookup::{KnownRecord, look_up};
 use crate::services::NodeServices;
 use ::cluster::NodeId;
 use ::cluster::control::ControlState;

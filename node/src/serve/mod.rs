@@ -51,6 +51,7 @@ pub use crate::backup::{BackupKeyError, BackupKeys};
 use crate::cluster_key::ClusterKeyError;
 use crate::consensus::{ConsensusMember, automatic};
 use crate::crashes;
+use crate::disputes::DisputeSurveys;
 use crate::erasure;
 use crate::feed::FeedRelays;
 pub use crate::founding_file::KeptError;
@@ -360,6 +361,7 @@ impl RunningNode {
         let roster = keep_members(settings, roster, &world, &services, &mut tasks);
         keep_learning(settings, &world, (&services, &relays), &mut tasks);
         let database = Arc::new(NodeDatabase {
+            surveys: DisputeSurveys::default(),
             identity: api::database::NodeIdentity {
                 version: crate::release::VERSION.to_owned(),
                 node_id: identity.name(),

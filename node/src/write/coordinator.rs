@@ -5,8 +5,7 @@
 //! answer until every owner has the records, or a hint is kept for it. Dropping the future of the
 //! answer does not stop the write.
 
-use crate::read::gather::lookup::look_up;
-use crate::read::gather::lookup::vote_target;
+use crate::read::gather::lookup::{look_up, vote_target};
 use crate::store::local::WritePermit;
 use crate::store::verifier::SubmitResults;
 use crate::write::WriteCoordinator;

@@ -1,14 +1,18 @@
 //! The role [`DatabaseReads`].
 
 use crate::database::{
-    ActError, ActPlan, ActRound, AliasPlan, AnswerPage, ChangesPage, ChangesPlan, CountPage,
-    CountPlan, CountingAlias, Database, DatabaseFuture, DefinedPredicate, ExportPage,
-    ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage, QueryPlan, ReadError,
-    RecordError, RecordTrace, SearchPage, SearchPlan, StoredEnvelope,
+    ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
+    ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
+    DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage,
+    HitPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPlan, StoredEnvelope,
+    SurveyedAuthors,
 };
+use api_types::access::SubjectScope;
 use api_types::write_tokens::JoinedTokens;
 use model::record::{Source, Subject};
+use model::search::ClaimSearch;
 use model::{Question, RecordId, Stamp};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 /// Answers queries, and finds records.
@@ -21,12 +25,6 @@ pub trait DatabaseReads: Send + Sync {
 
     /// Whether an answer that it has given may lack one of those writes.
     fn may_miss_writes(&self) -> bool {
-        false
-    }
-
-    /// Whether a node was late for one of those writes in the last seconds, so that answers to
-    /// other requests may have lacked it.
-    fn has_recent_gaps(&self) -> bool {
         false
     }
 
@@ -44,8 +42,32 @@ pub trait DatabaseReads: Send + Sync {
     /// One page of the answers that differ between two times.
     fn changes(&self, plan: ChangesPlan) -> DatabaseFuture<'_, Result<ChangesPage, ReadError>>;
 
-    /// Finds questions by what is claimed on them.
-    fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>>;
+    /// Finds questions by what is claimed on them, and answers each under these terms.
+    fn search(
+        &self,
+        plan: SearchPlan,
+        terms: QueryPlan,
+    ) -> DatabaseFuture<'_, Result<HitPage, ReadError>>;
+
+    /// From just before the first of some claims that cite a source to the last, if there is any.
+    fn import_times(
+        &self,
+        claims: ClaimSearch,
+    ) -> DatabaseFuture<'_, Result<Option<RangeInclusive<Stamp>>, ReadError>>;
+
+    /// One page of the contested questions on some subjects, the worst first.
+    fn contested(
+        &self,
+        within: SubjectScope,
+        plan: ContestedPlan,
+    ) -> DatabaseFuture<'_, Result<ContestedPage, ReadError>>;
+
+    /// How the authors on some subjects fare in disputes.
+    fn authors(
+        &self,
+        within: SubjectScope,
+        plan: AuthorsPlan,
+    ) -> DatabaseFuture<'_, Result<SurveyedAuthors, ReadError>>;
 
     /// Drafts the records of an act from the claims that there are. It stores nothing.
     fn draft(&self, _plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {
@@ -84,7 +106,7 @@ pub trait DatabaseReads: Send + Sync {
     /// predicates.
     fn predicates(
         &self,
-        on: api_types::access::SubjectScope,
+        on: SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>>;
 
     /// Some of the aliases that count, in the order of their ids.

@@ -1,22 +1,19 @@
 //! The authors by their reliability, and the profile of one.
 
+use crate::database::{AuthorTally, AuthorsPlan, SurveyedAuthors};
 use crate::problem::RequestFault;
 use crate::query::{self, AuthorQuery, AuthorsQuery};
 use crate::routes::App;
 use crate::routes::describe::{QueryProblems, RecordProblems};
-use crate::survey::{AuthorTally, SurveyDepth};
 use api_types::answer::{AuthorList, AuthorProfile, AuthorSummary, CitedSource, SimilarAuthor};
 use axum::Json;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, RawQuery};
 use futures_util::{StreamExt as _, stream};
 use model::{AgentId, RefusalCode};
-use std::cmp::Reverse;
 
 /// How many authors are named at once.
 const IN_FLIGHT_MAX: usize = 16;
-/// The most authors that a profile names beside its own.
-const RESEMBLING_MAX: usize = 10;
 
 /// List the authors, the most reliable first, with how they fare in disputes.
 ///
@@ -34,17 +31,15 @@ pub(crate) async fn authors(
     RawQuery(query): RawQuery,
 ) -> Result<Json<AuthorList>, RequestFault> {
     let request = query::authors(query.as_deref(), AuthorsQuery::NAMES)?;
-    let advanced = (app.surveys).advanced(app.database()?, SurveyDepth::Sides, request.wait);
-    let (mut all, survey) = {
-        let (survey, progress) = advanced.await?;
-        let all = Vec::from_iter(survey.ledger.tallies().into_values());
-        (all, progress)
+    let plan = AuthorsPlan {
+        compared_with: None,
+        wait: request.wait,
     };
-    all.sort_by_key(|it| {
-        // By Laplace's rule of succession, in millionths.
-        let won = (it.wins + 1) * 1_000_000 / (it.wins + it.losses + 2);
-        (Reverse((it.record.map(|it| it.weight), won)), it.id)
-    });
+    let SurveyedAuthors {
+        tallies: mut all,
+        survey,
+        ..
+    } = app.database()?.authors(plan).await?;
     let total = all.len() as u64;
     let last = (request.after).map(|after| all.iter().position(|it| it.id == after));
     let first = last.map_or(Some(0), |last| last.map(|last| last + 1));
@@ -81,23 +76,21 @@ pub(crate) async fn author(
     let id = id.ok().and_then(|Path(text)| AgentId::from_hex(&text));
     let id =
         id.ok_or_else(|| query::refuse(RefusalCode::BadHex, "id", "64 lower-case hex digits"))?;
-    let advanced = (app.surveys).advanced(app.database()?, SurveyDepth::Sides, request.wait);
-    let (own, mut others, survey) = {
-        let (survey, progress) = advanced.await?;
-        let (tallies, number) = (survey.ledger.tallies(), survey.ledger.number(&id));
-        let overlaps = number.into_iter().flat_map(|it| survey.ledger.overlaps(it));
-        let others = overlaps.filter_map(|(other, it)| Some((*tallies.get(&other)?, it)));
-        let own = number.and_then(|number| tallies.get(&number).copied());
-        (own, Vec::from_iter(others), progress)
+    let plan = AuthorsPlan {
+        compared_with: Some(id),
+        wait: request.wait,
     };
+    let SurveyedAuthors {
+        tallies,
+        resembling,
+        survey,
+    } = app.database()?.authors(plan).await?;
+    let own = tallies.into_iter().find(|tally| tally.id == id);
     if own.is_none() && survey.complete {
         return Err(RequestFault::NotFound("no claim of that author counts"));
     }
-    others.retain(|(_, overlap)| overlap.agreed > 0);
-    others.sort_by_key(|(other, it)| (Reverse((it.agreed_losing, it.agreed)), other.id));
-    others.truncate(RESEMBLING_MAX);
     let app = &app;
-    let resembles = stream::iter(others).map(|(other, overlap)| async move {
+    let resembles = stream::iter(resembling).map(|(other, overlap)| async move {
         SimilarAuthor {
             author: summary(app, other).await,
             shared: overlap.shared,

@@ -1,4 +1,4 @@
-//! Routes that read the [survey](crate::survey) of all disputes.
+//! Routes that read the node's survey of all disputes.
 
 mod authors;
 mod contested;

@@ -6,8 +6,7 @@
 
 use crate::read::curation::aliases::{FollowedAliases, SubjectRows};
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::by_name::gather_by;
-use crate::read::gather::by_name::{NamedThing, ThingRequest};
+use crate::read::gather::by_name::{NamedThing, ThingRequest, gather_by};
 use crate::read::gather::owners::GatheredAnswers;
 use crate::read::scan::{SCAN_BYTES_MAX, ScannedQuestion};
 use api::database::{QueryPlan, QuestionSelection, ReadError};

@@ -2,11 +2,8 @@
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::aliased_list::AliasedList;
-use crate::read::gather::aliased_list::gather_again;
-use crate::read::gather::aliased_list::gather_list;
-use crate::read::gather::by_name::gather_by;
-use crate::read::gather::by_name::{NamedThing, ThingRequest};
+use crate::read::gather::aliased_list::{AliasedList, gather_again, gather_list};
+use crate::read::gather::by_name::{NamedThing, ThingRequest, gather_by};
 use crate::read::gather::owners::{GatheredAnswers, older};
 use crate::read::plan::{WantedClaims, request};
 use crate::read::scan::ScannedQuestion;

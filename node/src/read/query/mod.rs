@@ -1,8 +1,10 @@
 //! Takes a query from its plan to its answers, by a shortcut where there is one: a cached answer,
 //! or one that an owner relays.
 
+pub(crate) mod hits;
 mod nearest;
 mod own_store;
+pub(crate) mod pages;
 mod relayed;
 mod staleness;
 

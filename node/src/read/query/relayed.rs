@@ -3,9 +3,8 @@
 
 use crate::read::curation::aliases::has_other_names;
 use crate::read::gather::page::empty_page;
-use crate::read::query::QueryCoordinator;
-use crate::read::query::lacks_votes;
 use crate::read::query::own_store::OwnAnswer;
+use crate::read::query::{QueryCoordinator, lacks_votes};
 use crate::read::resolve::answer_cache::QuestionSize;
 use ::cluster::NodeId;
 use api::database::{

@@ -12,6 +12,7 @@ mod writes;
 
 use crate::audit::AuditSender;
 use crate::backup::BackupOrder;
+use crate::disputes::DisputeSurveys;
 use crate::feed::FeedRelays;
 use crate::login::ClientLogins;
 use crate::read::gather::ClaimGatherer;
@@ -37,6 +38,7 @@ pub(super) struct NodeDatabase {
     pub(super) engine: &'static str,
     pub(super) services: NodeServices,
     pub(super) relays: FeedRelays,
+    pub(super) surveys: DisputeSurveys,
     pub(super) audit: AuditSender,
     pub(super) reader: StoreReader,
     pub(super) writer: WriterQueue,

@@ -1,28 +1,31 @@
 //! Answers queries, and finds records.
 
 use super::{NodeDatabase, SharedDatabase};
+use crate::disputes::SurveyReads;
 use crate::feed::RelayKind;
 use crate::read::error::to_client_error;
-use crate::read::gather::lookup::find_record;
-use crate::read::gather::lookup::find_source;
-use crate::read::views::changes::changes;
+use crate::read::gather::lookup::{find_record, find_source};
+use crate::read::query::hits::hit_page;
+use crate::read::query::pages::answer_page;
+use crate::read::views::changes::{changes, import_times};
 use crate::read::views::history::history;
-use crate::read::views::registers::list_aliases;
-use crate::read::views::registers::list_predicates;
+use crate::read::views::registers::{list_aliases, list_predicates};
 use crate::read::views::search::count_claims;
-use crate::read::views::search::search;
-use crate::read::views::trace::gold_standards;
-use crate::read::views::trace::trace;
+use api_types::access::SubjectScope;
+use model::search::ClaimSearch;
+use std::ops::{ControlFlow, RangeInclusive};
+
+use crate::read::views::trace::{gold_standards, trace};
 use api::database::{
-    ActError, ActPlan, ActRound, AliasPlan, AnswerPage, ChangesPage, ChangesPlan, CountPage,
-    CountPlan, CountingAlias, Database, DatabaseFuture, DatabaseReads, DefinedPredicate,
-    ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage, QueryPlan,
-    ReadError, RecordError, RecordTrace, SearchPage, SearchPlan, StoredEnvelope,
+    ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
+    ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
+    DatabaseReads, DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan,
+    GoldPage, HistoryPage, HitPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPlan,
+    StoredEnvelope, SurveyedAuthors,
 };
 use api_types::write_tokens::JoinedTokens;
 use model::record::{Source, Subject};
-use model::{Home, Question, RecordId, Stamp};
-use std::ops::ControlFlow;
+use model::{Question, RecordId, Stamp};
 use std::sync::Arc;
 use storage::log::LogPosition;
 
@@ -37,37 +40,9 @@ impl DatabaseReads for SharedDatabase {
         self.coordinator().gatherer.may_miss_writes()
     }
 
-    fn has_recent_gaps(&self) -> bool {
-        self.coordinator().gatherer.has_recent_gaps()
-    }
-
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
         self.0.state.note_request();
-        Box::pin(async move {
-            // A part of a list does not tell the other names that it has read.
-            let subject = plan.selection.subject.as_ref();
-            let home = subject
-                .filter(|_| plan.selection.part_of.is_none())
-                .map(Home::of);
-            let mut page = self.queries().await?.query_fresh(plan).await?;
-            let reads = |lacking| {
-                home.is_none_or(|home| home == lacking)
-                    || page.names.iter().any(|name| Home::of(name) == lacking)
-            };
-            page.may_be_incomplete =
-                self.0.services.node.may_lack_records(reads) || self.may_miss_writes();
-            match page.damaged.first() {
-                Some(damaged) if page.answers.is_empty() && page.next.is_none() => {
-                    Err(ReadError::NotReady {
-                        what: format!(
-                            "a claim on {} {} is damaged on disk at {}; send it again to repair it",
-                            damaged.question.subject, damaged.question.predicate, damaged.position
-                        ),
-                    })
-                }
-                _ => Ok(page),
-            }
-        })
+        Box::pin(async move { answer_page(self.queries().await?, plan).await })
     }
 
     fn history(
@@ -84,9 +59,49 @@ impl DatabaseReads for SharedDatabase {
         Box::pin(async move { changes(self.gatherer().await?, &plan).await })
     }
 
-    fn search(&self, plan: SearchPlan) -> DatabaseFuture<'_, Result<SearchPage, ReadError>> {
+    fn search(
+        &self,
+        plan: SearchPlan,
+        terms: QueryPlan,
+    ) -> DatabaseFuture<'_, Result<HitPage, ReadError>> {
         self.0.state.note_request();
-        Box::pin(async move { search(self.gatherer().await?, plan).await })
+        Box::pin(async move { hit_page(self.queries().await?, plan, &terms).await })
+    }
+
+    fn import_times(
+        &self,
+        claims: ClaimSearch,
+    ) -> DatabaseFuture<'_, Result<Option<RangeInclusive<Stamp>>, ReadError>> {
+        self.0.state.note_request();
+        Box::pin(async move { import_times(self.gatherer().await?, claims).await })
+    }
+
+    fn contested(
+        &self,
+        within: SubjectScope,
+        plan: ContestedPlan,
+    ) -> DatabaseFuture<'_, Result<ContestedPage, ReadError>> {
+        self.0.state.note_request();
+        Box::pin(async move {
+            self.0
+                .surveys
+                .contested(self.survey_reads(&within).await?, &plan)
+                .await
+        })
+    }
+
+    fn authors(
+        &self,
+        within: SubjectScope,
+        plan: AuthorsPlan,
+    ) -> DatabaseFuture<'_, Result<SurveyedAuthors, ReadError>> {
+        self.0.state.note_request();
+        Box::pin(async move {
+            self.0
+                .surveys
+                .authors(self.survey_reads(&within).await?, plan)
+                .await
+        })
     }
 
     fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>> {
@@ -123,7 +138,7 @@ impl DatabaseReads for SharedDatabase {
 
     fn predicates(
         &self,
-        on: api_types::access::SubjectScope,
+        on: SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
         Box::pin(async move { list_predicates(self.gatherer().await?, on).await })
     }
@@ -200,6 +215,19 @@ impl DatabaseReads for SharedDatabase {
         Box::pin(async move {
             self.coordinator().gatherer.await_own_writes_here().await?;
             self.read(export).await
+        })
+    }
+}
+
+impl SharedDatabase {
+    async fn survey_reads<'a>(
+        &'a self,
+        within: &'a SubjectScope,
+    ) -> Result<SurveyReads<'a>, ReadError> {
+        Ok(SurveyReads {
+            queries: self.queries().await?,
+            feeds: self,
+            within,
         })
     }
 }

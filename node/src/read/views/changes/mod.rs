@@ -3,14 +3,16 @@
 mod stretch;
 
 use crate::read::gather::ClaimGatherer;
-use crate::read::views::search::count_claims;
-use api::database::{ChangesPage, ChangesPlan, CountPlan, ReadError};
+use crate::read::gather::lookup::find_record;
+use crate::read::views::search::{count_claims, search};
+use api::database::{ChangesPage, ChangesPlan, CountPlan, ReadError, SearchPlan};
 use futures_util::future::try_join_all;
-use model::Question;
 use model::record::{Predicate, Subject};
 use model::search::{ClaimSearch, CountedField, SubjectPart};
+use model::{Question, RecordBody, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 use stretch::compare_stretch;
@@ -49,6 +51,49 @@ pub(crate) async fn changes(
         None => walk.all(vec![None]).await?,
     }
     Ok(walk.page)
+}
+
+/// From just before the first of some claims that cite a source to the last, if there is any.
+pub(crate) async fn import_times(
+    gatherer: &Arc<ClaimGatherer>,
+    claims: ClaimSearch,
+) -> Result<Option<RangeInclusive<Stamp>>, ReadError> {
+    let latest_until = |until| {
+        let plan = SearchPlan {
+            search: ClaimSearch {
+                until,
+                ..claims.clone()
+            },
+            limit: NonZeroUsize::MIN,
+            weights: None,
+            waits: true,
+            aliases: None,
+        };
+        async move {
+            Ok::<_, ReadError>(
+                search(gatherer, plan)
+                    .await?
+                    .found
+                    .first()
+                    .map(|it| it.accepted),
+            )
+        }
+    };
+    let (Some(source), Some(last)) = (claims.source, latest_until(claims.until).await?) else {
+        return Ok(None);
+    };
+    // The source is mostly accepted first. If it is not, go back in growing steps.
+    let stored = find_record(gatherer, source, None).await.ok();
+    let stored = stored.filter(|it| matches!(it.envelope.body(), RecordBody::Source(_)));
+    let mut before = stored
+        .map_or(last, |source| source.received_at.min(last))
+        .previous();
+    let mut step_ms = 1_u64;
+    while let Some(earlier) = latest_until(Some(before)).await? {
+        before = Stamp::end_of_ms(earlier.ms().saturating_sub(step_ms));
+        step_ms = step_ms.saturating_mul(2);
+    }
+    Ok(Some(before..=last))
 }
 
 /// One page, while it is filled. It ends once it has a `next`.

@@ -3,8 +3,8 @@
 //! A pass replaces entries as it goes, so the ledger can be read at any time. At its end it drops
 //! those that it has not met.
 
-use super::conflict::WorstConflict;
-use crate::database::ResolvedQuestion;
+use super::conflict::worst_among;
+use api::database::{AuthorOverlap, AuthorTally, ResolvedQuestion, WorstConflict};
 use model::learning::AuthorRecord;
 use model::lens::ConflictVerdict;
 use model::{AgentId, Question, RecordId, ValidTime};
@@ -65,27 +65,6 @@ pub(crate) struct FoundSide<A = AgentId> {
 struct KnownAuthor {
     tally: AuthorTally,
     pass: u16,
-}
-
-/// What is known of an author.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct AuthorTally {
-    pub(crate) id: AgentId,
-    /// One that it cites.
-    pub(crate) source: Option<RecordId>,
-    pub(crate) record: Option<AuthorRecord>,
-    pub(crate) wins: u64,
-    pub(crate) losses: u64,
-    pub(crate) decides: u64,
-    pub(crate) alone: u64,
-}
-
-/// How often two authors meet in disputes.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct AuthorOverlap {
-    pub(crate) shared: u64,
-    pub(crate) agreed: u64,
-    pub(crate) agreed_losing: u64,
 }
 
 impl DisputeLedger {
@@ -192,7 +171,7 @@ impl DisputeLedger {
             question,
             authors.first().copied().filter(|_| authors.len() == 1),
         );
-        self.set_conflict(question, WorstConflict::among(periods));
+        self.set_conflict(question, worst_among(periods));
     }
 
     /// Notes that a question was read only in part, or not at all.
@@ -344,6 +323,7 @@ mod tests {
         score: 1.0,
         spread: 1.0,
         weight: 1,
+        period: None,
         moment: None,
         other_periods: 0,
     };

@@ -9,18 +9,19 @@
 
 mod conflict;
 mod ledger;
+mod lists;
 mod news;
+mod reads;
 mod sides;
 
-pub(crate) use conflict::{WorstConflict, about};
-pub(crate) use ledger::{AuthorTally, Dispute, DisputeLedger};
+pub(crate) use reads::SurveyReads;
 
-use crate::access::{GuardedDatabase, PAGE_PERIODS};
-use crate::database::{AnswerPage, QueryPlan, ValidAt, WholeList};
-use crate::problem::RequestFault;
+use crate::read::query::pages::PAGE_PERIODS;
+use api::database::{AnswerPage, QueryPlan, ReadError, ValidAt, WholeList};
 use api_types::access::SubjectScope;
 use api_types::answer::SurveyProgress;
 use futures_util::future::try_join_all;
+use ledger::DisputeLedger;
 use model::lens::{LensSettings, Rule};
 use model::record::Subject;
 use model::{Question, Stamp};
@@ -78,17 +79,17 @@ impl DisputeSurveys {
     /// one step at least.
     pub(crate) async fn advanced(
         &self,
-        database: GuardedDatabase<'_>,
+        reads: SurveyReads<'_>,
         depth: SurveyDepth,
         wait: Duration,
-    ) -> Result<(OwnedMutexGuard<DisputeSurvey>, SurveyProgress), RequestFault> {
-        let deadline = database.monotonic() + wait;
-        let shared = self.of(database.reads()?);
+    ) -> Result<(OwnedMutexGuard<DisputeSurvey>, SurveyProgress), ReadError> {
+        let deadline = reads.monotonic() + wait;
+        let shared = self.of(reads.within);
         let mut survey = Arc::clone(&shared).lock_owned().await;
-        let is_current = Box::pin(survey.read_news(database)).await?;
+        let is_current = Box::pin(survey.read_news(reads)).await?;
         while survey.has_work(depth) {
-            Box::pin(survey.step(database, depth)).await?;
-            if database.monotonic() >= deadline {
+            Box::pin(survey.step(reads, depth)).await?;
+            if reads.monotonic() >= deadline {
                 break;
             }
             // Requests take turns, so that a long wait of one does not hold up another.
@@ -121,16 +122,16 @@ impl DisputeSurveys {
 
 impl DisputeSurvey {
     /// Finds out what is to be done. Returns whether the feed was read to its end.
-    async fn read_news(&mut self, database: GuardedDatabase<'_>) -> Result<bool, RequestFault> {
-        let now = database.present().await?;
+    async fn read_news(&mut self, reads: SurveyReads<'_>) -> Result<bool, ReadError> {
+        let now = reads.present()?;
         let is_outdated = |(began, rulings, lenses): (Stamp, usize, LensSettings)| {
-            (rulings, lenses) != (database.rulings(), now.lenses)
+            (rulings, lenses) != (reads.rulings(), now.lenses)
                 || now.as_of.ms().saturating_sub(began.ms()) > PASS_EVERY_MS
         };
         if self.began.is_none_or(is_outdated) {
             self.news.call_for_a_pass();
         }
-        self.news.read(database, now.as_of).await
+        self.news.read(reads, now.as_of).await
     }
 
     fn has_work(&self, depth: SurveyDepth) -> bool {
@@ -142,31 +143,27 @@ impl DisputeSurvey {
     }
 
     /// Does a bounded part of the work.
-    async fn step(
-        &mut self,
-        database: GuardedDatabase<'_>,
-        depth: SurveyDepth,
-    ) -> Result<(), RequestFault> {
+    async fn step(&mut self, reads: SurveyReads<'_>, depth: SurveyDepth) -> Result<(), ReadError> {
         if self.news.has_subjects() {
-            return self.revisit(database).await;
+            return self.revisit(reads).await;
         }
         if self.needs_sides(depth) {
-            return sides::find_some(database, &mut self.ledger).await;
+            return sides::find_some(reads, &mut self.ledger).await;
         }
         if self.pass.is_none() {
-            let now = database.present().await?;
-            self.began = Some((now.as_of, database.rulings(), now.lenses));
+            let now = reads.present()?;
+            self.began = Some((now.as_of, reads.rulings(), now.lenses));
             self.news.begin_pass(now.as_of);
             self.ledger.begin_pass();
             self.pass = Some(SurveyPass::default());
         }
-        self.scan(database).await
+        self.scan(reads).await
     }
 
     /// Goes over the next page of all questions.
-    async fn scan(&mut self, database: GuardedDatabase<'_>) -> Result<(), RequestFault> {
+    async fn scan(&mut self, reads: SurveyReads<'_>) -> Result<(), ReadError> {
         let after = self.pass.as_ref().and_then(|pass| pass.after.clone());
-        let page = database
+        let page = reads
             .whole_timelines(QueryPlan { after, ..listing() })
             .await?;
         self.note(&page);
@@ -179,9 +176,9 @@ impl DisputeSurvey {
     }
 
     /// Asks again about some of the subjects that got a record.
-    async fn revisit(&mut self, database: GuardedDatabase<'_>) -> Result<(), RequestFault> {
+    async fn revisit(&mut self, reads: SurveyReads<'_>) -> Result<(), ReadError> {
         let due = self.news.subjects(IN_FLIGHT_MAX);
-        let pages = try_join_all(due.iter().map(|subject| listed(database, subject))).await?;
+        let pages = try_join_all(due.iter().map(|subject| listed(reads, subject))).await?;
         for (subject, page) in due.iter().zip(pages) {
             match page.next {
                 Some(_) => self.news.call_for_a_pass(),
@@ -218,17 +215,14 @@ fn listing() -> QueryPlan {
 }
 
 /// The part of the [`listing`] that has the claims on a subject.
-async fn listed(
-    database: GuardedDatabase<'_>,
-    subject: &Subject,
-) -> Result<AnswerPage, RequestFault> {
+async fn listed(reads: SurveyReads<'_>, subject: &Subject) -> Result<AnswerPage, ReadError> {
     let under = |name: &Subject, part_of| {
         let mut plan = QueryPlan {
             limit: PAGE_PERIODS,
             ..listing()
         };
         (plan.selection.subject, plan.selection.part_of) = (Some(name.clone()), part_of);
-        database.query(plan)
+        reads.query(plan)
     };
     let whole = Some(WholeList { prefix: None });
     let mut page = under(subject, whole.clone()).await?;

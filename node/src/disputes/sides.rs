@@ -1,12 +1,11 @@
 //! Who wins and who loses a dispute, on whom its answer depends, and what was learned of each.
 
 use super::IN_FLIGHT_MAX;
+use super::SurveyReads;
 use super::conflict::about;
 use super::ledger::{DisputeLedger, FoundSide};
-use crate::access::GuardedDatabase;
 
-use crate::database::{QueryPlan, ResolvedQuestion, ValidAt, hold_the_same};
-use crate::problem::RequestFault;
+use api::database::{QueryPlan, ReadError, ResolvedQuestion, ValidAt, hold_the_same};
 use futures_util::future::{join_all, try_join_all};
 use model::learning::AuthorRecord;
 use model::lens::{LensOutcome, Rule};
@@ -19,16 +18,16 @@ const TRIED_WITHOUT_MAX: usize = 4;
 
 /// Completes some authors, or else some disputes.
 pub(super) async fn find_some(
-    database: GuardedDatabase<'_>,
+    reads: SurveyReads<'_>,
     ledger: &mut DisputeLedger,
-) -> Result<(), RequestFault> {
+) -> Result<(), ReadError> {
     let authors = ledger.unrated_authors(IN_FLIGHT_MAX);
-    let records = (authors.iter()).map(|(author, question)| record(database, *author, question));
+    let records = (authors.iter()).map(|(author, question)| record(reads, *author, question));
     for ((author, _), record) in authors.iter().zip(join_all(records).await) {
         ledger.rate(author, record);
     }
     let disputes = ledger.disputes_without_sides(IN_FLIGHT_MAX);
-    let found = (disputes.iter()).map(|(question, moment)| sides(database, question, *moment));
+    let found = (disputes.iter()).map(|(question, moment)| sides(reads, question, *moment));
     for ((question, _), sides) in disputes.iter().zip(try_join_all(found).await?) {
         ledger.set_sides(question, &sides);
     }
@@ -37,13 +36,13 @@ pub(super) async fn find_some(
 
 /// The learned record of an author, as a question that it answers shows it.
 async fn record(
-    database: GuardedDatabase<'_>,
+    reads: SurveyReads<'_>,
     author: AgentId,
     question: &Question,
 ) -> Option<AuthorRecord> {
     let mut plan = about(question, Some(Rule::Evidence.into()), None);
     (plan.valid_at, plan.filter.agent) = (ValidAt::Any, Some(author));
-    let answer = Box::pin(database.query(plan)).await.ok()?.answers.pop()?;
+    let answer = Box::pin(reads.query(plan)).await.ok()?.answers.pop()?;
     let support = answer.resolution.summary.as_ref()?.support.as_ref()?;
     let mut claims = answer.claims.iter().zip(&support.records);
     claims.find_map(|(claim, record)| {
@@ -53,11 +52,11 @@ async fn record(
 
 /// Nothing if no claim opposes the answer.
 async fn sides(
-    database: GuardedDatabase<'_>,
+    reads: SurveyReads<'_>,
     question: &Question,
     moment: Option<ValidTime>,
-) -> Result<Vec<FoundSide>, RequestFault> {
-    let mut page = Box::pin(database.query(about(question, None, moment))).await?;
+) -> Result<Vec<FoundSide>, ReadError> {
+    let mut page = Box::pin(reads.query(about(question, None, moment))).await?;
     let answer = page.answers.pop();
     let mut sides = answer.as_deref().and_then(sides_in).unwrap_or_default();
     if sides.iter().all(|side| side.wins) {
@@ -70,7 +69,7 @@ async fn sides(
             ..about(question, None, moment)
         };
         plan.filter.without = Some(side.author);
-        let without = Box::pin(database.query(plan)).await?.answers.pop();
+        let without = Box::pin(reads.query(plan)).await?.answers.pop();
         side.decides = !hold_the_same(answer.as_deref(), without.as_deref());
     }
     Ok(sides)

@@ -1,15 +1,19 @@
 //! Finding questions by words and by ranges of values, and the lists of names in use.
 
-mod page;
-
-use super::audit::{AuditedQuestion, noted};
+use super::audit::{AnswerFacts, AuditedQuestion, noted};
 use super::describe::{LongQueryProblems, QueryProblems};
 use super::read::parameters_in_body;
 use super::served::Requester;
 use super::{App, DescribedRoutes};
+use crate::answer::{self, PrintedAnswer};
+use crate::database::{AnsweredMatch, HitPage, QueryPlan};
 use crate::problem::RequestFault;
-use crate::query::{self, CountQuery, SearchBody, SearchCursor, SearchQuery, SearchRequest};
-use api_types::answer::{CountedTerm, SearchAnswer, SearchMeta, SearchResult, Terms};
+use crate::query::{
+    self, CountQuery, QueryDigest, SearchBody, SearchCursor, SearchQuery, SearchRequest,
+};
+use api_types::answer::{
+    CountedTerm, Decimal, SearchAnswer, SearchHit, SearchMeta, SearchResult, Terms,
+};
 use axum::Json;
 use axum::body::Body;
 use axum::extract::RawQuery;
@@ -19,12 +23,10 @@ use futures_util::{StreamExt as _, stream};
 use model::RecordId;
 use model::lens::LensSettings;
 use model::search::{CountedField, SubjectPart};
-use page::{FoundPage, PageRequest};
 use std::sync::Arc;
 use utoipa_axum::routes;
 
-/// The most questions of one search that are answered at once, and names of sources that are looked
-/// up.
+/// The most names of sources that are looked up at once.
 const IN_FLIGHT_MAX: usize = 8;
 const SEARCH: &str = "/v1/search";
 
@@ -94,18 +96,15 @@ async fn found(app: &App, who: Requester, query: Option<&str>) -> Result<Respons
         [SubjectPart::One(subject)] => Some(subject.clone()),
         _ => None,
     };
-    let request = PageRequest {
-        app,
-        plan,
-        terms: &terms,
-        digest: &digest,
-    };
-    let FoundPage {
-        hits,
-        facts,
-        next,
-        first,
-    } = Box::pin(request.page()).await?;
+    let HitPage { hits, next, first } = app.database()?.search(plan, terms.clone()).await?;
+    let facts = hits
+        .iter()
+        .map(|hit| AnswerFacts::of(&hit.page))
+        .reduce(AnswerFacts::and);
+    let hits = hits
+        .into_iter()
+        .filter_map(|hit| shown_hit(app, hit, &terms, digest))
+        .collect();
     let cursor = next.map(|below| SearchCursor {
         as_of: first.as_of,
         below,
@@ -138,6 +137,28 @@ async fn found(app: &App, who: Requester, query: Option<&str>) -> Result<Respons
     let facts = facts.unwrap_or_default();
     let result = serde_json::to_vec(&result).or(Err(RequestFault::Internal))?;
     noted(app, who, &question, facts, (vec![result.into()], &meta))
+}
+
+fn shown_hit(
+    app: &App,
+    hit: AnsweredMatch,
+    terms: &QueryPlan,
+    digest: QueryDigest,
+) -> Option<SearchHit<PrintedAnswer>> {
+    let printed = answer::render(terms, || digest, hit.page, app.settings.answer_bytes_max);
+    Some(SearchHit {
+        score: Decimal((f64::from(hit.best.rank.score()) * 1e3).round() / 1e3),
+        all_words: hit.best.rank.is_whole,
+        guessed: hit.best.is_guess,
+        similarity: hit.likeness.map(Decimal::of_millionths),
+        claim: hit.shown.to_string(),
+        claims_from: printed
+            .meta
+            .more_claims
+            .first()
+            .map(|more| more.claims_from),
+        answer: printed.result.answers.into_iter().next()?,
+    })
 }
 
 /// List the subjects, predicates, agents or sources in use, with the number of their claims.

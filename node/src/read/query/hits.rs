@@ -5,21 +5,18 @@
 //! its claim no longer counts, the question waits for the rank of its best claim that does. If a
 //! better claim counts, the question was on an earlier page.
 
-use super::IN_FLIGHT_MAX;
-use crate::access::PAGE_PERIODS;
-use crate::answer::{self, PrintedAnswer};
-use crate::database::{ClaimView, QueryPlan, ResolvedQuestion, SearchPage, SearchPlan, ValidAt};
-use crate::problem::RequestFault;
-use crate::query::QueryDigest;
-use crate::routes::App;
-use crate::routes::audit::AnswerFacts;
-use crate::routes::read::ask;
-use api_types::answer::{Decimal, SearchHit};
+use crate::read::query::QueryCoordinator;
+use crate::read::query::pages::{PAGE_PERIODS, answer_page, whole_timelines};
+use crate::read::views::search::search;
+use api::database::{
+    AnsweredMatch, ClaimView, HitPage, QueryPlan, ReadError, ResolvedQuestion, SearchPage,
+    SearchPlan, ValidAt,
+};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::timeline::nearness;
 use std::sync::Arc;
 
-use model::search::{ClaimSearch, FoundClaim, SearchRank, SubjectPart};
+use model::search::{ClaimSearch, FoundClaim, SubjectPart};
 use model::{Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -30,47 +27,45 @@ const MATCHES_MAX: usize = 8_192;
 const BATCH_MAX: NonZeroUsize = NonZeroUsize::new(1_024).unwrap();
 /// Among how many of the claims on a question the best one is looked for.
 const CANDIDATES_MAX: usize = 16 * ClaimSearch::IDS_MAX;
+/// The most questions that are answered at once.
+const IN_FLIGHT_MAX: usize = 8;
 
-/// A search, and how its matches are answered.
-pub(super) struct PageRequest<'a> {
-    pub(super) app: &'a App,
-    pub(super) plan: SearchPlan,
-    pub(super) terms: &'a QueryPlan,
-    pub(super) digest: &'a QueryDigest,
+/// The questions that a search finds, each answered under these terms.
+pub(crate) async fn hit_page(
+    queries: &Arc<QueryCoordinator>,
+    plan: SearchPlan,
+    terms: &QueryPlan,
+) -> Result<HitPage, ReadError> {
+    Box::pin(
+        PageRequest {
+            queries,
+            plan,
+            terms,
+        }
+        .page(),
+    )
+    .await
 }
 
-/// Some of what was found, with the answers.
-#[derive(Default)]
-pub(super) struct FoundPage {
-    pub(super) hits: Vec<SearchHit<PrintedAnswer>>,
-    pub(super) facts: Option<AnswerFacts>,
-    /// The rank below which the next page begins, if more may follow.
-    pub(super) next: Option<SearchRank>,
-    /// The first batch of matches, without them. Its time and weights are those of all pages.
-    pub(super) first: SearchPage,
-}
-
-/// A question with its answer, at the rank of its best claim that counts.
-struct AnsweredMatch {
-    rank: SearchRank,
-    hit: SearchHit<PrintedAnswer>,
-    facts: AnswerFacts,
-    as_of: Stamp,
+struct PageRequest<'a> {
+    queries: &'a Arc<QueryCoordinator>,
+    plan: SearchPlan,
+    terms: &'a QueryPlan,
 }
 
 impl PageRequest<'_> {
-    pub(super) async fn page(mut self) -> Result<FoundPage, RequestFault> {
+    async fn page(mut self) -> Result<HitPage, ReadError> {
         let limit = self.plan.limit.get();
         let is_first_page = self.plan.search.below.is_none();
         // Some matching claims were replaced since.
         self.plan.limit = self.plan.limit.saturating_add(limit);
-        let mut batch = self.app.database()?.search(self.plan.clone()).await?;
-        let mut page = FoundPage {
+        let mut batch = search(&self.queries.gatherer, self.plan.clone()).await?;
+        let mut page = HitPage {
             first: SearchPage {
                 found: Vec::new(),
                 ..batch.clone()
             },
-            ..FoundPage::default()
+            ..HitPage::default()
         };
         self.plan.search.until = Some(batch.as_of);
         self.plan.weights = batch.weights.clone();
@@ -101,13 +96,16 @@ impl PageRequest<'_> {
                     .collect();
                 let answered = stream::iter(asked).buffered(IN_FLIGHT_MAX);
                 let answered: Vec<_> = answered.try_collect().await?;
-                waiting.extend(answered.into_iter().flatten().map(|it| (it.rank, it)));
+                waiting.extend(answered.into_iter().flatten().map(|it| (it.best.rank, it)));
                 // No question that is still to come ranks above this.
                 let unseen = rest.first().map(|next| next.rank).or(end);
                 while page.hits.len() < limit
                     && let Some(best) = waiting.last_entry().filter(|it| Some(*it.key()) >= unseen)
                 {
-                    page.add(best.remove());
+                    let (rank, hit) = best.remove_entry();
+                    page.first.as_of = page.first.as_of.max(hit.page.as_of);
+                    page.next = Some(rank);
+                    page.hits.push(hit);
                 }
                 if page.hits.len() == limit {
                     page.next = page
@@ -125,7 +123,7 @@ impl PageRequest<'_> {
             }
             self.plan.search.below = end;
             self.plan.limit = self.plan.limit.saturating_add(matches).min(BATCH_MAX);
-            batch = self.app.database()?.search(self.plan.clone()).await?;
+            batch = search(&self.queries.gatherer, self.plan.clone()).await?;
         }
     }
 
@@ -135,9 +133,9 @@ impl PageRequest<'_> {
         &self,
         found: &FoundClaim,
         is_first_page: bool,
-    ) -> Result<Option<AnsweredMatch>, RequestFault> {
+    ) -> Result<Option<AnsweredMatch>, ReadError> {
         let question = self.terms.on(&found.question);
-        let mut page = ask(self.app, question.clone().unrelayed()).await?;
+        let mut page = answer_page(self.queries, question.clone().unrelayed()).await?;
         let mut answers = page.answers.clone();
         // Regardless of validity, each year outdates the one before. It still counts in its own.
         if page.next_period.is_some()
@@ -149,7 +147,7 @@ impl PageRequest<'_> {
                 limit: PAGE_PERIODS,
                 ..question.clone()
             };
-            answers.extend(self.app.database()?.whole_timelines(each).await?.answers);
+            answers.extend(whole_timelines(self.queries, each).await?.answers);
         }
         let ids = self.matching(&answers);
         let best = match ids.contains(&found.rank.id) && (is_first_page || ids.len() == 1) {
@@ -170,29 +168,12 @@ impl PageRequest<'_> {
             .flat_map(|it| &it.claims)
             .find(|claim| claim.id == shown);
         let near = self.plan.search.near.as_ref().zip(claim);
-        let similarity = near.and_then(|(near, claim)| near.likeness(&claim.assertion));
-        let (as_of, facts) = (page.as_of, AnswerFacts::of(&page));
-        let bytes_max = self.app.settings.answer_bytes_max;
-        let printed = answer::render(&question, || *self.digest, page, bytes_max);
-        let claims_from = printed
-            .meta
-            .more_claims
-            .first()
-            .map(|more| more.claims_from);
-        let answer = printed.result.answers.into_iter().next();
-        Ok(answer.map(|answer| AnsweredMatch {
-            rank: best.rank,
-            hit: SearchHit {
-                score: Decimal((f64::from(best.rank.score()) * 1e3).round() / 1e3),
-                all_words: best.rank.is_whole,
-                guessed: best.is_guess,
-                similarity: similarity.map(|millionths| Decimal(millionths as f64 / 1e6)),
-                claim: shown.to_string(),
-                answer,
-                claims_from,
-            },
-            facts,
-            as_of,
+        let likeness = near.and_then(|(near, claim)| near.likeness(&claim.assertion));
+        Ok(Some(AnsweredMatch {
+            best,
+            shown,
+            likeness,
+            page,
         }))
     }
 
@@ -213,7 +194,7 @@ impl PageRequest<'_> {
         best: &FoundClaim,
         periods: &'p [Arc<ResolvedQuestion>],
         now: Stamp,
-    ) -> Result<(RecordId, Option<&'p Arc<ResolvedQuestion>>), RequestFault> {
+    ) -> Result<(RecordId, Option<&'p Arc<ResolvedQuestion>>), ReadError> {
         let nearness = |it: &&Arc<ResolvedQuestion>| nearness(it.period, now.into());
         if self.plan.search.near.is_none()
             && let Some(latest) = periods.iter().max_by_key(nearness)
@@ -247,7 +228,7 @@ impl PageRequest<'_> {
         &self,
         question: &Question,
         ids: &[RecordId],
-    ) -> Result<Option<FoundClaim>, RequestFault> {
+    ) -> Result<Option<FoundClaim>, ReadError> {
         let mut best = Vec::new();
         let ids = ids.get(..CANDIDATES_MAX).unwrap_or(ids);
         for ids in ids.chunks(ClaimSearch::IDS_MAX) {
@@ -256,21 +237,9 @@ impl PageRequest<'_> {
             plan.search.ids = ids.iter().map(|id| [*id; 2]).collect();
             plan.search.subjects = vec![SubjectPart::One(question.subject.clone())];
             plan.search.below = None;
-            let found = self.app.database()?.search(plan).await?.found;
+            let found = search(&self.queries.gatherer, plan).await?.found;
             best.extend(found.into_iter().find(|found| ids.contains(&found.rank.id)));
         }
         Ok(best.into_iter().max_by_key(|found| found.rank))
-    }
-}
-
-impl FoundPage {
-    fn add(&mut self, answered: AnsweredMatch) {
-        self.facts = Some(match self.facts.take() {
-            Some(facts) => facts.and(answered.facts),
-            None => answered.facts,
-        });
-        self.first.as_of = self.first.as_of.max(answered.as_of);
-        self.next = Some(answered.rank);
-        self.hits.push(answered.hit);
     }
 }

@@ -1,8 +1,7 @@
 //! What a survey has yet to take in of the records that the cluster accepted.
 
-use crate::access::GuardedDatabase;
-use crate::database::{FeedItem, FeedRecord, FeedStart};
-use crate::problem::RequestFault;
+use super::SurveyReads;
+use api::database::{FeedItem, FeedRecord, FeedStart, ReadError};
 use api_types::access::SubjectScope;
 use model::record::Subject;
 use model::{RecordBody, RecordId, Stamp};
@@ -37,20 +36,20 @@ impl SurveyNews {
     /// Takes in what the feed has. Returns whether that was all.
     pub(super) async fn read(
         &mut self,
-        database: GuardedDatabase<'_>,
+        reads: SurveyReads<'_>,
         now: Stamp,
-    ) -> Result<bool, RequestFault> {
+    ) -> Result<bool, ReadError> {
         self.needs_pass |= self.repeat_at_ms.take_if(|at| *at <= now.ms()).is_some();
-        if database.has_recent_gaps() {
+        if reads.queries.gatherer.has_recent_gaps() {
             // Another request may have revisited their subjects at a node that lacked them.
             self.seen.retain(|(_, is_erasure)| *is_erasure);
         }
-        let scope = database.reads()?;
+        let scope = reads.within;
         let reading = async {
             if self.needs_pass {
                 return Some(true);
             }
-            let mut feed = database.all_records(self.from.clone()).await?;
+            let mut feed = reads.all_records(self.from.clone()).await?;
             while let Some(items) = feed.next().await {
                 items.into_iter().for_each(|item| self.take(item, scope));
                 if self.needs_pass {

@@ -1,0 +1,71 @@
+//! The worst conflict on a question. Claims disagree only if they are valid at the same time, so
+//! each period is judged by itself.
+
+use api::database::{QueryPlan, ResolvedQuestion, ValidAt, WorstConflict};
+use api_types::answer::conflict_weight;
+use model::comparison::ConflictKind;
+use model::lens::{ConflictVerdict, Lens, LensOutcome};
+use model::record::Validity;
+use model::timeline::undated_moment;
+use model::{Question, ValidTime};
+use std::sync::Arc;
+
+/// From the skeptic's answers on the periods of a question; nothing if no claims differ.
+pub(super) fn worst_among(periods: &[Arc<ResolvedQuestion>]) -> Option<WorstConflict> {
+    let undated = undated_moment(periods.iter().filter_map(|answer| answer.period));
+    let conflict =
+        |it: &Arc<ResolvedQuestion>| conflict_in(it, it.period.map_or(undated, Validity::moment));
+    let conflicts: Vec<_> = periods.iter().filter_map(conflict).collect();
+    let contested = conflicts.iter().filter(|it| is_contested(it)).count();
+    // Of equally contested periods, the latest.
+    let worst = (conflicts.into_iter()).max_by_key(|it| (is_contested(it), it.weight));
+    worst.map(|worst| WorstConflict {
+        other_periods: contested.saturating_sub(1),
+        ..worst
+    })
+}
+
+fn conflict_in(answer: &ResolvedQuestion, moment: Option<ValidTime>) -> Option<WorstConflict> {
+    let summary = answer.resolution.summary.as_ref()?;
+    let (LensOutcome::Conflict(conflict), Some(kind)) = (&answer.resolution.outcome, summary.kind)
+    else {
+        return None;
+    };
+    let shown = answer.shown_conflict(conflict);
+    let (score, spread) = (shown.score.map_or(0.0, |it| it.get()), shown.spread());
+    Some(WorstConflict {
+        kind,
+        verdict: conflict.verdict,
+        is_settled: summary.decision.iter().any(|it| !it.is_challenged),
+        score,
+        spread,
+        weight: conflict_weight(kind, score, spread),
+        period: answer.period,
+        moment,
+        other_periods: 0,
+    })
+}
+
+fn is_contested(conflict: &WorstConflict) -> bool {
+    conflict.verdict == ConflictVerdict::Contested && !conflict.is_settled
+}
+
+/// Whether it waits for a curator, among the conflicts of a kind or among all. Values that
+/// differ in less than substance may count as one, and are listed only under their kind.
+pub(crate) fn is_listed(conflict: &WorstConflict, kind: Option<ConflictKind>) -> bool {
+    match kind {
+        None => is_contested(conflict),
+        Some(ConflictKind::Substance) => is_contested(conflict) && kind == Some(conflict.kind),
+        Some(kind) => kind == conflict.kind && !conflict.is_settled,
+    }
+}
+
+/// One question under all its names, at a moment or else now.
+pub(crate) fn about(question: &Question, lens: Option<Lens>, at: Option<ValidTime>) -> QueryPlan {
+    let mut plan = QueryPlan {
+        valid_at: at.map_or(ValidAt::AsOf, ValidAt::Moment),
+        ..QueryPlan::by_default(question.clone(), lens).unrelayed()
+    };
+    plan.selection.follow_aliases = true;
+    plan
+}

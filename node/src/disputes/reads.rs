@@ -1,0 +1,69 @@
+//! What a survey reads, on behalf of one request.
+
+use crate::read::gather::page::empty_page;
+use crate::read::query::QueryCoordinator;
+use crate::read::query::pages::{answer_page, whole_timelines};
+use api::database::{AnswerPage, DatabaseReads, Feed, FeedPlan, FeedStart, QueryPlan, ReadError};
+use api_types::access::SubjectScope;
+use model::Stamp;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Reads within the subjects of a key.
+#[derive(Clone, Copy)]
+pub(crate) struct SurveyReads<'a> {
+    pub(crate) queries: &'a Arc<QueryCoordinator>,
+    pub(crate) feeds: &'a dyn DatabaseReads,
+    pub(crate) within: &'a SubjectScope,
+}
+
+impl SurveyReads<'_> {
+    /// A subject that the plan names must be one of the key's.
+    pub(super) async fn query(self, mut plan: QueryPlan) -> Result<AnswerPage, ReadError> {
+        plan.selection.within = self.within.clone();
+        Box::pin(answer_page(self.queries, plan)).await
+    }
+
+    pub(super) async fn whole_timelines(
+        self,
+        mut plan: QueryPlan,
+    ) -> Result<AnswerPage, ReadError> {
+        plan.selection.within = self.within.clone();
+        whole_timelines(self.queries, plan).await
+    }
+
+    /// An empty page, for its time and its lenses.
+    pub(super) fn present(self) -> Result<AnswerPage, ReadError> {
+        let gatherer = &self.queries.gatherer;
+        gatherer.replica.must_answer()?;
+        Ok(empty_page(
+            gatherer,
+            gatherer.not_before_own_writes(gatherer.now()),
+        ))
+    }
+
+    /// How many rulings operators have made.
+    pub(super) fn rulings(self) -> usize {
+        self.queries
+            .gatherer
+            .node
+            .control_state()
+            .rulings(Stamp::MAX)
+            .len()
+    }
+
+    /// All records since a time, on any subject; nothing if there is no feed now.
+    pub(super) async fn all_records(self, from: FeedStart) -> Option<Box<dyn Feed>> {
+        self.feeds
+            .feed(FeedPlan {
+                from,
+                ..FeedPlan::default()
+            })
+            .await
+            .ok()
+    }
+
+    pub(super) fn monotonic(self) -> Duration {
+        self.queries.gatherer.node.clock.monotonic()
+    }
+}

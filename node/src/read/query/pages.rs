@@ -1,0 +1,114 @@
+//! A page as a client gets it: within the subjects of its key, and with what it may lack.
+
+use crate::read::gather::page::empty_page;
+use crate::read::query::QueryCoordinator;
+use api::database::{AnswerPage, QueryPlan, ReadError};
+use model::Home;
+use model::search::SubjectPart;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+/// The most further pages that are read for the periods of one question.
+const PERIOD_PAGES_MAX: usize = 10;
+/// The most periods on each of them.
+pub(crate) const PAGE_PERIODS: NonZeroUsize = NonZeroUsize::new(20_000).unwrap();
+
+/// One page of a query.
+pub(crate) async fn answer_page(
+    queries: &Arc<QueryCoordinator>,
+    plan: QueryPlan,
+) -> Result<AnswerPage, ReadError> {
+    let selection = &plan.selection;
+    // The nearest claims have one order whatever they are about.
+    let is_list = selection.subject.is_none() && selection.near.is_none();
+    match is_list
+        .then(|| selection.within.parts(selection.prefix.as_ref()))
+        .flatten()
+    {
+        Some(parts) => Box::pin(over_parts(queries, plan, parts)).await,
+        None => of_one_part(queries, plan).await,
+    }
+}
+
+/// A page of periods that ends with the last one of a question, unless that has too many.
+pub(crate) async fn whole_timelines(
+    queries: &Arc<QueryCoordinator>,
+    plan: QueryPlan,
+) -> Result<AnswerPage, ReadError> {
+    let mut page = Box::pin(answer_page(queries, plan.clone())).await?;
+    for _ in 0..PERIOD_PAGES_MAX {
+        let (Some(question), Some(_)) = (page.next.clone(), page.next_period) else {
+            break;
+        };
+        let rest = QueryPlan {
+            as_of: Some(page.as_of),
+            first_period: page.next_period,
+            limit: PAGE_PERIODS,
+            ..plan.on(&question)
+        };
+        page = page.and(Box::pin(answer_page(queries, rest)).await?);
+        page.next = Some(question);
+    }
+    Ok(page)
+}
+
+/// One page over several parts of all subjects, which are in order.
+async fn over_parts(
+    queries: &Arc<QueryCoordinator>,
+    plan: QueryPlan,
+    parts: Vec<SubjectPart>,
+) -> Result<AnswerPage, ReadError> {
+    let mut page = None::<AnswerPage>;
+    let after = plan.after.as_ref().map(|after| &after.subject);
+    for part in parts.into_iter().filter(|part| part.ends_behind(after)) {
+        let mut one = plan.clone();
+        one.selection.narrow(part);
+        let Some(mut before) = page.take() else {
+            page = Some(of_one_part(queries, one).await?);
+            continue;
+        };
+        let left = NonZeroUsize::new(plan.limit.get().saturating_sub(before.answers.len()));
+        let (Some(limit), None) = (left, &before.next) else {
+            let last = before.answers.last().map(|last| last.question.clone());
+            before.next = before.next.or(last);
+            return Ok(before);
+        };
+        let one = QueryPlan {
+            limit,
+            as_of: Some(before.as_of),
+            ..one
+        };
+        page = Some(before.and(of_one_part(queries, one).await?));
+    }
+    let gatherer = &queries.gatherer;
+    Ok(page.unwrap_or_else(|| empty_page(gatherer, plan.as_of.unwrap_or_else(|| gatherer.now()))))
+}
+
+async fn of_one_part(
+    queries: &Arc<QueryCoordinator>,
+    plan: QueryPlan,
+) -> Result<AnswerPage, ReadError> {
+    // A part of a list does not tell the other names that it has read.
+    let subject = plan.selection.subject.as_ref();
+    let home = subject
+        .filter(|_| plan.selection.part_of.is_none())
+        .map(Home::of);
+    let mut page = queries.query_fresh(plan).await?;
+    let reads = |lacking| {
+        home.is_none_or(|home| home == lacking)
+            || page.names.iter().any(|name| Home::of(name) == lacking)
+    };
+    page.may_be_incomplete =
+        queries.node.may_lack_records(reads) || queries.gatherer.may_miss_writes();
+    match page.damaged.first() {
+        Some(damaged) if page.answers.is_empty() && page.next.is_none() => {
+            Err(ReadError::NotReady {
+                what: format!(
+                    "a claim on {} {} is damaged on disk at {}; send it again to repair it",
+                    damaged.question.subject, damaged.question.predicate, damaged.position
+                ),
+            })
+        }
+        _ => Ok(page),
+    }
+}
