@@ -1,6 +1,6 @@
 //! Whether two answers to a question say the same.
 
-use crate::comparison::{unit_in_force, unit_key};
+use crate::comparison::{DatePrecision, WrittenDate, unit_in_force, unit_key};
 use crate::lens::{ClaimValue, Resolution};
 use std::collections::BTreeMap;
 
@@ -44,8 +44,16 @@ impl<'a> HeldValues<'a> {
             .flat_map(|it| &it.support)
             .flat_map(|it| &it.rows);
         for (row, number) in rows.filter(|row| row.stands).zip(values.len()..) {
-            let claims = row.variants.iter().copied().chain([row.claim]);
-            spellings.extend(claims.filter_map(quantity).map(|it| (it, number)));
+            let shown = stated(row.claim).map(|(value, _)| precision(value));
+            let forms = row
+                .variants
+                .iter()
+                .copied()
+                .chain([row.claim])
+                .filter_map(quantity);
+            // A year supports its days, and yet to learn the day is news.
+            let alike = forms.filter(|(value, _)| Some(precision(*value)) == shown);
+            spellings.extend(alike.map(|it| (it, number)));
         }
         Self {
             values,
@@ -70,4 +78,11 @@ impl<'a> HeldValues<'a> {
         };
         are_alike_in(self) || are_alike_in(other)
     }
+}
+
+fn precision(value: ClaimValue<'_>) -> Option<DatePrecision> {
+    let ClaimValue::Text(text) = value else {
+        return None;
+    };
+    WrittenDate::read(text).map(|date| date.precision)
 }

@@ -232,3 +232,20 @@ fn another_unit_is_another_answer() {
     let [small, large] = scenes.each_ref().map(|it| it.held_values(how));
     assert!(small.are_the_same(&small) && !small.are_the_same(&large));
 }
+
+#[test]
+fn a_finer_date_is_another_answer_and_another_spelling_is_not() {
+    let how = how(Rule::Evidence.into(), Stamp::MAX, None);
+    for (first, second, is_same) in [("1999", "1999-03-04", false), ("Yaounde", "YAOUNDE", true)] {
+        let mut after = LensScene::parse(&format!("a@1 ann {first} 0.5\nb@2 bob {second} 0.9"));
+        after.context.standing.lenses.version = LensVersion::V6;
+        let mut before = after.clone();
+        before.owned.pop();
+        assert_eq!(
+            before
+                .held_values(how)
+                .are_the_same(&after.held_values(how)),
+            is_same
+        );
+    }
+}
