@@ -19,11 +19,9 @@ def stemedb() -> str:
 
 @pytest.fixture
 def start_node(stemedb: str, tmp_path: Path) -> Iterator[Callable[..., OwnNode]]:
-    """Yield what starts a node for this test alone, from a program and with settings."""
+    """Yield what starts a node for this test alone, with settings."""
     with ExitStack() as nodes:
-        yield lambda program=stemedb, **settings: nodes.enter_context(
-            running(program, tmp_path, settings)
-        )
+        yield lambda **settings: nodes.enter_context(running(stemedb, tmp_path, settings))
 
 
 @pytest.fixture

@@ -1,4 +1,4 @@
-"""A node for one test, which needs a curator, other settings or another release."""
+"""A node for one test, which needs a curator or other settings."""
 
 import os
 import subprocess
@@ -11,9 +11,6 @@ from pathlib import Path
 import httpx
 from stemedb import AgentKey
 from stemedb.signing import now_ms, sign
-
-RELEASED = list(filter(None, os.environ.get("RELEASED", "").split(":")))
-"""The programs of earlier releases, where there are any."""
 
 
 @dataclass(frozen=True)
@@ -39,17 +36,12 @@ class OwnNode:
         self.curate(kind=kind, **{"from": name, "to": preferred})
 
 
-def wait_for_index(url: str = "", word: str = "") -> None:
-    """Wait until a node has indexed all: on a busy machine a search does not wait long enough.
-
-    A node of an earlier release does not tell that it is behind, so there a `word` must be found.
-    """
+def wait_for_index(url: str = "") -> None:
+    """Wait until a node has indexed all: on a busy machine a search does not wait long enough."""
     url, deadline = url or os.environ["STEMEDB_URL"], time.monotonic() + 300
     while time.monotonic() < deadline:
-        page = httpx.get(f"{url}/v1/search", params={"q": word or "any"}, timeout=30).json()
-        if "meta" in page and (
-            page["result"]["hits"] if word else "index_behind" not in page["meta"]
-        ):
+        page = httpx.get(f"{url}/v1/search", params={"q": "any"}, timeout=30).json()
+        if "meta" in page and "index_behind" not in page["meta"]:
             return
         time.sleep(0.1)
     raise TimeoutError("the index is still behind")

@@ -4,9 +4,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Any
 
-import httpx
-import pytest
-from own_node import RELEASED, OwnNode, wait_for_index
+from own_node import OwnNode, wait_for_index
 from stemedb import Memory
 from stemedb.langgraph import StemeStore
 from stemedb.openai_agents import StemeSession
@@ -70,23 +68,3 @@ def test_aliases_join_neither_items_nor_sessions(start_node: Start) -> None:
         assert asyncio.run(second.get_items()) == []
         asyncio.run(second.clear_session())
         assert asyncio.run(first.get_items()) == turn
-
-
-@pytest.mark.parametrize("program", RELEASED)
-def test_a_node_of_an_earlier_release_does_what_it_can(start_node: Start, program: str) -> None:
-    node = start_node(program)
-    with Memory("ann", url=node.url, embed=embed) as ann, Memory("bob", url=node.url) as bob:
-        ann.say("geo://KR", "capital", "Busan")
-        assert bob.say("geo://KR", "capital", "Seoul", confidence=0.9).holds
-        assert [one.value for one in ann.known("geo://")] == ["Seoul"]
-        # The first release has no lists, searches or verdicts, and takes no query in a body.
-        if httpx.post(f"{node.url}/v1/query").status_code != 405:
-            assert [one.predicate for one in ann.contested("geo://")] == ["capital"]
-            ann.say("geo://KR", "towns", ["Ulsan", "Daegu"])
-            ann.add("geo://KR", "towns", "Suwon")
-            assert ann.remove("geo://KR", "towns", "Daegu") == 1
-            assert ann.ask("geo://KR", "towns").values == ["Ulsan", "Suwon"]
-            wait_for_index(node.url, "Busan")
-            found = [*ann.similar("Busan"), *ann.search("Busan")]
-            assert [one.value for one in found] == ["Seoul", "Seoul"]
-        assert ann.forget("geo://KR", "capital") == 1

@@ -81,7 +81,7 @@ def test_those_who_agree_are_not_overruled(ann: Memory, bob: Memory, subject: st
     assert len(ann.ask(subject, "capital", compare="exact").overruled) == 1
 
 
-def test_equal_values_of_an_earlier_release_support_the_winner() -> None:
+def test_equal_values_under_lens_version_4_support_the_winner() -> None:
     winner, *others = (
         {"id": str(at), "object": to_object(value), "authors": [], "timestamp": 0, "confidence": 1}
         for at, value in enumerate([1, True, 1])

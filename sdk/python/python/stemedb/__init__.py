@@ -7,7 +7,17 @@ memory.say("project://apollo", "deadline", "2027-01-15")
 print(memory.ask("project://apollo", "deadline"))
 """
 
-from stemedb.answers import Answer, Answers, Claim, Conflict, Decision, Position, Receipt, Spread
+from stemedb.answers import (
+    Answer,
+    Answers,
+    Claim,
+    Conflict,
+    Decision,
+    Period,
+    Position,
+    Receipt,
+    Spread,
+)
 from stemedb.blocking import Memory
 from stemedb.errors import RefusedError, StemeError, UnavailableError
 from stemedb.keys import AgentKey
@@ -24,6 +34,7 @@ __all__ = [
     "Conflict",
     "Decision",
     "Memory",
+    "Period",
     "Position",
     "Receipt",
     "RefusedError",

@@ -7,9 +7,9 @@ import re
 from collections import defaultdict
 from dataclasses import asdict, dataclass, field, fields, replace
 from functools import cache
+from itertools import chain
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from stemedb.lists import ADDED, POSITION, in_list_order, meta_number
 from stemedb.values import Value, from_ms, from_object
 
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from stemedb.keys import LocalNames
 
 _SHORT_ID = 8
-_LAST_MS = 253_402_300_799_000
+_DATETIME_MS = range(-62_135_596_800_000, 253_402_300_800_000)
 _NOBODY = "There are no claims on that."
 _AGENT = re.compile(r"“[^”]*”|agent ([0-9a-f]{8})\b")
 _ACTING = re.compile(r"[\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]")
@@ -32,8 +32,24 @@ def _line(text: str) -> str:
     return _ACTING.sub(lambda found: ascii(found[0])[1:-1], text)
 
 
+def _question(asked: Answer | Conflict) -> str:
+    return f"{asked.subject} {asked.predicate}{f', {asked.period.label}' if asked.period else ''}"
+
+
 def _quantity(stated: Claim | Position) -> str:
     return f"{stated.value} {stated.unit}" if stated.unit else f"{stated.value}"
+
+
+@dataclass(frozen=True, slots=True)
+class Period:
+    """A period of validity. An act takes it as its `period`."""
+
+    label: str
+    start: datetime | None
+    end: datetime | None
+    """The first moment after it."""
+    valid_at: str
+    """A moment in it, as `ask` takes one."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +143,7 @@ class Answer:
     supporting: tuple[Claim, ...] = ()
     """The other claims of a value that holds, also in other spellings."""
     positions: tuple[Position, ...] = ()
-    """Each value with its claims, the best first. Empty from a node of an earlier release."""
+    """Each value with its claims, the best first."""
     confidence: float | None = None
     confidence_kind: str = ""
     """`share`, `stated`, `decided`, or `probability` where gold has calibrated it."""
@@ -142,8 +158,9 @@ class Answer:
     """Of a search, the claim that matched. It may be overruled."""
     guessed: bool = False
     """Of a search, whether the match rests on a prefix or a misspelling."""
-    _winner_place: int = field(default=0, repr=False)
-    """How many of `beside` come before the winner in a list."""
+    period: Period | None = None
+    """In a timeline or a search, when it holds; none for the answer of the undated claims."""
+    _listed: tuple[Claim, ...] = field(default=(), repr=False)
 
     @property
     def value(self) -> Value | None:
@@ -167,9 +184,7 @@ class Answer:
 
     @property
     def _held(self) -> tuple[Claim, ...]:
-        if not self.winner:
-            return self.beside
-        return (*self.beside[: self._winner_place], self.winner, *self.beside[self._winner_place :])
+        return self._listed or tuple(filter(None, (self.winner, *self.beside)))
 
     def __bool__(self) -> bool:
         """Whether anything holds."""
@@ -177,7 +192,7 @@ class Answer:
 
     def __str__(self) -> str:
         """Return the answer for people."""
-        lines = [f"{self.subject} {self.predicate}"]
+        lines = [_question(self)]
         lines += [f"  holds: {claim}" for claim in self._held]
         lines += [f"  supports: {claim}" for claim in self.supporting]
         lines += [f"  overruled: {claim}" for claim in self.overruled]
@@ -219,13 +234,15 @@ class Conflict:
     """From 0, all state the same, to 1."""
     positions: tuple[Position, ...]
     kind: str = ""
-    """`spelling`, `near_numbers` or `substance`. Empty from a node of an earlier release."""
+    """`spelling`, `near_numbers` or `substance`."""
     decision: Decision | None = None
+    period: Period | None = None
+    """That of the question's worst conflict."""
 
     def __str__(self) -> str:
         """Return the values with their shares."""
         values = ", ".join(f"{_quantity(one)} ({one.share:.0%})" for one in self.positions)
-        return _line(f"{self.subject} {self.predicate}: {values}")
+        return _line(f"{_question(self)}: {values}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -306,7 +323,6 @@ class Reader:
         self._known = cache(names.get)
         self._agents: Mapping[str, str] = (meta or {}).get("agents", {})
         self._sources: Mapping[str, Any] = (meta or {}).get("sources", {})
-        self.lens_version: int = (meta or {}).get("lens_version", 0)
 
     def claim(
         self,
@@ -335,10 +351,10 @@ class Reader:
             why_not=why_not["explanation"],
             record=(record["right"], record["of"]) if record else None,
             unit=claim.get("unit", ""),
-            position=meta_number(claim, POSITION),
-            added_at=_time(meta_number(claim, ADDED)),
-            valid_from=_time(claim.get("valid_from")),
-            valid_to=_time(claim.get("valid_to")),
+            position=_meta_number(claim, "position"),
+            added_at=_time(_meta_number(claim, "added")),
+            valid_from=_time(claim.get("period", claim).get("valid_from")),
+            valid_to=_time(claim.get("period", claim).get("valid_to")),
             stated_subject=claim.get("stated_subject", ""),
             stated_predicate=claim.get("stated_predicate", ""),
         )
@@ -349,13 +365,11 @@ class Reader:
             raise ValueError(
                 "this lens decides nothing: `history` and `contested` show what is said"
             )
-        winner, beside, others = answer["winner"], answer.get("beside", []), answer["runners_up"]
-        held = [winner, *beside] if winner else beside
-        listed = in_list_order(held, [claim for claim in others if _supports(claim, held)])
-        places = {claim["id"]: place for place, claim in enumerate(listed)}
-        others = [claim for claim in others if claim["id"] not in places]
-        beside = [claim for claim in listed if claim is not winner]
-        held = [winner, *beside] if winner else beside
+        winner = answer["winner"]
+        best = [winner, *answer.get("beside", ())] if winner else []
+        held = answer.get("held", best)
+        ids = {claim["id"] for claim in held}
+        others = [claim for claim in [*best, *answer["runners_up"]] if claim["id"] not in ids]
         read = {claim["id"]: self.claim(answer, claim) for claim in [*held, *others]}
         rows = defaultdict[int | None, list[Claim]](list)
         for claim in [*held, *others]:
@@ -366,9 +380,9 @@ class Reader:
             predicate=answer["predicate"],
             why=self._with_names(answer["explanation"], [*held, *others]),
             winner=read[winner["id"]] if winner else None,
-            beside=tuple(read[claim["id"]] for claim in beside),
-            overruled=tuple(read[claim["id"]] for claim in others if not _supports(claim, held)),
-            supporting=tuple(read[claim["id"]] for claim in others if _supports(claim, held)),
+            beside=tuple(read[claim["id"]] for claim in held if claim["id"] != winner["id"]),
+            overruled=tuple(read[claim["id"]] for claim in others if not _supports(claim, best)),
+            supporting=tuple(read[claim["id"]] for claim in others if _supports(claim, best)),
             positions=tuple(
                 _position(value, rows[row]) for row, value in enumerate(answer.get("values", ()))
             ),
@@ -378,20 +392,18 @@ class Reader:
             conflict_kind=answer.get("conflict_kind", ""),
             decision=self._decision(answer),
             spread=Spread(*(spread[one.name] for one in fields(Spread))) if spread else None,
-            _winner_place=places[winner["id"]] if winner else 0,
+            period=_period(answer),
+            _listed=tuple(read[claim["id"]] for claim in held),
         )
 
     def hit(self, hit: Mapping[str, Any]) -> Answer:
         """Read the answer of a search hit, with the claim that matched."""
         whole = hit["answer"]
-        if (similarity := hit.get("similarity")) is not None:
-            for claim in [
-                whole.get("winner"),
-                *whole.get("beside", ()),
-                *whole.get("runners_up", ()),
-            ]:
-                if claim and (claim["id"] == hit["claim"] or claim is whole["winner"]):
-                    claim["similarity"] = similarity
+        if "similarity" in hit and (winner := whole.get("winner")):
+            lists = (whole.get(name, ()) for name in ("beside", "held", "runners_up"))
+            for claim in chain([winner], *lists):
+                if claim["id"] in {hit["claim"], winner["id"]}:
+                    claim["similarity"] = hit["similarity"]
         answer = self.answer(whole)
         match = next((claim for claim in answer.claims if claim.id == hit["claim"]), None)
         return replace(answer, match=match, guessed=hit.get("guessed", False))
@@ -414,6 +426,7 @@ class Reader:
                 for one in conflict["values"]
             ),
             kind=conflict.get("kind", ""),
+            period=_period(answer),
             decision=self._decision(answer),
         )
 
@@ -444,13 +457,25 @@ class Reader:
         return f"{own} ({short})" if own else short
 
 
+def _period(answer: Mapping[str, Any]) -> Period | None:
+    if not (told := answer.get("period")):
+        return None
+    start, end = _time(told.get("valid_from")), _time(told.get("valid_to"))
+    return Period(told["label"], start, end, told["valid_at"])
+
+
 def _time(ms: int | None) -> datetime | None:
-    """Return an optional time. One beyond the year 9999 is as good as none."""
-    return None if ms is None or ms > _LAST_MS else from_ms(ms)
+    """Return an optional time. One that no `datetime` holds is as good as none."""
+    return from_ms(ms) if ms is not None and ms in _DATETIME_MS else None
+
+
+def _meta_number(claim: Mapping[str, Any], key: str) -> int | None:
+    text = claim.get("meta", {}).get(key, "")
+    return int(text) if text.isascii() and text.isdecimal() else None
 
 
 def _supports(claim: Mapping[str, Any], held: list[Any]) -> bool:
-    """Whether a claim agrees with one that holds. To a node that does not say, equal values do."""
+    """Whether a claim agrees with one that holds. Under lens version 4, equal values do."""
     if stance := claim.get("stance"):
         return bool(stance == "supporting")
     return any(one["object"] == claim["object"] for one in held)

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from stemedb.answers import Answer, Answers, Claim, Conflict, Receipt
     from stemedb.keys import AgentKey
-    from stemedb.values import Time, Value
+    from stemedb.values import Time, Values
 
 Item = TypeVar("Item")
 
@@ -62,9 +62,9 @@ class Memory:
         self,
         subject: str,
         predicate: str,
-        value: Value | Sequence[Value],
+        value: Values,
         *,
-        confidence: float = 0.5,
+        confidence: float | None = None,
         signed: bool = False,
         meaning: str | Sequence[str] | None = None,
         check: bool = True,
@@ -75,35 +75,34 @@ class Memory:
         With `signed` the nodes sign the receipt, which then proves that they have the claim.
         `meaning` is what `embed` makes a vector of, if that is not the claim itself; with an empty
         one there is none; a list has one for each value. With `check` the receipt says whether the
-        claim holds, which costs a read. `fields` are others of the claim, such as `valid_to`.
+        claim holds, which costs a read. `fields` are `period`, `unit`, and others of the claim.
         """
-        said = self.behind.say(
-            subject,
-            predicate,
-            value,
-            confidence=confidence,
-            signed=signed,
-            meaning=meaning,
-            check=check,
-            **fields,
-        )
-        return finish(said)
+        fields |= {"confidence": confidence, "signed": signed, "meaning": meaning, "check": check}
+        return finish(self.behind.say(subject, predicate, value, **fields))
 
-    def add(
-        self, subject: str, predicate: str, value: Value | Sequence[Value], **fields: Any
+    def correct(self, subject: str, predicate: str, value: Values, **fields: Any) -> Receipt:
+        """Like `say`, but it refuses to guess the `period`, and ends all of the earlier values."""
+        return finish(self.behind.correct(subject, predicate, value, **fields))
+
+    def decide(
+        self, subject: str, predicate: str, value: Values, *, reason: str, **fields: Any
     ) -> Receipt:
+        """Settle a question as a curator, for one `period` or for `"all"`."""
+        return finish(self.behind.decide(subject, predicate, value, reason=reason, **fields))
+
+    def add(self, subject: str, predicate: str, value: Values, **fields: Any) -> Receipt:
         """Append values to this agent's list, unless they are in it. `fields` are those of `say`.
 
         An agent without a list of its own starts from the values that hold, and states them too.
         """
         return finish(self.behind.add(subject, predicate, value, **fields))
 
-    def remove(self, subject: str, predicate: str, value: Value | Sequence[Value]) -> int:
+    def remove(self, subject: str, predicate: str, value: Values, **terms: Any) -> int:
         """Take values out of this agent's list. Return how many were in it."""
-        return finish(self.behind.remove(subject, predicate, value))
+        return finish(self.behind.remove(subject, predicate, value, **terms))
 
     def say_all(
-        self, claims: Iterable[tuple[str, str, Value | Sequence[Value]]], *, check: bool = False
+        self, claims: Iterable[tuple[str, str, Values]], *, check: bool = False
     ) -> list[Receipt]:
         """Say many things in few requests, each a subject, a predicate and a value.
 
@@ -126,6 +125,10 @@ class Memory:
         `compare="exact"` and `tolerance="0.5%"`.
         """
         return finish(self.behind.ask(subject, predicate, as_of=as_of, **terms))
+
+    def timeline(self, subject: str, predicate: str, **terms: Any) -> Answers[Answer]:
+        """Return the answer of each period in the order of time, after that of undated claims."""
+        return finish(self.behind.timeline(subject, predicate, **terms))
 
     def about(self, subject: str, *, as_of: Time | None = None, **terms: Any) -> Answers[Answer]:
         """Ask for all that is known of a subject."""
@@ -161,18 +164,19 @@ class Memory:
         self,
         subject: str,
         predicate: str | None = None,
-        value: Value | Sequence[Value] | None = None,
+        value: Values | None = None,
         *,
         reason: str = "",
         aliases: str = "follow",
+        **terms: Any,
     ) -> int:
         """Take back what this agent said of a subject, or of a property or value of it.
 
         The claims of others stay. With `aliases="ignore"`, so do those under other names.
-
-        Return how many claims were taken back.
+        `terms` are `period` and `unit`. Return how many claims were taken back.
         """
-        return finish(self.behind.forget(subject, predicate, value, reason=reason, aliases=aliases))
+        terms |= {"reason": reason, "aliases": aliases}
+        return finish(self.behind.forget(subject, predicate, value, **terms))
 
     def feed(
         self, prefix: str = "", *, start: Time = "now", follow: bool = True, **terms: Any

@@ -3,21 +3,21 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakKeyDictionary
 
+from stemedb.acts import Act, Actor
 from stemedb.answers import Answer, Answers, Claim, Conflict, Receipt
-from stemedb.errors import StemeError, UnavailableError
+from stemedb.errors import StemeError
 from stemedb.feed import cluster_time, follow_claims
 from stemedb.keys import AgentKey, LocalNames, find_key
-from stemedb.lists import ADDED, POSITION, list_order, missing, next_position
 from stemedb.nodes import Nodes, default_access_key, default_nodes, forget_closed
 from stemedb.reads import PAGE_MAX, Reads
 from stemedb.searches import find_by_meaning, find_by_words
-from stemedb.signing import ClaimClock, now_ms, sign, verify_receipt, verify_record
-from stemedb.values import Value, nfc, to_ms, to_object, to_time, to_values, to_vector
-from stemedb.writes import WriteQueue
+from stemedb.signing import ClaimClock, verify_receipt, verify_record
+from stemedb.values import Value, nfc, to_time, to_values, to_vector
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterable, Sequence
@@ -25,16 +25,12 @@ if TYPE_CHECKING:
 
     import httpx
 
-    from stemedb.values import Time
+    from stemedb.values import Time, Values
 
 __all__ = ["AsyncMemory", "verify_receipt", "verify_record"]
 
-_TAKEN_BACK = ("retracted", "quarantined")
-_KIND_RANKS = {"substance": 0, "near_numbers": 1, "spelling": 2}
-_TIME_FIELDS = ("timestamp", "valid_from", "valid_to")
 _CHECKED_CLAIMS = 20
 """The check of a write first reads this many claims besides its own, and not the whole history."""
-_LIST_LOCKS = 64
 
 
 class AsyncMemory:
@@ -69,7 +65,7 @@ class AsyncMemory:
         self._names = LocalNames(self.key)
         self._reads = Reads(self._nodes, self._names)
         self._clock = ClaimClock()
-        self._loops = WeakKeyDictionary[asyncio.AbstractEventLoop, _LoopState]()
+        self._actors = WeakKeyDictionary[asyncio.AbstractEventLoop, Actor]()
 
     @property
     def write_token(self) -> str:
@@ -84,9 +80,9 @@ class AsyncMemory:
         self,
         subject: str,
         predicate: str,
-        value: Value | Sequence[Value],
+        value: Values,
         *,
-        confidence: float = 0.5,
+        confidence: float | None = None,
         signed: bool = False,
         meaning: str | Sequence[str] | None = None,
         check: bool = True,
@@ -97,99 +93,35 @@ class AsyncMemory:
         With `signed` the nodes sign the receipt, which then proves that they have the claim.
         `meaning` is what `embed` makes a vector of, if that is not the claim itself; with an empty
         one there is none; a list has one for each value. With `check` the receipt says whether the
-        claim holds, which costs a read. `fields` are others of the claim, such as `valid_to`.
+        claim holds, which costs a read. `fields` are `period`, `unit`, and others of the claim.
         """
-        values = to_values(value)
-        meta = fields.pop("meta", None) or {}
-        first = fields.pop("_first_position", 0) if _is_list(value) else None
-        meanings = [meaning] * len(values) if isinstance(meaning, str | None) else meaning
-        times = {name: fields.pop(name, None) for name in _TIME_FIELDS}
-        fields |= {name: to_ms(name, one) for name, one in times.items() if one is not None}
-        if signed and len(values) > 1:
-            raise ValueError("a signed receipt is for one value")
-        body = {
-            "kind": "assertion",
-            "subject": nfc(subject),
-            "predicate": nfc(predicate),
-            "timestamp": self._clock.next_ms(subject, predicate),
-            "confidence": confidence,
-            "source_class": "community",
-            "lifecycle": "proposed",
-            **fields,
-        }
-        records = []
-        for place, (one, meant) in enumerate(zip(values, meanings, strict=True)):
-            stated = {**body, "object": to_object(one)}
-            if notes := meta if first is None else {POSITION: str(first + place), **meta}:
-                stated["meta"] = notes
-            text = f"{subject} {predicate} {one}" if meant is None else meant
-            if self.embed and text and "vector" not in fields:
-                stated["vector"] = await self._vector(text)
-            records.append(sign(stated, self.key))
-        if signed:
-            terms = self._nodes.write_terms
-            results = [await self._nodes.post("/v1/assert", records[0], signed="true", **terms)]
-            if not results[0].get("signed_by"):
-                raise UnavailableError(
-                    "the claim is stored, but no node signed for it: say it again"
-                )
-        else:
-            results = await asyncio.gather(*map(self._state().writes.write, records))
-        receipt = Receipt(
-            ids=tuple(result["id"] for result in results),
-            received_at=max((result["received_at"] for result in results), key=_stamp),
-            copies=min(result["copies"] for result in results),
-            signed_by=tuple(results[0].get("signed_by", ())),
-            # A list is in two zones only if each of its values is.
-            ack=min((result.get("ack") for result in results), key=lambda ack: ack == "zones"),
-        )
-        return await self._checked(receipt, subject, predicate) if check else receipt
+        if all(fields.get(name) is None for name in ("period", "valid_from", "valid_to")):
+            fields["period"] = "all"
+        fields |= {"confidence": confidence, "signed": signed, "meaning": meaning, "check": check}
+        return await self._state("say", subject, predicate, value, fields)
 
-    async def add(
-        self, subject: str, predicate: str, value: Value | Sequence[Value], **fields: Any
+    async def correct(self, subject: str, predicate: str, value: Values, **fields: Any) -> Receipt:
+        """Like `say`, but it refuses to guess the `period`, and ends all of the earlier values."""
+        return await self._state("correct", subject, predicate, value, fields)
+
+    async def decide(
+        self, subject: str, predicate: str, value: Values, *, reason: str, **fields: Any
     ) -> Receipt:
+        """Settle a question as a curator, for one `period` or for `"all"`."""
+        return await self._state("decide", subject, predicate, value, fields | {"reason": reason})
+
+    async def add(self, subject: str, predicate: str, value: Values, **fields: Any) -> Receipt:
         """Append values to this agent's list, unless they are in it. `fields` are those of `say`.
 
         An agent without a list of its own starts from the values that hold, and states them too.
         """
-        async with self._list_lock(subject, predicate):
-            own = await self._own_list(subject, predicate)
-            before = [one.value for one in own] or (await self.ask(subject, predicate)).values
-            new = missing(to_values(value), before)
-            if not own:
-                return await self.say(subject, predicate, [*before, *new], **fields)
-            if not new:
-                ids = tuple(claim.id for claim in own)
-                stored = Receipt(ids, max((one.received_at for one in own), key=_stamp), copies=1)
-                checks = fields.get("check", True)
-                return await self._checked(stored, subject, predicate) if checks else stored
-            last = own[-1]
-            joining: dict[str, Any] = {
-                "timestamp": last.said_at,
-                "confidence": last.confidence,
-                "valid_from": last.valid_from,
-                "valid_to": last.valid_to,
-                **fields,
-                "meta": {ADDED: str(now_ms()), **(fields.get("meta") or {})},
-                "_first_position": next_position(own),
-            }
-            return await self.say(subject, predicate, new, **joining)
+        return await self._state("add", subject, predicate, value, fields)
 
-    async def remove(self, subject: str, predicate: str, value: Value | Sequence[Value]) -> int:
+    async def remove(self, subject: str, predicate: str, value: Values, **terms: Any) -> int:
         """Take values out of this agent's list. Return how many were in it."""
-        unwanted = [to_object(one) for one in to_values(value)]
-        async with self._list_lock(subject, predicate):
-            own = await self._own_list(subject, predicate)
-            count = sum(to_object(claim.value) in unwanted for claim in own)
-
-            def is_meant(claim: Claim) -> bool:
-                # Without the last value, the list before this one would count again.
-                goes = count == len(own) or to_object(claim.value) in unwanted
-                return goes and claim.state in {"counts", "outdated"}
-
-            if count:
-                await self._retract(subject, is_meant, "", predicate=predicate)
-            return count
+        async with self._actor().turn(subject, predicate):
+            act = self._act("remove", subject, predicate, value=value, **terms)
+            return (await self._actor().perform(act)).ended
 
     async def ask(
         self,
@@ -206,6 +138,10 @@ class AsyncMemory:
         """
         found = await self.about(subject, predicate=predicate, as_of=as_of, **terms)
         return found[0] if found else Answer(subject, predicate)
+
+    async def timeline(self, subject: str, predicate: str, **terms: Any) -> Answers[Answer]:
+        """Return the answer of each period in the order of time, after that of undated claims."""
+        return await self.about(subject, predicate=predicate, valid_at="each", **terms)
 
     async def about(
         self, subject: str, *, as_of: Time | None = None, **terms: Any
@@ -252,41 +188,38 @@ class AsyncMemory:
 
         `terms` are others of `GET /v1/skeptic`, such as `kind="spelling"` and `tolerance`.
         """
-        terms |= {"prefix": prefix} if prefix else {}
+        terms = {"prefix": prefix or None, "valid_at": "each"} | terms
         # Values that differ in less than substance may count as one, and are not contested.
         if terms.get("kind", "substance") == "substance":
             terms["verdict"] = "contested"
-        conflicts: list[Conflict] = []
+        worst: list[tuple[float, Conflict]] = []
         async for reader, answer in self._reads.pages("/v1/skeptic", **terms):
             conflict = reader.conflict(answer)
             if not conflict.decision or conflict.decision.challenged:
-                conflicts.append(conflict)
-            if len(conflicts) >= PAGE_MAX + limit:
-                conflicts = _hottest(conflicts, limit)
-        return Answers(_hottest(conflicts, limit))
+                worst.append((answer["conflict"]["severity"], conflict))
+            if len(worst) >= PAGE_MAX + limit:
+                worst = _worst(worst, limit)
+        return Answers(conflict for _, conflict in _worst(worst, limit))
 
     async def forget(
         self,
         subject: str,
         predicate: str | None = None,
-        value: Value | Sequence[Value] | None = None,
+        value: Values | None = None,
         *,
         reason: str = "",
         aliases: str = "follow",
+        **terms: Any,
     ) -> int:
         """Take back what this agent said of a subject, or of a property or value of it.
 
         The claims of others stay. With `aliases="ignore"`, so do those under other names.
-
-        Return how many claims were taken back.
+        `terms` are `period` and `unit`. Return how many claims were taken back.
         """
-        wanted = None if value is None else [to_object(one) for one in to_values(value)]
-
-        def is_meant(claim: Claim) -> bool:
-            return wanted is None or to_object(claim.value) in wanted
-
-        terms = {"predicate": predicate or None, "valid_at": "any", "aliases": aliases}
-        return await self._retract(subject, is_meant, reason, **terms)
+        terms |= {} if value is None else {"value": value}
+        async with self._actor().turn(subject, predicate):
+            act = self._act("forget", subject, predicate, reason=reason, aliases=aliases, **terms)
+            return (await self._actor().perform(act)).retracted
 
     def feed(
         self, prefix: str = "", *, start: Time = "now", follow: bool = True, **terms: Any
@@ -305,7 +238,7 @@ class AsyncMemory:
 
     async def close(self) -> None:
         """Send what waits, and close all connections."""
-        await self._state().writes.flush()
+        await self._actor().writes.flush()
         await self._nodes.close()
 
     async def __aenter__(self) -> Self:
@@ -321,85 +254,80 @@ class AsyncMemory:
         """Close it."""
         await self.close()
 
-    async def _checked(self, receipt: Receipt, subject: str, predicate: str) -> Receipt:
+    def _act(self, kind: str, subject: str, predicate: str | None, **fields: Any) -> Act:
+        act = Act(kind, subject, predicate, **fields)
+        act.request |= {"agent": self.key.id, "now": self._clock.next_ms(subject, predicate or "")}
+        return act
+
+    async def _state(
+        self, kind: str, subject: str, predicate: str, value: Values, fields: dict[str, Any]
+    ) -> Receipt:
+        """Carry out an act that states values."""
+        values, meaning = to_values(value), fields.pop("meaning", None)
+        signed, check = fields.pop("signed", False), fields.pop("check", True)
+        if signed and len(values) > 1:
+            raise ValueError("a signed receipt is for one value")
+        actor = self._actor()
+        is_unread = kind == "say" and not check and fields.get("period") == "all"
+        async with nullcontext() if is_unread else actor.turn(subject, predicate):
+            act = self._act(kind, subject, predicate, value=values, **fields)
+            if kind == "add" and (held := await self._starting_values(act)):
+                values = [*held, *values]
+                act = self._act(kind, subject, predicate, value=values, **fields)
+            act.request |= {"list": True} if _is_list(value) else {}
+            meanings = [meaning] * len(values) if isinstance(meaning, str | None) else meaning
+            for one, meant, extras in zip(values, meanings, act.extras, strict=True):
+                text = f"{subject} {predicate} {one}" if meant is None else meant
+                if self.embed and text and "vector" not in extras:
+                    extras["vector"] = await self._vector(text)
+            done = await (actor.say_unread if is_unread else actor.perform)(act, signed=signed)
+        period = done.drafts.get("period", {}) if fields.get("period") else {}
+        question = {"subject": subject, "predicate": predicate, "valid_at": period.get("valid_at")}
+        return await self._checked(done.receipt(), question) if check else done.receipt()
+
+    async def _starting_values(self, add: Act) -> list[Value]:
+        """Return the values that hold, if this agent has no list to add to."""
+        drafts = await self._nodes.post("/v1/acts", add.request)
+        if drafts["effect"]["kept"]["count"]:
+            return []
+        question = add.request["subject"], add.request["predicate"]
+        return (await self.ask(*question, valid_at=drafts.get("period", {}).get("valid_at"))).values
+
+    async def _checked(self, receipt: Receipt, question: dict[str, Any]) -> Receipt:
         """Add whether the claims hold. The write stands even if they cannot be read."""
         ids = set(receipt.ids)
-        for terms in ({"claims": len(ids) + _CHECKED_CLAIMS}, {"consistency": "all"}):
-            try:
-                question = {"subject": subject, "predicate": predicate}
-                reply = await self._reads.page("/v1/query", question | terms)
+        with suppress(ValueError, StemeError):
+            for claims in (len(ids) + _CHECKED_CLAIMS, None):
+                reply = await self._reads.page("/v1/query", question | {"claims": claims})
                 for told in reply["result"]["answers"]:
                     answer = self._reads.reader(reply).answer(told)
                     counted = {claim.id for claim in answer.claims}
                     if ids <= counted | {one["claim"]["id"] for one in told["excluded"]}:
                         held = counted - {claim.id for claim in answer.overruled}
                         return replace(receipt, holds=ids <= held, answer=answer)
-            except ValueError:
-                break
-            except StemeError as error:
-                if error.problem.get("field") != "claims":  # which the first release lacks
-                    break
         return receipt
 
-    async def _retract(
-        self, subject: str, is_meant: Callable[[Claim], bool], reason: str, **terms: Any
-    ) -> int:
-        """Retract those of this agent's claims that are meant. Return how many."""
-        taken = set[str]()
-        # A large question lists its further claims only once the first are retracted.
-        while claims := [
-            claim
-            for claim in await self._reads.claims_of(self.key.id, subject=subject, **terms)
-            if claim.id not in taken and claim.state not in _TAKEN_BACK and is_meant(claim)
-        ]:
-            body = {"kind": "retraction", "timestamp": now_ms(), "reason": nfc(reason)}
-            targets = [
-                {"target": claim.id, "subject": claim.stated_subject or claim.subject}
-                for claim in claims
-            ]
-            signed = [sign(body | target, self.key) for target in targets]
-            await asyncio.gather(*map(self._state().writes.write, signed))
-            taken |= {claim.id for claim in claims}
-        return len(taken)
-
-    async def _own_list(self, subject: str, predicate: str) -> list[Claim]:
-        said = await self._reads.claims_of(self.key.id, subject=subject, predicate=predicate)
-        return sorted((claim for claim in said if claim.state == "counts"), key=list_order)
-
-    def _list_lock(self, subject: str, predicate: str) -> asyncio.Lock:
-        return self._state().lists[hash((nfc(subject), nfc(predicate))) % _LIST_LOCKS]
-
-    def _state(self) -> _LoopState:
+    def _actor(self) -> Actor:
         loop = asyncio.get_running_loop()
-        if loop not in self._loops:
-            forget_closed(self._loops)
-            self._loops[loop] = _LoopState(self._nodes)
-        return self._loops[loop]
+        if loop not in self._actors:
+            forget_closed(self._actors)
+            self._actors[loop] = Actor(self._nodes, self.key)
+        return self._actors[loop]
 
     async def _vector(self, text: str) -> list[float]:
         """Have the model look at a text, one after the other, while everything else goes on."""
         assert self.embed
-        async with self._state().model:
+        async with self._actor().embedding:
             return to_vector(await asyncio.to_thread(self.embed, text))
-
-
-class _LoopState:
-    """What belongs to one event loop."""
-
-    def __init__(self, nodes: Nodes) -> None:
-        self.writes = WriteQueue(nodes)
-        self.model = asyncio.Lock()
-        self.lists = [asyncio.Lock() for _ in range(_LIST_LOCKS)]
 
 
 def _is_list(value: object) -> bool:
     return not isinstance(value, Value) and getattr(value, "ndim", 1) > 0
 
 
-def _hottest(conflicts: list[Conflict], limit: int) -> list[Conflict]:
-    return sorted(conflicts, key=lambda one: (_KIND_RANKS.get(one.kind, 0), -one.score))[:limit]
-
-
-def _stamp(received_at: str) -> tuple[int, ...]:
-    """Return a stamp `<ms>.<counter>` as numbers, which are in the order of time."""
-    return tuple(map(int, received_at.split(".")))
+def _worst(conflicts: list[tuple[float, Conflict]], limit: int) -> list[tuple[float, Conflict]]:
+    """Return the most severe conflicts, one for each question: of equal periods the latest."""
+    ascending = sorted(conflicts, key=lambda one: one[0])
+    by_question = {(one[1].subject, one[1].predicate): one for one in ascending}
+    ranked = sorted(by_question, key=lambda question: (-by_question[question][0], question))
+    return [by_question[question] for question in ranked[:limit]]

@@ -217,5 +217,8 @@ def _refusal(response: httpx.Response) -> StemeError:
         problem = response.json()
     except ValueError:
         problem = {"title": f"{response.url.host} answered with the status {response.status_code}"}
+    lacks_acts = response.url.path.endswith("/v1/acts") and response.status_code in {404, 405}
+    if lacks_acts or problem.get("field") == "statements":
+        return RefusedError(f"this client needs a newer node: upgrade {response.url.host}", problem)
     passes = response.status_code >= _SERVER_ERROR or response.status_code == _TOO_MANY_REQUESTS
     return (UnavailableError if passes else RefusedError)(told(problem), problem)

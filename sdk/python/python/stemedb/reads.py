@@ -1,4 +1,4 @@
-"""Queries over all their pages, with aliases followed, from nodes of any release."""
+"""Queries over all their pages, with aliases followed."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import warnings
 from datetime import date
 from typing import TYPE_CHECKING, Any
 
-from stemedb.answers import Claim, Reader
-from stemedb.errors import RefusedError, UnavailableError
+from stemedb.answers import Reader
+from stemedb.errors import UnavailableError
 from stemedb.nodes import INCOMPLETE
 from stemedb.values import nfc, to_time
 
@@ -19,8 +19,6 @@ if TYPE_CHECKING:
 
 PAGE_MAX = 1000
 """The most answers of one request."""
-_STATED_NAMES_SINCE = 5
-"""Before this version of the lenses, nodes do not tell under which name a claim was made."""
 
 
 class Reads:
@@ -35,27 +33,12 @@ class Reads:
         return Reader(self._names, reply["meta"])
 
     async def page(self, path: str, terms: dict[str, Any]) -> Any:
-        """Return one page. What the node does not know is turned off in `terms`, for later pages.
-
-        Unless `terms` say otherwise, aliases are followed and agents are named.
-        """
-        while True:
-            wanted = {"aliases": "follow", "names": True} | terms
-            # That is the default of nodes, and earlier releases may not know the parameter.
-            if wanted["aliases"] == "ignore":
-                del wanted["aliases"]
-            asked = {name: _term(term) for name, term in wanted.items() if term is not None}
-            # A vector is too long for an address.
-            send = self._nodes.post if "vector" in asked else self._nodes.get
-            try:
-                return await send(path, asked)
-            except RefusedError as refusal:
-                unknown = _unknown_default(refusal)
-                if refusal.problem.get("field") == "valid_at" and asked.get("valid_at") == "any":
-                    unknown = "valid_at"  # such a node lists other periods as excluded
-                elif unknown is None or unknown in terms:
-                    raise
-                terms[unknown] = None
+        """Return one page. By default aliases are followed, and agents are named."""
+        wanted = {"aliases": "follow", "names": True, "statements": True} | terms
+        asked = {name: _term(term) for name, term in wanted.items() if term is not None}
+        # A vector is too long for an address.
+        send = self._nodes.post if "vector" in asked else self._nodes.get
+        return await send(path, asked)
 
     async def pages(self, path: str, **terms: Any) -> AsyncIterator[tuple[Reader, dict[str, Any]]]:
         """Yield all answers, each with what reads it. Fail at the end if some are missing."""
@@ -76,18 +59,6 @@ class Reads:
             question = f"{damaged[0]['subject']} {damaged[0]['predicate']}"
             raise UnavailableError(f"a claim on {question} is damaged on the disk of a node")
 
-    async def claims_of(self, agent: str, *, aliases: str = "follow", **terms: Any) -> list[Claim]:
-        """Return the claims that an agent signed alone, with the names that a retraction needs."""
-        claims = list[Claim]()
-        chosen = {} if aliases == "follow" else {"aliases": aliases}
-        async for reader, answer in self.pages(
-            "/v1/query", lens="none", agent=agent, **chosen, **terms
-        ):
-            if not chosen and reader.lens_version < _STATED_NAMES_SINCE:
-                return await self.claims_of(agent, aliases="ignore", **terms)
-            claims += reader.history(answer)
-        return [claim for claim in claims if claim.agents == (agent,)]
-
 
 def warn_of_parts(reply: dict[str, Any]) -> None:
     """Warn of each answer that does not count, or does not list, all claims."""
@@ -105,15 +76,6 @@ def warn_of_parts(reply: dict[str, Any]) -> None:
     for one in [*reply["meta"].get("more_claims", ()), *cut]:
         question = f"{one['subject']} {one['predicate']}"
         warnings.warn(f"only the strongest claims on {question} are listed", stacklevel=3)
-
-
-def _unknown_default(refusal: RefusedError) -> str | None:
-    """Return the default parameter that a node of an earlier release refused, if it did."""
-    field = refusal.problem.get("field")
-    # Such a node follows the aliases only of a single subject.
-    if field == "subject" and refusal.problem.get("code") == "missing_field":
-        return "aliases"
-    return field if field in {"aliases", "names"} else None
 
 
 def _term(term: Any) -> Any:

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import warnings
-from http import HTTPStatus
+from dataclasses import replace
 from typing import Any
 
 from stemedb.answers import Answer, Answers
-from stemedb.errors import RefusedError, StemeError, UnavailableError
+from stemedb.errors import StemeError, UnavailableError
 from stemedb.reads import PAGE_MAX, Reads, warn_of_parts
 from stemedb.values import nfc
 
@@ -16,6 +16,7 @@ _HITS_MAX = 100
 _WORDS_BYTES_MAX = 1024
 _SIMILARITY = "0.3"
 """The least cosine of a claim without the words. With that of nodes, 0, nearly all claims match."""
+_ALL_PERIODS: dict[str, Any] = {"valid_at": "each"}
 _ANSWER_TERMS = ("lens", "as_of", "valid_at", "half_life", "compare", "tolerance", "aliases")
 """The terms that say how a question is resolved. The others select the claims that match."""
 
@@ -25,7 +26,8 @@ async def find_by_words(
 ) -> Answers[Answer]:
     """Search by words, and also by their vector if there is one and the node can."""
     # Only the first words count, and nodes refuse a long text.
-    terms = terms | {"q": nfc(words).encode()[:_WORDS_BYTES_MAX].decode(errors="ignore")}
+    first = nfc(words).encode()[:_WORDS_BYTES_MAX].decode(errors="ignore")
+    terms = _ALL_PERIODS | terms | {"q": first}
     if any(vector):
         try:
             return await _hits(reads, limit, {"vector": vector, "similarity": _SIMILARITY} | terms)
@@ -33,9 +35,6 @@ async def find_by_words(
             if not error.problem:
                 raise  # no node answers
             warnings.warn(f"the search goes by words alone: {error}", stacklevel=2)
-        except RefusedError as refusal:
-            if refusal.problem.get("status") != HTTPStatus.METHOD_NOT_ALLOWED:
-                raise
     if "vector" not in terms:
         terms.pop("similarity", None)
     return await _hits(reads, limit, terms)
@@ -45,16 +44,16 @@ async def find_by_meaning(
     reads: Reads, vector: list[float], limit: int, terms: dict[str, Any]
 ) -> Answers[Answer]:
     """Search by a vector alone, the nearest first."""
+    terms = _ALL_PERIODS | terms | {"vector": vector}
     try:
-        found = await _hits(reads, limit, terms | {"vector": vector})
+        found = await _hits(reads, limit, dict(terms))
         if not found.index_behind:
             return found
     except StemeError as error:
-        if not error.problem:
-            raise  # no node answers
-    # A query takes a request for each hit. But it sees the claims that the index lacks, has more
-    # filters, and takes vectors in earlier releases too.
-    return await _nearest(reads, limit, terms | {"vector": vector})
+        if not error.problem or error.problem.get("field") == "vector":
+            raise
+    # A query takes a request for each hit, but sees what the index lacks, and has more filters.
+    return await _nearest(reads, limit, terms)
 
 
 async def _hits(reads: Reads, limit: int, terms: dict[str, Any]) -> Answers[Answer]:
@@ -96,9 +95,11 @@ async def _whole(reads: Reads, near: Answer, terms: dict[str, Any]) -> list[Answ
     """Return the answer among all claims on a question, if anything holds."""
     match = max(near.claims, key=lambda claim: claim.similarity or 0)
     question = {"subject": near.subject, "predicate": near.predicate}
+    if terms["valid_at"] == "each":
+        question["valid_at"] = near.period.valid_at if near.period else "latest"
     reply = await reads.page("/v1/query", terms | question)
     hits = (
         {"answer": answer, "claim": match.id, "similarity": match.similarity}
         for answer in reply["result"]["answers"]
     )
-    return list(filter(None, map(reads.reader(reply).hit, hits)))
+    return [replace(one, period=near.period) for one in map(reads.reader(reply).hit, hits) if one]

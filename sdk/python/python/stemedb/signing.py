@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import json
 import time
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from stemedb import _model
 from stemedb.errors import RefusedError
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
 
     from stemedb.answers import Receipt
     from stemedb.keys import AgentKey
@@ -43,19 +44,14 @@ def now_ms() -> int:
 def sign(body: Mapping[str, Any], key: AgentKey) -> str:
     """Return the signed record as JSON, or refuse it as a node would."""
     unsigned = {"agent_id": key.id, "signature": "0" * 128}
-    try:
-        _, envelope = _model.sign(json.dumps({**body, "signatures": [unsigned]}), [key.seed])
-    except ValueError as error:
-        raise _refused(body, error) from None
-    return envelope
+    with refusing(body):
+        return _model.sign(json.dumps({**body, "signatures": [unsigned]}), [key.seed])[1]
 
 
 def verify_record(record: Mapping[str, Any]) -> str:
     """Check a signed record, as `GET /v1/records/{id}` gives it, like a node. Return its id."""
-    try:
+    with refusing(record):
         return _model.accept(json.dumps(record))
-    except ValueError as error:
-        raise _refused(record, error) from None
 
 
 def verify_receipt(receipt: Receipt) -> list[str]:
@@ -73,9 +69,13 @@ def verify_receipt(receipt: Receipt) -> list[str]:
     return list(dict.fromkeys(signed["node"] for signed in receipt.signed_by))
 
 
-def _refused(record: Mapping[str, Any], error: ValueError) -> RefusedError:
-    """Return what the acceptance rule says of a record."""
-    code, field, expected = error.args
-    problem = {"code": code, "field": field, "expected": expected}
-    about = " ".join(record[name] for name in ("subject", "predicate") if record.get(name))
-    return RefusedError(f"{about}: {field}: expected {expected}", problem)
+@contextmanager
+def refusing(record: Mapping[str, Any]) -> Iterator[None]:
+    """Raise a refusal by the code of the nodes like one by a node."""
+    try:
+        yield
+    except ValueError as error:
+        code, field, expected = error.args
+        problem = {"code": code, "field": field, "expected": expected}
+        about = " ".join(record[name] for name in ("subject", "predicate") if record.get(name))
+        raise RefusedError(f"{about}: {field}: expected {expected}", problem) from None

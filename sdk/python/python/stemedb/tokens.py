@@ -19,7 +19,7 @@ class JoinedTokens:
         self._lock = threading.Lock()
 
     def add(self, token: str | None) -> None:
-        """Add the writes of a token. Nodes of earlier releases send none."""
+        """Add the writes of a token."""
         if not token:
             return
         if not all(_PART.fullmatch(part.strip()) for part in token.split(",")):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import struct
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from math import isfinite
@@ -22,6 +22,8 @@ class Subject(str):
 
 Value: TypeAlias = str | bool | int | float | Decimal | date
 """What a claim can say. A `datetime` is a `date`, and a `Subject` is a `str`."""
+
+Values: TypeAlias = Value | Sequence[Value]
 
 Time: TypeAlias = date | str
 """A moment, or a day in UTC. A `datetime` without a zone is local time."""
@@ -111,7 +113,7 @@ def to_ms(field: str, time: Time | int) -> int:
 
 def from_ms(ms: int) -> datetime:
     """Return the moment that is so many milliseconds after the Unix epoch."""
-    return datetime.fromtimestamp(ms / 1000, tz=UTC)
+    return datetime(1970, 1, 1, tzinfo=UTC) + timedelta(milliseconds=ms)
 
 
 def to_vector(numbers: Iterable[float]) -> list[float]:

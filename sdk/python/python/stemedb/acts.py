@@ -1,0 +1,126 @@
+"""Acts: a node drafts their records, which are checked, signed and sent from here."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from stemedb import _model
+from stemedb.answers import Period, Receipt
+from stemedb.errors import StemeError, UnavailableError
+from stemedb.signing import refusing, sign
+from stemedb.values import nfc, to_ms, to_object, to_values
+from stemedb.writes import WriteQueue
+
+if TYPE_CHECKING:
+    from stemedb.keys import AgentKey
+    from stemedb.nodes import Nodes
+
+_TIMES = ("timestamp", "valid_from", "valid_to")
+_TERMS = ("period", "reason", "confidence", "source_class", "lifecycle", "aliases", *_TIMES)
+_TURNS = 64
+
+
+class Act:
+    """What a caller asks for: the `request` to a node, and the `extras` of each value's claim."""
+
+    def __init__(self, kind: str, subject: str, predicate: str | None, **fields: Any) -> None:
+        """Sort out `fields`: the `value`, the terms of the act, and further fields of claims."""
+        values = to_values(fields.pop("value")) if "value" in fields else []
+        if isinstance(period := fields.get("period"), Period):
+            fields.update(period=period.label, valid_from=period.start, valid_to=period.end)
+        fields = {name: one for name, one in fields.items() if one is not None}
+        fields |= {name: to_ms(name, fields[name]) for name in _TIMES if name in fields}
+        unit = fields.pop("unit", fields.get("meta", {}).get("unit"))
+        terms = {name: fields.pop(name) for name in _TERMS if name in fields}
+        terms |= {"act": kind, "subject": subject} | ({"predicate": predicate} if predicate else {})
+        self.request = {name: nfc(it) if isinstance(it, str) else it for name, it in terms.items()}
+        if values:
+            measure = {"unit": nfc(unit)} if unit else {}
+            self.request["values"] = [{"object": to_object(one), **measure} for one in values]
+        self.extras = [dict(fields) for _ in values]
+
+
+@dataclass
+class Outcome:
+    """What came of an act."""
+
+    drafts: dict[str, Any] = field(default_factory=dict)
+    """The node's first reply."""
+    receipts: list[dict[str, Any]] = field(default_factory=list)
+    retracted: int = 0
+    ended: int = 0
+    """How many of the agent's claims counted before, and do no more."""
+
+    def receipt(self) -> Receipt:
+        """Return that of the new claims or, if none was needed, of those that were there."""
+        results = self.receipts or self.drafts["effect"]["kept"]["claims"]
+        stamps = (result["received_at"] for result in results)
+        return Receipt(
+            ids=tuple(result["id"] for result in results),
+            received_at=max(stamps, key=lambda stamp: tuple(map(int, stamp.split(".")))),
+            copies=min(result.get("copies", 1) for result in results),
+            signed_by=tuple(results[0].get("signed_by", ())),
+            # A list is in two zones only if each of its values is.
+            ack=min((result.get("ack") for result in results), key=lambda ack: ack == "zones"),
+        )
+
+
+class Actor:
+    """Carries out the acts of one agent in one event loop."""
+
+    def __init__(self, nodes: Nodes, key: AgentKey) -> None:
+        """Begin without acts."""
+        self._nodes, self._key = nodes, key
+        self._turns = [asyncio.Lock() for _ in range(_TURNS)]
+        self.writes = WriteQueue(nodes)
+        self.embedding = asyncio.Lock()
+
+    def turn(self, subject: str, predicate: str | None) -> asyncio.Lock:
+        """Acts read before they write, so those on one question take turns."""
+        return self._turns[hash((nfc(subject), nfc(predicate or ""))) % _TURNS]
+
+    async def perform(self, act: Act, *, signed: bool = False) -> Outcome:
+        """Carry out an act. A large one takes several rounds."""
+        request, done, before = act.request, Outcome(), None
+        while True:
+            drafts = await self._nodes.post("/v1/acts", request)
+            with refusing(request):
+                _model.check_act(json.dumps(request), json.dumps(drafts))
+            if (progress := (drafts.get("cursor"), drafts["retractions"][:1])) == before:
+                raise StemeError("the node drafts the same retractions again")
+            await self._send(act, drafts, done, signed=signed)
+            if "cursor" not in drafts:
+                return done
+            request, before = request | {"cursor": drafts["cursor"]}, progress
+
+    async def say_unread(self, act: Act, *, signed: bool) -> Outcome:
+        """Draft with the code of the nodes, which saves a request but sees no earlier claim."""
+        with refusing(act.request):
+            drafts = json.loads(_model.draft_unread(json.dumps(act.request)))
+        return await self._send(act, drafts, Outcome(), signed=signed)
+
+    async def _send(self, act: Act, drafts: Any, done: Outcome, *, signed: bool) -> Outcome:
+        claims = [self._sign(one["record"], act.extras[one["value"]]) for one in drafts["claims"]]
+        retractions = [sign(one["record"], self._key) for one in drafts["retractions"]]
+        write = self._write_signed if signed else self.writes.write
+        done.receipts += await asyncio.gather(*map(write, claims))
+        done.retracted += len(await asyncio.gather(*map(self.writes.write, retractions)))
+        done.ended += drafts["effect"]["ended"]["count"]
+        done.drafts = done.drafts or drafts
+        return done
+
+    def _sign(self, draft: dict[str, Any], extras: dict[str, Any]) -> str:
+        body = draft | extras
+        meta = draft.get("meta", {}) | body.pop("meta", {})
+        return sign(body | {"meta": meta} if meta else body, self._key)
+
+    async def _write_signed(self, claim: str) -> Any:
+        stored = await self._nodes.post(
+            "/v1/assert", claim, signed="true", **self._nodes.write_terms
+        )
+        if not stored.get("signed_by"):
+            raise UnavailableError("the claim is stored, but no node signed for it: say it again")
+        return stored
