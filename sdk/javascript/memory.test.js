@@ -1,11 +1,10 @@
-// The memory on nodes that these tests start. STEMEDB names the program, and RELEASED those of
-// earlier releases.
+// The memory on nodes that these tests start. STEMEDB names the program.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
+import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import process from "node:process";
 import { createInterface } from "node:readline";
@@ -13,7 +12,7 @@ import nodeTest from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { AgentKey, Memory, sign } from "./stemedb.js";
 
-const { STEMEDB, RELEASED = "" } = process.env;
+const { STEMEDB } = process.env;
 const test = (name, body) => nodeTest(name, { skip: !STEMEDB, timeout: 300_000 }, body);
 
 /** Its vectors are too long for an address. */
@@ -34,11 +33,11 @@ function start(context, program, words, settings) {
 }
 
 /** A new node with two agents: `ann` has `embed`. */
-async function startNode(context, { program = STEMEDB, ...settings } = {}) {
+async function startNode(context, settings = {}) {
   const folder = mkdtempSync(`${tmpdir()}/stemedb-javascript-`);
   const addresses = ["--bind-addr", "127.0.0.1:0", "--admin-addr", "127.0.0.1:0"];
   const words = ["serve", "--data-dir", `${folder}/data`, ...addresses];
-  const { nextLine, stop } = start(context, program, words, settings);
+  const { nextLine, stop } = start(context, STEMEDB, words, settings);
   context.after(() => stop().then(() => rmSync(folder, { recursive: true })));
   const urls = {};
   while (!urls.admin) {
@@ -48,22 +47,20 @@ async function startNode(context, { program = STEMEDB, ...settings } = {}) {
   const [seed, warnings] = [AgentKey.newSeed(), []];
   const onWarning = (text) => warnings.push(text);
   const ann = new Memory(urls.clients, await AgentKey.create(seed), { embed, onWarning });
-  const bob = new Memory(urls.clients, await AgentKey.create(), { onWarning });
+  const bob = new Memory(urls.clients, await AgentKey.create(), { ack: "all", onWarning });
   async function alias(from, to, kind = "alias") {
     const key = await AgentKey.create();
-    execFileSync(program, ["--admin-url", urls.admin, "curator", "add", key.id]);
+    execFileSync(STEMEDB, ["--admin-url", urls.admin, "curator", "add", key.id]);
     const body = JSON.stringify(await sign({ kind, from, to, timestamp: Date.now() }, key));
     const headers = { "content-type": "application/x-ndjson" };
     const sent = await fetch(`${urls.clients}/v1/records`, { method: "POST", headers, body });
     assert.equal((await sent.json()).status, "created");
   }
-  // On a busy machine the index may need longer than a search waits. A node of an earlier release
-  // does not tell that it is behind, so there a word must be found.
-  async function indexed(word) {
+  // On a busy machine the index may need longer than a search waits.
+  async function indexed() {
     for (;; await setTimeout(100, undefined, { signal: context.signal })) {
-      const { result, meta } = await (await fetch(`${urls.clients}/v1/search?q=${word ?? "any"}`))
-        .json();
-      if (word ? result?.hits.length : meta && !meta.index_behind) return;
+      const { meta } = await (await fetch(`${urls.clients}/v1/search?q=any`)).json();
+      if (meta && !meta.index_behind) return;
     }
   }
   return { url: urls.clients, folder, seed, ann, bob, alias, indexed, warnings };
@@ -192,18 +189,15 @@ test("a search goes on after short pages, and tells of a late index", async (con
   assert.match(warnings[0], /an index is behind/);
 });
 
-test("similar answers the whole question, on any node", async (context) => {
-  const released = RELEASED.split(":").filter(Boolean).map((program) => ({ program }));
-  for (const settings of [{}, { STEMEDB_SEARCH_ENABLED: "false" }, ...released]) {
-    const { url, ann, bob, indexed } = await startNode(context, settings);
+test("similar answers the whole question, also without an index", async (context) => {
+  for (const settings of [{}, { STEMEDB_SEARCH_ENABLED: "false" }]) {
+    const { ann, bob } = await startNode(context, settings);
     const lost = await ann.say("pet://lost", "pet", "a dog");
     for (const name of ["fixed", "gone"]) await ann.say(`pet://${name}`, "pet", "a dog");
     assert.equal((await bob.write("pet://lost", "pet", "none", { confidence: 0.9 })).holds, true);
     await ann.say("pet://fixed", "pet", "a cat");
     await ann.forget("pet://gone");
     assert.deepEqual(valuesOf(await all(ann.known("pet://"))), ["a cat", undefined, "none"]);
-    // The first release has no searches or verdicts, and takes no query in a body.
-    if ((await fetch(`${url}/v1/query`, { method: "POST" })).status === 405) continue;
     assert.equal((await ann.contested("pet://")).length, 1);
     const { explanation } = await ann.ask("pet://lost", "pet");
     // Only queries have the filter `lifecycle`.
@@ -211,10 +205,6 @@ test("similar answers the whole question, on any node", async (context) => {
       const found = (await ann.similar("hound", terms))
         .map(({ claim, answer }) => [claim, answer.value, answer.explanation]);
       assert.deepEqual(found, [[lost, "none", explanation]]);
-    }
-    if (settings.program) {
-      await indexed("none");
-      assert.deepEqual(valuesOf(answersOf(await ann.search("none"))), ["none"]);
     }
   }
 });
@@ -284,4 +274,68 @@ test("`stemedb mcp` and the module add to one list and read it in order", async 
   const expected = [...steps.slice(1), "stepz"];
   assert.deepEqual((await ann.ask(...question)).list, expected);
   assert.deepEqual(/holds:.*/.exec(await call("ask"))[0].match(/step\w+/g), expected);
+});
+
+test("early years are signed, verified and found", async (context) => {
+  const { ann, indexed } = await startNode(context);
+  const question = ["pet://rex", "is"];
+  await ann.say(...question, "a cat", { valid_from: "1950-03-04", valid_to: "1951-01-09" });
+  assert.equal((await ann.write(...question, "a dog", { period: "1970" })).holds, true);
+  const [{ period }] = await ann.timeline(...question);
+  assert.equal(period.valid_from, Date.parse("1950-03-04"));
+  await ann.correct(...question, "a cow", { period });
+  assert.deepEqual(valuesOf(await ann.timeline(...question)), ["a cow", "a dog"]);
+  assert.equal((await all(ann.feed("pet://", { start: "start", follow: false }))).length, 3);
+  await indexed();
+  for (const terms of [{}, { lifecycle: "proposed" }]) {
+    assert.equal((await ann.similar("hound", terms))[0].answer.period.label, "1970");
+  }
+  await assert.rejects(ann.similar([1, 0]), ({ problem }) => problem.field === "vector");
+});
+
+test("a draft of something else is not signed", async (context) => {
+  const { bob } = await startNode(context);
+  const question = ["person://ada", "city"];
+  await bob.say(...question, "Paris");
+  await bob.say("person://bo", "city", "Bern");
+  const send = fetch;
+  let [asked, drafted] = [{}, {}];
+  context.mock.method(globalThis, "fetch", async (url, options) => {
+    if (!url.endsWith("/v1/acts")) return await send(url, options);
+    const body = JSON.stringify({ ...JSON.parse(options.body), ...asked });
+    const drafts = await (await send(url, { ...options, body })).json();
+    for (const { record } of [...drafts.claims, ...drafts.retractions]) {
+      Object.assign(record, drafted);
+    }
+    return Response.json(drafts);
+  });
+  const isRefused = (act) => assert.rejects(act, ({ problem }) => problem.code === "unasked_draft");
+  const changes = [
+    { object: { type: "Text", value: "Oslo" } },
+    { subject: "person://bo" },
+    { timestamp: Date.now() + 3_600_000 },
+    { confidence: 1 },
+    { valid_to: 1 },
+    { meta: { decision: "mine" } },
+    { target: "0".repeat(64) },
+  ];
+  for (drafted of changes) {
+    await isRefused(bob.say(...question, "Rome"));
+    await isRefused(bob.forget(...question));
+  }
+  [asked, drafted] = [{ subject: "person://bo" }, {}];
+  await isRefused(bob.forget(...question));
+  assert.deepEqual(valuesOf(await all(bob.known("person://"))), ["Paris", "Bern"]);
+});
+
+test("an older node is named as the cause", async (context) => {
+  const older = createServer(({ url }, response) => {
+    if (url === "/v1/acts") response.writeHead(404).end("{}");
+    else response.writeHead(400).end('{"field": "statements"}');
+  }).listen(0, "127.0.0.1");
+  context.after(() => older.close());
+  await once(older, "listening");
+  const memory = new Memory(`http://127.0.0.1:${older.address().port}`, await AgentKey.create());
+  await assert.rejects(memory.say("a://b", "is", 1), /needs a newer node/);
+  await assert.rejects(memory.ask("a://b", "is"), /needs a newer node/);
 });

@@ -2,6 +2,7 @@
 
 /** A date becomes a text, and `{ subject }` a reference. */
 export type Value = string | number | boolean | Date | { subject: string };
+export type Values = Value | readonly Value[];
 /** A date, ISO 8601 text, or milliseconds since the Unix epoch. */
 export type Time = Date | string | number;
 /** Parameters of a query or a search, such as `lens`, `as_of` and `aliases: "ignore"`. */
@@ -10,8 +11,26 @@ export type Terms = Record<string, string | number | boolean | Date | undefined>
 export type Body = Record<string, unknown>;
 type Bytes = Uint8Array<ArrayBuffer>;
 
+/** A period of validity, with times in milliseconds that are negative before 1970. */
+export interface Period {
+  label: string;
+  valid_from?: number;
+  valid_to?: number;
+  /** A moment in it, as `ask` takes one. */
+  valid_at: string;
+}
+
+export interface ActTerms {
+  /** Like `"1950"` or `"all"`, or one that a node named. With `null`, `say` assumes none. */
+  period?: string | Period | null;
+  /** That of a number, or one for each value. */
+  unit?: string | readonly (string | undefined)[];
+  reason?: string;
+  aliases?: "follow" | "ignore";
+}
+
 /** The optional fields of a claim. */
-export interface Fields extends Body {
+export interface Fields extends ActTerms, Body {
   confidence?: number;
   timestamp?: Time;
   valid_from?: Time;
@@ -52,6 +71,7 @@ export interface Claim {
   received_at: string;
   stance?: "supporting" | "opposing";
   unit?: string;
+  period?: Period;
   valid_from?: number;
   valid_to?: number;
   meta?: Record<string, string>;
@@ -80,6 +100,8 @@ export interface Answer {
   value: Value | undefined;
   /** All values that hold, those of a list in its order. */
   list: Value[];
+  /** In a timeline or a search, when it holds; none for the answer of the undated claims. */
+  period?: Period;
   winner: Claim | null;
   beside: Claim[];
   runners_up: Claim[];
@@ -112,7 +134,9 @@ export interface Conflict {
   predicate: string;
   /** From 0, all state the same, to 1. */
   score: number;
-  /** A node of an earlier release tells none. */
+  /** By which conflicts are ordered, the largest first. */
+  severity: number;
+  period?: Period;
   kind: "substance" | "near_numbers" | "spelling" | undefined;
   positions: { value: Value; share: number | null; claims: Claim[] }[];
   /** The other fields of `GET /v1/skeptic`, such as a curator's `decision`. */
@@ -159,40 +183,31 @@ export class Memory {
   /** Has later reads also show the writes of another memory, by its `writeToken`. */
   addWriteToken(token: string): void;
   /** Replaces what this agent said before. Returns the id of the claim, or of a list's first. */
-  say(
-    subject: string,
-    predicate: string,
-    value: Value | readonly Value[],
-    more?: Fields,
-  ): Promise<string>;
+  say(subject: string, predicate: string, value: Values, more?: Fields): Promise<string>;
   /** Like `say`, and then reads whether the claim holds. */
-  write(
+  write(subject: string, predicate: string, value: Values, more?: Fields): Promise<Receipt>;
+  /** Like `write`, but it refuses to guess the `period`, and ends all of the earlier values. */
+  correct(subject: string, predicate: string, value: Values, more?: Fields): Promise<Receipt>;
+  /** Settles a question as a curator, for one `period` or for `"all"`. */
+  decide(
     subject: string,
     predicate: string,
-    value: Value | readonly Value[],
-    more?: Fields,
+    value: Values,
+    more: Fields & { reason: string },
   ): Promise<Receipt>;
   /** Appends values to this agent's list, unless they are in it. */
-  add(
-    subject: string,
-    predicate: string,
-    value: Value | readonly Value[],
-    more?: Fields,
-  ): Promise<Receipt>;
+  add(subject: string, predicate: string, value: Values, more?: Fields): Promise<Receipt>;
   /** Takes values out of this agent's list. Returns how many were in it. */
-  remove(subject: string, predicate: string, value: Value | readonly Value[]): Promise<number>;
+  remove(subject: string, predicate: string, value: Values, terms?: ActTerms): Promise<number>;
   /** Retracts this agent's claims. Returns how many. */
-  forget(
-    subject: string,
-    predicate?: string,
-    value?: Value | readonly Value[],
-    options?: { reason?: string; aliases?: "follow" | "ignore" },
-  ): Promise<number>;
+  forget(subject: string, predicate?: string, value?: Values, terms?: ActTerms): Promise<number>;
   /** Retracts one claim, and warns if that has no effect. Returns the id of the retraction. */
   retract(claim: string, subject: string, reason?: string): Promise<string>;
   /** Like `retract`, and returns whether the retraction counts. */
   withdraw(claim: string, subject: string, reason?: string): Promise<Retraction>;
   ask(subject: string, predicate: string, terms?: Terms): Promise<Answer | undefined>;
+  /** The answer of each period in the order of time, after that of the undated claims. */
+  timeline(subject: string, predicate: string, terms?: Terms): Promise<Answer[]>;
   /** All that is known of a subject. */
   about(subject: string, terms?: Terms): Promise<Answer[]>;
   /** All that is known of subjects that begin so, in the order of their names. */

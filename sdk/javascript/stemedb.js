@@ -9,7 +9,7 @@
  *     console.log(answer.value, answer.explanation);
  *
  * It is one file, so that it can be copied or loaded by its address. Its parts, in order: keys and
- * signatures, the memory, requests, answers, the form of records, strict JSON, Ed25519, BLAKE3.
+ * signatures, the memory, acts, requests, answers, records, strict JSON, Ed25519, BLAKE3.
  *
  * @module
  */
@@ -35,16 +35,13 @@ const WORDS_BYTES_MAX = 1024;
 const SIMILARITY = 0.3;
 /** The terms that say how a question is resolved. The others select the claims that match. */
 const ANSWER_TERMS = ["lens", "as_of", "valid_at", "half_life", "compare", "tolerance", "aliases"];
-/** Before this version of the lenses, nodes do not tell under which name a claim was made. */
-const STATED_NAMES_SINCE = 5;
-const CONFLICT_KINDS = ["substance", "near_numbers", "spelling"];
 /** A feed says something more often than that, be it only that there is nothing. */
 const FEED_SILENCE_MS = 60_000;
 /** A feed remembers so many claims: after a fail-over the next node tells the last ones again. */
 const TOLD_MAX = 50_000;
 
 /**
- * @import { AgentKey as Signer } from "./stemedb.d.ts"
+ * @import { AgentKey as Signer, ActTerms, Values } from "./stemedb.d.ts"
  * @import { Answer, Conflict, FeedClaim, FeedOptions, Fields, HistoryClaim } from "./stemedb.d.ts"
  * @import { Hit, Hits, MemoryOptions, Receipt, Retraction, Terms, Value } from "./stemedb.d.ts"
  */
@@ -216,13 +213,13 @@ export class Memory {
   #nodes;
   #key;
   #embed;
-  #writeQuery;
+  #ack;
   #warn;
   /** The time of the last record on each question, while the clock has not passed `#latest`. */
   #said = new Map();
   #latest = 0;
-  /** Changes of lists read before they write, so they take turns. @type {Promise<unknown>} */
-  #listChange = Promise.resolve();
+  /** The last act on each question, until it ends. @type {Map<string, Promise<unknown>>} */
+  #turns = new Map();
 
   /**
    * @param {string | string[]} nodes addresses like `http://127.0.0.1:18180`; the next one is asked
@@ -238,7 +235,7 @@ export class Memory {
     this.#nodes = new Nodes([nodes].flat(), accessKey, onWarning);
     this.#key = key;
     this.#embed = embed;
-    this.#writeQuery = ack ? `?${queryOf({ ack })}` : "";
+    this.#ack = ack;
     this.#warn = onWarning;
   }
 
@@ -257,12 +254,12 @@ export class Memory {
    *
    * @param {string} subject
    * @param {string} predicate
-   * @param {Value | readonly Value[]} value
-   * @param {Fields} [more] other fields of the claim, such as `confidence` and `valid_to`
+   * @param {Values} value
+   * @param {Fields} [more] `period`, `unit`, and other fields of the claim
    * @returns {Promise<string>} the id of the claim, or of a list's first
    */
   async say(subject, predicate, value, more = {}) {
-    return (await this.#state(subject, predicate, value, more))[0].id;
+    return (await this.#act("say", { subject, predicate, value }, more)).stored[0].id;
   }
 
   /**
@@ -270,13 +267,26 @@ export class Memory {
    *
    * @param {string} subject
    * @param {string} predicate
-   * @param {Value | readonly Value[]} value
+   * @param {Values} value
    * @param {Fields} [more]
    * @returns {Promise<Receipt>}
    */
   async write(subject, predicate, value, more = {}) {
-    const stored = await this.#state(subject, predicate, value, more);
-    return await this.#receipt(subject, predicate, stored);
+    return await this.#state("say", { subject, predicate, value }, more);
+  }
+
+  /** Like `write`, but it refuses to guess the `period`, and ends all of the earlier values.
+   * @param {string} subject @param {string} predicate @param {Values} value
+   * @param {Fields} [more] */
+  correct(subject, predicate, value, more = {}) {
+    return this.#state("correct", { subject, predicate, value }, more);
+  }
+
+  /** Settles a question as a curator, for one `period` or for `"all"`.
+   * @param {string} subject @param {string} predicate @param {Values} value
+   * @param {Fields & { reason: string }} more */
+  decide(subject, predicate, value, more) {
+    return this.#state("decide", { subject, predicate, value }, more);
   }
 
   /**
@@ -285,27 +295,12 @@ export class Memory {
    *
    * @param {string} subject
    * @param {string} predicate
-   * @param {Value | readonly Value[]} value
+   * @param {Values} value
    * @param {Fields} [more]
    * @returns {Promise<Receipt>}
    */
   add(subject, predicate, value, more = {}) {
-    return this.#changeList(subject, predicate, async (own) => {
-      const last = own.at(-1);
-      const before = last ? own.map(valueOf) : (await this.ask(subject, predicate))?.list ?? [];
-      const known = new Set(before.map(keyOf));
-      const added = [value].flat().filter((one) => !known.has(keyOf(one)) && known.add(keyOf(one)));
-      if (!last) return await this.write(subject, predicate, [...before, ...added], more);
-      if (!added.length) return await this.#receipt(subject, predicate, own);
-      // Claims of one timestamp hold together, so concurrent additions all stay. `added` gives a
-      // value that was removed and is added again a new id.
-      const { timestamp, confidence, valid_from, valid_to } = last;
-      const meta = { added: String(Date.now()), ...more.meta };
-      const joining = { timestamp, confidence, valid_from, valid_to, ...more, meta };
-      const first = Math.max(own.length, metaNumber(last, "position") + 1);
-      const stored = await this.#state(subject, predicate, added, joining, first);
-      return await this.#receipt(subject, predicate, stored);
-    });
+    return this.#state("add", { subject, predicate, value }, more);
   }
 
   /**
@@ -313,20 +308,12 @@ export class Memory {
    *
    * @param {string} subject
    * @param {string} predicate
-   * @param {Value | readonly Value[]} value
+   * @param {Values} value
+   * @param {ActTerms} [terms]
    * @returns {Promise<number>} how many were in it
    */
-  remove(subject, predicate, value) {
-    return this.#changeList(subject, predicate, async (own) => {
-      const unwanted = [value].flat().map(keyOf);
-      const count = own.filter((claim) => unwanted.includes(keyOf(claim.value))).length;
-      // Without the last value, the list before this one would count again.
-      const isMeant = (/** @type {HistoryClaim} */ { state, value }) =>
-        ["counts", "outdated"].includes(state) &&
-        (count === own.length || unwanted.includes(keyOf(value)));
-      if (count) await this.#retractAll({ subject, predicate }, isMeant, "");
-      return count;
-    });
+  async remove(subject, predicate, value, terms = {}) {
+    return (await this.#act("remove", { subject, predicate, value }, { ...terms })).ended;
   }
 
   /**
@@ -334,17 +321,12 @@ export class Memory {
    *
    * @param {string} subject
    * @param {string} [predicate]
-   * @param {Value | readonly Value[]} [value]
-   * @param {{ reason?: string, aliases?: "follow" | "ignore" }} [options]
+   * @param {Values} [value]
+   * @param {ActTerms} [terms]
    * @returns {Promise<number>} how many claims were retracted
    */
-  async forget(subject, predicate, value, { reason = "", aliases } = {}) {
-    const unwanted = value === undefined ? undefined : [value].flat().map(keyOf);
-    return await this.#retractAll(
-      { subject, predicate, valid_at: "any", aliases },
-      (claim) => unwanted?.includes(keyOf(claim.value)) ?? true,
-      reason,
-    );
+  async forget(subject, predicate, value, terms = {}) {
+    return (await this.#act("forget", { subject, predicate, value }, { ...terms })).retracted;
   }
 
   /**
@@ -393,6 +375,12 @@ export class Memory {
    */
   async ask(subject, predicate, terms = {}) {
     return answersOf(await this.#nodes.page("/v1/query", { subject, predicate, ...terms }))[0];
+  }
+
+  /** The answer of each period in the order of time, after that of the undated claims.
+   * @param {string} subject @param {string} predicate @param {Terms} [terms] */
+  timeline(subject, predicate, terms = {}) {
+    return this.about(subject, { ...terms, predicate, valid_at: "each" });
   }
 
   /**
@@ -445,14 +433,14 @@ export class Memory {
   async contested(prefix = "", { limit = 20, ...terms } = {}) {
     // Values that differ in less than substance may count as one, and are not contested.
     const verdict = (terms.kind ?? "substance") === "substance" ? "contested" : undefined;
-    const asked = { prefix: prefix || undefined, verdict, ...terms };
+    const asked = { prefix: prefix || undefined, verdict, valid_at: "each", ...terms };
     /** @type {Conflict[]} */
     let hottest = [];
     for await (const { result } of this.#nodes.pages("/v1/skeptic", asked)) {
       const open = result.answers.filter((/** @type {any} */ it) =>
         it.decision?.challenged ?? true
       );
-      hottest = [...hottest, ...open.map(conflictOf)].sort(byHeat).slice(0, Number(limit));
+      hottest = worstFirst([...hottest, ...open.map(conflictOf)]).slice(0, Number(limit));
     }
     return hottest;
   }
@@ -477,9 +465,8 @@ export class Memory {
     }
     const similarity = terms.similarity ?? SIMILARITY;
     return await this.#hits({ q, vector, ...terms, similarity }).catch((error) => {
-      const status = error.problem?.status;
-      if (status >= 500) this.#warn(`the search goes by words alone: ${error.message}`);
-      else if (status !== 405) throw error; // a node of an earlier release takes no body here
+      if (!(error.problem?.status >= 500)) throw error;
+      this.#warn(`the search goes by words alone: ${error.message}`);
       return this.#hits({ q, ...terms, similarity: undefined });
     });
   }
@@ -495,10 +482,9 @@ export class Memory {
     const vector = typeof text === "string" ? await this.#vector(text) : vectorOf(text);
     const asked = { ...terms, similarity: terms.similarity ?? SIMILARITY, vector };
     const hits = await this.#hits(asked).catch((error) => {
-      if (!error.problem) throw error; // no node answers
+      if (!error.problem || error.problem.field === "vector") throw error;
     });
-    // A query takes a request for each hit. But it sees the claims that the index lacks, has more
-    // filters, and takes vectors in earlier releases too.
+    // A query takes a request for each hit, but sees what the index lacks, and has more filters.
     return hits && !hits.index_behind ? hits : await this.#nearest(asked);
   }
 
@@ -528,133 +514,101 @@ export class Memory {
     return (await this.#nodes.request("/v1/query?subject=agent://&predicate=name")).meta.as_of;
   }
 
-  /**
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {Value | readonly Value[]} value
-   * @param {Fields} fields
-   * @param {number} [first] the position of a list's first value
-   */
-  async #state(subject, predicate, value, { meaning, ...more }, first = 0) {
-    const objects = [value].flat().map(objectOf);
-    if (!objects.length) throw new TypeError("an empty list is not a value: use `forget`");
-    // One bad value must not leave half a list.
-    if (objects.length > 1) objects.forEach((object) => checkObject(object, "object"));
-    if (Array.isArray(meaning) && meaning.length !== objects.length) {
-      throw new TypeError("meaning: expected a text, or one for each value");
-    }
-    const question = { subject: subject.normalize(), predicate: predicate.normalize() };
-    const usual = { confidence: 0.5, source_class: "community", lifecycle: "proposed" };
-    const timestamp = this.#moment(question);
-    const body = { kind: "assertion", ...question, ...usual, timestamp, ...withTimes(more) };
-    const claims = [];
-    for (const [at, object] of objects.entries()) {
-      const meant = Array.isArray(meaning) ? meaning[at] : meaning;
-      const text = meant ?? `${subject} ${predicate} ${object.value}`;
-      const vector = this.#embed && text && !more.vector ? await this.#vector(text) : undefined;
-      const meta = Array.isArray(value) ? { position: `${first + at}`, ...more.meta } : more.meta;
-      claims.push({ object, vector, ...body, meta });
-    }
-    return await this.#sendAll("/v1/assert", claims);
-  }
-
-  /** @param {string} subject @param {string} predicate @param {Stored[]} stored
+  /** Carries out an act that states values, and reads whether they hold.
+   * @param {string} act @param {Operands & { predicate: string }} operands @param {Fields} fields
    * @returns {Promise<Receipt>} */
-  async #receipt(subject, predicate, stored) {
+  async #state(act, operands, fields) {
+    const { stored: sent, first: { effect, period } } = await this.#act(act, operands, fields);
+    /** @type {Stored[]} */
+    const stored = sent.length ? sent : effect.kept.claims;
     const ids = stored.map(({ id }) => id);
     const received_at = stored.map((one) => one.received_at).sort(byStamp)[stored.length - 1];
     // A list is in two zones only if each of its values is.
     const { ack } = stored.find((one) => one.ack !== "zones") ?? stored[0];
-    const receipt = { id: ids[0], ids, received_at, ...ack && { ack } };
-    // The first copy that is read may lack the write, which stands even if none can be read.
-    for (const terms of [{}, { consistency: "all" }]) {
-      const answer = await this.ask(subject, predicate, terms).catch(() => null);
-      if (answer === null) break;
-      const stances = new Map(claimsOf(answer).map(({ id, stance }) => [id, stance ?? "held"]));
-      for (const { claim } of answer?.excluded ?? []) stances.set(claim.id, "opposing");
-      if (ids.every((id) => stances.has(id))) {
-        return { ...receipt, holds: ids.every((id) => stances.get(id) !== "opposing"), answer };
-      }
-    }
-    return { ...receipt, holds: undefined, answer: undefined };
+    const terms = { valid_at: fields.period ? period?.valid_at : undefined };
+    // The write stands even if it cannot be read.
+    const answer = await this.ask(operands.subject, operands.predicate, terms).catch(() =>
+      undefined
+    );
+    const stances = new Map(claimsOf(answer).map(({ id, stance }) => [id, stance]));
+    for (const { claim } of answer?.excluded ?? []) stances.set(claim.id, "opposing");
+    const isListed = ids.every((id) => stances.has(id));
+    const holds = isListed ? ids.every((id) => stances.get(id) !== "opposing") : undefined;
+    return { id: ids[0], ids, received_at, ...ack && { ack }, holds, answer };
   }
 
-  /**
-   * @template T
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {(own: HistoryClaim[]) => Promise<T>} change is given this agent's list
-   */
-  #changeList(subject, predicate, change) {
-    const changed = this.#listChange.then(async () => {
-      const said = await this.#ownClaims({ subject, predicate });
-      return await change(said.filter(({ state }) => state === "counts").sort(byListOrder));
-    });
-    this.#listChange = changed.catch(() => {});
-    return changed;
+  /** Acts read before they write, so those on one question take turns.
+   * @param {string} act @param {Operands} operands @param {Fields} fields */
+  async #act(act, operands, fields) {
+    const question = JSON.stringify([operands.subject, operands.predicate]).normalize();
+    const perform = async () => {
+      const { request, extras } = requestOf(act, operands, fields);
+      Object.assign(request, { agent: this.#key.id, now: this.#moment(question) });
+      if (act === "add") request.values.unshift(...await this.#startingValues(request));
+      return await this.#perform(request, extras);
+    };
+    const turn = Promise.resolve(this.#turns.get(question)).then(perform, perform);
+    this.#turns.set(question, turn);
+    return await turn.finally(() =>
+      this.#turns.get(question) === turn && this.#turns.delete(question)
+    );
   }
 
-  /** The claims that this agent signed alone, with the names that a retraction needs.
-   * @param {Terms} terms @returns {Promise<HistoryClaim[]>} */
-  async #ownClaims(terms) {
-    const asked = { ...terms, lens: "none", agent: this.#key.id };
-    const pages = [];
-    for await (const page of this.#nodes.pages("/v1/query", asked)) {
-      if (terms.aliases !== "ignore" && page.meta.lens_version < STATED_NAMES_SINCE) {
-        return await this.#ownClaims({ ...terms, aliases: "ignore" });
-      }
-      pages.push(historyOf(page));
-    }
-    return pages.flat().filter(({ authors }) => authors.length === 1);
+  /** The values that hold, if this agent has no list to add to. @param {any} add */
+  async #startingValues(add) {
+    const { effect, period } = await this.#nodes.request("/v1/acts", canonical(add));
+    if (effect.kept.count) return [];
+    const answer = await this.ask(add.subject, add.predicate, { valid_at: period?.valid_at });
+    return heldIn(answer).map(({ object, unit }) => ({ object, unit }));
   }
 
-  /** @param {Terms} terms @param {(claim: HistoryClaim) => boolean} isMeant
-   * @param {string} reason */
-  async #retractAll(terms, isMeant, reason) {
-    const taken = new Set();
-    // A large question lists its further claims only once the first are retracted.
-    for (;;) {
-      const claims = (await this.#ownClaims(terms)).filter((claim) =>
-        !taken.has(claim.id) && !["retracted", "quarantined"].includes(claim.state) &&
-        isMeant(claim)
-      );
-      if (!claims.length) return taken.size;
-      const body = { kind: "retraction", reason, timestamp: Date.now() };
-      await this.#sendAll(
-        "/v1/retract",
-        claims.map((one) => ({
-          ...body,
-          target: one.id,
-          subject: one.stated_subject ?? one.subject,
-        })),
-      );
-      for (const { id } of claims) taken.add(id);
-    }
+  /** Has a node draft the records, and checks, signs and sends them. A large act takes rounds.
+   * @param {any} request @param {Fields} extras */
+  async #perform(request, extras) {
+    /** @type {{ first?: any, stored: Stored[], ended: number, retracted: number }} */
+    const done = { stored: [], ended: 0, retracted: 0 };
+    let before;
+    do {
+      const drafts = await this.#nodes.request("/v1/acts", canonical(request));
+      await checkDrafts(request, drafts);
+      const retractions = drafts.retractions.map((/** @type {any} */ { record }) => record);
+      const progress = JSON.stringify([drafts.cursor, retractions[0]]);
+      if (progress === before) throw new StemeError("the node drafts the same retractions again");
+      const claims = [];
+      for (const draft of drafts.claims) claims.push(await this.#completed(draft, extras));
+      done.stored.push(...await this.#sendAll("/v1/assert", claims));
+      done.retracted += (await this.#sendAll("/v1/retract", retractions)).length;
+      done.ended += drafts.effect.ended.count;
+      done.first ??= drafts;
+      [request.cursor, before] = [drafts.cursor, progress];
+    } while (request.cursor);
+    return done;
+  }
+
+  /** A drafted claim with the caller's own fields. @param {any} draft @param {Fields} extras */
+  async #completed({ record, value }, { meaning, meta, ...more }) {
+    const meant = Array.isArray(meaning) ? meaning[value] : meaning;
+    const text = meant ?? `${record.subject} ${record.predicate} ${record.object.value}`;
+    const vector = this.#embed && text && !more.vector ? await this.#vector(text) : undefined;
+    return { ...record, vector, ...more, ...meta && { meta: { ...record.meta, ...meta } } };
   }
 
   /** @param {string} target @param {string} subject @param {string} reason
    * @returns {Promise<Retraction>} */
   async #retraction(target, subject, reason) {
     const body = { kind: "retraction", target, subject, reason, timestamp: Date.now() };
-    const [{ id, effect }] = await this.#sendAll("/v1/retract?effect=true", [body]).catch(
-      (error) => {
-        if (error.problem?.field !== "effect") throw error;
-        return this.#sendAll("/v1/retract", [body]); // a node of an earlier release
-      },
-    );
+    const [{ id, effect }] = await this.#sendAll("/v1/retract", [body], { effect: true });
     return { id, counts: effect?.counts, explanation: effect?.explanation ?? "" };
   }
 
   /** @param {string} path @param {Body[]} bodies @returns {Promise<Stored[]>} */
-  async #sendAll(path, bodies) {
+  async #sendAll(path, bodies, terms = {}) {
+    const address = `${path}?${queryOf({ ...terms, ack: this.#ack })}`;
     const stored = [];
     for (let at = 0; at < bodies.length; at += WRITES_MAX) {
       // A record has the same id each time, so it may be sent again.
       const sent = bodies.slice(at, at + WRITES_MAX).map(async (body) =>
-        await this.#nodes.request(
-          path + this.#writeQuery,
-          JSON.stringify(await sign(body, this.#key)),
-        )
+        await this.#nodes.request(address, JSON.stringify(await sign(body, this.#key)))
       );
       stored.push(...await Promise.all(sent));
     }
@@ -668,7 +622,7 @@ export class Memory {
     let isBehind = false;
     do {
       terms.limit = Math.min(Number(limit) - hits.length, HITS_MAX);
-      const { result, meta } = await this.#nodes.page("/v1/search", terms);
+      const { result, meta } = await this.#nodes.page("/v1/search", { valid_at: "each", ...terms });
       for (const hit of result.hits) hits.push({ ...hit, answer: withValues(hit.answer) });
       isBehind ||= Boolean(meta.index_behind);
       terms.cursor = meta.cursor;
@@ -686,14 +640,17 @@ export class Memory {
     const [hits, seen] = [/** @type {Hit[]} */ ([]), new Set()];
     for (let most = Number(limit);; most *= 4) {
       terms.limit = Math.min(most, PAGE_MAX);
-      const answers = answersOf(await this.#nodes.page("/v1/query", terms));
+      const answers = answersOf(
+        await this.#nodes.page("/v1/query", { valid_at: "each", ...terms }),
+      );
       for (const near of answers.filter(({ winner }) => winner)) {
         const question = { subject: near.subject, predicate: near.predicate };
         if (hits.length >= Number(limit) || seen.has(canonical(question))) continue;
         seen.add(canonical(question));
         const [{ id, similarity }] = claimsOf(near).sort((a, b) => b.similarity - a.similarity);
-        const asked = { ...Object.fromEntries(resolving), ...question };
-        const [answer] = answersOf(await this.#nodes.page("/v1/query", asked));
+        const asked = { valid_at: near.period?.valid_at, ...Object.fromEntries(resolving) };
+        const whole = await this.ask(near.subject, near.predicate, asked);
+        const answer = whole && { ...whole, period: near.period };
         if (answer?.winner) hits.push({ answer, claim: id, score: similarity, similarity });
       }
       const isLast = answers.length < most || most >= PAGE_MAX;
@@ -710,15 +667,132 @@ export class Memory {
   }
 
   /** Of two claims on a question the later one counts, also if both are of one millisecond.
-   * @param {Body} body */
-  #moment({ subject, predicate }) {
-    const [now, question] = [Date.now(), JSON.stringify([subject, predicate])];
+   * @param {string} question */
+  #moment(question) {
+    const now = Date.now();
     if (now > this.#latest) this.#said.clear();
     const moment = Math.max(now, (this.#said.get(question) ?? 0) + 1);
     this.#said.set(question, moment);
     this.#latest = Math.max(moment, this.#latest);
     return moment;
   }
+}
+
+// Acts.
+
+/** @typedef {{ subject: string, predicate?: string, value?: Values }} Operands */
+
+const USUAL_WEIGHT = { confidence: 0.5, source_class: "community", lifecycle: "proposed" };
+const DECISION_WEIGHT = { confidence: 1, source_class: "expert", lifecycle: "approved" };
+const ACT_TERMS = [...TIME_FIELDS, ...Object.keys(USUAL_WEIGHT), "period", "reason", "aliases"];
+/** How far a draft may be dated ahead, so that it follows its author's last claim. */
+const AHEAD_MS_MAX = 300_000;
+const [DAY_MS, DAYS_BEFORE_1970] = [86_400_000, 719_528];
+
+/** What a node is asked to draft, and the fields that are added to its claims here.
+ * @param {string} act @param {Operands} operands @param {Fields} fields */
+function requestOf(act, { subject, predicate, value }, { unit, ...fields }) {
+  const units = unit ?? fields.meta?.unit;
+  const values = value === undefined && act === "forget"
+    ? undefined
+    : [value].flat().map((one, at) => ({
+      object: objectOf(one),
+      unit: (typeof units === "string" ? units : units?.[at])?.normalize() || undefined,
+    }));
+  if (values?.length === 0) throw new TypeError("an empty list is not a value: use `forget`");
+  if (Array.isArray(fields.meaning) && fields.meaning.length !== values?.length) {
+    throw new TypeError("meaning: expected a text, or one for each value");
+  }
+  if (fields.period instanceof Object) {
+    const { label, valid_from, valid_to } = fields.period;
+    Object.assign(fields, { period: label, valid_from, valid_to });
+  }
+  const dating = fields.valid_from ?? fields.valid_to ?? fields.period;
+  if (act === "say" && dating === undefined) fields.period = "all";
+  const extras = withTimes(fields);
+  /** @type {any} */
+  const request = { act, subject, predicate, values, list: Array.isArray(value) || undefined };
+  for (const name of ACT_TERMS) {
+    request[name] = extras[name] ?? undefined;
+    delete extras[name];
+  }
+  for (const name of ["subject", "predicate", "period", "reason"]) {
+    request[name] &&= request[name].normalize();
+  }
+  return { request, extras };
+}
+
+/** Throws unless the drafts say what was asked, and nothing else.
+ * @param {any} request @param {any} drafts */
+async function checkDrafts(request, drafts) {
+  const { act, agent, values = [], reason = "", timestamp = request.now } = request;
+  const { claims, retractions, follows } = drafts;
+  /** @param {unknown} holds @param {string} field */
+  const check = (holds, field) => must(holds, "unasked_draft", field, "what the act asked for");
+  const { subjects = [], predicates = [] } = request.aliases === "ignore" ? {} : drafts;
+  const isOwn = (/** @type {any} */ { kind, authors, subject, predicate }) =>
+    kind === "assertion" && String(authors) === agent &&
+    [request.subject, ...subjects].includes(subject) &&
+    [request.predicate ?? predicate, ...predicates].includes(predicate);
+  check(!follows || await verify(follows) && isOwn(follows), "follows");
+  const places = claims.map((/** @type {any} */ { value }) => value);
+  const count = act === "remove" || act === "forget" ? 0 : values.length;
+  check(ascends(places) && (act === "add" || places.length === count), "claims");
+  for (const { record, value } of claims) {
+    check(Number.isInteger(value) && values[value], "claims");
+    check(canonical(record) === canonical(askedClaim(request, drafts, record, value)), "claims");
+  }
+  for (const { record, target } of retractions) {
+    const retracted = { target: recordId(target), subject: target.subject };
+    const asked = { v: 1, kind: "retraction", authors: [agent], timestamp, reason, ...retracted };
+    check(act !== "say" && act !== "add" && isOwn(target), "retractions");
+    check(canonical(record) === canonical(asked), "retractions");
+  }
+}
+
+/** The claim that was asked for. Where the node has a choice, it has that of the draft.
+ * @param {any} request @param {any} drafts @param {any} draft @param {number} at */
+function askedClaim(request, { follows, period }, draft, at) {
+  const { act, agent, subject, predicate, now, reason } = request;
+  /** @param {unknown} drafted @param {unknown[]} allowed */
+  const among = (drafted, ...allowed) => allowed.includes(drafted) ? drafted : allowed[0];
+  const [notes, list] = [draft.meta ?? {}, act === "add" ? follows : undefined];
+  const reasons = follows?.meta?.decision ? [reason, follows.meta.decision] : [];
+  const meta = {
+    position: notes.position?.match(/^\d+$/)?.[0],
+    added: notes.added?.match(/^\d+$/)?.[0],
+    unit: request.values[at].unit ?? among(notes.unit, undefined, list?.meta?.unit),
+    period: among(notes.period, undefined, request.period, follows?.meta?.period),
+    decision: act === "decide" ? reason : among(notes.decision, undefined, ...reasons),
+  };
+  const soon = Math.min(Math.max(draft.timestamp, now), now + AHEAD_MS_MAX);
+  /** @type {Body} */
+  const claim = {
+    v: among(draft.v, 1, 2),
+    kind: "assertion",
+    authors: [agent],
+    subject,
+    predicate,
+  };
+  claim.object = request.values[at].object;
+  claim.timestamp = request.timestamp ?? among(draft.timestamp, soon, list?.timestamp);
+  if (Object.values(meta).some(Boolean)) claim.meta = meta;
+  for (const [name, usual] of Object.entries(meta.decision ? DECISION_WEIGHT : USUAL_WEIGHT)) {
+    claim[name] = request[name] ?? list?.[name] ?? usual;
+  }
+  const isBounded = (request.valid_from ?? request.valid_to) !== undefined;
+  const bounds = isBounded || request.period === "all"
+    ? request
+    : request.period
+    ? period
+    : list ?? {};
+  must(bounds, "unasked_draft", "period", "the period that the act named");
+  for (const name of ["valid_from", "valid_to"]) {
+    // Until format 3 is active, a day before 1970 is signed as its number.
+    const ms = bounds[name];
+    claim[name] = among(draft[name], ms, ms <= 0 ? ms / DAY_MS + DAYS_BEFORE_1970 : ms);
+  }
+  return claim;
 }
 
 // Requests.
@@ -748,7 +822,7 @@ class Nodes {
     return this.#headers[TOKEN_HEADER] ?? "";
   }
 
-  /** @param {string} [token] nodes of earlier releases send none */
+  /** @param {string} [token] */
   addToken(token) {
     if (token) this.#headers[TOKEN_HEADER] = joinTokens(this.token, token);
   }
@@ -778,38 +852,17 @@ class Nodes {
     }
   }
 
-  /**
-   * One page, with aliases followed unless `terms` say otherwise. If the node cannot follow them,
-   * they are turned off in `terms`, for later pages.
-   *
-   * @param {string} path
-   * @param {RequestTerms} terms
-   * @returns {Promise<any>}
-   */
+  /** One page, with aliases followed unless `terms` say otherwise.
+   * @param {string} path @param {RequestTerms} terms @returns {Promise<any>} */
   async page(path, terms) {
-    // `ignore` is the default of nodes, and earlier releases may not know the parameter.
-    const aliases = terms.aliases === "ignore" ? undefined : terms.aliases ?? "follow";
-    const query = queryOf({ ...terms, aliases });
-    try {
-      // A vector is too long for an address.
-      const page = Array.isArray(terms.vector)
-        ? await this.request(
-          path,
-          JSON.stringify({ ...Object.fromEntries(query), vector: terms.vector }),
-        )
-        : await this.request(`${path}?${query}`);
-      for (const text of warningsOf(page.meta)) this.#warn(text);
-      return page;
-    } catch (error) {
-      const { field, code } = error instanceof StemeError && error.problem || {};
-      // A node of an earlier release follows the aliases only of a single subject.
-      const lacksAliases = field === "aliases" || (field === "subject" && code === "missing_field");
-      if (lacksAliases && !terms.aliases) terms.aliases = "ignore";
-      // A still earlier one lists the claims of other periods as excluded.
-      else if (field === "valid_at" && terms.valid_at === "any") delete terms.valid_at;
-      else throw error;
-      return await this.page(path, terms);
-    }
+    const query = queryOf({ ...terms, aliases: terms.aliases ?? "follow", statements: true });
+    // A vector is too long for an address.
+    const body = { ...Object.fromEntries(query), vector: terms.vector };
+    const page = Array.isArray(terms.vector)
+      ? await this.request(path, JSON.stringify(body))
+      : await this.request(`${path}?${query}`);
+    for (const text of warningsOf(page.meta)) this.#warn(text);
+    return page;
   }
 
   /** All pages, or those with the first `limit` answers. Fails at the end if some are missing.
@@ -886,6 +939,10 @@ class Nodes {
 /** @param {string} node @param {Response} response */
 async function refusalOf(node, response) {
   const problem = await response.json();
+  const lacksActs = response.url.endsWith("/v1/acts") && [404, 405].includes(response.status);
+  if (lacksActs || problem.field === "statements") {
+    return new StemeError(`this client needs a newer node: upgrade ${node}`, problem);
+  }
   const why = problem.detail ?? problem.title ?? `${node} answered ${response.status}`;
   return new StemeError(why, problem);
 }
@@ -947,7 +1004,7 @@ function withTimes(fields) {
   return { ...fields, ...Object.fromEntries(times) };
 }
 
-/** @param {Value} value */
+/** @param {Value} [value] */
 function objectOf(value) {
   if (value instanceof Date) return { type: "Text", value: value.toISOString() };
   if (typeof value === "string") return { type: "Text", value: value.normalize() };
@@ -989,17 +1046,20 @@ function historyOf({ result }) {
 }
 
 /** @param {any} answer @returns {Conflict} */
-function conflictOf({ conflict: { score, kind, values }, ...answer }) {
+function conflictOf({ conflict: { score, kind, severity, values }, ...answer }) {
   const positions = values.map((/** @type {any} */ one) => ({ ...one, value: valueOf(one) }));
-  return { ...answer, score: score ?? 0, kind, positions };
+  return { ...answer, score: score ?? 0, kind, severity, positions };
 }
 
-/** @param {Conflict} one @param {Conflict} other */
-function byHeat(one, other) {
-  const [first, second] = [one, other].map(({ kind }) =>
-    CONFLICT_KINDS.indexOf(kind ?? "substance")
-  );
-  return first - second || other.score - one.score;
+/** One conflict for each question: its most severe, and of equal periods the latest.
+ * @param {Conflict[]} conflicts */
+function worstFirst(conflicts) {
+  const worst = new Map();
+  for (const one of conflicts) {
+    const question = canonical([one.subject, one.predicate]);
+    if (one.severity >= (worst.get(question)?.severity ?? 0)) worst.set(question, one);
+  }
+  return [...worst.values()].sort((one, other) => other.severity - one.severity);
 }
 
 /** The flag is not enumerable, so the hits stay a plain list to whatever compares or walks them.
@@ -1027,78 +1087,24 @@ function claimsOf(answer) {
   return [answer?.winner ?? [], answer?.beside ?? [], answer?.runners_up ?? []].flat();
 }
 
+/** The claims that hold, those of a list in its order.
+ * @param {any} answer @returns {any[]} */
+function heldIn(answer) {
+  return answer?.winner ? answer.held ?? [answer.winner, ...answer.beside ?? []] : [];
+}
+
 /** Adds `value` and `list` to an answer.
  * @param {any} answer */
 function withValues(answer) {
-  const { winner, beside = [], runners_up = [] } = withStances(answer);
-  if (!winner) return { ...answer, value: undefined, list: [] };
-  const supporting = runners_up.filter((/** @type {any} */ one) => one.stance === "supporting");
-  const list = inListOrder([winner, ...beside], supporting).map(valueOf);
-  return { ...answer, value: valueOf(winner), list };
-}
-
-/**
- * Gives each runner-up its stance where a node of an earlier release names none: there, equal
- * values agree.
- *
- * @param {any} answer
- */
-function withStances(answer) {
-  if (!answer?.winner || !answer.runners_up) return answer;
-  const held = [answer.winner, ...answer.beside ?? []].map((claim) => claim.object);
-  for (const claim of answer.runners_up) {
-    const { type, value } = claim.object;
-    const agrees = held.some((object) => object.type === type && object.value === value);
-    claim.stance ??= agrees ? "supporting" : "opposing";
+  const held = heldIn(answer);
+  for (const claim of answer.runners_up ?? []) {
+    // Lens version 4 names no stances, and lets only equal values agree.
+    const isEqual = (/** @type {any} */ { object }) =>
+      canonical(object) === canonical(claim.object);
+    claim.stance ??= held.some(isEqual) ? "supporting" : "opposing";
   }
-  return answer;
-}
-
-/**
- * The claims that hold, ordered by the fullest list, with the values that it repeats. A node names
- * only the best claim of each value, and these may be of different authors.
- *
- * @param {any[]} held
- * @param {any[]} supporting
- */
-function inListOrder(held, supporting) {
-  const standing = [...held, ...supporting];
-  if (standing.every((claim) => metaNumber(claim, "position") < 0)) return held;
-  /** @type {Map<string, any[]>} */
-  const byAuthor = new Map();
-  for (const claim of standing) {
-    const author = `${claim.authors} ${claim.source_hash}`;
-    if (!byAuthor.get(author)?.push(claim)) byAuthor.set(author, [claim]);
-  }
-  const lists = [...byAuthor.values()];
-  if (held.length > 1) lists.sort((one, other) => other.length - one.length);
-  // A node of an earlier release tells no rows.
-  const rowOf = (/** @type {any} */ claim) => claim.value_row ?? canonical(claim.object);
-  const best = new Map(held.map((claim) => [rowOf(claim), claim]));
-  const unshown = new Set(best.keys());
-  return lists.flatMap((claims) => {
-    const fresh = new Set(claims.sort(byListOrder).filter((claim) => unshown.has(rowOf(claim))));
-    return [...fresh].flatMap((claim) => {
-      const [leader, isFirst] = [best.get(rowOf(claim)), unshown.delete(rowOf(claim))];
-      if (!fresh.has(leader)) return isFirst ? [leader] : [];
-      return claim === leader || repeats(claim, leader) ? [claim] : [];
-    });
-  });
-}
-
-/** Whether one list has a value twice, and not because two writers added it at once.
- * @param {any} claim @param {any} other */
-function repeats(claim, other) {
-  const position = metaNumber(claim, "position");
-  const isElsewhere = position >= 0 && position !== metaNumber(other, "position");
-  return isElsewhere && claim.timestamp === other.timestamp;
-}
-
-/** A value that was said alone comes first.
- * @param {any} one @param {any} other */
-function byListOrder(one, other) {
-  const byPosition = metaNumber(one, "position") - metaNumber(other, "position");
-  return one.timestamp - other.timestamp || byPosition || saidAt(one) - saidAt(other);
+  const value = answer.winner ? valueOf(answer.winner) : undefined;
+  return { ...answer, value, list: held.map(valueOf) };
 }
 
 /** @param {string} one @param {string} other stamps, `<ms>.<counter>` */
@@ -1109,23 +1115,12 @@ function byStamp(one, other) {
 /** When a claim was made: a value joins a list under the list's timestamp.
  * @param {any} claim */
 function saidAt(claim) {
-  const added = metaNumber(claim, "added");
-  return added < 0 ? claim.timestamp : added;
-}
-
-/** @param {any} claim @param {string} key @returns {number} -1 if `meta` has no such number */
-function metaNumber(claim, key) {
-  return /^\d+$/.test(claim.meta?.[key]) ? Number(claim.meta[key]) : -1;
+  return Number(claim.meta?.added) || claim.timestamp;
 }
 
 /** @param {any} claim @returns {Value} */
 function valueOf({ object }) {
   return object.type === "Reference" ? { subject: object.value } : object.value;
-}
-
-/** @param {Value} value @returns {string} the same for equal values */
-function keyOf(value) {
-  return canonical(objectOf(value));
 }
 
 // The form of records.
@@ -1138,6 +1133,10 @@ const CLASS = word("regulatory", "clinical", "observational", "expert", "communi
 const TIME = number(
   (time) => Number.isSafeInteger(time) && time >= 0,
   "whole milliseconds since the Unix epoch",
+);
+const VALID_TIME = number(
+  (time) => Number.isSafeInteger(time) && time >= -DAYS_BEFORE_1970 * DAY_MS,
+  "whole milliseconds since the Unix epoch, from the year 0",
 );
 const COUNT = number((count) => Number.isSafeInteger(count) && count >= 0, "a whole number");
 /** @type {Record<string, Check>} */
@@ -1164,8 +1163,8 @@ const KINDS = {
     "epoch?": ID,
     "visual_hash?": hex(16),
     "vector?": list(number((element) => Math.fround(element) === element, "a 32-bit float"), 4096),
-    "valid_from?": TIME,
-    "valid_to?": TIME,
+    "valid_from?": VALID_TIME,
+    "valid_to?": VALID_TIME,
     "meta?": checkMeta,
   },
   vote: {
@@ -1175,6 +1174,7 @@ const KINDS = {
   },
   alias: { from: SUBJECT, to: SUBJECT },
   retraction: { target: ID, "subject?": SUBJECT, reason: BRIEF },
+  quarantine: { target: ID, "subject?": SUBJECT, reason: BRIEF },
   source: { title: BRIEF, url: BRIEF, content: text(1_048_576), source_class: CLASS },
   epoch: {
     name: BRIEF,
@@ -1210,7 +1210,7 @@ const KINDS = {
 };
 /** @type {Record<string, Check>} */
 const EVERY_KIND = {
-  "v?": (v, field) => (typed("number")(v, field), must(v === 1, "unknown_value", field, "1")),
+  "v?": typed("number"),
   "kind?": typed("string"),
   "authors?": idSet(AUTHORS_MAX),
   timestamp: TIME,
@@ -1235,19 +1235,12 @@ function wellFormed(envelope, expectedKind) {
   if (kind === "learned_part") delete fields.timestamp;
   members(fields)(envelope, "");
   const { signatures, ...body } = { kind, ...envelope };
+  // Version 2 says that a small bound is a time, and not the number of a day before 1970.
+  const first = body.valid_from ?? body.valid_to;
+  const versions = first >= 0 && first <= DAYS_BEFORE_1970 ? [1, 2] : [1];
+  must(versions.includes(body.v ?? 1), "unknown_value", "v", versions.join(" or "));
   must(!(body.valid_to <= body.valid_from), "out_of_range", "valid_to", "a time after valid_from");
-  must(
-    kind !== "alias" || body.from !== body.to,
-    "not_distinct",
-    "to",
-    "another subject than `from`",
-  );
-  must(
-    kind !== "predicate_alias" || body.from !== body.to,
-    "not_distinct",
-    "to",
-    "another predicate than `from`",
-  );
+  must(!body.from || body.from !== body.to, "not_distinct", "to", "another name than `from`");
   must(!body.supersedes || body.supersession, "missing_field", "supersession", "how it supersedes");
   must(
     !body.supersession || body.supersedes,

@@ -23,6 +23,7 @@ import {
 const vectors = (name) =>
   JSON.parse(readFileSync(new URL(`../../model/vectors/${name}.json`, import.meta.url), "utf8"));
 const cases = vectors("records");
+const WITH_NODE = { skip: !process.env.STEMEDB_URL };
 const KINDS = {
   "/v1/assert": "assertion",
   "/v1/vote": "vote",
@@ -115,19 +116,15 @@ test("a value that is no JSON is refused before it is signed", () => {
   assert.equal(canonical({ b: undefined, a: -0 }), '{"a":0}');
 });
 
-test("claims that are made at once are not dated in the future", async (context) => {
-  const sent = [];
+test("claims of one moment are not dated ahead", WITH_NODE, async (context) => {
   context.mock.method(Date, "now", () => 1_785_000_000_000);
-  context.mock.method(globalThis, "fetch", (_url, { body }) => {
-    sent.push(JSON.parse(body).timestamp - Date.now());
-    return Promise.resolve(Response.json({ id: "" }));
-  });
-  const memory = new Memory(["http://127.0.0.1:18180"], await AgentKey.create());
-  for (const subject of ["a://1", "a://2", "a://3", "a://1"]) await memory.say(subject, "is", 1);
-  assert.deepEqual(sent, [0, 0, 0, 1]);
+  const memory = new Memory(process.env.STEMEDB_URL, await AgentKey.create());
+  await Promise.all(["a", "b", "c", "a"].map((name, at) => memory.say("moment://1", name, at)));
+  const winners = (await memory.about("moment://1")).map(({ winner }) => winner);
+  assert.deepEqual(winners.map(({ timestamp }) => timestamp - Date.now()), [1, 0, 0]);
 });
 
-test("a runner-up has a stance, also from a node that names none", async (context) => {
+test("a runner-up has a stance, also under a lens version that names none", async (context) => {
   const claim = (value, more) => ({ object: { type: "Text", value }, ...more });
   const runners_up = [claim("Sucre"), claim("La Paz"), claim("sucre", { stance: "supporting" })];
   const answers = [{ winner: claim("Sucre"), runners_up }];
@@ -138,21 +135,22 @@ test("a runner-up has a stance, also from a node that names none", async (contex
   assert.deepEqual(stances, ["supporting", "opposing", "supporting"]);
 });
 
-test("a local write and a stale answer say so", async (context) => {
-  const reply = (url, { body }) => {
-    const receipt = { id: "1", received_at: "1.0", ack: new URL(url).searchParams.get("ack") };
-    const page = { result: { answers: [] }, meta: { stale: true } };
-    return Promise.resolve(Response.json(body ? receipt : page));
+test("a local write and a stale answer say so", WITH_NODE, async (context) => {
+  const send = fetch;
+  const reply = async (url, options) => {
+    const told = await (await send(url, options)).json();
+    const ack = new URL(url).searchParams.get("ack");
+    return Response.json({ ...told, ack, meta: { stale: true } });
   };
   context.mock.method(globalThis, "fetch", reply);
   const warnings = [];
   const options = { ack: "local", onWarning: (text) => warnings.push(text) };
-  const memory = new Memory("http://127.0.0.1:18180", await AgentKey.create(), options);
+  const memory = new Memory(process.env.STEMEDB_URL, await AgentKey.create(), options);
   assert.equal((await memory.write("a://b", "is", 1)).ack, "local");
   assert.match(warnings[0], /may be stale/);
 });
 
-test("opaque records have a node's ids", { skip: !process.env.STEMEDB_URL }, async () => {
+test("opaque records have a node's ids", WITH_NODE, async () => {
   const key = await AgentKey.create();
   const part = await sign({ kind: "learned_part", data: "01f3" }, key);
   const counts = { memory_bytes_max: 1, sampled_one_in: 1, questions: 2, claims: 5 };
@@ -169,7 +167,7 @@ test("opaque records have a node's ids", { skip: !process.env.STEMEDB_URL }, asy
   }
 });
 
-test("two agents say, ask and take back", { skip: !process.env.STEMEDB_URL }, async () => {
+test("two agents say, ask and take back", WITH_NODE, async () => {
   // No server listens there any more, so the next node is asked.
   const gone = createServer().listen(0, "127.0.0.1");
   await once(gone, "listening");
@@ -202,7 +200,7 @@ test("two agents say, ask and take back", { skip: !process.env.STEMEDB_URL }, as
   });
 });
 
-test("lists, history and the effect of writes", { skip: !process.env.STEMEDB_URL }, async () => {
+test("lists, history and the effect of writes", WITH_NODE, async () => {
   const keys = await Promise.all([AgentKey.create(), AgentKey.create()]);
   const [ann, bob] = keys.map((key) => new Memory(process.env.STEMEDB_URL, key));
   const question = [`recipe://${keys[0].id}`, "steps"];
@@ -236,7 +234,7 @@ test("of joined tokens the largest numbers stay, and the oldest parts go", () =>
   assert.throws(() => joinTokens("null"), StemeError);
 });
 
-test("a read carries the token of a write", { skip: !process.env.STEMEDB_URL }, async (context) => {
+test("a read carries the token of a write", WITH_NODE, async (context) => {
   const memory = new Memory(process.env.STEMEDB_URL, await AgentKey.create());
   await memory.say("test://tokens", "is", "here");
   const { mock } = context.mock.method(globalThis, "fetch");
@@ -245,7 +243,7 @@ test("a read carries the token of a write", { skip: !process.env.STEMEDB_URL }, 
   assert.equal(mock.calls[0].arguments[1].headers["stemedb-write-token"], memory.writeToken);
 });
 
-test("a feed warns that it may lack writes", { skip: !process.env.STEMEDB_URL }, async () => {
+test("a feed warns that it may lack writes", WITH_NODE, async () => {
   const warnings = [];
   const onWarning = (text) => warnings.push(text);
   const memory = new Memory(process.env.STEMEDB_URL, await AgentKey.create(), { onWarning });
