@@ -1,7 +1,7 @@
 // The addresses of views, like `#/question?subject=…`. They are in the hash, so that the page works
 // under any path.
 
-/** @import { Question, Terms } from "./shapes.d.ts" */
+/** @import { Dated, Terms } from "./shapes.d.ts" */
 
 /** The view that the browser's address names, and its parameters. */
 export function currentAddress() {
@@ -15,8 +15,11 @@ export function addressOf(view, terms = {}) {
   return withQuery(`#/${view === "find" ? "" : view}`, terms);
 }
 
-/** @param {Question} question @param {Terms} [more] */
-export function questionAddress({ subject, predicate, valid_at }, more = {}) {
+/** @param {Dated} question @param {Terms} [more] */
+export function questionAddress(
+  { subject, predicate, period, valid_at = period?.valid_at },
+  more = {},
+) {
   return addressOf("question", { subject, predicate, valid_at, ...more });
 }
 

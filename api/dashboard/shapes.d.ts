@@ -1,5 +1,8 @@
 /** What the dashboard reads of the API's answers. `/docs` on any node describes all fields. */
 
+import type { Period } from "../../sdk/javascript/stemedb.d.ts";
+
+export type { Period };
 export type Terms = Record<string, string | number | boolean | null | undefined>;
 export type Child = Node | string | number | false | null | undefined | Child[];
 type Tagged<Tag> = Tag extends keyof HTMLElementTagNameMap ? HTMLElementTagNameMap[Tag] : never;
@@ -22,6 +25,8 @@ export interface Question {
   valid_at?: string;
 }
 
+export type Dated = Question & { period?: Period };
+
 export interface ClaimObject {
   type: string;
   value: string | number | boolean;
@@ -30,8 +35,6 @@ export interface ClaimObject {
 export interface Stated {
   object: ClaimObject;
   unit?: string;
-  valid_from?: number;
-  valid_to?: number;
 }
 
 export interface Reliability {
@@ -45,6 +48,8 @@ export interface Claim extends Stated {
   authors: string[];
   timestamp: number;
   source_hash?: string;
+  cites?: boolean;
+  period?: Period;
   effective_tier: string;
   confidence: number;
   weight?: number;
@@ -57,6 +62,7 @@ export interface Claim extends Stated {
 export interface ValueRow extends Stated {
   stance: "winner" | "beside" | "opposed";
   variants?: ClaimObject[];
+  variant_units?: string[];
   sources: number;
   share?: number;
 }
@@ -69,10 +75,11 @@ export interface Excluded {
 }
 
 /** The answer of a lens that picks a winner. */
-export interface Answer extends Question {
+export interface Answer extends Dated {
   lens?: string;
   winner?: Claim | null;
   beside?: Claim[];
+  held?: Claim[];
   runners_up?: Claim[];
   excluded: Excluded[];
   reason?: string;
@@ -93,6 +100,16 @@ export interface Position extends Stated {
   claims: Claim[];
 }
 
+export interface Statement {
+  values: Stated[];
+  values_left_out?: number;
+  ordered?: boolean;
+  share: number;
+}
+
+/** What a curator may pick, and who states it. */
+export type Choice = Statement & { who: string; tier: string; isChosen: boolean; isList?: boolean };
+
 /** An answer in short. */
 export interface Held {
   values: ClaimObject[];
@@ -100,10 +117,10 @@ export interface Held {
   explanation?: string;
 }
 
-export interface Dispute extends Question {
+export interface Dispute extends Dated {
   kind: string;
   other_periods: number;
-  answer: { conflict: { values: Position[] } };
+  answer: { conflict: { values: Position[]; statements?: (Statement & { claims: string[] })[] } };
   holds: Held;
   values: ValueRow[];
   without?: Held;
@@ -117,7 +134,7 @@ export interface Step {
   claims: Claim[];
 }
 
-export interface Change extends Question {
+export interface Change extends Dated {
   kind: "new" | "changed" | "gone";
   before: Held;
   after: Held;
@@ -196,7 +213,7 @@ export interface Trace {
 
 export interface Receipt {
   id: string;
-  effect?: { counts: boolean; explanation: string; by_curator?: boolean };
+  effect?: { counts: boolean; explanation: string };
 }
 
 export interface Finding {

@@ -9,7 +9,7 @@ import { ask } from "./login.js";
 const REPLIES_MAX = 16;
 
 /** What the commands send with each query, too. */
-export const AS_COMMANDS = { aliases: "follow", names: true };
+export const AS_COMMANDS = { aliases: "follow", names: true, statements: true };
 
 export class Visit {
   #ending = new AbortController();

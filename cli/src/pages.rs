@@ -44,6 +44,7 @@ pub(crate) const PAGES: WebPages = WebPages {
         "parts/account.js",
         "parts/behind.js",
         "parts/blocks.js",
+        "parts/choices.js",
         "parts/dialog.js",
         "parts/icons.js",
         "parts/loading.js",

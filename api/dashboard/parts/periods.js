@@ -1,54 +1,41 @@
-// Claims that hold only for a period, such as the figures of a year.
+// The periods of a question, as the node cuts and names them.
 
-import { day } from "../format.js";
+import { counted } from "../format.js";
+import { notice, tabs } from "./blocks.js";
 
-/** @import { Answer, Stated } from "../shapes.d.ts" */
+/** @import { Answer, Question } from "../shapes.d.ts" */
+/** @import { Visit } from "../visit.js" */
 
-/**
- * The periods of an answer's claims, the latest first, each with a time in it.
- *
- * @param {Answer} answer
- */
-export function periodsOf({ winner, excluded }) {
-  const others = excluded.filter((one) => one.reason === "not_valid").map((one) => one.claim);
-  const dated = [...winner ? [winner] : [], ...others].filter(isDated);
-  const labels = new Map(dated.map((claim) => [firstMoment(claim), periodLabel(claim)]));
-  return [...labels].sort(([one], [other]) => other - one).map(([ms, label]) => ({
-    ms,
-    label,
-    valid_at: new Date(ms).toJSON() ?? String(ms),
+const PERIODS_MAX = 1000;
+
+/** A tab for each period, and the period that is shown. @param {Visit} visit
+ * @param {Question} question @param {number} shownMs */
+export async function periodTabs(visit, question, shownMs) {
+  const terms = { valid_at: "each", aliases: "follow", detail: "brief", claims: 1 };
+  const asked = { ...question, ...terms, as_of: visit.terms.as_of, limit: PERIODS_MAX };
+  /** @type {Answer[]} */
+  const answers = [];
+  let cursor;
+  do {
+    const { result, meta } = await visit.peek("v1/query", { ...asked, cursor });
+    answers.push(...result.answers);
+    cursor = meta.cursor;
+  } while (cursor && answers.length < PERIODS_MAX);
+  const all = answers.map((answer) => answer.period).reverse();
+  /** @param {number} ms */
+  const at = (ms) =>
+    all.find((one) => one && (one.valid_from ?? ms) <= ms && ms < (one.valid_to ?? Infinity));
+  const shown = at(shownMs);
+  // The undated answer has no moment of its own, so its tab leads to the present.
+  const links = all.filter((period) => period || !at(Date.now())).map((period) => ({
+    href: visit.link({ valid_at: period?.valid_at }),
+    isHere: period === shown,
+    content: period?.label ?? "Undated",
   }));
-}
-
-/**
- * The period to show if no claim is valid now: the latest that has begun.
- *
- * @param {Answer} answer
- */
-export function fallbackPeriod(answer) {
-  const periods = answer.winner ? [] : periodsOf(answer);
-  return periods.find(({ ms }) => ms <= Date.now()) ?? periods.at(-1);
-}
-
-/** "2019" for that year, else "from 1 Mar 2019" or "until 1 Mar 2019". @param {Stated} stated */
-export function periodLabel({ valid_from, valid_to }) {
-  if (valid_from === undefined) return valid_to === undefined ? "" : `until ${day(valid_to)}`;
-  const year = new Date(valid_from).getUTCFullYear();
-  const isYear = valid_from === Date.UTC(year, 0) && valid_to === Date.UTC(year + 1, 0);
-  return isYear ? String(year) : `from ${day(valid_from)}`;
-}
-
-/** @param {Stated} stated @param {number} ms */
-export function isValidAt({ valid_from = -Infinity, valid_to = Infinity }, ms) {
-  return valid_from <= ms && ms < valid_to;
-}
-
-/** @param {Stated} stated */
-function isDated({ valid_from, valid_to }) {
-  return valid_from !== undefined || valid_to !== undefined;
-}
-
-/** @param {Stated} stated */
-function firstMoment({ valid_from, valid_to = 1 }) {
-  return valid_from ?? valid_to - 1;
+  const cut = `Only the first ${counted(all.length, "period")} have a tab.`;
+  const isChoice = links.some((link) => !link.isHere);
+  return {
+    shown,
+    choice: isChoice && [tabs("Period", links), cursor && notice("plain", "info", cut)],
+  };
 }

@@ -5,7 +5,7 @@ import { fill, h } from "../dom.js";
 import { words } from "../format.js";
 import { valueText } from "./values.js";
 
-/** @import { Child, Question } from "../shapes.d.ts" */
+/** @import { Child, Dated } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
 
 const NAMES_MAX = 2000;
@@ -70,11 +70,12 @@ export function crumbs(subject) {
   return h("nav.crumbs", { "aria-label": "Path of the subject" }, links);
 }
 
-/** @param {Visit} visit @param {Question} question */
-export function questionTitle(visit, { subject, predicate }) {
+/** @param {Visit} visit @param {Dated} question */
+export function questionTitle(visit, { subject, predicate, period }) {
+  const asked = h("span.predicate", words(predicate), period && `, ${period.label}`);
   return h(
     "span.question",
-    h("span.title", named(visit, subject), h("span.predicate", words(predicate))),
+    h("span.title", named(visit, subject), asked),
     h("span.path", subject),
   );
 }
@@ -84,7 +85,7 @@ export function questionTitle(visit, { subject, predicate }) {
  *
  * @param {Visit} visit
  *
- * @param {Question} question
+ * @param {Dated} question
  *
  * @param {Child[]} cells
  */

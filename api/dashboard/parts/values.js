@@ -40,11 +40,16 @@ export function value(stated) {
 
 /** The values that hold. @param {Held} held */
 export function heldValues({ values, unit }) {
+  return valueList(values.map((object) => ({ object, unit })));
+}
+
+/** @param {Stated[]} values */
+export function valueList(values) {
   if (!values.length) return h("span.muted", "no value");
-  const listed = values.slice(0, LISTED_MAX).map((object) => value({ object, unit }));
+  const listed = values.slice(0, LISTED_MAX).map(value);
   const rest = values.length - listed.length;
   // Numbers have commas of their own.
-  const separator = values[0].type === "Number" ? "; " : ", ";
+  const separator = values[0].object.type === "Number" ? "; " : ", ";
   return h("span", joined(listed, separator), rest > 0 && ` and ${rest} more`);
 }
 
@@ -65,10 +70,9 @@ export function opposedIn({ values = [] }) {
   return values.filter((row) => row.stance === "opposed");
 }
 
-/** @param {Answer} answer @returns {Held} */
-export function heldIn({ winner, beside = [] }) {
-  const values = winner ? [winner, ...beside].map((claim) => claim.object) : [];
-  return { values, unit: winner?.unit };
+/** The claims that hold, those of a list in its order. @param {Answer} answer */
+export function heldIn({ winner, beside = [], held }) {
+  return held ?? (winner ? [winner, ...beside] : []);
 }
 
 /** Whether two values are exactly equal. @param {ClaimObject} one @param {ClaimObject} other */
@@ -93,7 +97,6 @@ export function standing(answer) {
   if (decision?.challenged) return badge("opposes", icon("seal"), "decided, challenged");
   if (decision) return badge("decided", icon("seal"), "decided");
   if (winner === undefined) return badge("plain", "no single winner");
-  if (isOfOtherPeriods(answer)) return badge("plain", icon("clock"), "other periods");
   if (winner === null) return badge("plain", words(answer.excluded[0]?.reason ?? "no claim"));
   if (opposing && conflict_kind === "near_numbers") return badge("plain", "≈ near numbers");
   if (opposing) return badge("opposes", icon("split"), isTied(answer) ? "tied" : "contested");
@@ -124,11 +127,6 @@ export function shareOf(row, rows) {
   return row.sources / rows.reduce((sum, one) => sum + one.sources, 0);
 }
 
-/** Whether nothing holds only because no claim is valid now. @param {Answer} answer */
-export function isOfOtherPeriods({ winner, excluded }) {
-  return winner === null && excluded.some((one) => one.reason === "not_valid");
-}
-
 /** @param {string} name */
 export function tier(name) {
   const title = `Tiers of sources, the strongest first: ${TIERS.join(", ")}`;
@@ -136,13 +134,15 @@ export function tier(name) {
 }
 
 /**
- * The title of a claim's source, else its author.
+ * The title of a claim's source, if that signed it; else its author.
  *
- * @param {Pick<Claim, "authors" | "source_hash">} claim
+ * @param {Pick<Claim, "authors" | "source_hash" | "cites">} claim
  * @param {Meta} meta
  */
-export function who({ authors, source_hash = "" }, meta) {
-  return meta.sources?.[source_hash]?.title || agentName(authors[0], meta.agents?.[authors[0]]);
+export function who({ authors: [author], source_hash = "", cites }, meta) {
+  const title = meta.sources?.[source_hash]?.title;
+  const name = agentName(author, meta.agents?.[author]);
+  return title && cites ? `${name}, citing ${title}` : title || name;
 }
 
 /** @param {Author} author */

@@ -1,28 +1,23 @@
 // The forms in which people write: a claim, a decision, an alias, a retraction.
 
-import { h } from "../dom.js";
-import { command, day, words } from "../format.js";
+import { fill, h } from "../dom.js";
+import { command, words } from "../format.js";
 import { copyable, field, notice } from "../parts/blocks.js";
 import { openDialog, openForm, toast } from "../parts/dialog.js";
-import { isValidAt } from "../parts/periods.js";
 import { nameOf } from "../parts/subjects.js";
-import { TIERS, value, valueText } from "../parts/values.js";
+import { TIERS, valueList, valueText } from "../parts/values.js";
 import { access, covers, renewAccess } from "../session.js";
 import { ownKey } from "./key.js";
-import { alias, assert, decide, retract } from "./records.js";
+import { acting, alias, retract } from "./records.js";
 
-/** @import { Answer, ClaimObject, Question, Stated } from "../shapes.d.ts" */
+/** @import { Answer, Choice, ClaimObject, Dated, Held, Period, Stated } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
-/**
- * A value that a curator may pick, and who states it.
- * @typedef {Stated & { who: string, isChosen: boolean }} Choice
- */
 
 /**
  * States a value, and says whether that was done.
  *
- * @param {Question} question with an empty predicate if the form is to ask for it
- * @param {Stated} [like] a value whose type, unit and period the new one takes
+ * @param {Dated} question with an empty predicate if the form is to ask for it
+ * @param {Stated} [like] a value whose type and unit the new one takes
  */
 export async function correct(question, like) {
   if (!await maySign(question.subject)) return false;
@@ -30,8 +25,9 @@ export async function correct(question, like) {
   const text = { required: true, autocomplete: "off" };
   const tiers = TIERS.map((name) => h("option", { selected: name === "community" }, name));
   const sureness = { type: "number", min: 0, max: 1, step: "any", value: 0.5, required: true };
+  const when = periodChoice(question);
   const content = [
-    about(question, like),
+    about(question),
     isNew && field("Predicate", h("input", { name: "predicate", ...text, autofocus: true })),
     field("Value", h("input", { name: "value", ...text, autofocus: !isNew }), like?.unit),
     h(
@@ -39,6 +35,7 @@ export async function correct(question, like) {
       field("Tier", h("select", { name: "tier" }, tiers)),
       field("Confidence", h("input", { name: "confidence", ...sureness })),
     ),
+    when.element,
     h("p.muted", "Your claim replaces your own earlier one. Those of others stay, and may win."),
   ];
   const form = { title: "State a value", submit: "Sign and send", content };
@@ -46,45 +43,57 @@ export async function correct(question, like) {
     const predicate = question.predicate || textIn(given, "predicate");
     const object = objectOf(textIn(given, "value"), like?.object.type);
     const unit = object.type === "Number" ? like?.unit : undefined;
-    return assert({ ...question, predicate }, { ...like, object, unit }, {
-      confidence: Number(given.get("confidence")),
-      source_class: textIn(given, "tier"),
-    });
+    const weight = { confidence: Number(given.get("confidence")), source_class: given.get("tier") };
+    const verb = isNew ? "write" : "correct";
+    return when.ask((period) =>
+      acting((memory) =>
+        memory[verb](question.subject, predicate, valueOf({ object }), { ...weight, unit, period })
+      )
+    );
   });
-  const isOfNow = !like || isValidAt(like, Date.now());
-  if (receipt) toast("Signed and stored. ", isOfNow && receipt.effect?.explanation);
+  if (receipt) toast("Signed and stored. ", receipt.answer?.explanation);
   return Boolean(receipt);
 }
 
 /**
- * Has a curator pick the value, or several of a list.
+ * Has a curator pick a value or a list, or several values where they hold side by side.
  *
- * @param {Question} question
+ * @param {Dated & { holds: Held }} question
  * @param {Choice[]} choices
- * @param {{ title: string, reason: string, isList: boolean }} wording
+ * @param {{ title: string, reason: string }} wording
  * @returns {Promise<string[] | undefined>} the ids of the decision
  */
-export async function pick(question, choices, { title, reason, isList }) {
+export async function pick(question, choices, { title, reason }) {
   if (!await mayCurate(question.subject)) return undefined;
-  const type = isList ? "checkbox" : "radio";
+  const type = question.holds.values.length > 1 && !choices[0].isList ? "checkbox" : "radio";
   const options = choices.map((choice, at) =>
     h(
       "label.choice",
       h("input", { type, name: "choice", value: at, checked: choice.isChosen }),
-      value(choice),
+      valueList(choice.values),
       h("span.muted", choice.who),
     )
   );
   const why = { name: "reason", value: reason, required: true, autofocus: true, maxlength: 500 };
+  const when = periodChoice(question);
   const content = [
-    about(question, choices[0]),
+    about(question),
     h("fieldset", h("legend", "Value"), options),
+    when.element,
     field("Reason", h("input", why), "Answers show it. A decision wins regardless of tiers."),
   ];
-  return await openForm({ title, submit: "Sign the decision", content }, (given) => {
+  return await openForm({ title, submit: "Sign the decision", content }, async (given) => {
     const chosen = given.getAll("choice").map((at) => choices[Number(at)]);
     if (!chosen.length) throw new Error("Pick a value.");
-    return decide(question, chosen, textIn(given, "reason"));
+    if (chosen[0].values_left_out) throw new Error("This list is too long: use `stemedb decide`.");
+    const stated = chosen.flatMap((choice) => choice.values);
+    const values = stated.length > 1 ? stated.map(valueOf) : valueOf(stated[0]);
+    const meta = stated.length > 1 && !chosen[0].ordered ? { order: "any" } : undefined;
+    const fields = { reason: textIn(given, "reason"), unit: stated.map((one) => one.unit), meta };
+    const { subject, predicate } = question;
+    return (await when.ask((period) =>
+      acting((memory) => memory.decide(subject, predicate, values, { ...fields, period }))
+    )).ids;
   });
 }
 
@@ -156,15 +165,36 @@ async function mayCurate(subject) {
   return false;
 }
 
-/** @param {Question} question @param {Stated} [like] */
-function about({ subject, predicate }, { valid_from, valid_to } = /** @type {Stated} */ ({})) {
-  return h(
-    "p",
-    predicate && [h("strong", words(predicate)), " of "],
-    h("code", subject),
-    valid_from !== undefined && `, from ${day(valid_from)}`,
-    valid_to !== undefined && ` until ${day(valid_to)}`,
-  );
+/** @param {Dated} question */
+function about({ subject, predicate, period }) {
+  const asked = predicate && [h("strong", words(predicate)), " of "];
+  return h("p", asked, h("code", subject), period && `, ${period.label}`);
+}
+
+/** A field that appears once the node finds an act's period ambiguous. @param {Dated} question */
+function periodChoice({ period }) {
+  const select = h("select", { required: true });
+  const element = h("div", { hidden: true });
+  /** @type {(Period | "all")[]} */
+  let offered = [];
+  /** @template Result @param {(period: Period | "all" | null) => Promise<Result>} act */
+  const ask = (act) =>
+    act(offered[select.selectedIndex - 1] ?? period ?? null).catch((error) => {
+      if (error.problem?.code !== "ambiguous_period") throw error;
+      offered = [...error.problem.periods, "all"];
+      const options = offered.map((one) => h("option", one === "all" ? "All periods" : one.label));
+      fill(select, h("option", { value: "" }, "Pick one…"), options);
+      fill(element, field("Period", select));
+      element.hidden = false;
+      select.focus();
+      throw new Error("This question has several periods. Pick the one that you mean.");
+    });
+  return { element, ask };
+}
+
+/** @param {Stated} stated */
+function valueOf({ object: { type, value } }) {
+  return type === "Reference" ? { subject: String(value) } : value;
 }
 
 /**
@@ -177,7 +207,7 @@ function about({ subject, predicate }, { valid_from, valid_to } = /** @type {Sta
 async function namesakes(visit, subject) {
   const terms = { q: await nameOf(visit, subject), detail: "brief", claims: 1, limit: 50 };
   /** @type {{ answer: Answer }[]} */
-  const hits = (await visit.peek("v1/search", terms)).result.hits;
+  const hits = (await visit.peek("v1/search", { ...terms, valid_at: "each" })).result.hits;
   return [...new Set(hits.map((hit) => hit.answer.subject))].filter((other) => other !== subject);
 }
 

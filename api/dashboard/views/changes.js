@@ -78,11 +78,11 @@ async function compare(visit, terms) {
       limit: cursor ? CHANGES_MAX : ROWS_PER_PAGE,
     });
     /** @type {Change[]} */
-    const changes = result.changes;
+    const changes = [...result.changes, ...result.periods ?? []];
     cursor = meta.cursor ?? undefined;
     checked += result.checked;
     for (const kind of KINDS) {
-      counts[kind] += result.counts[kind];
+      counts[kind] += result.counts[kind] + (result.period_counts?.[kind] ?? 0);
       lists[kind].add(changes.filter((change) => change.kind === kind));
     }
     const soFar = (/** @type {number} */ count) => grouped(count) + (cursor ? "+" : "");

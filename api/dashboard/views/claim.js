@@ -34,7 +34,7 @@ async function content(visit, id, answer, meta) {
   /** @type {Trace} */
   const trace = await visit.get(`v1/trace/${id}`);
   const { envelope, received_at } = trace.record;
-  const { object, subject, valid_from, valid_to } = envelope;
+  const { object, subject } = envelope;
   if (!object || !subject) throw new Error("This record is no claim.");
   const counting = [answer.winner, ...answer.beside ?? [], ...answer.runners_up ?? []];
   const weighed = counting.find((claim) => claim?.id === id);
@@ -63,8 +63,7 @@ async function content(visit, id, answer, meta) {
         ["Signed by", links(envelope.authors)],
         ["Stated", moment(envelope.timestamp)],
         ["Accepted", moment(msOf(received_at))],
-        ["Valid from", valid_from !== undefined && day(valid_from)],
-        ["Valid until", valid_to !== undefined && day(valid_to)],
+        ["Valid", (weighed ?? exclusion?.claim)?.period?.label],
         ["Tier", tier(weighed?.effective_tier ?? envelope.source_class ?? "")],
         ["Confidence", percent(envelope.confidence ?? 0)],
         ["Weight", weighed?.weight?.toFixed(2)],
@@ -73,7 +72,7 @@ async function content(visit, id, answer, meta) {
       await actions(visit, trace.record, subject),
     ),
     section(
-      "Source",
+      (weighed ?? exclusion?.claim)?.cites ? "Cites a source that did not sign it" : "Source",
       source
         ? facts([
           ["Title", source.title],

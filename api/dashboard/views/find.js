@@ -7,7 +7,7 @@ import { empty, notice } from "../parts/blocks.js";
 import { icon } from "../parts/icons.js";
 import { failure, later, more, soon } from "../parts/loading.js";
 import { questionRow } from "../parts/subjects.js";
-import { heldIn, heldValues, opposedIn, rivals, standing } from "../parts/values.js";
+import { heldIn, opposedIn, rivals, standing, valueList } from "../parts/values.js";
 import { AS_COMMANDS } from "../visit.js";
 import { facets } from "./facets.js";
 import { overview } from "./overview.js";
@@ -78,7 +78,7 @@ async function resultsOf(visit) {
 /** @param {Visit} visit @param {Terms} terms @param {string} [cursor] @returns {Promise<Child>} */
 async function pageOfHits(visit, terms, cursor) {
   const page = { ...AS_COMMANDS, detail: "brief", claims: 8, limit: HITS_PER_PAGE, cursor };
-  const { result, meta } = await visit.get("v1/search", { ...terms, ...page });
+  const { result, meta } = await visit.get("v1/search", { ...terms, ...page, valid_at: "each" });
   /** @type {{ answer: Answer }[]} */
   const hits = result.hits;
   if (!hits.length && !cursor && !meta.cursor) {
@@ -90,7 +90,7 @@ async function pageOfHits(visit, terms, cursor) {
     !cursor && guessed && notice("plain", "info", `No claim has “${guessed}”. These are similar.`),
     meta.index_behind && notice("plain", "clock", "The latest claims may be missing."),
     hits.map(({ answer }) => {
-      const held = h("span.held", heldValues(heldIn(answer)), rivals(opposedIn(answer)));
+      const held = h("span.held", valueList(heldIn(answer)), rivals(opposedIn(answer)));
       return questionRow(visit, answer, held, standing(answer));
     }),
     meta.cursor && more("More hits", () => pageOfHits(visit, terms, meta.cursor)),

@@ -3,7 +3,7 @@
 import { h } from "../dom.js";
 import { words } from "../format.js";
 import { badge } from "../parts/blocks.js";
-import { heldIn, heldValues, isSame, isTied, value } from "../parts/values.js";
+import { heldIn, isSame, isTied, value, valueList } from "../parts/values.js";
 
 /** @import { Answer, Claim, Question } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
@@ -24,7 +24,8 @@ export async function lenses(visit, question, shown) {
   const terms = { ...question, as_of: visit.terms.as_of, aliases: "follow", detail: "brief" };
   /** @param {string} lens */
   const under = async (lens) =>
-    (await visit.peek("v1/query", { ...terms, lens, claims: 5 })).result.answers[0];
+    (await visit.peek("v1/query", { ...terms, lens, claims: 5, statements: true })).result
+      .answers[0];
   const holding = (shown.values ?? []).filter((row) => row.stance !== "opposed")
     .flatMap((row) => [row.object, ...row.variants ?? []]);
   /** @param {Claim | null | undefined} winner */
@@ -43,7 +44,7 @@ export async function lenses(visit, question, shown) {
       h("span.name", words(lens)),
       h("small", rule),
       isTied(answer) && badge("plain", "tie"),
-      h("span.says", { class: toneOf(answer.winner) }, heldValues(heldIn(answer))),
+      h("span.says", { class: toneOf(answer.winner) }, valueList(heldIn(answer))),
     );
   });
   const [layered, ...lines] = await Promise.all([under("layered"), ...winners]);

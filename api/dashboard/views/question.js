@@ -3,19 +3,20 @@
 import { addressOf } from "../address.js";
 import { h, joined } from "../dom.js";
 import { command, counted, day, moment, msOf, percent, words } from "../format.js";
-import { badge, bar, card, empty, notice, tabs } from "../parts/blocks.js";
+import { badge, bar, card, empty, notice } from "../parts/blocks.js";
+import { choicesIn } from "../parts/choices.js";
 import { toast, toastFailure } from "../parts/dialog.js";
 import { icon } from "../parts/icons.js";
 import { later } from "../parts/loading.js";
-import { fallbackPeriod, periodLabel, periodsOf } from "../parts/periods.js";
+import { periodTabs } from "../parts/periods.js";
 import { crumbs, nameOf } from "../parts/subjects.js";
-import { heldIn, heldValues, shareOf, standing, tier, value, who } from "../parts/values.js";
+import { heldIn, shareOf, standing, tier, value, valueList, who } from "../parts/values.js";
 import { access, covers } from "../session.js";
 import { AS_COMMANDS } from "../visit.js";
 import { lenses } from "./lenses.js";
 import { timeline } from "./timeline.js";
 
-/** @import { Answer, Child, Claim, Meta, Question, ValueRow } from "../shapes.d.ts" */
+/** @import { Answer, Child, Claim, Dated, Meta, Period, Question, ValueRow } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
 /** @typedef {ValueRow & { claims: Claim[] }} Row */
 
@@ -37,12 +38,13 @@ export async function show(visit) {
   if (!answer) {
     return [crumbs(subject), pastNotice(visit), caveats(reply.meta), unanswered(visit, question)];
   }
-  const period = !valid_at && fallbackPeriod(answer);
-  if (period) {
-    visit.rewrite({ valid_at: period.valid_at });
+  if (answer.period && answer.period.valid_at !== valid_at) {
+    visit.rewrite({ valid_at: answer.period.valid_at });
     visit.replies.clear();
-    if (visit.terms.valid_at) return await show(visit);
+    if (!visit.signal.aborted) return await show(visit);
   }
+  const periods = await periodTabs(visit, question, msOf(valid_at ?? reply.meta.as_of));
+  const period = periods.shown ?? answer.winner?.period;
   const rows = rowsOf(answer);
   const since = h("span");
   const linked = visit.terms.claim;
@@ -53,15 +55,15 @@ export async function show(visit) {
       "header.heading.answer",
       h(
         "div",
-        sentence(answer, name),
+        sentence(answer, name, period),
         h("p.lead", answer.explanation),
         h("p.marks", standing(answer), since, confidence(answer)),
       ),
-      h("div.actions", !as_of && actions(visit, question, rows, reply.meta)),
+      h("div.actions", !as_of && actions(visit, { ...question, period }, answer)),
     ),
     pastNotice(visit),
     caveats(reply.meta),
-    periods(visit, answer),
+    periods.choice,
     h(
       "div.stack.wide",
       rows.length > 0 && h(
@@ -81,8 +83,8 @@ export async function show(visit) {
 
 /** @param {Visit} visit @param {Question} question */
 async function answerTo(visit, question) {
-  const { lens, as_of } = visit.terms;
-  const terms = { ...question, lens, as_of, ...AS_COMMANDS, claims: CLAIMS_MAX };
+  const { lens, as_of, valid_at = "latest" } = visit.terms;
+  const terms = { ...question, valid_at, lens, as_of, ...AS_COMMANDS, claims: CLAIMS_MAX };
   const reply = await visit.get("v1/query", terms);
   const [answer] = reply.result.answers;
   // The lens of a predicate may be one that picks no winner.
@@ -110,20 +112,19 @@ function rowsOf({ winner, beside = [], runners_up = [], values }) {
   }));
 }
 
-/** @param {Answer} answer @param {string} name */
-function sentence(answer, name) {
+/** @param {Answer} answer @param {string} name @param {Period} [period] */
+function sentence(answer, name, period) {
   const held = heldIn(answer);
-  const isLong = held.values.map((object) => object.value).join().length > LONG_CHARS;
-  const period = answer.winner && periodLabel(answer.winner);
+  const isLong = held.map(({ object }) => object.value).join().length > LONG_CHARS;
   const tone = answer.decision ? "decided" : "holds";
   const subject = h("a", { href: addressOf("subject", { subject: answer.subject }) }, name);
   return h(
     "h1",
     { class: isLong && "long" },
     ["The ", h("bdi", words(answer.predicate)), " of ", h("bdi", subject)],
-    period && (/^\d/.test(period) ? ` in ${period}` : ` ${period}`),
+    period && [/^(from|before) /.test(period.label) ? " " : " in ", h("bdi", period.label)],
     answer.winner
-      ? [" is ", h("mark", { class: tone }, heldValues(held))]
+      ? [" is ", h("mark", { class: tone }, valueList(held))]
       : " has no value that counts",
   );
 }
@@ -161,26 +162,6 @@ function caveats(meta) {
   ].map((text) => text && notice("plain", "info", text));
 }
 
-/**
- * A choice of periods, if any claim is left out for its period.
- *
- * @param {Visit} visit
- *
- * @param {Answer} answer
- */
-function periods(visit, answer) {
-  const all = periodsOf(answer);
-  if (!answer.excluded.some((one) => one.reason === "not_valid")) return null;
-  const shown = answer.winner && periodLabel(answer.winner);
-  const choices = all.map(({ valid_at, label }) => ({
-    href: visit.link({ valid_at }),
-    isHere: label === shown,
-    content: label,
-  }));
-  const always = { href: visit.link({ valid_at: undefined }), isHere: true, content: "Undated" };
-  return tabs("Period", shown === "" ? [always, ...choices] : choices);
-}
-
 /** @param {Visit} visit @param {Answer} answer @param {Row[]} rows @param {Meta} meta */
 function valuesCard(visit, answer, rows, meta) {
   const isWeighed = rows.some((row) => row.share !== undefined);
@@ -197,7 +178,9 @@ function valuesCard(visit, answer, rows, meta) {
   const shown = rows.map((row) => {
     const tone = row.stance === "opposed" ? "opposes" : answer.decision ? "decided" : "holds";
     const share = shareOf(row, rows);
-    const spellings = row.variants?.map((object) => value({ object }));
+    const spellings = row.variants?.map((object, at) =>
+      value({ object, unit: row.variant_units?.[at] })
+    );
     const rest = row.claims.slice(CLAIMS_SHOWN);
     return h(
       "article.stated",
@@ -261,32 +244,31 @@ function unanswered(visit, question) {
     "h1",
     `No claims on the ${visit.title}`,
     h("p", "Nobody has answered this question, as far as your key may read."),
-    h("div.actions", !visit.terms.as_of && actions(visit, question, [], {})),
+    h("div.actions", !visit.terms.as_of && actions(visit, question)),
   );
 }
 
-/** @param {Visit} visit @param {Question} question @param {Row[]} rows @param {Meta} meta */
-function actions(visit, question, rows, meta) {
+/** @param {Visit} visit @param {Dated} question @param {Answer} [answer] */
+function actions(visit, question, answer) {
+  const held = answer ? heldIn(answer) : [];
   const state = async () => {
     const { correct } = await import("../signing/forms.js");
-    if (await correct(question, rows[0]?.claims[0])) visit.refresh();
+    if (await correct(question, held[0])) visit.refresh();
   };
   const decide = async () => {
     const { pick } = await import("../signing/forms.js");
-    const choices = rows.filter((row) => row.claims.length).map(({ claims: [best], stance }) => ({
-      ...best,
-      who: who(best, meta),
-      isChosen: stance !== "opposed",
-    }));
-    const isList = choices.filter((choice) => choice.isChosen).length > 1;
-    if (!await pick(question, choices, { title: "Decide", reason: "", isList })) return;
+    const terms = { ...question, period: undefined, ...AS_COMMANDS };
+    const { result, meta } = await visit.peek("v1/skeptic", terms);
+    const holds = { values: held.map((claim) => claim.object), unit: held[0].unit };
+    const choices = choicesIn({ answer: result.answers[0], holds, values: [] }, meta);
+    if (!await pick({ ...question, holds }, choices, { title: "Decide", reason: "" })) return;
     toast("Decided. Retracting the decision undoes it.");
     visit.refresh();
   };
-  const label = rows.length ? "Correct" : "State a value";
+  const label = held.length ? "Correct" : "State a value";
   return covers(access().write, question.subject) && [
     h("button.button", { onclick: () => state().catch(toastFailure) }, icon("pen"), label),
-    rows.length > 0 &&
+    held.length > 0 &&
     h("button.button", { onclick: () => decide().catch(toastFailure) }, icon("seal"), "Decide"),
   ];
 }

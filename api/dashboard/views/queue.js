@@ -2,21 +2,20 @@
 
 import { questionAddress } from "../address.js";
 import { h, isShortcut } from "../dom.js";
-import { counted, day, msOf, words } from "../format.js";
+import { counted, words } from "../format.js";
 import { bar } from "../parts/blocks.js";
+import { choicesIn } from "../parts/choices.js";
 import { toast, toastFailure } from "../parts/dialog.js";
 import { icon } from "../parts/icons.js";
 import { questionTitle } from "../parts/subjects.js";
-import { isSame, shareOf, tier, TIERS, value, valueText, who } from "../parts/values.js";
+import { tier, valueList, valueText } from "../parts/values.js";
 
-/** @import { Dispute, Meta } from "../shapes.d.ts" */
-/** @import { Choice } from "../signing/forms.js" */
+/** @import { Choice, Dispute, Meta } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
-/** @typedef {Choice & { share: number, tier: string }} Option It is chosen if it holds now. */
-/** @typedef {{ dispute: Dispute, options: Option[], element: HTMLElement }} Entry */
+/** @typedef {{ dispute: Dispute, options: Choice[], element: HTMLElement }} Entry */
 
 const OPTIONS_SHOWN = 6;
-const SOURCES_NAMED = 3;
+const SURVEY_WAIT_MS = 5000;
 
 export class Queue {
   #visit;
@@ -45,15 +44,15 @@ export class Queue {
   /** Appends rows, and returns them. @param {Dispute[]} disputes @param {Meta} meta */
   rows(disputes, meta) {
     const open = disputes.filter((dispute) => !this.#settled.has(questionAddress(dispute)));
-    const entries = open.map((dispute) => this.#entry(dispute, optionsOf(dispute, meta)));
+    const entries = open.map((dispute) => this.#entry(dispute, choicesIn(dispute, meta)));
     this.#entries.push(...entries);
     this.#mark(this.#current());
     return entries.map((entry) => entry.element);
   }
 
-  /** @param {Dispute} dispute @param {Option[]} options @returns {Entry} */
+  /** @param {Dispute} dispute @param {Choice[]} options @returns {Entry} */
   #entry(dispute, options) {
-    const { kind, valid_at, other_periods } = dispute;
+    const { kind, other_periods } = dispute;
     const buttons = options.slice(0, OPTIONS_SHOWN).map((option, at) =>
       h(
         "button.option",
@@ -61,7 +60,7 @@ export class Queue {
         h("kbd", at + 1),
         h(
           "span.said",
-          value(option),
+          valueList(option.values),
           option.isChosen && [icon("check"), h("span.unseen", "holds")],
         ),
         bar(option.isChosen ? "holds" : kind === "spelling" ? "plain" : "opposes", option.share),
@@ -72,7 +71,6 @@ export class Queue {
     const rest = options.length - buttons.length;
     const notes = [
       kind !== "substance" && kind !== this.#visit.terms.kind && words(kind),
-      valid_at && `on ${day(msOf(valid_at))}`,
       other_periods > 0 && counted(other_periods, "other period"),
     ];
     const element = h(
@@ -139,26 +137,17 @@ export class Queue {
     if (!options[chosen]) return;
     const choices = options.map((option, at) => ({ ...option, isChosen: at === chosen }));
     const reason = `As stated by ${options[chosen].who}`;
-    const wording = { title: "Decide", reason, isList: dispute.holds.values.length > 1 };
-    this.#settle(
-      entry,
-      "Decided.",
-      dispute.subject,
-      (forms) => forms.pick(dispute, choices, wording),
-    );
+    const wording = { title: "Decide", reason };
+    this.#settle(entry, "Decided.", dispute.subject, ({ pick }) => pick(dispute, choices, wording));
   }
 
   /** Decides for one spelling, and names the others in the reason. @param {Entry} entry */
   #merge(entry) {
     const { dispute, options } = entry;
-    const reason = `Spellings of one value: ${options.map(valueText).join(", ")}`.slice(0, 250);
-    const wording = { title: "Merge spellings", reason, isList: dispute.holds.values.length > 1 };
-    this.#settle(
-      entry,
-      "Merged.",
-      dispute.subject,
-      (forms) => forms.pick(dispute, options, wording),
-    );
+    const spellings = options.flatMap((option) => option.values).map(valueText).join(", ");
+    const reason = `Spellings of one value: ${spellings}`.slice(0, 250);
+    const wording = { title: "Merge spellings", reason };
+    this.#settle(entry, "Merged.", dispute.subject, ({ pick }) => pick(dispute, options, wording));
   }
 
   /** @param {Entry} entry */
@@ -170,7 +159,7 @@ export class Queue {
   }
 
   /**
-   * Has a form signed, takes the row out, and offers to undo both.
+   * Has a form signed, takes the row out or shows its next period, and offers to undo both.
    *
    * @param {Entry} entry
    * @param {string} message
@@ -181,6 +170,7 @@ export class Queue {
     if (this.#isSigning) return;
     this.#isSigning = true;
     const ids = await import("../signing/forms.js").then(sign).catch(toastFailure);
+    const next = ids && subject && await this.#nextPeriod(entry).catch(toastFailure);
     this.#isSigning = false;
     if (!ids) return;
     const open = this.#open();
@@ -191,11 +181,27 @@ export class Queue {
       this.#undo = undefined;
       const { retract } = await import("../signing/records.js");
       for (const id of ids) await retract(id, subject, "undone");
+      this.#entries = this.#entries.filter((other) => other !== next);
+      if (next) next.element.remove();
       this.#setSettled(entry.dispute, false);
       entry.element.focus();
       toast("Undone.");
     };
     toast(message, h("button.link", { onclick: () => undo().catch(toastFailure) }, "Undo"));
+  }
+
+  /** Adds the row of a question's next contested period, if it has one. @param {Entry} entry */
+  async #nextPeriod(entry) {
+    const { subject, predicate, period, other_periods } = entry.dispute;
+    if (!period && !other_periods) return undefined;
+    const terms = { subject, predicate, kind: this.#visit.terms.kind, wait_ms: SURVEY_WAIT_MS };
+    const { result, meta } = await this.#visit.peek("v1/contested", { ...terms, names: true });
+    const [dispute] = result.questions;
+    if (!dispute) return undefined;
+    const next = this.#entry(dispute, choicesIn(dispute, meta));
+    this.#entries.splice(this.#entries.indexOf(entry) + 1, 0, next);
+    entry.element.after(next.element);
+    return next;
   }
 
   /** @param {Dispute} dispute @param {boolean} isSettled */
@@ -209,44 +215,4 @@ export class Queue {
     // The counts are a detail: the row has left even if they cannot be read.
     this.onSettled().catch(() => {});
   }
-}
-
-/**
- * The values of a dispute or, if they all agree, their spellings.
- *
- * @param {Dispute} dispute
- *
- * @param {Meta} meta
- *
- * @returns {Option[]}
- */
-function optionsOf({ answer: { conflict }, holds, values, kind }, meta) {
-  const isBySpelling = kind === "spelling" || conflict.values.length === 1;
-  const options = conflict.values.flatMap((position) => {
-    const spellings = [position.object, ...position.variants ?? []];
-    const row = values.find(({ object, unit }) =>
-      unit === position.unit && spellings.some((one) => isSame(one, object))
-    );
-    const share = (row && shareOf(row, values)) ?? 0;
-    const groups = isBySpelling ? spellings.map((object) => [object]) : [spellings];
-    return groups.map((group) => {
-      const claims = position.claims.filter((claim) =>
-        group.some((one) => isSame(one, claim.object))
-      );
-      const names = [...new Set(claims.map((claim) => who(claim, meta)))];
-      const rest = names.length - SOURCES_NAMED;
-      const held = group.find((one) => holds.values.some((other) => isSame(one, other)));
-      return {
-        object: held ?? group[0],
-        unit: position.unit,
-        valid_from: claims[0]?.valid_from,
-        valid_to: claims[0]?.valid_to,
-        who: names.slice(0, SOURCES_NAMED).join(", ") + (rest > 0 ? ` and ${rest} more` : ""),
-        share: share * claims.length / Math.max(1, position.claims.length),
-        tier: TIERS.find((name) => claims.some((claim) => claim.effective_tier === name)) ?? "",
-        isChosen: Boolean(held),
-      };
-    });
-  });
-  return options.sort((one, other) => Number(other.isChosen) - Number(one.isChosen));
 }

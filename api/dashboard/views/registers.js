@@ -22,7 +22,7 @@ export function quarantine(visit) {
   /** @param {string} [cursor] @returns {Promise<Child>} */
   const page = async (cursor) => {
     const terms = { quarantined: true, lens: "none", valid_at: "any", names: true, cursor };
-    const { result, meta } = await visit.get("v1/query", terms);
+    const { result, meta } = await visit.get("v1/query", { ...terms, statements: true });
     /** @type {Answer[]} */
     const answers = result.answers;
     const rows = answers.flatMap((answer) =>

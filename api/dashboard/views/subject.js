@@ -7,16 +7,14 @@ import { empty, heading } from "../parts/blocks.js";
 import { toast, toastFailure } from "../parts/dialog.js";
 import { icon } from "../parts/icons.js";
 import { more } from "../parts/loading.js";
-import { fallbackPeriod } from "../parts/periods.js";
 import { crumbs, levelsOf } from "../parts/subjects.js";
 import {
   heldIn,
-  heldValues,
-  isOfOtherPeriods,
   opposedIn,
   rivals,
   standing,
   value,
+  valueList,
   valueText,
 } from "../parts/values.js";
 import { access, covers } from "../session.js";
@@ -28,8 +26,6 @@ import { AS_COMMANDS } from "../visit.js";
 /** The predicates that name a subject, the preferred one first. */
 const NAMING = ["name", "label", "title"];
 const CLAIMS_MAX = 12;
-/** Among how many claims the latest period is looked for. */
-const PERIOD_CLAIMS_MAX = 500;
 
 /** @param {Visit} visit */
 export async function show(visit) {
@@ -78,7 +74,7 @@ export async function show(visit) {
 /** @param {Visit} visit @param {string} [cursor] */
 function page(visit, cursor) {
   const terms = { subject: visit.terms.subject, detail: "brief", claims: CLAIMS_MAX, cursor };
-  return visit.get("v1/query", { ...terms, ...AS_COMMANDS });
+  return visit.get("v1/query", { ...terms, ...AS_COMMANDS, valid_at: "latest" });
 }
 
 /**
@@ -88,37 +84,21 @@ function page(visit, cursor) {
  */
 function lines(visit, { result, meta: { cursor } }) {
   return [
-    result.answers.map((answer) => {
-      const shown = line(answer);
-      // The line says "no value" until then, which is true of the present.
-      if (isOfOtherPeriods(answer)) {
-        latestLine(visit, answer).then((latest) => latest && shown.replaceWith(latest), () => {});
-      }
-      return shown;
-    }),
+    result.answers.map(line),
     cursor && more("More predicates", async () => lines(visit, await page(visit, cursor))),
   ];
 }
 
-/** @param {Answer} answer @param {{ valid_at: string, label: string }} [period] */
-function line(answer, period) {
+/** @param {Answer} answer */
+function line(answer) {
   return h(
     "a.row.line",
-    { href: questionAddress({ ...answer, valid_at: period?.valid_at }) },
-    h("span.name", words(answer.predicate), period && `, ${period.label}`),
-    h("span.held", heldValues(heldIn(answer))),
+    { href: questionAddress(answer) },
+    h("span.name", words(answer.predicate), answer.period && `, ${answer.period.label}`),
+    h("span.held", valueList(heldIn(answer))),
     rivals(opposedIn(answer)),
     standing(answer),
   );
-}
-
-/** The line of a question's latest period. @param {Visit} visit @param {Answer} answer */
-async function latestLine(visit, { subject, predicate }) {
-  const terms = { subject, predicate, aliases: "follow", claims: PERIOD_CLAIMS_MAX };
-  const period = fallbackPeriod((await visit.peek("v1/query", terms)).result.answers[0]);
-  if (!period) return undefined;
-  const brief = { ...terms, valid_at: period.valid_at, detail: "brief", claims: CLAIMS_MAX };
-  return line((await visit.peek("v1/query", brief)).result.answers[0], period);
 }
 
 /** @param {Answer} answer */

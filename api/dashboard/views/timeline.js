@@ -4,9 +4,7 @@
 import { fill, h } from "../dom.js";
 import { clock, counted, day, moment, msOf } from "../format.js";
 import { nothing } from "../parts/blocks.js";
-import { isValidAt } from "../parts/periods.js";
 import { heldValues, isSame, valueText, who } from "../parts/values.js";
-import { AS_COMMANDS } from "../visit.js";
 
 /** @import { Child, Claim, ClaimObject, Held, Meta, Question, Step } from "../shapes.d.ts" */
 /** @import { Answer, ValueRow } from "../shapes.d.ts" */
@@ -28,13 +26,12 @@ const LANES_MAX = 8;
  * @param {number} [limit]
  * @returns {Promise<Child>}
  */
-export async function timeline(visit, question, shownAnswer, since, limit) {
-  // The steps of other periods are left out below.
-  limit ??= question.valid_at ? STEPS_MAX : STEPS_FIRST;
-  const terms = { ...question, lens: visit.terms.lens, ...AS_COMMANDS, limit };
+export async function timeline(visit, question, shownAnswer, since, limit = STEPS_FIRST) {
+  const terms = { ...question, lens: visit.terms.lens, aliases: "follow", names: true, limit };
   const { result, meta } = await visit.get("v1/history", terms);
   const rows = shownAnswer.values ?? [];
-  const steps = ofPeriod(result.steps, shownAnswer, question.valid_at).reverse();
+  /** @type {Step[]} */
+  const steps = result.steps.toReversed();
   if (!steps.length) return nothing("The answer has no history.");
   const asOf = visit.terms.as_of;
   const shown = steps.findLastIndex((step) => !asOf || !isAfter(step.as_of, asOf));
@@ -74,23 +71,6 @@ export async function timeline(visit, question, shownAnswer, since, limit) {
     ),
   );
   return whole;
-}
-
-/**
- * The steps without the claims of other periods.
- *
- * @param {Step[]} steps
- * @param {Answer} answer whose excluded claims have the periods
- * @param {string} [validAt]
- */
-function ofPeriod(steps, { excluded }, validAt) {
-  if (validAt === "any") return steps;
-  const ms = validAt ? msOf(validAt) : Date.now();
-  const others = excluded.filter(({ claim }) => !isValidAt(claim, ms));
-  const ids = new Set(others.map(({ claim }) => claim.id));
-  return steps
-    .map((step) => ({ ...step, claims: step.claims.filter((claim) => !ids.has(claim.id)) }))
-    .filter((step) => step.changed || step.claims.length > 0);
 }
 
 /**
