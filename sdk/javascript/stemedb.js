@@ -41,7 +41,7 @@ const FEED_SILENCE_MS = 60_000;
 const TOLD_MAX = 50_000;
 
 /**
- * @import { AgentKey as Signer, ActTerms, Values } from "./stemedb.d.ts"
+ * @import { AgentKey as Signer, Memory as Declared, Values } from "./stemedb.d.ts"
  * @import { Answer, Conflict, FeedClaim, FeedOptions, Fields, HistoryClaim } from "./stemedb.d.ts"
  * @import { Hit, Hits, MemoryOptions, Receipt, Retraction, Terms, Value } from "./stemedb.d.ts"
  */
@@ -249,82 +249,45 @@ export class Memory {
     this.#nodes.addToken(token);
   }
 
-  /**
-   * Says what holds, in place of what this agent said before. Values of a list hold together.
-   *
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {Values} value
-   * @param {Fields} [more] `period`, `unit`, and other fields of the claim
-   * @returns {Promise<string>} the id of the claim, or of a list's first
-   */
+  /** Says what holds, in place of what this agent said before. Values of a list hold together.
+   * @type {Declared["say"]} */
   async say(subject, predicate, value, more = {}) {
     return (await this.#act("say", { subject, predicate, value }, more)).stored[0].id;
   }
 
-  /**
-   * Like `say`, and then reads whether the claim holds.
-   *
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {Values} value
-   * @param {Fields} [more]
-   * @returns {Promise<Receipt>}
-   */
+  /** Like `say`, and then reads whether the claim holds.
+   * @type {Declared["write"]} */
   async write(subject, predicate, value, more = {}) {
     return await this.#state("say", { subject, predicate, value }, more);
   }
 
   /** Like `write`, but it refuses to guess the `period`, and ends all of the earlier values.
-   * @param {string} subject @param {string} predicate @param {Values} value
-   * @param {Fields} [more] */
+   * @type {Declared["correct"]} */
   correct(subject, predicate, value, more = {}) {
     return this.#state("correct", { subject, predicate, value }, more);
   }
 
   /** Settles a question as a curator, for one `period` or for `"all"`.
-   * @param {string} subject @param {string} predicate @param {Values} value
-   * @param {Fields & { reason: string }} more */
+   * @type {Declared["decide"]} */
   decide(subject, predicate, value, more) {
     return this.#state("decide", { subject, predicate, value }, more);
   }
 
-  /**
-   * Appends values to this agent's list, unless they are in it. An agent without a list of its own
-   * starts from the values that hold, and states them too.
-   *
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {Values} value
-   * @param {Fields} [more]
-   * @returns {Promise<Receipt>}
-   */
+  /** Appends values to this agent's list, unless they are in it. An agent without a list of its
+   * own starts from the values that hold, and states them too.
+   * @type {Declared["add"]} */
   add(subject, predicate, value, more = {}) {
     return this.#state("add", { subject, predicate, value }, more);
   }
 
-  /**
-   * Takes values out of this agent's list.
-   *
-   * @param {string} subject
-   * @param {string} predicate
-   * @param {Values} value
-   * @param {ActTerms} [terms]
-   * @returns {Promise<number>} how many were in it
-   */
+  /** Takes values out of this agent's list.
+   * @type {Declared["remove"]} */
   async remove(subject, predicate, value, terms = {}) {
     return (await this.#act("remove", { subject, predicate, value }, { ...terms })).ended;
   }
 
-  /**
-   * Retracts what this agent said of a subject, or of a predicate or value of it.
-   *
-   * @param {string} subject
-   * @param {string} [predicate]
-   * @param {Values} [value]
-   * @param {ActTerms} [terms]
-   * @returns {Promise<number>} how many claims were retracted
-   */
+  /** Retracts what this agent said of a subject, or of a predicate or value of it.
+   * @type {Declared["forget"]} */
   async forget(subject, predicate, value, terms = {}) {
     return (await this.#act("forget", { subject, predicate, value }, { ...terms })).retracted;
   }
@@ -378,7 +341,7 @@ export class Memory {
   }
 
   /** The answer of each period in the order of time, after that of the undated claims.
-   * @param {string} subject @param {string} predicate @param {Terms} [terms] */
+   * @type {Declared["timeline"]} */
   timeline(subject, predicate, terms = {}) {
     return this.about(subject, { ...terms, predicate, valid_at: "each" });
   }
@@ -485,7 +448,9 @@ export class Memory {
       if (!error.problem || error.problem.field === "vector") throw error;
     });
     // A query takes a request for each hit, but sees what the index lacks, and has more filters.
-    return hits && !hits.index_behind ? hits : await this.#nearest(asked);
+    return hits && !hits.index_behind
+      ? hits
+      : await this.#nearest({ valid_at: "latest", ...asked });
   }
 
   /**
@@ -640,17 +605,14 @@ export class Memory {
     const [hits, seen] = [/** @type {Hit[]} */ ([]), new Set()];
     for (let most = Number(limit);; most *= 4) {
       terms.limit = Math.min(most, PAGE_MAX);
-      const answers = answersOf(
-        await this.#nodes.page("/v1/query", { valid_at: "each", ...terms }),
-      );
+      const answers = answersOf(await this.#nodes.page("/v1/query", terms));
       for (const near of answers.filter(({ winner }) => winner)) {
         const question = { subject: near.subject, predicate: near.predicate };
         if (hits.length >= Number(limit) || seen.has(canonical(question))) continue;
         seen.add(canonical(question));
         const [{ id, similarity }] = claimsOf(near).sort((a, b) => b.similarity - a.similarity);
-        const asked = { valid_at: near.period?.valid_at, ...Object.fromEntries(resolving) };
-        const whole = await this.ask(near.subject, near.predicate, asked);
-        const answer = whole && { ...whole, period: near.period };
+        const asked = { ...Object.fromEntries(resolving), ...question };
+        const [answer] = answersOf(await this.#nodes.page("/v1/query", asked));
         if (answer?.winner) hits.push({ answer, claim: id, score: similarity, similarity });
       }
       const isLast = answers.length < most || most >= PAGE_MAX;
@@ -735,24 +697,35 @@ async function checkDrafts(request, drafts) {
     [request.subject, ...subjects].includes(subject) &&
     [request.predicate ?? predicate, ...predicates].includes(predicate);
   check(!follows || await verify(follows) && isOwn(follows), "follows");
+  const isExact = (request.valid_from ?? request.valid_to) !== undefined ||
+    request.period === "all";
+  const period = isExact
+    ? request
+    : request.period
+    ? drafts.period
+    : act === "add" && follows || {};
+  check(period, "period");
+  const [from, to] = endsOf(period);
   const places = claims.map((/** @type {any} */ { value }) => value);
   const count = act === "remove" || act === "forget" ? 0 : values.length;
   check(ascends(places) && (act === "add" || places.length === count), "claims");
   for (const { record, value } of claims) {
     check(Number.isInteger(value) && values[value], "claims");
-    check(canonical(record) === canonical(askedClaim(request, drafts, record, value)), "claims");
+    check(String(endsOf(record)) === String([from, to]), "period");
+    check(canonical(record) === canonical(askedClaim(request, follows, record, value)), "claims");
   }
   for (const { record, target } of retractions) {
     const retracted = { target: recordId(target), subject: target.subject };
     const asked = { v: 1, kind: "retraction", authors: [agent], timestamp, reason, ...retracted };
     check(act !== "say" && act !== "add" && isOwn(target), "retractions");
+    check(endsOf(target).every((end) => from <= end && end <= to), "period");
     check(canonical(record) === canonical(asked), "retractions");
   }
 }
 
-/** The claim that was asked for. Where the node has a choice, it has that of the draft.
- * @param {any} request @param {any} drafts @param {any} draft @param {number} at */
-function askedClaim(request, { follows, period }, draft, at) {
+/** The claim that was asked for, with the draft's period and the node's other choices.
+ * @param {any} request @param {any} follows @param {any} draft @param {number} at */
+function askedClaim(request, follows, draft, at) {
   const { act, agent, subject, predicate, now, reason } = request;
   /** @param {unknown} drafted @param {unknown[]} allowed */
   const among = (drafted, ...allowed) => allowed.includes(drafted) ? drafted : allowed[0];
@@ -762,6 +735,7 @@ function askedClaim(request, { follows, period }, draft, at) {
     position: notes.position?.match(/^\d+$/)?.[0],
     added: notes.added?.match(/^\d+$/)?.[0],
     unit: request.values[at].unit ?? among(notes.unit, undefined, list?.meta?.unit),
+    order: among(notes.order, undefined, list?.meta?.order),
     period: among(notes.period, undefined, request.period, follows?.meta?.period),
     decision: act === "decide" ? reason : among(notes.decision, undefined, ...reasons),
   };
@@ -780,19 +754,15 @@ function askedClaim(request, { follows, period }, draft, at) {
   for (const [name, usual] of Object.entries(meta.decision ? DECISION_WEIGHT : USUAL_WEIGHT)) {
     claim[name] = request[name] ?? list?.[name] ?? usual;
   }
-  const isBounded = (request.valid_from ?? request.valid_to) !== undefined;
-  const bounds = isBounded || request.period === "all"
-    ? request
-    : request.period
-    ? period
-    : list ?? {};
-  must(bounds, "unasked_draft", "period", "the period that the act named");
-  for (const name of ["valid_from", "valid_to"]) {
-    // Until format 3 is active, a day before 1970 is signed as its number.
-    const ms = bounds[name];
-    claim[name] = among(draft[name], ms, ms <= 0 ? ms / DAY_MS + DAYS_BEFORE_1970 : ms);
-  }
-  return claim;
+  return { ...claim, valid_from: draft.valid_from, valid_to: draft.valid_to };
+}
+
+/** The ends of a period. A body of version 1 may have the numbers of days before 1970 instead.
+ * @param {any} dated @returns {number[]} */
+function endsOf({ v, valid_from, valid_to }) {
+  const hasDays = v === 1 && (valid_from ?? valid_to) >= 0;
+  return [valid_from ?? -Infinity, valid_to ?? Infinity]
+    .map((end) => hasDays && end <= DAYS_BEFORE_1970 ? (end - DAYS_BEFORE_1970) * DAY_MS : end);
 }
 
 // Requests.

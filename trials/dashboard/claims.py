@@ -5,6 +5,7 @@ from pathlib import Path
 
 KZ = "geo://country/KZ"
 PERU = "geo://country/PE"
+TOWN = "town://Aldmere"
 MARKUP = "<img src=x onerror=document.title='run'><script>document.title='run'</script>"
 HOSTILE = f"web://{MARKUP}&a=#'\u202e"
 SECRET = "hr://team-a/ada"

@@ -5,7 +5,7 @@ import re
 import shlex
 
 from browser import Tab
-from claims import HOSTILE, KZ, MARKUP
+from claims import HOSTILE, KZ, MARKUP, TOWN
 from playwright.sync_api import Route, expect
 from proxy import FILES
 from stage import Stage, require
@@ -179,6 +179,13 @@ def changes_are_summed_up_and_the_feed_is_live(stage: Stage, tab: Tab) -> None:
     expect(tab.card("Live")).to_contain_text("Waiting for records")
     stage.command("assert", "geo://country/PE", "capital", "Lima")
     expect(tab.card("Live")).to_contain_text("Lima")
+
+
+def who_only_cites_a_source_is_named(stage: Stage, tab: Tab) -> None:
+    atlas = stage.answer("geo://country/BO", "name")["winner"]["source_hash"]
+    stage.command("assert", TOWN, "river", "Wend", "--source", atlas)
+    tab.open("question", subject=TOWN, predicate="river")
+    expect(tab.main.locator(".who")).to_have_text(re.compile(r"[0-9a-f]{8}\)?, citing Atlas"))
 
 
 def text_that_tries_to_be_markup_stays_text(stage: Stage, tab: Tab) -> None:

@@ -34,6 +34,11 @@ class Stage:
         }
         return str(run(self.cluster.program, *words, settings=settings))
 
+    def import_towns(self, source: str, table: str, *flags: str) -> None:
+        file = self.cluster.processes.work / "towns.csv"
+        file.write_text(table)
+        self.command("import", file, "--subject", "town://{Town}", "--source", source, *flags)
+
     def ask(self, path: str) -> Any:
         status, said = get(self.cluster.ports[0]["BIND"], path)
         return json.loads(said) if status == 200 else fail(f"{path}: {status} {said!r}")

@@ -4,7 +4,7 @@ import re
 import threading
 
 from browser import Tab
-from claims import KZ, PERU
+from claims import KZ, PERU, TOWN
 from playwright.sync_api import expect
 from stage import Stage, require
 
@@ -119,6 +119,45 @@ def a_decision_on_one_period_leaves_the_others(stage: Stage, tab: Tab) -> None:
     expect(heading).to_contain_text("141,330")
     periods.get_by_role("link", name="2020").click()
     expect(heading).to_contain_text("202,000")
+
+
+def the_queue_keeps_a_row_until_its_years_are_decided(stage: Stage, tab: Tab) -> None:
+    for source, early, late in (("Census", 200, 400), ("Yearbook", 900, 500)):
+        table = f"Town,Year,Houses\nAldmere,1950,{early}\nAldmere,2020,{late}\n"
+        stage.import_towns(source, table, "--period", "{Year}")
+    tab.open("changes", prefix="town://", all="yes")
+    expect(tab.card("Answers")).to_contain_text("houses, 1950")
+    rows = tab.card("Queue").get_by_role("article")
+    tab.open("contested", prefix=TOWN)
+    for year, key in ((1950, "1"), (2020, "u"), (1950, "1"), (2020, "1")):
+        expect(rows).to_have_text([re.compile(f"houses, {year}")])
+        tab.page.keyboard.press(key)
+        if key == "1":
+            tab.press("Sign the decision")
+    expect(rows).to_have_count(0)
+
+
+def the_queue_offers_whole_lists(stage: Stage, tab: Tab) -> None:
+    for source, spoken in (("Survey", "Pell/Ossic"), ("Registry", "Tarn/Norric/Velish")):
+        stage.import_towns(source, f"Town,Speaks\nAldmere,{spoken}\n", "--list", "Speaks=/")
+    tab.open("contested", prefix=TOWN)
+    expect(tab.main.locator(".option")).to_have_count(2)
+    tab.main.get_by_role("button", name="Pell, Ossic").click()
+    tab.press("Sign the decision")
+    expect(tab.main.get_by_role("article")).to_have_count(0)
+    tab.open("question", subject=TOWN, predicate="speaks")
+    expect(tab.main.locator("mark.decided")).to_have_text("Pell, Ossic")
+
+
+def an_ambiguous_period_is_asked_for(stage: Stage, tab: Tab) -> None:
+    tab.open("subject", subject=TOWN)
+    tab.press("Add a claim")
+    tab.dialog.get_by_label("Predicate").fill("houses")
+    tab.dialog.get_by_label("Value").fill("555")
+    tab.press("Sign and send")
+    tab.dialog.get_by_label("Period").select_option(label="2020")
+    tab.press("Sign and send")
+    expect(tab.main.get_by_role("link", name="houses, 2020")).to_contain_text("555")
 
 
 def learning_begins(stage: Stage, _: Tab) -> None:

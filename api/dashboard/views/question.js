@@ -16,7 +16,8 @@ import { AS_COMMANDS } from "../visit.js";
 import { lenses } from "./lenses.js";
 import { timeline } from "./timeline.js";
 
-/** @import { Answer, Child, Claim, Dated, Meta, Period, Question, ValueRow } from "../shapes.d.ts" */
+/** @import { Answer, Child, Claim, Dated, Meta, Period, Question } from "../shapes.d.ts" */
+/** @import { ValueRow } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
 /** @typedef {ValueRow & { claims: Claim[] }} Row */
 

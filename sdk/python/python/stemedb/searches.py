@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import warnings
-from dataclasses import replace
 from typing import Any
 
 from stemedb.answers import Answer, Answers
@@ -16,7 +15,6 @@ _HITS_MAX = 100
 _WORDS_BYTES_MAX = 1024
 _SIMILARITY = "0.3"
 """The least cosine of a claim without the words. With that of nodes, 0, nearly all claims match."""
-_ALL_PERIODS: dict[str, Any] = {"valid_at": "each"}
 _ANSWER_TERMS = ("lens", "as_of", "valid_at", "half_life", "compare", "tolerance", "aliases")
 """The terms that say how a question is resolved. The others select the claims that match."""
 
@@ -26,8 +24,7 @@ async def find_by_words(
 ) -> Answers[Answer]:
     """Search by words, and also by their vector if there is one and the node can."""
     # Only the first words count, and nodes refuse a long text.
-    first = nfc(words).encode()[:_WORDS_BYTES_MAX].decode(errors="ignore")
-    terms = _ALL_PERIODS | terms | {"q": first}
+    terms = terms | {"q": nfc(words).encode()[:_WORDS_BYTES_MAX].decode(errors="ignore")}
     if any(vector):
         try:
             return await _hits(reads, limit, {"vector": vector, "similarity": _SIMILARITY} | terms)
@@ -44,16 +41,15 @@ async def find_by_meaning(
     reads: Reads, vector: list[float], limit: int, terms: dict[str, Any]
 ) -> Answers[Answer]:
     """Search by a vector alone, the nearest first."""
-    terms = _ALL_PERIODS | terms | {"vector": vector}
     try:
-        found = await _hits(reads, limit, dict(terms))
+        found = await _hits(reads, limit, terms | {"vector": vector})
         if not found.index_behind:
             return found
     except StemeError as error:
         if not error.problem or error.problem.get("field") == "vector":
             raise
     # A query takes a request for each hit, but sees what the index lacks, and has more filters.
-    return await _nearest(reads, limit, terms)
+    return await _nearest(reads, limit, {"valid_at": "latest"} | terms | {"vector": vector})
 
 
 async def _hits(reads: Reads, limit: int, terms: dict[str, Any]) -> Answers[Answer]:
@@ -61,7 +57,7 @@ async def _hits(reads: Reads, limit: int, terms: dict[str, Any]) -> Answers[Answ
     found = Answers[Answer]()
     while len(found) < limit:
         terms["limit"] = min(limit - len(found), _HITS_MAX)
-        reply = await reads.page("/v1/search", terms)
+        reply = await reads.page("/v1/search", {"valid_at": "each"} | terms)
         warn_of_parts(reply)
         found.index_behind |= reply["meta"].get("index_behind", False)
         found.extend(filter(None, map(reads.reader(reply).hit, reply["result"]["hits"])))
@@ -95,11 +91,9 @@ async def _whole(reads: Reads, near: Answer, terms: dict[str, Any]) -> list[Answ
     """Return the answer among all claims on a question, if anything holds."""
     match = max(near.claims, key=lambda claim: claim.similarity or 0)
     question = {"subject": near.subject, "predicate": near.predicate}
-    if terms["valid_at"] == "each":
-        question["valid_at"] = near.period.valid_at if near.period else "latest"
     reply = await reads.page("/v1/query", terms | question)
     hits = (
         {"answer": answer, "claim": match.id, "similarity": match.similarity}
         for answer in reply["result"]["answers"]
     )
-    return [replace(one, period=near.period) for one in map(reads.reader(reply).hit, hits) if one]
+    return list(filter(None, map(reads.reader(reply).hit, hits)))
