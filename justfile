@@ -134,6 +134,12 @@ console *args:
 dashboard *args:
     trials/dashboard/check.py {{args}}
 
+# Needs the same, Node.js, and the Python package.
+# one file of cases through HTTP, commands, MCP, the client libraries and the dashboard
+doors *args:
+    cargo build --workspace --example doors
+    trials/doors/check.py {{args}}
+
 # Needs glewlwyd and openssl.
 # logins at a real issuer, in a browser and with a device code
 logins:

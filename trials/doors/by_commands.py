@@ -1,0 +1,68 @@
+"""The commands."""
+
+import csv
+import json
+import re
+import subprocess
+from pathlib import Path
+
+from by_http import held_in
+from door import PREDICATE, UNDATED, Door, Step, User, given
+
+from nodes import PATIENCE_S, Unheld, environment
+
+
+class Commands(Door):
+    def __init__(self, user: User, program: Path) -> None:
+        self.user = user
+        self.program = program
+
+    def act(self, step: Step) -> list[str]:
+        verb = "correct" if step.act == "say" else step.act
+        command = [verb] if verb == "decide" else ["record", "value", verb]
+        operands = [step.subject, PREDICATE, *map(str, step.values)]
+        try:
+            self.run(*command, *operands, key=self.user.key.name, **step.terms())
+        except Unheld as refusal:
+            return offered_years(refusal)
+        return []
+
+    def holds(self, step: Step) -> list[str]:
+        said = self.run("query", step.subject, PREDICATE, "--json", valid_at=step.period)
+        return held_in(json.loads(said)["result"]["answers"])
+
+    def periods(self, step: Step) -> list[str]:
+        return labels(self.run("show", "table", "--csv", prefix=step.subject))
+
+    def contested(self, step: Step) -> list[str]:
+        said = json.loads(self.run("contested", "--json", prefix=step.subject))
+        return [answer.get("period") or UNDATED for answer in said["answers"]]
+
+    def search(self, step: Step) -> list[str]:
+        said = json.loads(self.run("search", step.words, "--json", prefix=step.subject))
+        return held_in([hit["answer"] for hit in said["result"]["hits"]])
+
+    def run(self, *words: str, **flags: str | None) -> str:
+        options = [f"--{name.replace('_', '-')}={value}" for name, value in given(**flags).items()]
+        done = subprocess.run(
+            [self.program, *words, *options],
+            env=environment(self.user.settings()),
+            capture_output=True,
+            text=True,
+            timeout=PATIENCE_S,
+        )
+        if done.returncode:
+            raise Unheld(done.stderr)
+        return done.stdout
+
+
+def offered_years(refusal: Unheld) -> list[str]:
+    """The choices in the message about an ambiguous period. Raises any other refusal."""
+    years = re.findall(r"\b\d{4}\b", str(refusal))
+    if not years or "period" not in str(refusal):
+        raise refusal
+    return list(dict.fromkeys(years))
+
+
+def labels(table: str) -> list[str]:
+    return [row["period"] or UNDATED for row in csv.DictReader(table.splitlines())]

@@ -1,0 +1,40 @@
+"""The Python package, with its defaults."""
+
+from collections.abc import Iterable
+
+from door import PREDICATE, UNDATED, Door, Step, User, shown
+from stemedb import Answer, Conflict, Memory, RefusedError
+
+
+class Python(Door):
+    def __init__(self, user: User) -> None:
+        self.memory = Memory(url=user.url, key=user.key, access_key=user.access_key)
+
+    def act(self, step: Step) -> list[str]:
+        try:
+            getattr(self.memory, step.act)(step.subject, PREDICATE, step.value(), **step.terms())
+        except RefusedError as refusal:
+            if "periods" not in refusal.problem:
+                raise
+            return [period["label"] for period in refusal.problem["periods"]]
+        return []
+
+    def holds(self, step: Step) -> list[str]:
+        return held_in([self.memory.ask(step.subject, PREDICATE, valid_at=step.period)])
+
+    def periods(self, step: Step) -> list[str]:
+        return labels(self.memory.timeline(step.subject, PREDICATE))
+
+    def contested(self, step: Step) -> list[str]:
+        return labels(self.memory.contested(step.subject))
+
+    def search(self, step: Step) -> list[str]:
+        return held_in(self.memory.search(step.words, prefix=step.subject))
+
+
+def held_in(answers: list[Answer]) -> list[str]:
+    return [shown(value, answer.unit) for answer in answers for value in answer.values]
+
+
+def labels(rows: Iterable[Answer | Conflict]) -> list[str]:
+    return [row.period.label if row.period else UNDATED for row in rows]
