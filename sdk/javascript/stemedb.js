@@ -1143,8 +1143,7 @@ const KINDS = {
     weight: number((weight) => Math.abs(weight) <= 1, "a number from -1 to 1"),
   },
   alias: { from: SUBJECT, to: SUBJECT },
-  retraction: { target: ID, "subject?": SUBJECT, reason: BRIEF },
-  quarantine: { target: ID, "subject?": SUBJECT, reason: BRIEF },
+  retraction: { target: ID, "subject?": SUBJECT, reason: BRIEF, "quarantine?": typed("boolean") },
   source: { title: BRIEF, url: BRIEF, content: text(1_048_576), source_class: CLASS },
   epoch: {
     name: BRIEF,
@@ -1210,6 +1209,8 @@ function wellFormed(envelope, expectedKind) {
   const versions = first >= 0 && first <= DAYS_BEFORE_1970 ? [1, 2] : [1];
   must(versions.includes(body.v ?? 1), "unknown_value", "v", versions.join(" or "));
   must(!(body.valid_to <= body.valid_from), "out_of_range", "valid_to", "a time after valid_from");
+  must(body.quarantine !== false, "unknown_value", "quarantine", "true, or no such field");
+  must(!body.quarantine || body.subject, "missing_field", "subject", "that of the target");
   must(!body.from || body.from !== body.to, "not_distinct", "to", "another name than `from`");
   must(!body.supersedes || body.supersession, "missing_field", "supersession", "how it supersedes");
   must(
