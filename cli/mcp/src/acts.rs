@@ -52,6 +52,7 @@ pub(super) fn remember(
     let is_opposed = answer.is_some_and(|(answer, _)| !ranked(answer).overruled.is_empty());
     lines.extend((adds && is_opposed).then(|| OWN_LIST_ONLY.to_owned()));
     lines.extend(is_quoted_list(&given.values()?).then(|| QUOTED_LIST.to_owned()));
+    lines.extend(done.effect.unread.then_some(done.effect.explanation));
     lines.extend(hints);
     Ok(bounded(joined(&lines)))
 }

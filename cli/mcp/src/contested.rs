@@ -8,7 +8,7 @@ use super::size::{MENTION_BYTES_MAX, page};
 use super::values::{period, values};
 use answers::contested::{ContestedCommand, ContestedCursor};
 use answers::{AliasTerms, ComparisonTerms};
-use api_types::answer::{Conflict, Contested};
+use api_types::answer::{Conflict, ShownDecision};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use stemedb_client::typed::understood;
@@ -24,11 +24,20 @@ const SHOWN_MAX: usize = 4;
 /// What the command prints as JSON.
 #[derive(Deserialize)]
 struct ContestedFindings {
-    answers: Vec<Contested>,
+    answers: Vec<ContestedFinding>,
     contested: u64,
     cursor: Option<String>,
     #[serde(default)]
     may_be_incomplete: bool,
+}
+
+/// One question among them.
+#[derive(Deserialize)]
+struct ContestedFinding {
+    subject: String,
+    predicate: String,
+    conflict: Conflict,
+    decision: Option<ShownDecision>,
 }
 
 pub(super) fn contested(
@@ -93,13 +102,12 @@ fn findings(
 }
 
 /// The statements on one question, each with those who make it.
-fn line(call: &ToolCall<'_>, answer: &Contested) -> Result<String, CommandFailure> {
-    let Contested {
+fn line(call: &ToolCall<'_>, answer: &ContestedFinding) -> Result<String, CommandFailure> {
+    let ContestedFinding {
         subject,
         predicate,
         conflict,
         decision,
-        ..
     } = answer;
     let statements = sides(conflict);
     // The command tells no names: they come with an answer.

@@ -38,7 +38,11 @@ fn forgetting_a_claim_on_all_time_restores_the_years_and_says_so() {
 
 #[test]
 fn a_list_keeps_its_order_its_unit_and_its_period() {
-    check(One, "say z; add y Z x X; remove y; add y", ["z x y"; 2]);
+    check(
+        One,
+        "say Rome; add y ROME Oslo oslo; remove y; add y",
+        ["Rome Oslo y"; 2],
+    );
     check(One, "say 5:kg; add 5000:g 6", ["5kg 6kg"; 2]);
     check(One, "say a @20-60; add b", ["", "a b"]);
     check(One, "say a @10; say a b @20-60; remove a", ["a", "b"]);
@@ -56,7 +60,7 @@ fn concurrent_additions_all_stay() {
 
 #[test]
 fn a_value_is_found_by_its_very_spelling_and_else_by_any() {
-    check(One, "say us US; remove US", ["us"; 2]);
+    check(One, "say Rome ROME; remove ROME", ["Rome"; 2]);
     check(One, "say Rome \"7\" x; remove ROME 7", ["x"; 2]);
     check(One, "say 5:kg 5:g; remove 5000:g", ["5g"; 2]);
     check(One, "say 5:kg 5:g; remove 5:g", ["5kg"; 2]);
