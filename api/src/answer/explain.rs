@@ -164,7 +164,9 @@ fn beside(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
     match decision.beside.len() {
         0 => String::new(),
         // Answers under version 4, which tell no support, keep their bytes.
-        1 if claims.support().is_some() => " 1 more stands beside it.".into(),
+        1 if claims.support().is_some() || claims.version >= LensVersion::V6 => {
+            " 1 more stands beside it.".into()
+        }
         count => format!(" {count} more stand beside it."),
     }
 }

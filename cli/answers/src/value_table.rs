@@ -7,6 +7,7 @@ use super::labels::labelled;
 use super::tables::{ShowOptions, alignment, show_column, tier};
 use api_types::answer::{Claim, ClaimObject, Decided, Decimal};
 use comfy_table::{Attribute, Cell, CellAlignment, Color};
+use std::collections::BTreeSet;
 use std::io;
 use terminal::text::{fraction, grouped, millionths, percent};
 
@@ -112,6 +113,12 @@ impl ShowOptions<'_, '_> {
             Some(record) => format!("{} (right in {record})", self.who(claim)),
             None => self.who(claim),
         };
+        // A list may have a value twice.
+        let mut seen = BTreeSet::new();
+        let mut claims = claims.to_vec();
+        claims.retain(|&claim| {
+            seen.insert((&claim.authors, &claim.source_hash, &claim.stated_subject))
+        });
         let names: Vec<_> = claims.iter().take(NAMED_MAX).map(name).collect();
         let unnamed = sources.max(claims.len()) - names.len();
         let names = [names.join(", ")].into_iter().chain(more(unnamed));
