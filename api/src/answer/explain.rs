@@ -43,7 +43,7 @@ fn unlike_units(among: impl Iterator<Item = usize>, claims: NumberedClaims<'_>) 
     }
     let named = units.values().take(NAMED_MAX).map(|unit| match *unit {
         "" => "no unit".to_owned(),
-        unit => shortened(unit),
+        unit => unit_text(unit, claims.version),
     });
     let more = (units.len() > NAMED_MAX).then(|| "…".to_owned());
     let named = named.chain(more).collect::<Vec<_>>().join(", ");
@@ -519,7 +519,7 @@ fn quoted_claim(claim: usize, claims: NumberedClaims<'_>) -> String {
         Some(Object::Reference(subject)) => subject.as_str().to_owned(),
         Some(Object::Number(number)) => {
             return match view.and_then(|view| claims.unit(view)) {
-                Some(unit) => format!("{} {}", number.get(), shortened(unit)),
+                Some(unit) => format!("{} {}", number.get(), unit_text(unit, claims.version)),
                 None => number.get().to_string(),
             };
         }
@@ -527,6 +527,16 @@ fn quoted_claim(claim: usize, claims: NumberedClaims<'_>) -> String {
         None => return "It".into(),
     };
     format!("“{}”", shortened(&text))
+}
+
+/// A unit is its author's text. From version 6 on it is quoted unless it is a symbol, so that it
+/// cannot pass for a part of the sentence.
+fn unit_text(unit: &str, version: LensVersion) -> String {
+    let is_of_a_symbol = |letter: char| letter.is_alphanumeric() || "%‰°/^$€£¥".contains(letter);
+    match version < LensVersion::V6 || unit.chars().all(is_of_a_symbol) {
+        true => shortened(unit),
+        false => format!("“{}”", shortened(unit).replace(['“', '”'], "'")),
+    }
 }
 
 fn shortened(text: &str) -> String {
@@ -541,4 +551,11 @@ fn date(timestamp: model::Timestamp) -> String {
         .ok()
         .and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
     time.map_or_else(|| format!("{} ms", timestamp.ms()), |time| time.to_string())
+}
+
+#[test]
+fn a_unit_cannot_pass_for_a_part_of_the_sentence() {
+    assert_eq!(unit_text("mg/dL", LensVersion::V6), "mg/dL");
+    assert_eq!(unit_text("kg”; decided", LensVersion::V6), "“kg'; decided”");
+    assert_eq!(unit_text("sq mi", LensVersion::V5), "sq mi");
 }
