@@ -142,11 +142,14 @@ def the_queue_offers_whole_lists(stage: Stage, tab: Tab) -> None:
         stage.import_towns(source, f"Town,Speaks\nAldmere,{spoken}\n", "--list", "Speaks=/")
     tab.open("contested", prefix=TOWN)
     expect(tab.main.locator(".option")).to_have_count(2)
-    tab.main.get_by_role("button", name="Pell, Ossic").click()
+    option = tab.main.get_by_role("button", name="Survey")
+    offered = option.locator(".value").all_inner_texts()
+    require(sorted(offered) == ["Ossic", "Pell"], f"{offered} is the whole list")
+    option.click()
     tab.press("Sign the decision")
     expect(tab.main.get_by_role("article")).to_have_count(0)
     tab.open("question", subject=TOWN, predicate="speaks")
-    expect(tab.main.locator("mark.decided")).to_have_text("Pell, Ossic")
+    expect(tab.main.locator("mark.decided .value")).to_have_text(offered)
 
 
 def an_ambiguous_period_is_asked_for(stage: Stage, tab: Tab) -> None:
@@ -158,6 +161,7 @@ def an_ambiguous_period_is_asked_for(stage: Stage, tab: Tab) -> None:
     tab.dialog.get_by_label("Period").select_option(label="2020")
     tab.press("Sign and send")
     expect(tab.main.get_by_role("link", name="houses, 2020")).to_contain_text("555")
+    tab.check_errors("409")
 
 
 def learning_begins(stage: Stage, _: Tab) -> None:

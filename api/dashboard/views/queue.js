@@ -175,8 +175,10 @@ export class Queue {
     if (!ids) return;
     const open = this.#open();
     const at = open.indexOf(entry);
-    (open[at + 1] ?? open[at - 1])?.element.focus();
     this.#setSettled(entry.dispute, true);
+    // The node may list the same period again, if the form decided another.
+    if (next) next.element.hidden = false;
+    (open[at + 1] ?? open[at - 1])?.element.focus();
     const undo = this.#undo = async () => {
       this.#undo = undefined;
       const { retract } = await import("../signing/records.js");
