@@ -2,7 +2,10 @@
 
 use crate::aliased_reads::{AliasCluster, get, gold, in_year, retraction, same};
 use crate::disputes::{change, held, later, paged, rows, surveyed, taken_back};
-use model::{Record, Stamp};
+use crate::support::cluster::until;
+use crate::support::key;
+use model::record::Vector;
+use model::{Record, RecordBody, Stamp, acceptance};
 use serde_json::Value;
 use stemedb_client::NodeClient;
 
@@ -13,6 +16,7 @@ fn the_views_of_a_timeline_agree_with_queries() {
         a_random_past_is_told_alike(&cluster, seed);
     }
     a_long_series_loses_no_period(&cluster);
+    a_vector_of_another_length_is_refused(&cluster);
 }
 
 /// Claims with and without years under two names, and what curators make of them.
@@ -167,6 +171,30 @@ fn a_long_series_loses_no_period(cluster: &AliasCluster) {
         rows(&found["result"]["hits"], |hit| winner(&hit["answer"])),
         ["revised"]
     );
+}
+
+fn a_vector_of_another_length_is_refused(cluster: &AliasCluster) {
+    let note = later(1, "note://a", "text", 1).into_envelope();
+    let (RecordBody::Assertion(mut claim), _) = note.into_parts() else {
+        panic!("it is no claim");
+    };
+    claim.vector = Vector::new(&[1.0, 0.0, 0.0]).unwrap();
+    cluster.store(&[acceptance::sign(RecordBody::Assertion(claim), &[key(1)]).unwrap()]);
+    for client in cluster.clients_with(&["read note://"]) {
+        for path in ["/v1/search", "/v1/query"] {
+            until("the vector is refused", || {
+                let reply = client.get(path, &[("vector", "1,0".to_owned())]).unwrap();
+                let body = String::from_utf8(reply.body).unwrap();
+                let is_refused = body.contains("3 numbers like the stored vectors, not 2");
+                is_refused.then_some(()).ok_or(body)
+            });
+            assert!(
+                get(&client, path, "vector=1,0,0")
+                    .to_string()
+                    .contains("note://a")
+            );
+        }
+    }
 }
 
 /// The values that hold in an answer.

@@ -581,13 +581,14 @@ mod tests {
     fn a_cursor_is_refused_with_another_query() {
         let settings = ApiSettings::default();
         let first = request(Some("predicate=p&limit=1"), None, &settings).unwrap();
-        let after = model::Question {
+        let after = Question {
             subject: Subject::new("s").unwrap(),
             predicate: Predicate::new("p").unwrap(),
         };
         let cursor = QueryCursor {
             as_of: Stamp::from_bits(5),
             after: after.clone(),
+            rest: None,
         }
         .print(&first.digest());
         let next = request(

@@ -104,7 +104,8 @@ mod tests {
             predicate: Predicate::new("p").unwrap(),
         };
         let as_of = Stamp::ZERO;
-        let cursor = QueryCursor { as_of, after }.print(&QueryDigest::of("query", &[]));
+        let rest = None;
+        let cursor = QueryCursor { as_of, after, rest }.print(&QueryDigest::of("query", &[]));
         let request = format!("GET /v1/feed?subject=hr%3A%2F%2Fa+b&prefix=hr://b&cursor={cursor}");
         assert_eq!(named_subjects(&request), ["hr://a b", "hr://b", "hr://c"]);
     }

@@ -35,8 +35,7 @@ pub(crate) struct FakeDatabase {
     pub(crate) erased: Mutex<Vec<RecordId>>,
     /// Answers to queries, each as far as it was asked for; none: the handler panics, as a faulty
     /// one would.
-    pub(crate) page:
-        Mutex<Option<Result<AnswerPage, ChangesPage, ChangesPlan, HistoryPage, ReadError>>>,
+    pub(crate) page: Mutex<Option<Result<AnswerPage, ReadError>>>,
     pub(crate) plans: Mutex<Vec<QueryPlan>>,
     pub(crate) refuse_writes: Mutex<Option<SubmitError>>,
     pub(crate) batches: Mutex<Vec<usize>>,

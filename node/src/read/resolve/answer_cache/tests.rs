@@ -507,6 +507,87 @@ proptest! {
     }
 }
 
+/// The same record, and a claim with this validity.
+fn dated(record: Record, written: WrittenChange, validity: Validity) -> Record {
+    let (RecordBody::Assertion(claim), WrittenChange::Claim { author, .. }) =
+        (record.body(), written)
+    else {
+        return record;
+    };
+    let claim = Assertion {
+        validity,
+        ..Assertion::clone(claim)
+    };
+    acceptance::sign(claim.into(), &[key(author)]).unwrap()
+}
+
+/// What counts in each period of the first subject.
+fn periods(reader: &StoreReader, caches: &ReadCaches, lens: Lens) -> Vec<String> {
+    let plan = QueryPlan {
+        valid_at: ValidAt::Each,
+        ..plan(SUBJECTS[0], lens)
+    };
+    let question = Question {
+        subject: plan.selection.subject.clone().unwrap(),
+        predicate: plan.selection.predicate.clone().unwrap(),
+    };
+    let now = reader.last_stamp();
+    let request = request(&plan, (now, now), None, 1);
+    let standing = Arc::<AuthorStanding>::default();
+    let found = claims(
+        (reader, caches),
+        &question,
+        (&request, &standing),
+        SCAN_BYTES_MAX,
+    )
+    .unwrap();
+    assert_eq!(found.left_out, 0);
+    let mut context = ClaimContext::new((reader, caches), standing, now);
+    let Some(loaded) = LoadedQuestion::load(&plan, plan.terms(now), &found, &mut context).unwrap()
+    else {
+        return Vec::new();
+    };
+    let timeline = loaded.timeline();
+    let answers = timeline
+        .periods()
+        .map(|period| loaded.answer_in(&timeline, &period, &context));
+    answers
+        .map(|answer| format!("{:?} {}", answer.period, counting(&answer)))
+        .collect()
+}
+
+fn validity() -> impl Strategy<Value = Validity> {
+    let bound = || proptest::option::of((1_i64..5).prop_map(|day| day * 86_400_000));
+    (bound(), bound()).prop_map(|(from, to)| {
+        let [from, to] = [from, to].map(|ms| ms.and_then(model::ValidTime::from_ms));
+        Validity::new(from, to).unwrap_or_default()
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
+
+    #[test]
+    fn a_large_question_has_the_same_periods_as_from_all_its_claims(
+        all in proptest::collection::vec((written(), validity()), 1..60),
+    ) {
+        let (mut appender, reader) = open();
+        let mut claims = Vec::new();
+        for (number, (written, validity)) in all.into_iter().enumerate() {
+            let record = record(written, number, &claims).map(|it| dated(it, written, validity));
+            if let Some(subject) = subject_of(written, &claims) {
+                claims.extend(record.iter().map(|record| (record.id(), subject)));
+            }
+            appender.append(record.into_iter().collect(), WALL_MS + number as u64).unwrap();
+        }
+        let last_words = ReadCaches { whole_claims_max: 1, ..ReadCaches::default() };
+        for rule in [Rule::Authority, Rule::Recency, Rule::Consensus, Rule::Skeptic] {
+            let whole = periods(&reader, &ReadCaches::default(), rule.into());
+            prop_assert_eq!(periods(&reader, &last_words, rule.into()), whole, "{:?}", rule);
+        }
+    }
+}
+
 #[test]
 fn only_a_record_that_can_change_an_answer_evicts_it() {
     let (mut appender, reader) = open();
