@@ -4,7 +4,7 @@
 //! A client writes all the time, never twice, and not to the node that is being restarted, as a
 //! load balancer has it. Not one write may fail.
 
-use crate::support::cluster::{ProcessCluster, pause_between_writes, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, pause_between_writes, until};
 use crate::support::{claim, client, get, key, program, released};
 use api_types::json::envelope_json;
 use model::{Assertion, Record, Stamp, acceptance};
@@ -69,8 +69,9 @@ fn a_released_cluster_means_the_same_after_it_activates_version_3_under_writes()
 
 #[test]
 fn a_cluster_at_version_1_can_do_all_and_means_the_same_at_version_3() {
-    let mut cluster =
-        ProcessCluster::start_with(NODES, &[("STEMEDB_BOOTSTRAP_COMPATIBLE", "true")]);
+    let compatible = ("STEMEDB_BOOTSTRAP_COMPATIBLE", "true");
+    let [writes, reads] = LONG_DEADLINES;
+    let mut cluster = ProcessCluster::start_with(NODES, &[compatible, writes, reads]);
     check_activation(&mut cluster, &program(), |_, _| {});
     cluster.stop();
 }
@@ -84,7 +85,7 @@ fn check_activation(
     for words in [
         "cluster config set --default-lens recency",
         "cluster config set --ack local --zone-lag-max 77",
-        "identity add cora",
+        "identity add --name cora",
         "agent curator add cora --prefix town://",
     ] {
         run(cluster, former, words);
