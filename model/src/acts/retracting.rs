@@ -31,12 +31,12 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
             view, &counting,
         )));
     }
-    // Of a whole subject, the claims that are not about the period just stay.
-    if act.predicate.is_some() {
-        must_lie_in(period, view, &counting)?;
-    }
     let targets = view.those(&meant, |claim| covers(period, claim.validity));
     let ending = &targets & &before;
+    // Claims on a longer time stay. That is an error if they are named, or all that there is.
+    if act.predicate.is_some() && (ending.is_empty() || !act.values.is_empty()) {
+        must_lie_in(period, view, &counting)?;
+    }
     let hidden = &(&targets | &replaced_by(view, &ending, &before)) - &before;
 
     // The next round finds the hidden claims by the values that count, so these go last, together.

@@ -10,7 +10,8 @@ use super::question::{AgentView, ClaimSet};
 use super::records::{StatementTerms, claim_id};
 use super::retracting::must_lie_in;
 use super::{
-    Act, ActDraft, ActKind, ActRefusal, ActValue, DraftedClaim, NamedPeriod, PeriodChoices,
+    Act, ActDraft, ActKind, ActPeriod, ActRefusal, ActValue, DraftedClaim, NamedPeriod,
+    PeriodChoices,
 };
 use crate::comparison::comparison_key;
 use crate::lens::{ClaimValue, StoredClaim, TIMESTAMP_LEAD_MS_MAX};
@@ -47,6 +48,10 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     }
 
     let joined = follows.filter(|_| act.kind == ActKind::Add);
+    let joins_present_list = act.period == ActPeriod::Unnamed && joined.is_some();
+    if act.kind == ActKind::Add && !joins_present_list {
+        must_be_one_list(view, &before, joined)?;
+    }
     let timestamp = act.timestamp.or(joined.map(|last| last.timestamp));
     let terms = StatementTerms {
         timestamp: timestamp.unwrap_or_else(|| next_timestamp(act, view)),
@@ -100,6 +105,23 @@ fn must_be_of_one_time(
         true => Ok(()),
         false => Err(ActRefusal::AmbiguousPeriod(PeriodChoices::of(
             view, &counting,
+        ))),
+    }
+}
+
+/// Refuses an addition if the agent has other lists in parts of its period: it would replace the
+/// older ones, and not reach the newer.
+fn must_be_one_list(
+    view: &AgentView<'_>,
+    counting: &ClaimSet,
+    joined: Option<&Assertion>,
+) -> Result<(), ActRefusal> {
+    let timestamp = joined.map(|last| last.timestamp);
+    let others = view.those(counting, |claim| Some(claim.timestamp) != timestamp);
+    match others.is_empty() || view.has_many_values() {
+        true => Ok(()),
+        false => Err(ActRefusal::AmbiguousPeriod(PeriodChoices::of(
+            view, counting,
         ))),
     }
 }
@@ -193,14 +215,6 @@ fn replace(
             draft.retractions.push(act.retraction(target.body)?);
         }
         after = view.after(period, &drafts, &retracted);
-    }
-    // The agent has other lists in parts of the period, which the addition would replace.
-    if act.kind == ActKind::Add
-        && act.timestamp.is_none()
-        && !view.has_many_values()
-        && !before.is_subset(&after)
-    {
-        return Err(ActRefusal::AmbiguousPeriod(PeriodChoices::of(view, before)));
     }
     let is_inactive = matches!(
         act.lifecycle,

@@ -95,6 +95,8 @@ fn an_act_that_could_mean_several_periods_is_refused_with_them() {
     }
     assert_eq!(choices("say a @10 by2", "decide b"), ["10"]);
     assert_eq!(choices("say a @10-30", "forget a @20"), ["10-30"]);
+    assert_eq!(choices("say a; say b @11", "add c @10-12"), ["11"]);
+    check(One, "say a; say b @10; forget @10-30", ["a"; 2]);
     check(One, "say a @10; say b", ["b"; 2]);
     check(One, "say a @10-60 by2; decide b", ["b!"; 2]);
     check(One, "say a @10; say a @20; forget a", [""; 2]);

@@ -27,7 +27,7 @@ fn scene(is_many: bool) -> ActScene {
 proptest! {
     #![proptest_config(ProptestConfig {
         rng_seed: RngSeed::Fixed(1),
-        ..ProptestConfig::with_cases(200)
+        ..ProptestConfig::with_cases(400)
     })]
 
     #[test]
@@ -38,7 +38,8 @@ proptest! {
         let mut scene = scene(is_many);
         for act in lines.iter().map(|line| act(line)) {
             let Ok(draft) = scene.draft(&act) else { continue };
-            let is_about_now = act.kind == ActKind::Remove && act.period == ActPeriod::Unnamed;
+            let is_about_now = matches!(act.kind, ActKind::Add | ActKind::Remove)
+                && act.period == ActPeriod::Unnamed;
             let before = YEARS.map(|year| scene.said(1, year));
             scene.run(act.clone()).unwrap();
             for (year, before) in YEARS.into_iter().zip(before) {
@@ -82,7 +83,8 @@ fn assert_done(act: &Act, effect: &ActEffect, before: &str, after: &str) {
         ActKind::Decide => after.ends_with(&(values.join("! ") + "!")),
         ActKind::Add => has_all && before.split([' ', '!']).all(|value| after.contains(value)),
         ActKind::Remove | ActKind::Forget => {
-            effect.restored.count > 0 || !values.iter().any(|value| after.contains(value))
+            let stays = |value: &String| before.contains(value) && after.contains(value);
+            effect.restored.count > 0 || !values.iter().any(stays)
         }
     };
     assert!(is_done, "{act:?} made {after:?} of {before:?}");
