@@ -205,7 +205,6 @@ fn replace(
     let mut after = view.after(period, &drafts, &ClaimSet::new());
     let earlier = &unreplaced(act, view) - &stated;
     if !earlier.is_disjoint(&after) {
-        must_lie_in(period, view, &(&earlier & &after))?;
         let retracted = view.those(&earlier, |claim| covers(period, claim.validity));
         for target in view
             .in_order(&retracted)
@@ -215,6 +214,7 @@ fn replace(
             draft.retractions.push(act.retraction(target.body)?);
         }
         after = view.after(period, &drafts, &retracted);
+        must_lie_in(period, view, &(&earlier & &after))?;
     }
     let is_inactive = matches!(
         act.lifecycle,
