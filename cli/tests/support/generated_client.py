@@ -141,6 +141,10 @@ def write_and_read(generated: GeneratedClient) -> None:
     author = told("authors", wait_ms="5000")["authors"][0]["agent_id"]
     assert told("author", author)["author"]["agent_id"] == author
     question = {"subject": claim["subject"], "predicate": claim["predicate"]}
+    act = {"act": "correct", "agent": author, "now": 1, "period": "2020", **question}
+    act["values"] = [{"object": claim["object"]}]
+    drafts = told("draft_act", body=models.ActRequest.from_dict(act))
+    assert drafts["claims"][0]["record"]["object"] == claim["object"], drafts
     assert told("history", **question)["result"]["steps"]
     assert told("changes", from_="2020-01-01")["result"]["checked"]
     lines = "".join(json.dumps(case["envelope"]) + "\n" for case in cases)

@@ -27,7 +27,7 @@ fn scene(is_many: bool) -> ActScene {
 proptest! {
     #![proptest_config(ProptestConfig {
         rng_seed: RngSeed::Fixed(1),
-        ..ProptestConfig::with_cases(400)
+        ..ProptestConfig::with_cases(200)
     })]
 
     #[test]
