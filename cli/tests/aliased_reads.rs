@@ -337,9 +337,18 @@ fn lists_and_searches_show_each_thing_once_until_its_alias_is_retracted() {
     lists(clients, one, &["un://Korea people 0,52"]);
 }
 
+/// The first two parts list whole schemes. The others keep to subjects of their own.
 #[test]
-fn a_key_follows_only_aliases_between_names_that_it_may_read() {
+fn every_read_follows_aliases() {
     let cluster = AliasCluster::start();
+    a_key_follows_only_aliases_between_names_that_it_may_read(&cluster);
+    gold_and_votes_under_any_name_count_for_the_thing(&cluster);
+    predicates_are_joined_under_the_preferred_name_and_its_definition(&cluster);
+    references_agree_through_the_aliases_that_a_key_may_read(&cluster);
+    a_long_list_is_whole_and_a_thing_with_too_many_names_is_reported(&cluster);
+}
+
+fn a_key_follows_only_aliases_between_names_that_it_may_read(cluster: &AliasCluster) {
     cluster.store(&countries());
     let clients = cluster.clients_with(&["read wb://", "read un://"]);
     // Nothing tells that Bolivia's two names belong together: only the hidden one links them.
@@ -372,9 +381,7 @@ fn a_key_follows_only_aliases_between_names_that_it_may_read() {
     lists(&clients, "prefix=wb", &["wb://Bolivia people 12"]);
 }
 
-#[test]
-fn predicates_are_joined_under_the_preferred_name_and_its_definition() {
-    let cluster = AliasCluster::start();
+fn predicates_are_joined_under_the_preferred_name_and_its_definition(cluster: &AliasCluster) {
     let clients = &cluster.0.clients;
     let many = curated(|authors, timestamp| {
         let definition = PredicateDefinition {
@@ -432,9 +439,7 @@ fn predicates_are_joined_under_the_preferred_name_and_its_definition() {
     lists(clients, "predicate=drinks", &["p://ann drinks tea"]);
 }
 
-#[test]
-fn gold_and_votes_under_any_name_count_for_the_thing() {
-    let cluster = AliasCluster::start();
+fn gold_and_votes_under_any_name_count_for_the_thing(cluster: &AliasCluster) {
     let mut records = countries();
     records.extend([
         vote(&key(3), "wb://Korea, Rep.", records[0].id()),
@@ -456,10 +461,8 @@ fn gold_and_votes_under_any_name_count_for_the_thing() {
     }
 }
 
-#[test]
-fn a_long_list_is_whole_and_a_thing_with_too_many_names_is_reported() {
+fn a_long_list_is_whole_and_a_thing_with_too_many_names_is_reported(cluster: &AliasCluster) {
     const THINGS: usize = 150;
-    let cluster = AliasCluster::start();
     let mut records = vec![
         says(1, "many://0", "is", "x"),
         says(2, "many://1", "is", "y"),
@@ -534,9 +537,7 @@ fn learning_compares_claims_across_names_and_within_each_period() {
     );
 }
 
-#[test]
-fn references_agree_through_the_aliases_that_a_key_may_read() {
-    let cluster = AliasCluster::start();
+fn references_agree_through_the_aliases_that_a_key_may_read(cluster: &AliasCluster) {
     let born = |author, place: &str| {
         let plain = claim(&key(author), "who://kipling", "born_in", place, 1);
         let mut body = plain.body().assertion().unwrap().clone();

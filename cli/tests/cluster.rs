@@ -47,8 +47,15 @@ fn named(name: &str) -> Record {
 }
 
 #[test]
-fn every_node_of_three_takes_claims_and_gives_all_of_them() {
+fn a_healthy_cluster_serves_clients_and_operators() {
     let cluster = ProcessCluster::start(3);
+    the_command_line_lists_the_nodes_as_the_admin_listener_has_them(&cluster);
+    every_node_of_three_takes_claims_and_gives_all_of_them(&cluster);
+    an_alias_comes_to_lie_on_every_disk(&cluster);
+    cluster.stop();
+}
+
+fn every_node_of_three_takes_claims_and_gives_all_of_them(cluster: &ProcessCluster) {
     let records: Vec<_> = (0..12)
         .map(|number| named(&format!("claim-{number}")))
         .collect();
@@ -130,7 +137,6 @@ fn every_node_of_three_takes_claims_and_gives_all_of_them() {
             404
         );
     }
-    cluster.stop();
 }
 
 #[test]
@@ -171,9 +177,7 @@ fn a_claim_is_on_two_disks_and_is_read_at_the_third_node_too() {
     cluster.stop();
 }
 
-#[test]
-fn an_alias_comes_to_lie_on_every_disk() {
-    let cluster = ProcessCluster::start(3);
+fn an_alias_comes_to_lie_on_every_disk(cluster: &ProcessCluster) {
     let alias = alias(&key(1), "test://one", "test://other");
     let receipt = store(&cluster.clients[0], "/v1/aliases", &alias);
     assert_eq!(receipt["copies"], 2, "{receipt}");
@@ -194,7 +198,6 @@ fn an_alias_comes_to_lie_on_every_disk() {
             200
         );
     }
-    cluster.stop();
 }
 
 #[test]
@@ -281,9 +284,7 @@ fn hints_are_kept_for_a_node_that_is_down_and_are_gone_when_it_has_them() {
     cluster.stop();
 }
 
-#[test]
-fn the_command_line_lists_the_nodes_as_the_admin_listener_has_them() {
-    let cluster = ProcessCluster::start(3);
+fn the_command_line_lists_the_nodes_as_the_admin_listener_has_them(cluster: &ProcessCluster) {
     let listing = cluster.admins[1]
         .get("/v1/admin/nodes", &[])
         .unwrap()
@@ -313,7 +314,6 @@ fn the_command_line_lists_the_nodes_as_the_admin_listener_has_them() {
             String::from_utf8_lossy(&output.stderr)
         );
     }
-    cluster.stop();
 }
 
 #[test]

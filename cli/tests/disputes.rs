@@ -242,8 +242,15 @@ fn the_finding_of_missing_copies_ends_when_their_count_is_zero() {
 }
 
 #[test]
-fn a_survey_that_may_not_wait_shows_one_page_of_questions_and_goes_on_from_there() {
+fn surveys_and_changes_read_a_part_of_a_large_store() {
     let cluster = AliasCluster::start();
+    a_survey_that_may_not_wait_shows_one_page_of_questions_and_goes_on_from_there(&cluster);
+    the_changes_of_an_import_are_those_on_its_subjects_while_it_ran(&cluster);
+}
+
+fn a_survey_that_may_not_wait_shows_one_page_of_questions_and_goes_on_from_there(
+    cluster: &AliasCluster,
+) {
     let client = &cluster.0.clients[0];
     let says_of =
         |author, number: u32, value| says(author, &format!("n://{number:04}"), "is", value);
@@ -286,9 +293,7 @@ fn import(timestamp: u64, values: &[(&str, &str)]) -> Vec<Record> {
     [source].into_iter().chain(claims).collect()
 }
 
-#[test]
-fn the_changes_of_an_import_are_those_on_its_subjects_while_it_ran() {
-    let cluster = AliasCluster::start();
+fn the_changes_of_an_import_are_those_on_its_subjects_while_it_ran(cluster: &AliasCluster) {
     let first = import(1, &[("geo://KZ", "Astana"), ("geo://PE", "Lima")]);
     let second = import(
         2,
