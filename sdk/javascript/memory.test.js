@@ -293,6 +293,16 @@ test("early years are signed, verified and found", async (context) => {
   await assert.rejects(ann.similar([1, 0]), ({ problem }) => problem.field === "vector");
 });
 
+test("an addition to the set of another keeps its units", async (context) => {
+  const { ann, bob } = await startNode(context);
+  const question = ["set://flour", "bags"];
+  await ann.say(...question, [1, 5], { unit: "kg", meta: { order: "any" } });
+  const { ids } = await bob.add(...question, 500, { unit: "g" });
+  const his = (await bob.history(...question)).filter(({ id }) => ids.includes(id));
+  const told = his.map(({ value, unit, meta }) => `${value} ${unit} ${meta.order}`);
+  assert.deepEqual(told.sort(), ["1 kg any", "5 kg any", "500 g any"]);
+});
+
 test("a draft of something else is not signed", async (context) => {
   const { bob } = await startNode(context);
   const question = ["person://ada", "city"];

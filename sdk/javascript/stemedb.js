@@ -509,7 +509,7 @@ export class Memory {
     const perform = async () => {
       const { request, extras } = requestOf(act, operands, fields);
       Object.assign(request, { agent: this.#key.id, now: this.#moment(question) });
-      if (act === "add") request.values.unshift(...await this.#startingValues(request));
+      if (act === "add") await this.#beginWithHeld(request, extras);
       return await this.#perform(request, extras);
     };
     const turn = Promise.resolve(this.#turns.get(question)).then(perform, perform);
@@ -519,12 +519,14 @@ export class Memory {
     );
   }
 
-  /** The values that hold, if this agent has no list to add to. @param {any} add */
-  async #startingValues(add) {
+  /** Has an agent without a list state the values that hold. A set stays a set.
+   * @param {any} add @param {Fields} extras */
+  async #beginWithHeld(add, extras) {
     const { effect, period } = await this.#nodes.request("/v1/acts", canonical(add));
-    if (effect.kept.count) return [];
+    if (effect.kept.count) return;
     const answer = await this.ask(add.subject, add.predicate, { valid_at: period?.valid_at });
-    return heldIn(answer).map(({ object, unit }) => ({ object, unit }));
+    add.values.unshift(...heldIn(answer).map(({ object, unit }) => ({ object, unit })));
+    if (answer?.beside?.length && !answer.ordered) extras.meta = { order: "any", ...extras.meta };
   }
 
   /** Has a node draft the records, and checks, signs and sends them. A large act takes rounds.

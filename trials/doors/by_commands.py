@@ -39,8 +39,8 @@ class Commands(Door):
         return [answer.get("period") or UNDATED for answer in said["answers"]]
 
     def search(self, step: Step) -> list[str]:
-        said = json.loads(self.run("search", step.words, "--json", prefix=step.subject))
-        return held_in([hit["answer"] for hit in said["result"]["hits"]])
+        said = self.run("search", step.words, "--json", prefix=step.subject, valid_at="each")
+        return held_in([hit["answer"] for hit in json.loads(said)["result"]["hits"]])
 
     def run(self, *words: str, **flags: str | None) -> str:
         options = [f"--{name.replace('_', '-')}={value}" for name, value in given(**flags).items()]

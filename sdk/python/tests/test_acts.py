@@ -22,6 +22,15 @@ def test_a_period_of_a_timeline_is_one_of_an_act(ann: Memory) -> None:
     assert ann.ask(*question, valid_at=date(1950, 6, 1)).value == 3
 
 
+def test_an_addition_to_the_set_of_another_keeps_its_units(ann: Memory, bob: Memory) -> None:
+    question = ("set://flour", "bags")
+    ann.say(*question, [1, 5], unit="kg", meta={"order": "any"})
+    bob.add(*question, 500, unit="g")
+    his = bob.ask(*question, agent=bob.key.id)
+    assert [(one.value, one.unit) for one in his.claims] == [(1, "kg"), (5, "kg"), (500, "g")]
+    assert not his.ordered
+
+
 def test_a_vector_finds_past_years_and_one_of_another_length_is_refused() -> None:
     with Memory("ann", embed=lambda _: [1, 0, 0]) as ann:
         ann.say("length://soup", "is", "hot", period="1950")

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from stemedb import _model
-from stemedb.answers import Period, Receipt
+from stemedb.answers import Answer, Period, Receipt
 from stemedb.errors import StemeError, UnavailableError
 from stemedb.signing import refusing, sign
-from stemedb.values import nfc, to_ms, to_object, to_values
+from stemedb.values import Value, nfc, to_ms, to_object, to_values
 from stemedb.writes import WriteQueue
 
 if TYPE_CHECKING:
@@ -38,9 +38,17 @@ class Act:
         terms |= {"act": kind, "subject": subject} | ({"predicate": predicate} if predicate else {})
         self.request = {name: nfc(it) if isinstance(it, str) else it for name, it in terms.items()}
         if values:
-            measure = {"unit": nfc(unit)} if unit else {}
-            self.request["values"] = [{"object": to_object(one), **measure} for one in values]
+            self.request["values"] = [_stated(one, unit) for one in values]
         self.extras = [dict(fields) for _ in values]
+
+    def begin_with(self, answer: Answer) -> None:
+        """State the values that hold before the others. A set stays a set."""
+        held = answer.claims[: len(answer.values)]
+        self.request["values"][:0] = [_stated(claim.value, claim.unit) for claim in held]
+        fields = self.extras[0]
+        if len(held) > 1 and not answer.ordered:
+            fields["meta"] = {"order": "any"} | fields.get("meta", {})
+        self.extras = [dict(fields) for _ in self.request["values"]]
 
 
 @dataclass
@@ -124,3 +132,7 @@ class Actor:
         if not stored.get("signed_by"):
             raise UnavailableError("the claim is stored, but no node signed for it: say it again")
         return stored
+
+
+def _stated(value: Value, unit: str | None) -> dict[str, Any]:
+    return {"object": to_object(value), **({"unit": nfc(unit)} if unit else {})}

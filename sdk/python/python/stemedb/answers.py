@@ -160,6 +160,8 @@ class Answer:
     """Of a search, whether the match rests on a prefix or a misspelling."""
     period: Period | None = None
     """In a timeline or a search, when it holds; none for the answer of the undated claims."""
+    ordered: bool = False
+    """Whether the order of `values` counts, or they are a set."""
     _listed: tuple[Claim, ...] = field(default=(), repr=False)
 
     @property
@@ -393,6 +395,7 @@ class Reader:
             decision=self._decision(answer),
             spread=Spread(*(spread[one.name] for one in fields(Spread))) if spread else None,
             period=_period(answer),
+            ordered=answer.get("ordered", False),
             _listed=tuple(read[claim["id"]] for claim in held),
         )
 

@@ -271,9 +271,9 @@ class AsyncMemory:
         is_unread = kind == "say" and not check and fields.get("period") == "all"
         async with nullcontext() if is_unread else actor.turn(subject, predicate):
             act = self._act(kind, subject, predicate, value=values, **fields)
-            if kind == "add" and (held := await self._starting_values(act)):
-                values = [*held, *values]
-                act = self._act(kind, subject, predicate, value=values, **fields)
+            if kind == "add" and (held := await self._list_of_others(act)):
+                values = [*held.values, *values]
+                act.begin_with(held)
             act.request |= {"list": True} if _is_list(value) else {}
             meanings = [meaning] * len(values) if isinstance(meaning, str | None) else meaning
             for one, meant, extras in zip(values, meanings, act.extras, strict=True):
@@ -285,13 +285,13 @@ class AsyncMemory:
         question = {"subject": subject, "predicate": predicate, "valid_at": period.get("valid_at")}
         return await self._checked(done.receipt(), question) if check else done.receipt()
 
-    async def _starting_values(self, add: Act) -> list[Value]:
-        """Return the values that hold, if this agent has no list to add to."""
+    async def _list_of_others(self, add: Act) -> Answer | None:
+        """Return what holds, if this agent has no list to add to."""
         drafts = await self._nodes.post("/v1/acts", add.request)
         if drafts["effect"]["kept"]["count"]:
-            return []
+            return None
         question = add.request["subject"], add.request["predicate"]
-        return (await self.ask(*question, valid_at=drafts.get("period", {}).get("valid_at"))).values
+        return await self.ask(*question, valid_at=drafts.get("period", {}).get("valid_at"))
 
     async def _checked(self, receipt: Receipt, question: dict[str, Any]) -> Receipt:
         """Add whether the claims hold. The write stands even if they cannot be read."""
