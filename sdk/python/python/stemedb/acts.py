@@ -26,6 +26,8 @@ _TURNS = 64
 class Act:
     """What a caller asks for: the `request` to a node, and the `extras` of each value's claim."""
 
+    request: dict[str, Any]
+
     def __init__(self, kind: str, subject: str, predicate: str | None, **fields: Any) -> None:
         """Sort out `fields`: the `value`, the terms of the act, and further fields of claims."""
         values = to_values(fields.pop("value")) if "value" in fields else []
