@@ -270,14 +270,14 @@ fn answer(
             claims,
             excluded,
         ))),
-        LensOutcome::Conflict(conflict) => Answer::Conflict(Contested {
+        LensOutcome::Conflict(conflict) => Answer::Conflict(Box::new(Contested {
             subject,
             predicate,
             period: shown_period(answer),
             conflict: claims.whole_conflict(conflict),
             decision: values::decision(claims),
             excluded,
-        }),
+        })),
         LensOutcome::Layers(layers) => Answer::Layers(Box::new(Layered {
             subject,
             predicate,

@@ -225,7 +225,7 @@ pub enum Answer {
     /// `authority` and `trust_aware_authority`.
     Decision(Box<Decided>),
     /// From the lens `skeptic`.
-    Conflict(Contested),
+    Conflict(Box<Contested>),
     /// From the lens `layered`.
     Layers(Box<Layered>),
     /// From the lens `constraints`.

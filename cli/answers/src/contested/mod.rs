@@ -141,7 +141,7 @@ impl ContestedQuestion {
             rank: (weight, answer.subject.clone(), answer.predicate.clone()),
             period,
             other_periods: 0,
-            answer,
+            answer: *answer,
             json,
         })
     }

@@ -188,7 +188,7 @@ impl QueryCoordinator {
         self.replica.must_answer()?;
         let now = self.gatherer.now();
         if lists_all_of_an_agent(plan) {
-            match Box::pin(self.from_claims(plan.clone(), WantedClaims::All)).await {
+            match Box::pin(self.gather_and_resolve(plan.clone(), WantedClaims::All)).await {
                 Err(ReadError::TooManyClaims { .. } | ReadError::TooLarge { .. }) => {}
                 listed => return listed,
             }
@@ -202,7 +202,7 @@ impl QueryCoordinator {
         }
         let _turn = self.large_questions.acquire().await;
         let wanted = WantedClaims::ThatCountAlone;
-        Box::pin(self.from_claims(plan.clone(), wanted)).await
+        Box::pin(self.gather_and_resolve(plan.clone(), wanted)).await
     }
 
     /// Answers one page with the help of others, if there are any.
@@ -211,9 +211,10 @@ impl QueryCoordinator {
             return Box::pin(self.nearest(plan.clone())).await;
         }
         let ask = self.whom_to_ask_for_an_answer(plan);
-        let from_claims = || Box::pin(self.from_claims(plan.clone(), WantedClaims::ThatCount));
+        let gather_and_resolve =
+            || Box::pin(self.from_claims(plan.clone(), WantedClaims::ThatCount));
         let Some(ask) = ask else {
-            return from_claims().await;
+            return gather_and_resolve().await;
         };
         // The claims on the question need not be transferred, unless the other node fails or is
         // slow to answer.
@@ -224,17 +225,17 @@ impl QueryCoordinator {
         let mut answer = pin!(self.answer_of_another(ask));
         match timeout(hedge, &mut answer).await {
             Ok(Some(page)) => Ok(page),
-            Ok(None) => from_claims().await,
+            Ok(None) => gather_and_resolve().await,
             Err(_elapsed) => tokio::select! {
                 biased;
                 Some(page) = answer => Ok(page),
-                page = from_claims() => page,
+                page = gather_and_resolve() => page,
             },
         }
     }
 
     /// The same from what is said on the questions, wherever it is.
-    async fn from_claims(
+    async fn gather_and_resolve(
         &self,
         mut plan: QueryPlan,
         wanted: WantedClaims,

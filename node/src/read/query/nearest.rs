@@ -29,7 +29,7 @@ impl QueryCoordinator {
                 limit: NonZeroUsize::new(wanted).unwrap_or(NonZeroUsize::MIN),
                 ..plan.clone()
             };
-            self.from_claims(all, WantedClaims::ThatCount)
+            self.gather_and_resolve(all, WantedClaims::ThatCount)
         };
         let mut page = ask(if may_do { few } else { FOUND_MAX }).await?;
         if may_do && certain(&page, few) <= limit {
