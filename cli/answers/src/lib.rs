@@ -349,7 +349,7 @@ pub(crate) fn ask<A: ReadableAnswer>(
     keys: &Path,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let mut answer = reply(client, path, parameters)?.taken()?;
+    let mut answer = client.get_in_turn(path, parameters)?.taken()?;
     if console.is_json {
         return Ok(console.json(&answer)?);
     }
