@@ -214,7 +214,7 @@ impl QueryCoordinator {
         let gather_and_resolve =
             || Box::pin(self.from_claims(plan.clone(), WantedClaims::ThatCount));
         let Some(ask) = ask else {
-            return gather_and_resolve().await;
+            return from_claims().await;
         };
         // The claims on the question need not be transferred, unless the other node fails or is
         // slow to answer.
@@ -225,11 +225,11 @@ impl QueryCoordinator {
         let mut answer = pin!(self.answer_of_another(ask));
         match timeout(hedge, &mut answer).await {
             Ok(Some(page)) => Ok(page),
-            Ok(None) => gather_and_resolve().await,
+            Ok(None) => from_claims().await,
             Err(_elapsed) => tokio::select! {
                 biased;
                 Some(page) = answer => Ok(page),
-                page = gather_and_resolve() => page,
+                page = from_claims() => page,
             },
         }
     }
