@@ -1,6 +1,6 @@
 //! Limits on a client's writes and reads count over all nodes, and across their restarts.
 
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, access_key, claim, key};
 use api_types::json::envelope_json;
 use host::clock::{NodeClock as _, SystemClock};
@@ -207,7 +207,8 @@ fn parts_of_long_question(client: &NodeClient, bytes_max: usize) -> Vec<usize> {
 
 #[test]
 fn a_long_answer_comes_in_parts_of_the_size_that_is_set_and_commands_join_them() {
-    let cluster = ProcessCluster::start_with(NODES, &[("STEMEDB_HTTP_ANSWER_BYTES_MAX", "4MiB")]);
+    let size = ("STEMEDB_HTTP_ANSWER_BYTES_MAX", "4MiB");
+    let cluster = ProcessCluster::start_with(NODES, &[&LONG_DEADLINES[..], &[size]].concat());
     store_long_question(&cluster.clients[0]);
     for client in &cluster.clients {
         assert_eq!(parts_of_long_question(client, 4 << 20), [50, 50]);

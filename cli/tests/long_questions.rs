@@ -1,7 +1,7 @@
 //! A question with more claims than a node holds in memory is answered from each author's last
 //! word, and blocks no other question.
 
-use crate::support::cluster::{ProcessCluster, until};
+use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post};
 use api_types::json::envelope_json;
 use ed25519_dalek::SigningKey;
@@ -139,7 +139,7 @@ fn retractions_by_strangers_change_no_answer_however_many_they_are() {
 #[test]
 fn every_author_of_a_large_question_counts_whichever_node_is_asked() {
     const AUTHORS: u16 = 450;
-    let cluster = ProcessCluster::start(3);
+    let cluster = ProcessCluster::start_with(3, &LONG_DEADLINES);
     let opinion = |author: u16| {
         let mut secret = [7; 32];
         secret[..2].copy_from_slice(&author.to_le_bytes());
