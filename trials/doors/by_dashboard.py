@@ -33,7 +33,7 @@ class Dashboard(Door):
             SIGN_IN, [user.access_key, user.key.id, [*PKCS8_FIRST, *user.key.seed]]
         )
         self.tab.page.reload()
-        self.tab.check_errors("401")
+        self.tab.check_errors("401", "/v1/login")
 
     def offers(self, step: Step) -> bool:
         return step.act in ("correct", "decide")

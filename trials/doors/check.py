@@ -36,6 +36,8 @@ from dashboard.proxy import dashboard_port
 from nodes import ROOT, Cluster, Processes, Unheld, fail, find_stemedb, until, url
 
 RECORDS_PER_REQUEST = 500
+# The cases are about answers, and must also pass on a busy machine.
+PATIENT = {f"STEMEDB_{wait}_DEADLINE_MS": "60s" for wait in ("READ", "WRITE")}
 
 
 @dataclass(frozen=True)
@@ -66,7 +68,7 @@ def main() -> None:
     warnings.filterwarnings("ignore", "only the strongest claims")
     with ExitStack() as stack:
         work = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="stemedb-doors-")))
-        cluster = Cluster(find_stemedb(), stack.enter_context(Processes(work)), 3)
+        cluster = Cluster(find_stemedb(), stack.enter_context(Processes(work)), 3, more=PATIENT)
         users = first, second, third = found(cluster)
         port = stack.enter_context(dashboard_port(cluster.ports[0]["BIND"], options.checkout))
         browser = launch(stack.enter_context(sync_playwright()))
@@ -86,13 +88,15 @@ def main() -> None:
         cluster.rest()
         for node in map(Http, users):
             until("the node has caught up", lambda: backlog(node), cluster.processes)
-        faults = []
+        differing = []
         for name, door in doors.items():
             begun = time.monotonic()
-            faults += [fault for case in cases for fault in faults_in(case, name, door, http)]
-            print(f"{name}: {len(cases)} cases ({time.monotonic() - begun:.1f} s)", flush=True)
-    if faults:
-        fail("the doors differ from cases.toml:\n" + "\n".join(faults))
+            faults = [fault for case in cases for fault in faults_in(case, name, door, http)]
+            took = time.monotonic() - begun
+            print(f"{name}: {len(cases)} cases ({took:.1f} s)", *faults, sep="\n", flush=True)
+            differing += [name] if faults else []
+    if differing:
+        fail(f"these differ from cases.toml: {', '.join(differing)}")
 
 
 def found(cluster: Cluster) -> list[User]:
@@ -132,8 +136,10 @@ def backlog(http: Http) -> str:
     search = http.node.get("/v1/search?q=any")
     if not search.is_success or "index_behind" in search.json()["meta"]:
         return f"its index: {search.text}"
-    survey = taken(http.node.get("/v1/contested?wait_ms=5000&limit=1"))["meta"]["survey"]
-    return "" if survey["complete"] else "its survey of disputes"
+    disputes = http.node.get("/v1/contested?wait_ms=5000&limit=1")
+    if not disputes.is_success or not disputes.json()["meta"]["survey"]["complete"]:
+        return f"its survey of disputes: {disputes.text}"
+    return ""
 
 
 def faults_in(case: Case, name: str, door: Door, http: Http) -> Iterator[str]:
@@ -148,7 +154,7 @@ def faults_in(case: Case, name: str, door: Door, http: Http) -> Iterator[str]:
         except (Unheld, StemeError) as error:
             result = [f"failed: {error}"]
         if result != written.get("is", []):
-            yield f"{name}: {case.name}\n  {written}\n  gave {result}"
+            yield f"  {case.name}\n    {written}\n    gave {result}"
 
 
 if __name__ == "__main__":
