@@ -20,11 +20,30 @@ pub(crate) type PredicateRules = (Cardinality, PredicatePolicy, String);
 
 /// The rules of a predicate as of a time: what curators said last.
 /// Rules for agents stand side by side unless a curator says otherwise.
+/// If it has no definition, the first of its `other_names` that has one gives them.
 pub(crate) fn defined(
+    store: (&StoreReader, &AuthorStanding),
+    predicate: &Predicate,
+    other_names: &[Predicate],
+    as_of: Stamp,
+) -> Result<PredicateRules, store::ReadError> {
+    for name in std::iter::once(predicate).chain(other_names) {
+        if let Some(rules) = newest_rules(store, name, as_of)? {
+            return Ok(rules);
+        }
+    }
+    Ok((
+        by_itself(predicate),
+        PredicatePolicy::default(),
+        String::new(),
+    ))
+}
+
+fn newest_rules(
     (reader, standing): (&StoreReader, &AuthorStanding),
     predicate: &Predicate,
     as_of: Stamp,
-) -> Result<PredicateRules, store::ReadError> {
+) -> Result<Option<PredicateRules>, store::ReadError> {
     let about = (ReferenceAnchor::predicate(predicate), ReferenceKind::Opaque);
     let times = (Stamp::ZERO, as_of);
     let said = said_by(
@@ -52,14 +71,7 @@ pub(crate) fn defined(
             newest = Some((rank, (definition.cardinality, definition.policy, unit)));
         }
     }
-    let undefined = || {
-        (
-            by_itself(predicate),
-            PredicatePolicy::default(),
-            String::new(),
-        )
-    };
-    Ok(newest.map_or_else(undefined, |(_, defined)| defined))
+    Ok(newest.map(|(_, rules)| rules))
 }
 
 /// Of predicates that mean something to the product.

@@ -211,8 +211,8 @@ impl QueryCoordinator {
             return Box::pin(self.nearest(plan.clone())).await;
         }
         let ask = self.whom_to_ask_for_an_answer(plan);
-        let gather_and_resolve =
-            || Box::pin(self.from_claims(plan.clone(), WantedClaims::ThatCount));
+        let from_claims =
+            || Box::pin(self.gather_and_resolve(plan.clone(), WantedClaims::ThatCount));
         let Some(ask) = ask else {
             return from_claims().await;
         };

@@ -13,8 +13,8 @@ use crate::read::curation::predicates::{PredicateRules, defined};
 use crate::read::error::ContextError;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
 use model::lens::{
-    AuthorStanding, ClaimRetraction, DECISION_META_KEY, KnownSource, LensContext, Millionths,
-    SourceIdentity, StoredClaim, VoteCount, VotePoll,
+    AuthorStanding, ClaimRetraction, DECISION_META_KEY, KnownSource, LensContext, LensVersion,
+    Millionths, SourceIdentity, StoredClaim, VoteCount, VotePoll,
 };
 use model::record::{Predicate, SourceClass};
 use model::{AgentId, Assertion, Home, Question, RecordId, Stamp};
@@ -217,7 +217,18 @@ impl<'a> ClaimContext<'a> {
         if let Some(known) = self.definitions.get(predicate) {
             return Ok(known.clone());
         }
-        let defined = defined((self.reader, &self.standing), predicate, self.as_of)?;
+        let aliases = self
+            .aliases
+            .filter(|_| self.standing.lenses.version >= LensVersion::V6);
+        let other_names = aliases
+            .and_then(|aliases| aliases.predicates(predicate).get(1..))
+            .unwrap_or_default();
+        let defined = defined(
+            (self.reader, &self.standing),
+            predicate,
+            other_names,
+            self.as_of,
+        )?;
         self.definitions.insert(predicate.clone(), defined.clone());
         Ok(defined)
     }

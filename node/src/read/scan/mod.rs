@@ -381,7 +381,7 @@ fn needed(
         return Err(store::ReadError::TooLarge(bytes_max));
     }
     let limits = (limits.claims, limits.claims_bytes);
-    let (cardinality, ..) = defined((reader, standing), &question.predicate, as_of)?;
+    let (cardinality, ..) = defined((reader, standing), &question.predicate, &[], as_of)?;
     if cardinality == Cardinality::One {
         let mut claims = StandingClaims::new(reader, standing, as_of, valid);
         let mut words = reader.last_words(question, as_of, limits, |said| claims.cover(said))?;
