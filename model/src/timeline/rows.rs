@@ -2,11 +2,17 @@
 //!
 //! A claim's **tenure** is an unbroken time in which it holds. Each tenure gets a row, so a year
 //! and its quarters keep a row each. A cell has only what holds throughout the period of its row.
+//!
+//! The exception is a figure for a year or less that gives way only to figures for its parts. It
+//! keeps the row of its own period: a year's revenue is not that of its last nine months.
 
 use crate::id::RecordId;
 use crate::record::Validity;
 use crate::time::ValidTime;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The longest period whose claims may be totals.
+const REPORTING_MS_MAX: i64 = 366 * 86_400_000;
 
 /// What holds in one period of a question.
 #[derive(Clone, Debug)]
@@ -29,6 +35,8 @@ pub struct TableRow {
 
 struct ClaimTenure {
     validity: Validity,
+    /// The row that it gets; none if an earlier tenure stands for its whole claim.
+    row: Option<Validity>,
     is_dated: bool,
     period: usize,
     place: usize,
@@ -52,7 +60,7 @@ pub fn table_rows(questions: &[Vec<HeldInPeriod>]) -> Vec<TableRow> {
     let mut rows: BTreeMap<_, _> = tenures
         .iter()
         .flatten()
-        .map(|it| row(it.validity))
+        .filter_map(|it| it.row.map(row))
         .collect();
     // A value without a period stands in the other rows, unless dated ones take its place there.
     if rows.is_empty()
@@ -65,6 +73,9 @@ pub fn table_rows(questions: &[Vec<HeldInPeriod>]) -> Vec<TableRow> {
     for (number, (periods, tenures)) in questions.iter().zip(&tenures).enumerate() {
         let mut covering = BTreeMap::<_, Vec<_>>::new();
         for tenure in tenures {
+            if let Some(whole) = tenure.row.filter(|row| *row != tenure.validity) {
+                covering.entry(key(whole)).or_default().push(tenure);
+            }
             let (from, is_endless, to) = key(tenure.validity);
             let begun = rows
                 .range((from, false, None)..)
@@ -106,6 +117,7 @@ fn tenures(periods: &[HeldInPeriod]) -> Vec<ClaimTenure> {
                 latest.insert(*id, tenures.len());
                 tenures.push(ClaimTenure {
                     validity: *validity,
+                    row: None,
                     is_dated: own.is_bounded(),
                     period,
                     place,
@@ -113,13 +125,57 @@ fn tenures(periods: &[HeldInPeriod]) -> Vec<ClaimTenure> {
             }
         }
     }
+    let mut whole = BTreeSet::new();
+    for tenure in &mut tenures {
+        let claim = periods
+            .get(tenure.period)
+            .and_then(|it| it.claims.get(tenure.place));
+        tenure.row = match claim {
+            Some((id, _)) if whole.contains(id) => None,
+            Some(&(id, own))
+                if own != tenure.validity && yields_only_to_parts(periods, id, own) =>
+            {
+                whole.insert(id);
+                Some(own)
+            }
+            Some(_) | None => Some(tenure.validity),
+        };
+    }
     tenures
+}
+
+/// Whether a claim on a year or less holds wherever no claims on parts of that period do.
+fn yields_only_to_parts(periods: &[HeldInPeriod], id: RecordId, own: Validity) -> bool {
+    let length_ms = own
+        .from()
+        .zip(own.to())
+        .map(|(from, to)| to.ms() - from.ms());
+    if length_ms.is_none_or(|ms| ms > REPORTING_MS_MAX) {
+        return false;
+    }
+    let is_part = |it: Validity| {
+        it != own && it.from() >= own.from() && it.to().is_some() && it.to() <= own.to()
+    };
+    let first = periods.partition_point(|it| it.validity.from() < own.from());
+    let mut reached = own.from();
+    for HeldInPeriod { validity, claims } in periods
+        .iter()
+        .skip(first)
+        .take_while(|it| is_part(it.validity))
+    {
+        let holds = claims.iter().any(|(other, _)| *other == id);
+        if validity.from() != reached || !(holds || claims.iter().all(|(_, it)| is_part(*it))) {
+            return false;
+        }
+        reached = validity.to();
+    }
+    reached == own.to()
 }
 
 /// The row of a quarter has the quarter's figure, and not that of its year as well.
 fn dated_cell(mut covering: Vec<&ClaimTenure>, row: Validity) -> Vec<(usize, usize)> {
-    if covering.iter().any(|it| it.is_dated && it.validity == row) {
-        covering.retain(|it| it.validity == row || !it.is_dated);
+    if covering.iter().any(|it| it.is_dated && it.row == Some(row)) {
+        covering.retain(|it| it.row == Some(row) || !it.is_dated);
     }
     covering.iter().map(|it| (it.period, it.place)).collect()
 }

@@ -172,8 +172,15 @@ proptest! {
                 let held = period.map_or(&[][..], |it| &it.claims);
                 prop_assert!(held.iter().all(|claim| all.contains(claim)));
                 let there = rows.iter().filter(|it| it.validity.contains(at));
-                let mut shown = there.filter(|it| it.validity.is_bounded()).flat_map(cell);
-                prop_assert!(shown.all(|claim| held.contains(&claim)));
+                for row in there.filter(|it| it.validity.is_bounded()) {
+                    let whole = row.validity;
+                    let has_parts = held.iter().all(|(_, it)| {
+                        *it != whole && it.from() >= whole.from() && it.to() <= whole.to()
+                    });
+                    for claim in cell(row) {
+                        prop_assert!(held.contains(&claim) || claim.1 == whole && has_parts);
+                    }
+                }
             }
         }
     }

@@ -140,8 +140,8 @@ impl TableCommand {
                 return Ok(());
             };
             let rows = match moment {
+                None | Some("each" | "latest") => resolve::by_period(subject, &answers),
                 Some(_) => vec![resolve::at_one_moment(subject, &answers)],
-                None => resolve::by_period(subject, &answers),
             };
             rows.iter().try_for_each(|row| spool.push(row))
         };

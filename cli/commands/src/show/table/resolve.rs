@@ -89,6 +89,7 @@ fn held_in(answer: &Decided) -> HeldInPeriod {
             .period
             .as_ref()
             .and_then(ShownPeriod::validity)
+            .or_else(|| answer.winner.as_ref().map(validity))
             .unwrap_or_default(),
         claims: answer.held().filter_map(claim).collect(),
     }
