@@ -114,6 +114,7 @@ export type Choice = Statement & { who: string; tier: string; isChosen: boolean;
 export interface Held {
   values: ClaimObject[];
   unit?: string;
+  units?: string[];
   explanation?: string;
 }
 

@@ -1,6 +1,6 @@
 //! What curators know, on a real node: decisions, and gold standards from tables.
 
-use crate::support::{NodeServer, program};
+use crate::support::{NodeServer, client, get, program};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::process::{Command, Output};
@@ -413,4 +413,42 @@ fn a_list_is_changed_and_retracted_under_all_its_names() {
     assert_eq!(values(&node.answer("t://new stop")), ["b", "c"]);
     node.says("retract t://new stop");
     assert!(values(&node.answer("t://old stop")).is_empty());
+}
+
+#[test]
+fn views_keep_the_periods_units_and_rules_of_their_claims() {
+    let node = CuratedNode::start();
+    node.write("z.csv", "N,P,rev\nz,2020,100\nz,2020-Q1,20\nz,2020-Q2,30\n");
+    for command in [
+        "import z.csv --subject z://{N} --period {P} --source z --yes",
+        "decide z://z rev 21 --period 2020-Q1 --reason audit",
+        "record value correct z://z staff 3 --period 1961",
+        "predicate set tags --many",
+        "assert y://a tags red",
+        "assert y://a tags blue",
+        "alias add tags labels --predicate",
+        "keygen --out other.key",
+        "record value correct x://a area 40 --unit km2 --key other.key",
+        "record value correct x://a area 20 --unit mi2",
+        "record value correct w://a load 5 --unit kg",
+        "record value add w://a load 2 --unit lb",
+    ] {
+        node.says(command);
+    }
+    let table = |flags: &str| node.prints(&format!("show table --csv --prefix {flags}"));
+    let series = table("z://");
+    assert!(
+        series.contains("z,2020-Q1,21,") && series.contains("z,2020,100,"),
+        "{series}"
+    );
+    assert!(table("z:// --valid-at latest").contains("z,1961,,3"));
+    assert!(table("y://").contains("blue; red"));
+    assert!(node.prints("search blue").contains(" and 1 more"));
+    assert!(node.prints("contested --prefix x://").contains("22.8 %"));
+    node.says("decide x://a area 41 --reason survey");
+    assert!(table("x://").contains("subject,area (km2)"));
+
+    let history = format!("{}/v1/history?subject=w://a&predicate=load", node.node.url);
+    let (_, steps) = get(&client(), &history);
+    assert!(steps.contains(r#""units":["kg","lb"]"#), "{steps}");
 }

@@ -39,8 +39,8 @@ export function value(stated) {
 }
 
 /** The values that hold. @param {Held} held */
-export function heldValues({ values, unit }) {
-  return valueList(values.map((object) => ({ object, unit })));
+export function heldValues({ values, unit, units }) {
+  return valueList(values.map((object, at) => ({ object, unit: units?.[at] ?? unit })));
 }
 
 /** @param {Stated[]} values */

@@ -83,7 +83,8 @@ impl<'a> NumberedClaims<'a> {
 
     /// The unit of a claim's number. Answers under version 4 name none.
     pub(super) fn unit(&self, view: &'a ClaimView) -> Option<&'a str> {
-        let defined = &self.summary?.unit;
+        let summary = self.summary?;
+        let defined = summary.implied_units.get(&view.id).unwrap_or(&summary.unit);
         let model::record::Object::Number(_) = view.assertion.object else {
             return None;
         };

@@ -15,13 +15,18 @@ pub(crate) fn held_answer(answer: Option<&ResolvedQuestion>) -> HeldAnswer {
     let claims = answer.map(|answer| NumberedClaims::of(answer, AnswerDetail::Brief));
     let held = answer.map(held).unwrap_or_default();
     let winner = answer.and_then(|answer| answer.claims.get(decision(answer)?.winner.claim));
-    let values = held.iter().take(VALUES_MAX);
+    let values = held.iter().copied().take(VALUES_MAX);
+    let unit = winner.and_then(|winner| claims?.unit(winner));
+    let units = values.clone().map(|claim| claims?.unit(claim));
+    let is_mixed = units.clone().any(|other| other != unit);
     HeldAnswer {
         values: values.map(|it| object(&it.assertion.object)).collect(),
         values_left_out: held.len().checked_sub(VALUES_MAX).filter(|left| *left > 0),
-        unit: (claims.zip(winner))
-            .and_then(|(claims, winner)| claims.unit(winner))
-            .map(str::to_owned),
+        unit: unit.map(str::to_owned),
+        units: units
+            .filter(|_| is_mixed)
+            .map(|it| it.unwrap_or_default().to_owned())
+            .collect(),
         claim: winner.map(|winner| winner.id.to_string()),
         explanation: match claims {
             Some(claims) => explain::decision(answer.and_then(decision), claims),

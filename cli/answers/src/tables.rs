@@ -180,7 +180,9 @@ impl ShowOptions<'_, '_> {
 
     fn heading(&mut self, answer: &Answer, lens: &str) -> io::Result<()> {
         let (subject, predicate) = answer.question();
-        let question = format!("{}  {}", harmless(subject), harmless(predicate));
+        let period = answer.period().map(|it| it.label.as_str());
+        let question =
+            Vec::from_iter([subject, predicate].into_iter().chain(period).map(harmless)).join("  ");
         let question = self.console.paint(TextTone::Strong, &question);
         let lens = self.console.paint(TextTone::Dim, &format!("by {lens}"));
         self.console.line(format_args!("{question}  {lens}"))

@@ -188,10 +188,18 @@ fn show_hits(hits: &[SearchHit], show: &mut ShowOptions<'_, '_>) -> std::io::Res
         let found = claims.iter().find(|claim| claim.id == hit.claim);
         let found = found.filter(|found| show.claimed(found) != show.claimed(first));
         has_other |= found.is_some();
+        let value = match hit
+            .answer
+            .decided()
+            .map_or(0, |it| it.held().skip(1).count())
+        {
+            0 => show.claimed(first),
+            more => format!("{} and {more} more", show.claimed(first)),
+        };
         table.add_row([
             Cell::new(harmless(subject)),
             Cell::new(harmless(predicate)),
-            Cell::new(show.claimed(first)).set_alignment(alignment(&first.object)),
+            Cell::new(value).set_alignment(alignment(&first.object)),
             Cell::new(show.who(first)),
             Cell::new(show.when(first)),
             Cell::new(found.map_or_else(String::new, |found| {

@@ -78,6 +78,22 @@ pub(super) fn imply_units(candidates: &mut [OrderedClaim<'_, '_>], context: &Len
     }
 }
 
+/// The units that [`imply_units`] has given, which answers show from version 6 on.
+pub(super) fn implied_units(
+    candidates: &[OrderedClaim<'_, '_>],
+    context: &LensContext,
+) -> BTreeMap<RecordId, String> {
+    if context.decisions.is_empty() || !context.unit.trim().is_empty() || !context.has_version_6() {
+        return BTreeMap::new();
+    }
+    let implied = candidates
+        .iter()
+        .filter(|one| one.claim.unit.trim().is_empty() && !one.unit.is_empty());
+    implied
+        .map(|one| (one.claim.id, one.unit.to_owned()))
+        .collect()
+}
+
 /// The units of the numbers that a curator decides between: from version 6 on, of the strongest
 /// tier that states any.
 fn claimed_units<'s, 'c: 's, 'a: 'c>(

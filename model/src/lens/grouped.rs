@@ -85,6 +85,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         let summary = ValueSummary {
             kind: self.kind,
             unit: self.context.unit.clone(),
+            implied_units: decisions::implied_units(&self.candidates, self.context),
             has_unlike_units: self.has_unlike_units,
             decision: decided.map(|decided| decided.decision),
             variants,

@@ -7,6 +7,7 @@ use super::{Millionths, WinningClaim};
 use crate::comparison::ConflictKind;
 use crate::id::{AgentId, RecordId};
 use crate::learning::AuthorRecord;
+use std::collections::BTreeMap;
 
 /// What a resolution comes to, value by value. Numbers of claims are those of the resolution.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -15,6 +16,8 @@ pub struct ValueSummary {
     pub kind: Option<ConflictKind>,
     /// The unit of the numbers that name none: that of the predicate. May be empty.
     pub unit: String,
+    /// From version 6 on, the units that decisions without one take from the other claims.
+    pub implied_units: BTreeMap<RecordId, String>,
     /// Whether the candidates state numbers in units that are not compared.
     pub has_unlike_units: bool,
     /// The curators' decision, under `evidence` and `skeptic`.

@@ -1,10 +1,11 @@
 //! Lists of contested questions and of authors, and the order of conflicts.
 
 use super::{
-    Answer, ClaimObject, Conflict, Decimal, HeldAnswer, NamedSource, ShownPeriod, ShownReliability,
-    SupportedValue, Word,
+    Answer, ClaimObject, Conflict, Decimal, HeldAnswer, NamedSource, Position, ShownPeriod,
+    ShownReliability, SupportedValue, Word,
 };
 use model::comparison::{ConflictKind, UNIT_META_KEY};
+use model::units::{UnitConversion, WrittenUnit};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -199,18 +200,30 @@ pub struct SimilarAuthor {
 }
 
 impl Conflict {
-    /// How far the values lie apart, as a share of the largest; 1 unless all are numbers of one
-    /// unit.
+    /// How far the values lie apart, as a share of the largest; 1 unless all are numbers whose
+    /// units convert.
     pub fn spread(&self) -> f64 {
-        let claims = self.values.iter().flat_map(|value| &value.claims);
-        // A node of an earlier release tells the unit only in `meta`.
-        let mut units = claims.map(|it| it.unit.as_ref().or_else(|| it.meta.get(UNIT_META_KEY)));
-        if (units.next()).is_some_and(|first| units.any(|other| other != first)) {
-            return 1.0;
-        }
-        let objects = self.values.iter();
-        let objects = objects.flat_map(|value| [&value.object].into_iter().chain(&value.variants));
-        let numbers: Option<Vec<_>> = objects.map(ClaimObject::number).collect();
+        let common = self.values.first().map_or("", unit_of);
+        let converted = |object: &ClaimObject, unit: &str| {
+            let number = object.number()?;
+            if unit == common {
+                return Some(number);
+            }
+            let [from, to] = [unit, common].map(WrittenUnit::read);
+            UnitConversion::between(&from, &to, "")?.apply(number)
+        };
+        let stated = self.values.iter().flat_map(|value| {
+            let unit = unit_of(value);
+            let units = value
+                .variant_units
+                .iter()
+                .map(String::as_str)
+                .chain(std::iter::repeat(unit));
+            std::iter::once((&value.object, unit)).chain(value.variants.iter().zip(units))
+        });
+        let numbers: Option<Vec<_>> = stated
+            .map(|(object, unit)| converted(object, unit))
+            .collect();
         let numbers = numbers.unwrap_or_default();
         let ends = |ends: (f64, f64), number: &f64| (ends.0.min(*number), ends.1.max(*number));
         let (least, most) = (numbers.iter()).fold((f64::INFINITY, f64::NEG_INFINITY), ends);
@@ -220,6 +233,16 @@ impl Conflict {
         }
         ((most - least) / largest).min(1.0)
     }
+}
+
+/// Under lens version 4, only the `meta` of its claims tells the unit of a value.
+fn unit_of(value: &Position) -> &str {
+    let stated = || value.claims.first()?.meta.get(UNIT_META_KEY);
+    value
+        .unit
+        .as_ref()
+        .or_else(stated)
+        .map_or("", String::as_str)
 }
 
 /// The place of a conflict in a list, the greatest first: by its kind, and then the more contested

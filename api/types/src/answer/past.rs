@@ -149,6 +149,9 @@ pub struct HeldAnswer {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("kg"))]
     pub unit: Option<String>,
+    /// The unit of each value, empty for none; omitted if all have `unit`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub units: Vec<String>,
     /// The id of the winner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
