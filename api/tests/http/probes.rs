@@ -67,6 +67,7 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
     expect![[r#"
         get /metrics: 200 401 403
         get /v1/access: 200 400 401 403 429 500 503
+        post /v1/acts: 200 400 401 403 408 409 413 415 422 429 500 503
         get /v1/aliases: 200 400 401 403 422 429 500 503
         post /v1/aliases: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
         post /v1/assert: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
