@@ -289,7 +289,8 @@ export class Memory {
   /** Retracts what this agent said of a subject, or of a predicate or value of it.
    * @type {Declared["forget"]} */
   async forget(subject, predicate, value, terms = {}) {
-    return (await this.#act("forget", { subject, predicate, value }, { ...terms })).retracted;
+    const done = await this.#act("forget", { subject, predicate, value }, { ...terms });
+    return Math.max(done.retracted, done.ended);
   }
 
   /**
@@ -534,6 +535,7 @@ export class Memory {
   async #perform(request, extras) {
     /** @type {{ first?: any, stored: Stored[], ended: number, retracted: number }} */
     const done = { stored: [], ended: 0, retracted: 0 };
+    const named = request.values?.map((/** @type {any} */ { object }) => canonical(object));
     let before;
     do {
       const drafts = await this.#nodes.request("/v1/acts", canonical(request));
@@ -544,7 +546,10 @@ export class Memory {
       const claims = [];
       for (const draft of drafts.claims) claims.push(await this.#completed(draft, extras));
       done.stored.push(...await this.#sendAll("/v1/assert", claims));
-      done.retracted += (await this.#sendAll("/v1/retract", retractions)).length;
+      await this.#sendAll("/v1/retract", retractions);
+      for (const { target } of drafts.retractions) {
+        if (named?.includes(canonical(target.object)) ?? true) done.retracted += 1;
+      }
       done.ended += drafts.effect.ended.count;
       done.first ??= drafts;
       [request.cursor, before] = [drafts.cursor, progress];

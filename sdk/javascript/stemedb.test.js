@@ -222,6 +222,8 @@ test("lists, history and the effect of writes", WITH_NODE, async () => {
   assert.deepEqual([value, state], ["buy", "outdated"]);
   assert.equal(await ann.forget(question[0]), 2);
   assert.equal((await ann.ask(...question)).value, "order in");
+  await bob.say(...question, "go out");
+  assert.equal(await bob.forget(...question, "go out"), 1);
   for (const bad of [[], null, {}]) await assert.rejects(ann.say(...question, bad), TypeError);
 });
 

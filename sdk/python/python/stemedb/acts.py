@@ -61,6 +61,7 @@ class Outcome:
     """The node's first reply."""
     receipts: list[dict[str, Any]] = field(default_factory=list)
     retracted: int = 0
+    """How many claims of the named values were retracted; without values, of any."""
     ended: int = 0
     """How many of the agent's claims counted before, and do no more."""
 
@@ -117,7 +118,10 @@ class Actor:
         retractions = [sign(one["record"], self._key) for one in drafts["retractions"]]
         write = self._write_signed if signed else self.writes.write
         done.receipts += await asyncio.gather(*map(write, claims))
-        done.retracted += len(await asyncio.gather(*map(self.writes.write, retractions)))
+        await asyncio.gather(*map(self.writes.write, retractions))
+        named = [one["object"] for one in act.request.get("values", ())]
+        targets = (one["target"]["object"] for one in drafts["retractions"])
+        done.retracted += sum(not named or target in named for target in targets)
         done.ended += drafts["effect"]["ended"]["count"]
         done.drafts = done.drafts or drafts
         return done

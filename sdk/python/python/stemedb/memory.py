@@ -219,7 +219,8 @@ class AsyncMemory:
         terms |= {} if value is None else {"value": value}
         async with self._actor().turn(subject, predicate):
             act = self._act("forget", subject, predicate, reason=reason, aliases=aliases, **terms)
-            return (await self._actor().perform(act)).retracted
+            done = await self._actor().perform(act)
+        return max(done.retracted, done.ended)
 
     def feed(
         self, prefix: str = "", *, start: Time = "now", follow: bool = True, **terms: Any

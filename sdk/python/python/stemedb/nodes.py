@@ -209,6 +209,8 @@ def told(problem: Mapping[str, Any]) -> str:
     """Return what a problem document says, with the field that it is about."""
     detail = str(problem.get("detail") or problem.get("title") or "the node did not say why")
     field = problem.get("field")
+    if detail == f"{field}: {problem.get('expected')}":
+        return f"{field}: expected {problem['expected']}"
     return f"{field}: {detail}" if field and field not in detail else detail
 
 
