@@ -138,7 +138,7 @@ fn a_long_series_loses_no_period(cluster: &AliasCluster) {
         |year, author, value| in_year(year, author, later(author, "gauge://a", value, year));
     let mut claims = Vec::from_iter((1..=1_100).map(|year| figure(year, 1, "low")));
     claims.push(figure(1, 2, "high"));
-    let before = *cluster.store(&claims).last().unwrap();
+    let before = cluster.store(&claims).into_iter().max().unwrap();
     cluster.store(&[in_year(30, 1, later(1, "gauge://a", "revised", 2_000))]);
     let team = &cluster.clients_with(&["read gauge://"])[2];
 
