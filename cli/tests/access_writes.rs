@@ -138,8 +138,14 @@ fn a_write_that_names_a_hidden_record_is_answered_like_one_that_names_none() {
     let root = clients_with(&cluster, &["root"]);
     let own = clients_with(&cluster, &["read open://a", "write open://"]);
     let mut routes = paths(&own[0], "post");
-    // These take no records: a query is asked in `access::`, and the others below.
-    let others = ["/v1/query", "/v1/search", "/v1/login", "/v1/logout"];
+    // These take no records: queries are asked in `access::`, acts in `mcp::keys`, the rest below.
+    let others = [
+        "/v1/query",
+        "/v1/search",
+        "/v1/acts",
+        "/v1/login",
+        "/v1/logout",
+    ];
     routes.retain(|path| !others.contains(&path.as_str()));
     let number = Cell::new(0);
     let differs = RefCell::new(BTreeSet::new());
