@@ -73,19 +73,15 @@ impl QuestionTimeline<'_> {
         sweep.into_periods(first)
     }
 
-    /// What counts where no claim with a validity is valid; nothing if one always is.
+    /// What counts of the claims without a validity, if at some time just those count.
     fn undated(&self) -> Option<Vec<usize>> {
-        let (mut dated, undated): (Vec<_>, Vec<_>) =
+        let (dated, undated): (Vec<_>, Vec<_>) =
             (self.upheld_claims()).partition(|(_, claim)| claim.validity.is_bounded());
-        dated.sort_unstable_by_key(|(_, claim)| claim.validity.from());
-        let mut covered_to = None;
-        for (_, claim) in dated {
-            if claim.validity.from() > covered_to {
-                break;
-            }
-            covered_to = covered_to.max(Some(claim.validity.to()?));
-        }
-        Some(self.counting(&Vec::from_iter(undated.into_iter().map(|(at, _)| at))))
+        let claims = self.counting(&Vec::from_iter(undated.into_iter().map(|(at, _)| at)));
+        let all_begin = dated.iter().all(|(_, it)| it.validity.from().is_some());
+        let all_end = dated.iter().all(|(_, it)| it.validity.to().is_some());
+        let occurs = all_begin || all_end || self.all_time_from(None).any(|it| it.claims == claims);
+        occurs.then_some(claims)
     }
 }
 

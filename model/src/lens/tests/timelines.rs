@@ -256,3 +256,21 @@ fn a_finer_date_is_another_answer_and_another_spelling_is_not() {
         );
     }
 }
+
+#[test]
+fn a_replaced_claim_gives_the_undated_answer_no_period() {
+    let scene = LensScene::parse("a@1 ann up 0.9");
+    let since = Validity::new(Some(moment(1)), None).unwrap();
+    let until = Validity::new(None, Some(moment(3))).unwrap();
+    let claims =
+        [(1u32, until), (2, Validity::default()), (3, since)].map(|(tick, validity)| StoredClaim {
+            id: crate::canonical::id_of(&tick.to_le_bytes()),
+            timestamp: Timestamp::from_ms(tick.into()).unwrap(),
+            validity,
+            ..scene.owned[0].claim()
+        });
+    let how = how(Rule::Evidence.into(), Stamp::MAX, None);
+    let timeline = QuestionTimeline::new(&claims, &scene.context, how);
+    let periods = Vec::from_iter(timeline.periods().map(|it| it.validity));
+    assert_eq!(periods, [Validity::default(), since]);
+}

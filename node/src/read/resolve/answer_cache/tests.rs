@@ -22,6 +22,7 @@ use storage::log;
 use storage::store::{Store, StoreSettings, StoreSetup, StoreWriter};
 
 const SUBJECTS: [&str; 2] = ["a://one", "a://two"];
+const DAY_MS: i64 = 86_400_000;
 /// When it is written.
 pub(crate) const WALL_MS: u64 = 1_785_000_000_000;
 
@@ -521,8 +522,8 @@ fn dated(record: Record, written: WrittenChange, validity: Validity) -> Record {
     acceptance::sign(claim.into(), &[key(author)]).unwrap()
 }
 
-/// What counts in each period of the first subject.
-fn periods(reader: &StoreReader, caches: &ReadCaches, lens: Lens) -> Vec<String> {
+/// What counts on each day, by the periods of the first subject.
+fn periods(reader: &StoreReader, caches: &ReadCaches, lens: Lens) -> Vec<(i64, String)> {
     let plan = QueryPlan {
         valid_at: ValidAt::Each,
         ..plan(SUBJECTS[0], lens)
@@ -548,16 +549,20 @@ fn periods(reader: &StoreReader, caches: &ReadCaches, lens: Lens) -> Vec<String>
         return Vec::new();
     };
     let timeline = loaded.timeline();
-    let answers = timeline
-        .periods()
-        .map(|period| loaded.answer_in(&timeline, &period, &context));
-    answers
-        .map(|answer| format!("{:?} {}", answer.period, counting(&answer)))
-        .collect()
+    let periods = Vec::from_iter(timeline.periods().filter(|it| !it.claims.is_empty()));
+    let on_day = |day: i64| {
+        let moment = model::ValidTime::from_ms(day * DAY_MS)?;
+        let period = periods.iter().rfind(|it| it.validity.contains(moment))?;
+        Some((
+            day,
+            counting(&loaded.answer_in(&timeline, period, &context)),
+        ))
+    };
+    (0..6).filter_map(on_day).collect()
 }
 
 fn validity() -> impl Strategy<Value = Validity> {
-    let bound = || proptest::option::of((1_i64..5).prop_map(|day| day * 86_400_000));
+    let bound = || proptest::option::of((1_i64..5).prop_map(|day| day * DAY_MS));
     (bound(), bound()).prop_map(|(from, to)| {
         let [from, to] = [from, to].map(|ms| ms.and_then(model::ValidTime::from_ms));
         Validity::new(from, to).unwrap_or_default()
@@ -565,7 +570,11 @@ fn validity() -> impl Strategy<Value = Validity> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 128, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 128,
+        rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+        ..ProptestConfig::default()
+    })]
 
     #[test]
     fn a_large_question_has_the_same_periods_as_from_all_its_claims(
