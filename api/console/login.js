@@ -6,7 +6,7 @@
 const KEY = "stemedb.key";
 const FLOW = "stemedb.flow";
 const WRITES = "stemedb.writes";
-const TIMEOUT_MS = 10_000;
+const TIMEOUT_MS = 30_000;
 const here = () => location.origin + location.pathname;
 
 /** An answer that is no success. */
