@@ -2,7 +2,7 @@
 //!
 //! `cargo run --example allocations`. The nodes run in this process, with default settings. Each
 //! request goes alone, and to each node in turn, since a node that is no owner has more to do. A
-//! figure is the first quartile of many turns, which leaves out the nodes' background work. It
+//! figure is the least of many turns: on a slow machine most include background work. The guard
 //! fails if one is a tenth above `GUARDED`. After a saving, write the new figure there.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
@@ -125,7 +125,7 @@ fn measure(clients: &mut [PlainClient], request: impl Fn(usize, u8) -> Vec<u8>) 
         (used.allocations + used.reallocations, used.bytes_allocated)
     });
     let (counts, bytes): (Vec<_>, Vec<_>) = turns.unzip();
-    [counts, bytes].map(|mut turns| *turns.select_nth_unstable(TURNS / 4).1 / usize::from(NODES))
+    [counts, bytes].map(|turns| turns.into_iter().min().unwrap() / usize::from(NODES))
 }
 
 impl PlainClient {
