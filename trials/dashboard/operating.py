@@ -128,6 +128,7 @@ def an_operator_reads_keys_and_audit_and_watches_a_node_die(stage: Stage, tab: T
     look_at(tab, "cluster-audit", stage.pictures)
     stage.wait_for("/v1/audit/requests?key=hasty", '"status": 429')
     tab.page.get_by_role("link", name="Breakers").click()
+    expect(tab.card("Queries")).to_have_count(0)
     expect(tab.main.get_by_role("row", name="hasty")).to_contain_text("over a limit")
 
     tab.page.get_by_role("link", name="Health").click()
