@@ -452,3 +452,16 @@ fn views_keep_the_periods_units_and_rules_of_their_claims() {
     let (_, steps) = get(&client(), &history);
     assert!(steps.contains(r#""units":["kg","lb"]"#), "{steps}");
 }
+
+#[test]
+fn an_author_decides_a_list_to_which_only_it_adds_a_value() {
+    let node = CuratedNode::start();
+    node.says("predicate set tags --many");
+    node.claim("Ann,y://a,tags,red\nAnn,y://a,tags,blue\nBob,y://a,tags,red\n");
+    let (_, said) = get(
+        &client(),
+        &format!("{}/v1/authors?wait_ms=5000", node.node.url),
+    );
+    assert_eq!(said.matches(r#""decides":1"#).count(), 1, "{said}");
+    assert!(!said.contains(r#""wins":1"#), "{said}");
+}

@@ -27,10 +27,13 @@ pub(super) fn worst_among(periods: &[Arc<ResolvedQuestion>]) -> Option<WorstConf
 
 fn conflict_in(answer: &ResolvedQuestion, moment: Option<ValidTime>) -> Option<WorstConflict> {
     let summary = answer.resolution.summary.as_ref()?;
-    let (LensOutcome::Conflict(conflict), Some(kind)) = (&answer.resolution.outcome, summary.kind)
-    else {
+    let LensOutcome::Conflict(conflict) = &answer.resolution.outcome else {
         return None;
     };
+    // Such a list waits for no curator. It is noted for the authors on whom it depends.
+    let is_joint_list =
+        || conflict.verdict != ConflictVerdict::Contested && has_a_value_of_one_author(answer);
+    let kind = (summary.kind).or_else(|| is_joint_list().then_some(ConflictKind::Substance))?;
     let shown = answer.shown_conflict(conflict);
     let (score, spread) = (shown.score.map_or(0.0, |it| it.get()), shown.spread());
     Some(WorstConflict {
@@ -39,11 +42,22 @@ fn conflict_in(answer: &ResolvedQuestion, moment: Option<ValidTime>) -> Option<W
         is_settled: summary.decision.iter().any(|it| !it.is_challenged),
         score,
         spread,
-        weight: conflict_weight(kind, score, spread),
+        weight: summary
+            .kind
+            .map_or(0, |kind| conflict_weight(kind, score, spread)),
         period: answer.period,
         moment,
         other_periods: 0,
     })
+}
+
+/// Whether, in the skeptic's answer, just one of several authors states some value.
+pub(super) fn has_a_value_of_one_author(answer: &ResolvedQuestion) -> bool {
+    let LensOutcome::Conflict(conflict) = &answer.resolution.outcome else {
+        return false;
+    };
+    let sole = conflict.values.iter().find(|it| it.authors.len() == 1);
+    sole.is_some_and(|sole| conflict.values.iter().any(|it| it.authors != sole.authors))
 }
 
 fn is_contested(conflict: &WorstConflict) -> bool {

@@ -3,7 +3,7 @@
 //! A pass replaces entries as it goes, so the ledger can be read at any time. At its end it drops
 //! those that it has not met.
 
-use super::conflict::worst_among;
+use super::conflict::{has_a_value_of_one_author, worst_among};
 use api::database::{AuthorOverlap, AuthorTally, ResolvedQuestion, WorstConflict};
 use model::learning::AuthorRecord;
 use model::lens::ConflictVerdict;
@@ -67,6 +67,13 @@ struct KnownAuthor {
     pass: u16,
 }
 
+impl Dispute {
+    /// Authors who only add values to one list win nothing.
+    fn has_loser(&self) -> bool {
+        self.sides.iter().any(|side| !side.wins)
+    }
+}
+
 impl DisputeLedger {
     /// The disputes, in the order of their questions.
     pub(crate) fn disputes(&self) -> impl Iterator<Item = (&Question, &Dispute)> {
@@ -85,11 +92,14 @@ impl DisputeLedger {
             Some((*number, author.tally))
         });
         let mut tallies: BTreeMap<_, _> = tallies.collect();
-        for side in self.disputes.values().flat_map(|dispute| &dispute.sides) {
-            if let Some(tally) = tallies.get_mut(&side.author) {
-                tally.wins += u64::from(side.wins);
-                tally.losses += u64::from(!side.wins);
-                tally.decides += u64::from(side.decides);
+        for dispute in self.disputes.values() {
+            let has_loser = dispute.has_loser();
+            for side in &dispute.sides {
+                if let Some(tally) = tallies.get_mut(&side.author) {
+                    tally.wins += u64::from(side.wins && has_loser);
+                    tally.losses += u64::from(!side.wins);
+                    tally.decides += u64::from(side.decides);
+                }
             }
         }
         tallies
@@ -98,7 +108,7 @@ impl DisputeLedger {
     /// The authors that meet this one in a dispute.
     pub(crate) fn overlaps(&self, author: AuthorNumber) -> BTreeMap<AuthorNumber, AuthorOverlap> {
         let mut overlaps = BTreeMap::<_, AuthorOverlap>::new();
-        for Dispute { sides, .. } in self.disputes.values() {
+        for Dispute { sides, .. } in self.disputes.values().filter(|it| it.has_loser()) {
             let Some(own) = sides.iter().find(|side| side.author == author) else {
                 continue;
             };
@@ -172,6 +182,11 @@ impl DisputeLedger {
             authors.first().copied().filter(|_| authors.len() == 1),
         );
         self.set_conflict(question, worst_among(periods));
+        if self.disputes.contains_key(question)
+            && periods.iter().any(|it| has_a_value_of_one_author(it))
+        {
+            self.without_sides.insert(question.clone());
+        }
     }
 
     /// Notes that a question was read only in part, or not at all.

@@ -50,7 +50,7 @@ async fn record(
     })
 }
 
-/// Nothing if no claim opposes the answer.
+/// Nothing if the answer is one value that no claim opposes.
 async fn sides(
     reads: SurveyReads<'_>,
     question: &Question,
@@ -59,7 +59,10 @@ async fn sides(
     let mut page = Box::pin(reads.query(about(question, None, moment))).await?;
     let answer = page.answers.pop();
     let mut sides = answer.as_deref().and_then(sides_in).unwrap_or_default();
-    if sides.iter().all(|side| side.wins) {
+    let is_list = answer
+        .as_ref()
+        .is_some_and(|it| it.resolution.held().len() > 1);
+    if !is_list && sides.iter().all(|side| side.wins) {
         return Ok(Vec::new());
     }
     let supporters = sides.iter_mut().filter(|side| side.wins);
