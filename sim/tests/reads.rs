@@ -328,14 +328,6 @@ fn owned_at(run: &SimRun, record: &Record) -> Vec<usize> {
 /// Three nodes of which one keeps hints that no owner has, the others having been away; they are
 /// just back.
 fn with_hints_only(seed: u64) -> (SimRun, Vec<Record>) {
-    // With some seeds one owner gets all hints before the other listens.
-    let mut runs = (0..4).map(|attempt| after_an_absence(seed + 100 * attempt));
-    let found = runs.find(|(_, hints)| !hints.is_empty());
-    found.expect("the two that were away own something together")
-}
-
-/// Three nodes of which two are just back, and the records that no owner has yet.
-fn after_an_absence(seed: u64) -> (SimRun, Vec<Record>) {
     let mut run = ready(seed);
     write_all(&mut run, "first");
     run.cluster.kill(1);
@@ -362,6 +354,7 @@ fn after_an_absence(seed: u64) -> (SimRun, Vec<Record>) {
         .into_iter()
         .filter(|record| owned_at(&run, record).is_empty())
         .collect();
+    assert!(!hints.is_empty(), "the two own something together");
     (run, hints)
 }
 

@@ -139,9 +139,9 @@ const UNWATCHED: [(&str, &str); 20] = [
     ("host/src/stop.rs", "the signals of a command"),
     ("src/consensus/founder.rs", "a greeting"),
     ("src/membership/greeting_rounds.rs", "a greeting"),
-    ("src/read/catch_up.rs", "a call"),
+    ("src/read/gather/catch_up.rs", "a call"),
     ("src/write/global_copies.rs", "a call"),
-    ("src/read/lookup.rs", "a read"),
+    ("src/read/gather/lookup.rs", "a read"),
     ("src/serve/peer_service.rs", "a store that a peer waits for"),
     (
         "src/anti_entropy/server.rs",
