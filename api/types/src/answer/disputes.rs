@@ -159,7 +159,7 @@ pub struct AuthorSummary {
     pub wins: u64,
     /// On how many it opposes the answer.
     pub losses: u64,
-    /// How many of their answers would be another without it.
+    /// How many answers would be another without it, of those on which authors differ.
     pub decides: u64,
     /// How many questions only it answers.
     pub alone: u64,

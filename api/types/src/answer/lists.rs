@@ -1,6 +1,6 @@
 //! Lists in an answer: the order of the values that hold, and the statements that compete.
 
-use super::shape::{Claim, ClaimObject, Decided, Decimal, Tier};
+use super::{Claim, ClaimObject, Decided, Decimal, Tier};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 

@@ -1,6 +1,7 @@
 //! What a node answers to clients. A field that a released node does not send has a default.
 
 mod aliases;
+mod claim;
 mod disputes;
 mod lists;
 mod past;
@@ -13,6 +14,7 @@ mod trace;
 mod values;
 
 pub use aliases::*;
+pub use claim::*;
 pub use disputes::*;
 pub use lists::*;
 pub use past::*;

@@ -1,6 +1,6 @@
 //! An answer value by value: the shapes of rows, decisions and spreads, and how they are filled.
 
-use super::shape::{ClaimObject, Decimal, Word};
+use super::{ClaimObject, Decimal, Word};
 use model::learning::AuthorRecord;
 use model::lens::NumberSpread;
 use serde::{Deserialize, Serialize};
