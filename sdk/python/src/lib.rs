@@ -19,7 +19,7 @@ use pyo3::prelude::*;
 #[pymodule]
 mod _model {
     #[pymodule_export]
-    use super::{accept, check_act, draft_unread, holds, public_key, sign};
+    use super::{accept, check_act, draft_unread, holds, public_key, sign, validity};
 }
 
 /// A refusal, with its code, field and what is expected there.
@@ -65,6 +65,18 @@ fn accept(py: Python<'_>, envelope: &str, kind: Option<&str>) -> PyResult<String
     });
     let record = accepted.map_err(|refusal| refused(&refusal))?;
     Ok(record.id().to_string())
+}
+
+/// The true bounds of a claim, which it may have signed as day codes.
+#[pyfunction]
+fn validity(envelope: &str) -> PyResult<[Option<i64>; 2]> {
+    let envelope = parse_envelope(envelope.as_bytes(), None).map_err(|it| refused(&it))?;
+    let validity = envelope
+        .body()
+        .assertion()
+        .map(|claim| claim.validity)
+        .unwrap_or_default();
+    Ok([validity.from(), validity.to()].map(|end| end.map(model::ValidTime::ms)))
 }
 
 /// Refuses the drafts of a node unless they say what an act asks.

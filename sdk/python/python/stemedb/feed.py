@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import json
 from collections import OrderedDict
 from contextlib import aclosing
 from typing import TYPE_CHECKING, Any
 
 import httpx
 
+from stemedb import _model
 from stemedb.answers import Claim, Reader
 from stemedb.errors import UnavailableError
 from stemedb.nodes import Nodes, unreachable
@@ -51,6 +53,7 @@ async def follow_claims(
                     record = item["record"]
                     verify_record(record)
                     about = {"id": item["id"], "received_at": item["received_at"]}
+                    about["valid_from"], about["valid_to"] = _model.validity(json.dumps(record))
                     yield Reader(names).claim(record, record | about)
             if terms["follow"] == "false":
                 return
