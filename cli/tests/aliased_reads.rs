@@ -114,7 +114,7 @@ pub(crate) fn same(from: &str, to: &str) -> Record {
     alias(&key(CURATOR), from, to)
 }
 
-fn same_predicate(from: &str, to: &str) -> Record {
+pub(crate) fn same_predicate(from: &str, to: &str) -> Record {
     let [from, to] = [from, to].map(|name| Predicate::new(name).unwrap());
     curated(|authors, timestamp| {
         let alias = PredicateAlias {

@@ -138,9 +138,12 @@ fn an_author_can_replace_and_retract_her_claim() {
     assert!(said.contains("it replaces your “2027-01-15”"), "{said}");
     assert_eq!(person.answer("plan://x", "deadline"), ["\"2027-02-01\""]);
     let said = person.run(&["retract", "plan://x", "deadline", "2027-02-01"]);
-    assert!(said.contains("2 of your claims retracted"), "{said}");
-    assert!(person.answer("plan://x", "deadline").is_empty());
-    person.run(&["assert", "plan://x", "deadline", "2027-01-15"]);
+    assert!(said.contains("1 of your claims retracted"), "{said}");
+    assert_eq!(
+        person.answer("plan://x", "deadline"),
+        ["\"2027-01-15\""],
+        "it counts again"
+    );
     for (said, before) in [("2027-03-01", "2027-01-15"), ("2027-04-01", "2027-03-01")] {
         let output = person.run(&["assert", "plan://x", "deadline", said]);
         let last = format!("it replaces your “{before}”");

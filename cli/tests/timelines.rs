@@ -1,10 +1,10 @@
 //! The views of a timeline agree with plain queries, at three nodes with keys and in pages of one.
 
-use crate::aliased_reads::{AliasCluster, get, gold, in_year, retraction, same};
+use crate::aliased_reads::{AliasCluster, get, gold, in_year, retraction, same, same_predicate};
 use crate::disputes::{change, held, later, paged, rows, surveyed, taken_back};
 use crate::support::cluster::until;
-use crate::support::key;
-use model::record::Vector;
+use crate::support::{claim, key};
+use model::record::{FiniteNumber, Meta, Object, Vector};
 use model::{Record, RecordBody, Stamp, acceptance};
 use serde_json::Value;
 use stemedb_client::NodeClient;
@@ -17,6 +17,8 @@ fn the_views_of_a_timeline_agree_with_queries() {
     }
     a_long_series_loses_no_period(&cluster);
     a_vector_of_another_length_is_refused(&cluster);
+    a_large_question_has_the_cardinality_of_its_alias(&cluster);
+    a_range_with_a_unit_finds_other_units(&cluster);
 }
 
 /// Claims with and without years under two names, and what curators make of them.
@@ -194,6 +196,60 @@ fn a_vector_of_another_length_is_refused(cluster: &AliasCluster) {
                     .contains("note://a")
             );
         }
+    }
+}
+
+fn a_large_question_has_the_cardinality_of_its_alias(cluster: &AliasCluster) {
+    let banned = |time: u64| {
+        claim(
+            &key(1),
+            "rules://a",
+            "banned",
+            &format!("v{}", time % 3),
+            time,
+        )
+    };
+    let mut records = Vec::from_iter((1..=1_001).map(banned));
+    records.push(same_predicate("banned", "forbidden"));
+    cluster.store(&records);
+    for client in &cluster.0.clients {
+        let page = get(
+            client,
+            "/v1/query",
+            "subject=rules://a&aliases=follow&detail=brief",
+        );
+        assert_eq!(winner(&page["result"]["answers"][0]).split('+').count(), 3);
+    }
+}
+
+/// A claim of a number with a unit.
+pub(crate) fn measured(author: u8, subject: &str, number: f64, unit: &str) -> Record {
+    let mut claim = later(author, subject, "-", 1)
+        .body()
+        .assertion()
+        .unwrap()
+        .clone();
+    claim.object = Object::Number(FiniteNumber::new(number).unwrap());
+    claim.meta = Meta::new(vec![("unit".to_owned(), unit.to_owned())]).unwrap();
+    acceptance::sign(claim.into(), &[key(author)]).unwrap()
+}
+
+fn a_range_with_a_unit_finds_other_units(cluster: &AliasCluster) {
+    cluster.store(&[
+        measured(1, "box://heavy", 5_000.0, "g"),
+        measured(1, "box://light", 5.0, "g"),
+    ]);
+    for (range, expected) in [
+        ("min=4kg&max=6kg", "box://heavy"),
+        ("min=4&max=6", "box://light"),
+    ] {
+        until("the box is found", || {
+            let page = get(&cluster.0.clients[1], "/v1/search", range);
+            let found = rows(&page["result"]["hits"], |it| {
+                it["answer"]["subject"].to_string()
+            });
+            (found == [expected]).then_some(()).ok_or(page)
+        });
     }
 }
 

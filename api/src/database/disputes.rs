@@ -111,7 +111,7 @@ pub struct SurveyedAuthors {
 /// What is known of an author.
 #[derive(Clone, Copy, Debug)]
 pub struct AuthorTally {
-    /// Its key.
+    /// The public key of the author.
     pub id: AgentId,
     /// A source that it cites.
     pub source: Option<RecordId>,
@@ -121,7 +121,7 @@ pub struct AuthorTally {
     pub wins: u64,
     /// In how many it opposes the answer.
     pub losses: u64,
-    /// How many of their answers would be another without it.
+    /// How many answers would be another without it, of those on which authors differ.
     pub decides: u64,
     /// How many questions only it answers.
     pub alone: u64,

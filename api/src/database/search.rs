@@ -2,6 +2,7 @@
 
 use super::AnswerPage;
 use api_types::access::SubjectScope;
+use model::comparison::AmountRange;
 use model::lens::Millionths;
 use model::search::{ClaimSearch, CountedField, FoundClaim, SearchRank, SearchWeights};
 use model::{RecordId, Stamp};
@@ -12,6 +13,8 @@ use std::num::NonZeroUsize;
 pub struct SearchPlan {
     /// Which claims.
     pub search: ClaimSearch,
+    /// Only claims of these amounts. An index knows no units, so hits are checked one by one.
+    pub amounts: Option<AmountRange>,
     /// The most questions.
     pub limit: NonZeroUsize,
     /// Those of an earlier page.

@@ -99,9 +99,13 @@ pub fn hold_the_same(one: Option<&ResolvedQuestion>, other: Option<&ResolvedQues
 }
 
 fn held_values(answer: &ResolvedQuestion) -> HeldValues<'_> {
-    HeldValues::of(&answer.resolution, |number| {
-        let claim = &answer.claims.get(number)?.assertion;
-        let unit = claim.meta.pairs().find(|(key, _)| *key == UNIT_META_KEY);
-        Some(((&claim.object).into(), unit.map_or("", |(_, unit)| unit)))
-    })
+    HeldValues::of(
+        &answer.resolution,
+        answer.question.predicate.as_str(),
+        |number| {
+            let claim = &answer.claims.get(number)?.assertion;
+            let unit = claim.meta.pairs().find(|(key, _)| *key == UNIT_META_KEY);
+            Some(((&claim.object).into(), unit.map_or("", |(_, unit)| unit)))
+        },
+    )
 }

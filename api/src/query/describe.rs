@@ -30,7 +30,8 @@ pub(crate) const VALID_AT: &str = "milliseconds since the Unix epoch, an RFC 333
     in 2026-07-14, a period as in 2019 or 2019-Q2, `any`, `each` or `latest`";
 pub(crate) const MOMENT: &str =
     "milliseconds since the Unix epoch or an RFC 3339 time, percent-encoded";
-pub(crate) const RANGE_END: &str = "a number, an RFC 3339 time, or a day as in 2026-07-14";
+pub(crate) const RANGE_END: &str =
+    "a number, with a unit or without, an RFC 3339 time, or a day as in 2026-07-14";
 pub(crate) const VERDICTS: &str = "one of `contested`, `agreed`, `unanimous`, `silent`";
 pub(crate) const KINDS: &str = "one of `spelling`, `near_numbers`, `substance`";
 pub(crate) const COMPARE: &str = "`natural` or `exact`";

@@ -10,6 +10,7 @@ use crate::settings::ApiSettings;
 use api_types::access::SubjectScope;
 use api_types::time;
 use dates::ReadDay;
+use model::comparison::{AmountRange, Quantity};
 use model::record::{Predicate, Subject};
 use model::search::{ClaimSearch, CountedField, SubjectPart};
 use model::{AgentId, RecordId, RefusalCode, Stamp};
@@ -62,6 +63,7 @@ pub(crate) fn search(
                 below: cursor.as_ref().map(|cursor| cursor.below),
                 ..claims(&parameters)?
             },
+            amounts: amounts(&parameters)?,
             limit,
             weights: cursor.and_then(|cursor| cursor.weights),
             waits: waits(&parameters)?,
@@ -85,6 +87,10 @@ pub(crate) fn count(
         describe::COUNTED,
         CountedField::from_word,
     )?;
+    if amounts(&parameters)?.is_some() {
+        let expected = "no unit: claims are counted by their numbers as stated";
+        return Err(refuse(RefusalCode::UnknownValue, "min", expected));
+    }
     Ok(CountPlan {
         search: claims(&parameters)?,
         field: match field.unwrap_or(CountedField::Predicate) {
@@ -189,6 +195,9 @@ type Ranges = (Option<[f64; 2]>, Option<[i64; 2]>);
 
 /// The range of values that `min` and `max` stand for: of numbers, or of times.
 fn range(parameters: &QueryParameters) -> Result<Ranges, RequestFault> {
+    if amounts(parameters)?.is_some() {
+        return Ok((Some([f64::NEG_INFINITY, f64::INFINITY]), None));
+    }
     let end = |name| parameters.time(name, describe::RANGE_END, range_end);
     Ok(match (end("min")?, end("max")?) {
         (None, None) => (None, None),
@@ -207,6 +216,38 @@ fn range(parameters: &QueryParameters) -> Result<Ranges, RequestFault> {
             return Err(refuse(RefusalCode::OutOfRange, "max", expected));
         }
     })
+}
+
+/// The range that `min` and `max` stand for if one of them has a unit.
+fn amounts(parameters: &QueryParameters) -> Result<Option<AmountRange>, RequestFault> {
+    let texts = ["min", "max"]
+        .into_iter()
+        .filter_map(|name| parameters.text(name));
+    let mut others = texts.filter(|text| range_end(text).is_none());
+    let Some(Quantity { unit, .. }) = others.find_map(Quantity::parse) else {
+        return Ok(None);
+    };
+    let predicate = parameters.text("predicate").unwrap_or_default();
+    let end = |name| {
+        let expected = "a number, in a unit that converts to that of the other end";
+        parameters.get(
+            name,
+            RefusalCode::OutOfRange,
+            expected,
+            |text| match range_end(text) {
+                Some(RangeEnd::Number(number)) => Some(number),
+                Some(RangeEnd::Date(..)) => None,
+                None => Quantity::parse(text)?.in_unit(predicate, unit),
+            },
+        )
+    };
+    Ok(Some(AmountRange {
+        ends: [
+            end("min")?.unwrap_or(f64::NEG_INFINITY),
+            end("max")?.unwrap_or(f64::INFINITY),
+        ],
+        unit: unit.to_owned(),
+    }))
 }
 
 fn range_end(text: &str) -> Option<RangeEnd> {
@@ -257,6 +298,7 @@ mod tests {
         for (query, field) in [
             ("min=1&max=1970-01-01", "max"),
             ("min=inf", "min"),
+            ("min=1kg&max=2m", "max"),
             ("max=soon", "max"),
             ("since=yesterday", "since"),
             ("subject=a&prefix=a", "prefix"),

@@ -78,7 +78,14 @@ impl RowMapper {
                 let field = |name| claim.get(name).map(plain).unwrap_or_default();
                 let value = claim.pointer("/object/value").filter(|one| one.is_number());
                 let Some(value) = value else { continue };
-                let question = ["subject", "predicate", "source", "published", "valid_from"];
+                let question = [
+                    "subject",
+                    "predicate",
+                    "source",
+                    "published",
+                    "valid_from",
+                    "valid_to",
+                ];
                 let (first, known) = seen
                     .entry(question.map(field))
                     .or_insert((row, value.clone()));

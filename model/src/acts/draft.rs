@@ -74,7 +74,7 @@ pub struct OwnClaims {
 /// A stored claim of the agent.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OwnClaim {
-    /// Its id.
+    /// The id of the claim.
     pub id: RecordId,
     /// When a node accepted it.
     pub received_at: Stamp,

@@ -27,7 +27,7 @@ impl<'a> ValueIndex<'a> {
         for (at, claim) in view.each(claims) {
             index
                 .by_key
-                .entry(comparison_key(claim.value))
+                .entry(comparison_key(view.question.context.referent(claim.value)))
                 .or_default()
                 .insert(at);
             index
@@ -46,19 +46,24 @@ impl<'a> ValueIndex<'a> {
         index
     }
 
-    /// The claims of a value, in any spelling or unit. A bare number has the unit of each claim.
+    /// The claims of a value, in any spelling or unit and under any alias. A bare number has the
+    /// unit of each claim.
     pub(super) fn same(&self, wanted: &ActValue) -> ClaimSet {
         let context = self.view.question.context;
         let comparison = ValueComparison {
             tolerance: None,
             ..context.policy.comparison
         };
-        let value = ClaimValue::from(&wanted.object);
+        let value = context.referent((&wanted.object).into());
         let unit = wanted.unit.as_deref();
         let is_same = |claim: &StoredClaim<'_>| {
             let stated = Quantity {
-                value: claim.value,
-                unit: unit_in_force(claim.unit, &context.unit),
+                value: context.referent(claim.value),
+                unit: match unit_in_force(claim.unit, &context.unit) {
+                    // Answers show it in the unit of the claims that it decides between.
+                    "" if context.decisions.contains(&claim.id) => unit.unwrap_or_default(),
+                    stated => stated,
+                },
             };
             let wanted = Quantity {
                 value,

@@ -45,6 +45,8 @@ pub enum ActKind {
     Remove,
     /// Retracts the agent's claims, whether they count or not.
     Forget,
+    /// As `Forget`, but a claim that a retracted one had replaced counts again.
+    Retract,
 }
 
 /// An act, as its agent asks for it.
@@ -85,7 +87,7 @@ pub struct Act {
 pub struct ActValue {
     /// The value itself.
     pub object: Object,
-    /// Its unit.
+    /// The unit of a number.
     pub unit: Option<String>,
 }
 
@@ -122,6 +124,7 @@ impl ActKind {
             Self::Add => "add",
             Self::Remove => "remove",
             Self::Forget => "forget",
+            Self::Retract => "retract",
         }
     }
 
@@ -134,13 +137,14 @@ impl ActKind {
             Self::Add,
             Self::Remove,
             Self::Forget,
+            Self::Retract,
         ];
         all.into_iter().find(|kind| kind.as_str() == word)
     }
 
     /// Whether it makes claims.
     pub fn states(self) -> bool {
-        !matches!(self, Self::Remove | Self::Forget)
+        !matches!(self, Self::Remove | Self::Forget | Self::Retract)
     }
 }
 

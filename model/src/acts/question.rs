@@ -55,10 +55,7 @@ impl<'a> AgentView<'a> {
         let terms = LensTerms::at(question.as_of);
         let sifted = lens::resolve(Rule::None.into(), question.claims, &terms, question.context);
         for excluded in sifted.excluded {
-            if !matches!(
-                excluded.reason,
-                ExclusionReason::Outdated(_) | ExclusionReason::Inactive(_)
-            ) {
+            if !excluded.reason.depends_on_period() {
                 view.upheld.remove(&excluded.claim);
             }
             if matches!(excluded.reason, ExclusionReason::Retracted(_)) {

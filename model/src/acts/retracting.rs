@@ -1,7 +1,8 @@
-//! The acts that retract: remove and forget.
+//! The acts that retract: remove, forget and retract.
 //!
 //! Retracting a statement would restore the one that it replaced. So with the last value of a
-//! statement, the agent's replaced claims on the same period are retracted too.
+//! statement, the agent's replaced claims on the same period are retracted too. A removal does so
+//! with any value, since another one may take the rest of the list at the same time.
 
 use super::matching::ValueIndex;
 use super::period::{covers, shared};
@@ -37,7 +38,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     if act.predicate.is_some() && (ending.is_empty() || !act.values.is_empty()) {
         must_lie_in(period, view, &counting)?;
     }
-    let hidden = &(&targets | &replaced_by(view, &ending, &before)) - &before;
+    let hidden = &(&targets | &replaced_by(act.kind, view, &ending, &before)) - &before;
 
     // The next round finds the hidden claims by the values that count, so these go last, together.
     let divisible = hidden.len()
@@ -92,16 +93,21 @@ fn meant(act: &Act, view: &AgentView<'_>, counting: &ClaimSet) -> ClaimSet {
     let mut meant = ClaimSet::new();
     for value in &act.values {
         let claims = index.meant(value, counting);
-        if act.kind == ActKind::Forget || !claims.is_disjoint(counting) {
+        if act.kind != ActKind::Remove || !claims.is_disjoint(counting) {
             meant.extend(claims);
         }
     }
     meant
 }
 
-/// The agent's claims on the periods whose statements lose their last value.
-fn replaced_by(view: &AgentView<'_>, ending: &ClaimSet, counting: &ClaimSet) -> ClaimSet {
-    if view.has_many_values() {
+/// The agent's claims on the periods whose statements may lose their last value.
+fn replaced_by(
+    kind: ActKind,
+    view: &AgentView<'_>,
+    ending: &ClaimSet,
+    counting: &ClaimSet,
+) -> ClaimSet {
+    if view.has_many_values() || kind == ActKind::Retract {
         return ClaimSet::new();
     }
     let bounds = |claim: &StoredClaim<'_>| (claim.validity.from(), claim.validity.to());
@@ -110,7 +116,10 @@ fn replaced_by(view: &AgentView<'_>, ending: &ClaimSet, counting: &ClaimSet) -> 
             .map(|(_, it)| bounds(it))
             .collect::<BTreeSet<_>>()
     };
-    let emptied = &periods(ending) - &periods(&(counting - ending));
+    let mut emptied = periods(ending);
+    if kind == ActKind::Forget {
+        emptied = &emptied - &periods(&(counting - ending));
+    }
     view.those(&(&view.own & &view.upheld), |claim| {
         emptied.contains(&bounds(claim))
     })

@@ -33,9 +33,12 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         ActKind::Add => view.those(&before, |claim| covers(claim.validity, period.validity)),
         ActKind::Correct if is_curator => decisions(view, &before),
         ActKind::Say if is_curator && !view.has_many_values() => decisions(view, &before),
-        ActKind::Say | ActKind::Correct | ActKind::Decide | ActKind::Remove | ActKind::Forget => {
-            ClaimSet::new()
-        }
+        ActKind::Say
+        | ActKind::Correct
+        | ActKind::Decide
+        | ActKind::Remove
+        | ActKind::Forget
+        | ActKind::Retract => ClaimSet::new(),
     };
     let last = view
         .in_order(&followed)
@@ -238,6 +241,8 @@ fn unreplaced(act: &Act, view: &AgentView<'_>) -> ClaimSet {
         _ if !view.has_many_values() => ClaimSet::new(),
         ActKind::Correct => earlier(),
         ActKind::Decide => decisions(view, &earlier()),
-        ActKind::Say | ActKind::Add | ActKind::Remove | ActKind::Forget => ClaimSet::new(),
+        ActKind::Say | ActKind::Add | ActKind::Remove | ActKind::Forget | ActKind::Retract => {
+            ClaimSet::new()
+        }
     }
 }

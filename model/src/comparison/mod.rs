@@ -12,6 +12,7 @@ mod groups;
 mod instant;
 mod meaning;
 mod precision;
+mod range;
 mod spelling;
 #[cfg(test)]
 mod tests;
@@ -22,6 +23,7 @@ pub(crate) use amount::CommonUnits;
 pub(crate) use date::{DatePrecision, WrittenDate};
 pub use groups::{ConflictKind, ValueGroups};
 pub(crate) use meaning::{ComparedValue, MeaningRules};
+pub use range::AmountRange;
 pub use tolerance::Tolerance;
 pub use unit::{UNIT_META_KEY, unit_in_force, unit_key, unit_of_truth};
 

@@ -5,7 +5,8 @@
 //! passes them as plain values; nothing here looks anything up.
 
 use super::{
-    AgentAdmission, KnownGold, LensSettings, LensTerms, LensVersion, Millionths, PredicatePolicy,
+    AgentAdmission, ClaimValue, KnownGold, LensSettings, LensTerms, LensVersion, Millionths,
+    PredicatePolicy,
 };
 use crate::comparison::ValueComparison;
 use crate::id::{AgentId, RecordId};
@@ -59,6 +60,16 @@ impl LensContext {
     /// How values are compared under these terms, from version 5 on.
     pub fn comparison(&self, terms: &LensTerms) -> ValueComparison {
         terms.comparison.over(self.policy.comparison)
+    }
+
+    /// A reference by the name that stands for all its aliases; any other value as it is.
+    pub(crate) fn referent<'s>(&'s self, value: ClaimValue<'s>) -> ClaimValue<'s> {
+        if let ClaimValue::Reference(subject) = value
+            && let Some(name) = self.referents.get(subject)
+        {
+            return ClaimValue::Reference(name);
+        }
+        value
     }
 
     /// Whether the rules of version 6 are in force. No request brings them forward.

@@ -119,8 +119,14 @@ pub(super) fn find(
     let agree = |one: Quantity<'_>, other: Quantity<'_>| match context.has_version_6() {
         true => comparison.same(
             &context.predicate,
-            referent(one, context),
-            referent(other, context),
+            Quantity {
+                value: context.referent(one.value),
+                ..one
+            },
+            Quantity {
+                value: context.referent(other.value),
+                ..other
+            },
         ),
         false => one.unit == other.unit && comparison.agree(one.value, other.value),
     };
@@ -164,16 +170,6 @@ pub(super) fn find(
         is_challenged: candidates.iter().any(challenges),
     };
     Some(DecidedQuestion { decision, values })
-}
-
-/// A reference by the name that stands for all its aliases; any other value as it is.
-fn referent<'s>(mut quantity: Quantity<'s>, context: &'s LensContext) -> Quantity<'s> {
-    if let ClaimValue::Reference(subject) = &mut quantity.value
-        && let Some(name) = context.referents.get(*subject)
-    {
-        *subject = name;
-    }
-    quantity
 }
 
 /// The statements that count, newest first.

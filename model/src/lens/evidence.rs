@@ -108,7 +108,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         let median = takes_median
             .then(|| self.by_median(comparison, context))
             .flatten();
-        median.or_else(|| self.by_support(best, context.cardinality))
+        median.or_else(|| self.by_support(best, context))
     }
 
     fn testimonies(&self) -> impl Iterator<Item = (&HeldClaim<'s, 'c, 'a>, Millionths)> {
@@ -166,9 +166,9 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         keyed.into_iter().map(|(.., rank)| rank).collect()
     }
 
-    fn by_support(&self, best: usize, cardinality: Cardinality) -> Option<WeighedEvidence> {
+    fn by_support(&self, best: usize, context: &LensContext) -> Option<WeighedEvidence> {
         let winner = self.candidates.get(best)?;
-        let standing = self.standing_beside(winner.group, cardinality);
+        let standing = self.standing_beside(winner.group, context.cardinality);
         let mut shown = standing.clone();
         let mut is_first_of_its_value = |rank: &usize| {
             let group = self.candidates.get(*rank).map(|other| other.group);
@@ -187,7 +187,14 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             Some(rival) if self.support(rival.group).is_none() => DecidingReason::HigherTier,
             Some(_) => DecidingReason::MostEvidence,
         };
+        let has_lists = (self.heard.claims.array_windows())
+            .any(|[a, b]| a.voice == b.voice && a.value() != b.value());
         let confidence = match self.weighed.probability {
+            // The values of one list are no rivals, so each voice counts once.
+            None if has_lists && context.has_version_6() => {
+                let share = part(at(&self.value_weights, winner.group), self.total);
+                (share.unwrap_or(0), ConfidenceKind::Share)
+            }
             Some(probability) => (probability, ConfidenceKind::Probability),
             None => (self.weighed.share, ConfidenceKind::Share),
         };

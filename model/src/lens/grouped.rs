@@ -18,6 +18,7 @@ use crate::id::AgentId;
 use crate::learning::{AuthorRecord, ObservedQuestion};
 use crate::record::SourceClass;
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
 /// The candidates of a question, each with the group of the values that agree with its own.
 pub(super) struct GroupedCandidates<'c, 'a> {
@@ -83,7 +84,8 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             }
         }
         let summary = ValueSummary {
-            kind: self.kind,
+            kind: self.conflict_kind(),
+            converts_units: self.context.has_version_6() && !self.comparison.exact,
             unit: self.context.unit.clone(),
             implied_units: decisions::implied_units(&self.candidates, self.context),
             has_unlike_units: self.has_unlike_units,
@@ -92,6 +94,47 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             support,
         };
         (self.listed(outcome), Some(summary))
+    }
+
+    /// How the candidates differ. From version 6 on, the values of a list that all authors state
+    /// do not differ from each other: only the forms of each one do.
+    fn conflict_kind(&self) -> Option<ConflictKind> {
+        if self.groups < 2 || !self.context.has_version_6() || !self.is_one_list() {
+            return self.kind;
+        }
+        let mut firsts = BTreeMap::new();
+        let kinds = self.candidates.iter().filter_map(|one| {
+            let first = *firsts.entry(one.group).or_insert(one);
+            let is_near = one.claim.value.is_number()
+                && !ValueComparison::default().same(
+                    &self.context.predicate,
+                    first.quantity(),
+                    one.quantity(),
+                );
+            (first.variant != one.variant).then_some(match is_near {
+                true => ConflictKind::NearNumbers,
+                false => ConflictKind::Spelling,
+            })
+        });
+        kinds.max_by_key(|kind| *kind == ConflictKind::NearNumbers)
+    }
+
+    /// Whether all authors state all values.
+    fn is_one_list(&self) -> bool {
+        let Some((first, others)) = self.candidates.split_first() else {
+            return false;
+        };
+        // Most questions have no list, which shows without an allocation.
+        let is_by_first = |one: &OrderedClaim<'_, '_>| {
+            one.claim
+                .authors
+                .iter()
+                .any(|it| first.claim.authors.contains(it))
+        };
+        others.iter().any(is_by_first)
+            && held(&self.candidates, self.context)
+                .chunk_by(|a, b| a.author == b.author)
+                .all(|values| values.len() == self.groups)
     }
 
     /// An outcome with the values that hold in the order of their list.

@@ -111,6 +111,13 @@ pub enum ExclusionReason {
     Outdated(RecordId),
 }
 
+impl ExclusionReason {
+    /// Whether a claim that is excluded so, regardless of validity, may bear on some period.
+    pub(crate) fn depends_on_period(self) -> bool {
+        matches!(self, Self::Outdated(_) | Self::Inactive(_))
+    }
+}
+
 /// The claim that won, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WinningClaim {

@@ -18,6 +18,8 @@ pub struct ValueSummary {
     pub unit: String,
     /// From version 6 on, the units that decisions without one take from the other claims.
     pub implied_units: BTreeMap<RecordId, String>,
+    /// Whether equal amounts in different units agree.
+    pub converts_units: bool,
     /// Whether the candidates state numbers in units that are not compared.
     pub has_unlike_units: bool,
     /// The curators' decision, under `evidence` and `skeptic`.

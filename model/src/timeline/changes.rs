@@ -78,12 +78,14 @@ impl QuestionTimeline<'_> {
         if self.claims.is_empty() {
             return HeldValues::default();
         }
-        HeldValues::of(&self.resolve(counting), |number| {
-            match counting.get(number) {
+        HeldValues::of(
+            &self.resolve(counting),
+            &self.context.predicate,
+            |number| match counting.get(number) {
                 Some(at) => self.claims.get(*at).map(|claim| (claim.value, claim.unit)),
                 None => (self.context.gold.get(number - counting.len()))
                     .map(|gold| ((&gold.standard.object).into(), "")),
-            }
-        })
+            },
+        )
     }
 }

@@ -1,6 +1,8 @@
 //! Whether two answers to a question say the same.
 
-use crate::comparison::{DatePrecision, WrittenDate, unit_in_force, unit_key};
+use crate::comparison::{
+    DatePrecision, Quantity, ValueComparison, WrittenDate, unit_in_force, unit_key,
+};
 use crate::lens::{ClaimValue, Resolution};
 use std::collections::BTreeMap;
 
@@ -13,6 +15,8 @@ pub struct HeldValues<'a> {
     /// In the order of their list.
     values: Vec<HeldQuantity<'a>>,
     is_ordered: bool,
+    /// The predicate, if its numbers are compared across units.
+    converting: Option<&'a str>,
     /// These and their other spellings, each with a number for the value that it spells.
     spellings: BTreeMap<HeldQuantity<'a>, usize>,
 }
@@ -22,6 +26,7 @@ impl<'a> HeldValues<'a> {
     /// number there, and the unit that the claim names.
     pub fn of(
         resolution: &Resolution,
+        predicate: &'a str,
         stated: impl Fn(usize) -> Option<(ClaimValue<'a>, &'a str)>,
     ) -> Self {
         let summary = resolution.summary.as_ref();
@@ -58,6 +63,7 @@ impl<'a> HeldValues<'a> {
         Self {
             values,
             is_ordered: resolution.is_ordered(),
+            converting: summary.and_then(|it| it.converts_units.then_some(predicate)),
             spellings,
         }
     }
@@ -76,7 +82,24 @@ impl<'a> HeldValues<'a> {
             });
             ones == others
         };
-        are_alike_in(self) || are_alike_in(other)
+        are_alike_in(self) || are_alike_in(other) || self.have_equal_amounts(other)
+    }
+
+    /// Whether both are the same numbers but for their units.
+    fn have_equal_amounts(&self, other: &Self) -> bool {
+        let Some(predicate) = self.converting.and(other.converting) else {
+            return false;
+        };
+        self.values.len() == other.values.len()
+            && self.values.iter().zip(&other.values).all(|(one, other)| {
+                let [one, other] = [one, other].map(|(value, unit)| Quantity {
+                    value: *value,
+                    unit,
+                });
+                one.value.is_number()
+                    && other.value.is_number()
+                    && ValueComparison::default().same(predicate, one, other)
+            })
     }
 }
 

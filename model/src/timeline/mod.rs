@@ -19,11 +19,9 @@ pub use changes::{PeriodChange, changed_periods, changed_present};
 pub use held::HeldValues;
 pub use history::{AcceptanceStep, HistoryEvents, RetractionTimes, StepCause};
 pub use periods::{TimelinePeriod, nearness, undated_moment};
-pub use rows::{HeldInPeriod, TableRow, table_rows};
+pub use rows::{HeldInPeriod, TableRow, rows_at_one_moment, table_rows};
 
-use crate::lens::{
-    self, ExclusionReason, Lens, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim,
-};
+use crate::lens::{self, Lens, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim};
 use crate::record::Validity;
 use std::collections::BTreeMap;
 
@@ -84,12 +82,10 @@ impl TimelineTerms<'_> {
     /// The positions of the claims that nothing takes out for all periods, ascending.
     fn upheld(&self, claims: &[StoredClaim<'_>], context: &LensContext) -> Vec<usize> {
         let sifted = self.sift(claims, context);
-        let of_some_period = sifted.excluded.iter().filter(|it| {
-            matches!(
-                it.reason,
-                ExclusionReason::Outdated(_) | ExclusionReason::Inactive(_)
-            )
-        });
+        let of_some_period = sifted
+            .excluded
+            .iter()
+            .filter(|it| it.reason.depends_on_period());
         let mut upheld = candidates(&sifted).to_vec();
         upheld.extend(of_some_period.map(|it| it.claim));
         upheld.sort_unstable();

@@ -98,6 +98,46 @@ pub fn table_rows(questions: &[Vec<HeldInPeriod>]) -> Vec<TableRow> {
         .collect()
 }
 
+/// The rows for questions that were answered for one moment, as the only period of each. That is
+/// one row, unless a source has figures for a year and for a part of it: these get a row each.
+pub fn rows_at_one_moment(questions: &[HeldInPeriod]) -> Vec<TableRow> {
+    let reported = |held: &HeldInPeriod| {
+        let own = held
+            .claims
+            .iter()
+            .map(|(_, own)| *own)
+            .filter(|own| is_reporting(*own));
+        let periods: BTreeMap<_, _> = own.map(|own| (key(own), own)).collect();
+        Some(periods).filter(|it| it.len() > 1).unwrap_or_default()
+    };
+    let reported: Vec<_> = questions.iter().map(reported).collect();
+    let mut periods: BTreeMap<_, _> = reported
+        .iter()
+        .flatten()
+        .map(|(key, own)| (*key, *own))
+        .collect();
+    if periods.is_empty() {
+        periods.insert(key(Validity::default()), Validity::default());
+    }
+    let row = |validity: Validity| {
+        let mut cells = BTreeMap::<_, Vec<_>>::new();
+        for (number, (held, reported)) in questions.iter().zip(&reported).enumerate() {
+            for (place, (_, own)) in held.claims.iter().enumerate() {
+                if *own == validity || !reported.contains_key(&key(*own)) {
+                    cells.entry(number).or_default().push((0, place));
+                }
+            }
+        }
+        TableRow { validity, cells }
+    };
+    periods.into_values().map(row).collect()
+}
+
+fn is_reporting(period: Validity) -> bool {
+    let ends = period.from().zip(period.to());
+    ends.is_some_and(|(from, to)| to.ms() - from.ms() <= REPORTING_MS_MAX)
+}
+
 fn tenures(periods: &[HeldInPeriod]) -> Vec<ClaimTenure> {
     let mut tenures = Vec::<ClaimTenure>::new();
     let mut latest = BTreeMap::<_, usize>::new();
@@ -146,11 +186,7 @@ fn tenures(periods: &[HeldInPeriod]) -> Vec<ClaimTenure> {
 
 /// Whether a claim on a year or less holds wherever no claims on parts of that period do.
 fn yields_only_to_parts(periods: &[HeldInPeriod], id: RecordId, own: Validity) -> bool {
-    let length_ms = own
-        .from()
-        .zip(own.to())
-        .map(|(from, to)| to.ms() - from.ms());
-    if length_ms.is_none_or(|ms| ms > REPORTING_MS_MAX) {
+    if !is_reporting(own) {
         return false;
     }
     let is_part = |it: Validity| {
@@ -198,4 +234,24 @@ fn undated(periods: &[HeldInPeriod]) -> Option<&HeldInPeriod> {
 
 fn key(validity: Validity) -> RowKey {
     (validity.from(), validity.to().is_none(), validity.to())
+}
+
+#[test]
+fn at_one_moment_a_year_and_its_quarter_are_no_list() {
+    let until = |days: &i64| {
+        Validity::new(ValidTime::from_ms(0), ValidTime::from_ms(days * 86_400_000)).unwrap()
+    };
+    let held = |days: &[i64]| HeldInPeriod {
+        validity: Validity::default(),
+        claims: days
+            .iter()
+            .map(|it| (RecordId([0; 32]), until(it)))
+            .collect(),
+    };
+    let rows = rows_at_one_moment(&[held(&[365, 90]), held(&[2_000, 3_000])]);
+    let row = |days, place| TableRow {
+        validity: until(&days),
+        cells: [(0, vec![(0, place)]), (1, vec![(0, 0), (0, 1)])].into(),
+    };
+    assert_eq!(rows, [row(90, 1), row(365, 0)]);
 }

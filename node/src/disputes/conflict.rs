@@ -30,10 +30,7 @@ fn conflict_in(answer: &ResolvedQuestion, moment: Option<ValidTime>) -> Option<W
     let LensOutcome::Conflict(conflict) = &answer.resolution.outcome else {
         return None;
     };
-    // Such a list waits for no curator. It is noted for the authors on whom it depends.
-    let is_joint_list =
-        || conflict.verdict != ConflictVerdict::Contested && has_a_value_of_one_author(answer);
-    let kind = (summary.kind).or_else(|| is_joint_list().then_some(ConflictKind::Substance))?;
+    let kind = summary.kind?;
     let shown = answer.shown_conflict(conflict);
     let (score, spread) = (shown.score.map_or(0.0, |it| it.get()), shown.spread());
     Some(WorstConflict {
@@ -42,9 +39,7 @@ fn conflict_in(answer: &ResolvedQuestion, moment: Option<ValidTime>) -> Option<W
         is_settled: summary.decision.iter().any(|it| !it.is_challenged),
         score,
         spread,
-        weight: summary
-            .kind
-            .map_or(0, |kind| conflict_weight(kind, score, spread)),
+        weight: conflict_weight(kind, score, spread),
         period: answer.period,
         moment,
         other_periods: 0,

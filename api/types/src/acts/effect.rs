@@ -40,11 +40,11 @@ pub struct AffectedClaims {
 /// A claim of the agent.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct AffectedClaim {
-    /// Its id.
+    /// The id of the claim.
     pub id: String,
     /// Its predicate, as it was signed.
     pub predicate: String,
-    /// Its value.
+    /// The value that it states.
     pub object: ClaimObject,
     /// The unit that it names.
     #[serde(skip_serializing_if = "Option::is_none")]

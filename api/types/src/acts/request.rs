@@ -26,7 +26,7 @@ const CURSOR_PREFIX: &str = "after:";
 pub struct ActRequest {
     /// What the agent does.
     #[schema(
-        pattern = "^(say|correct|decide|add|remove|forget)$",
+        pattern = "^(say|correct|decide|add|remove|forget|retract)$",
         examples("correct")
     )]
     pub act: String,
@@ -41,7 +41,7 @@ pub struct ActRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub predicate: Option<String>,
-    /// The values; several are a list. Without any, `forget` means all.
+    /// The values; several are a list. Without any, `forget` and `retract` mean all.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub values: Option<Vec<RequestedValue>>,
@@ -96,7 +96,7 @@ pub struct ActRequest {
 pub struct RequestedValue {
     /// The value.
     pub object: ClaimObject,
-    /// Its unit.
+    /// The unit of a number.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub unit: Option<String>,
@@ -170,10 +170,12 @@ impl ActRequest {
     fn checked_values(&self, kind: ActKind) -> Result<Vec<ActValue>, InputRefusal> {
         let max = match kind {
             ActKind::Say | ActKind::Correct | ActKind::Decide => VALUES_MAX,
-            ActKind::Add | ActKind::Remove | ActKind::Forget => SOUGHT_VALUES_MAX,
+            ActKind::Add | ActKind::Remove | ActKind::Forget | ActKind::Retract => {
+                SOUGHT_VALUES_MAX
+            }
         };
         match self.values.as_deref() {
-            None if kind == ActKind::Forget => Ok(Vec::new()),
+            None if matches!(kind, ActKind::Forget | ActKind::Retract) => Ok(Vec::new()),
             None => Err(Self::refuse(RefusalCode::MissingField, "values")),
             // A list that happens to be empty must not forget everything.
             Some([]) => Err(Self::refuse(RefusalCode::Empty, "values")),
@@ -191,7 +193,7 @@ impl RequestBody for ActRequest {
     const EXPECTED: &[(&str, &str)] = &[
         (
             "act",
-            "`say`, `correct`, `decide`, `add`, `remove` or `forget`",
+            "`say`, `correct`, `decide`, `add`, `remove`, `forget` or `retract`",
         ),
         ("agent", "64 lower-case hex digits"),
         ("now", "whole milliseconds since the Unix epoch"),

@@ -22,7 +22,7 @@ pub struct RetractCommand {
     pub target: String,
     /// Retracts all your claims with this predicate on the subject
     pub predicate: Option<String>,
-    /// Retracts only this value. The one that it replaced returns only if you name an ID instead
+    /// Retracts only this value; the one that it replaced counts again
     #[arg(allow_hyphen_values = true)]
     pub value: Option<String>,
     /// The reason
@@ -48,7 +48,7 @@ impl RetractCommand {
     ) -> Result<(), CommandFailure> {
         if self.predicate.is_some() {
             let act = TypedAct {
-                kind: ActKind::Forget,
+                kind: ActKind::Retract,
                 subject: &self.target,
                 predicate: self.predicate.as_deref(),
                 values: self.value.as_slice(),

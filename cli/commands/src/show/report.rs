@@ -195,7 +195,6 @@ fn section_key(answer: &Answer) -> SectionKey {
 fn section(
     answer: &Answer,
     decided: Option<&Answer>,
-
     show: &ShowOptions<'_, '_>,
 ) -> Option<ReportSection> {
     let periods = other_periods(answer);
@@ -234,10 +233,11 @@ fn section(
     });
     let rows: Vec<_> = rows.collect();
     let is_opposed = (rows.iter()).any(|row| row.stance == ClaimPlace::Opposing.stance());
-    let is_decided = decided.is_some_and(|decided| decided.support.decision.is_some());
+    let decision = decided.and_then(|decided| decided.support.decision.as_ref());
     // The node's verdict goes by the shares of authors alone.
     let verdict = match &*answer.conflict.verdict {
-        "agreed" | "unanimous" if is_opposed && is_decided => "decided",
+        "agreed" | "unanimous" if is_opposed && decision.is_some() => "decided",
+        "contested" if decision.is_some_and(|it| !it.challenged) => "decided",
         "agreed" if is_opposed => "mostly agreed",
         verdict => verdict,
     };

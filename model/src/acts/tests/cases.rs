@@ -145,3 +145,37 @@ fn an_act_with_a_timestamp_can_be_repeated() {
         assert_eq!(scene.said(1, 10), "a! b!");
     }
 }
+
+#[test]
+fn a_retraction_restores_the_replaced_statement() {
+    check(One, "say Paris; say Rome; retract Rome", ["Paris"; 2]);
+    check(One, "say Paris; say Rome; retract", [""; 2]);
+}
+
+#[test]
+fn concurrent_removals_restore_no_earlier_list() {
+    let mut scene = ActScene::after(One, "say a; say b c");
+    for draft in ["remove b", "remove c"].map(|line| scene.draft(&act(line)).unwrap()) {
+        scene.store(&draft);
+    }
+    assert_eq!(scene.said(1, 10), "");
+}
+
+#[test]
+fn a_value_is_found_as_answers_show_it() {
+    check(One, "say 5:kg by2; decide 6; forget 6:kg", [""; 2]);
+    let mut scene = ActScene::after(One, "say in/bombay in/delhi");
+    for name in ["in/bombay", "in/mumbai"] {
+        scene
+            .context
+            .referents
+            .insert(name.to_owned(), "in/bombay".to_owned());
+    }
+    for (line, expected) in [
+        ("add in/mumbai", "in/bombay in/delhi"),
+        ("remove in/mumbai", "in/delhi"),
+    ] {
+        scene.run(act(line)).unwrap();
+        assert_eq!(scene.said(1, 10), expected);
+    }
+}

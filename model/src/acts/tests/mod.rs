@@ -82,6 +82,9 @@ fn act(line: &str) -> Act {
                 let value = parts.next().unwrap();
                 let object = match value.parse() {
                     Ok(number) => Object::Number(FiniteNumber::new(number).unwrap()),
+                    Err(_) if value.contains('/') => {
+                        Object::Reference(Subject::new(value).unwrap())
+                    }
                     Err(_) => Object::Text(Text::new(value.trim_matches('"')).unwrap()),
                 };
                 act.values.push(ActValue {

@@ -272,3 +272,29 @@ fn a_conflict_names_whole_statements() {
     );
     assert_eq!(conflict(&stating("a [b]", "")).statements, []);
 }
+
+#[test]
+fn the_values_of_one_list_neither_conflict_nor_divide_its_confidence() {
+    for (statements, kind, confidence) in [
+        ("[a;b;c]", None, 1_000_000),
+        ("{a;b} {b;a}", None, 1_000_000),
+        (
+            "[oslo;rome] [Oslo;rome]",
+            Some(ConflictKind::Spelling),
+            1_000_000,
+        ),
+        (
+            "[a;b] [a;b] [a;b] c",
+            Some(ConflictKind::Substance),
+            750_000,
+        ),
+        ("[a;b] [b;a]", Some(ConflictKind::Substance), 500_000),
+    ] {
+        let resolution = resolved(&stating(statements, ""), Rule::Evidence);
+        let LensOutcome::Decision(Some(decision)) = resolution.outcome else {
+            panic!("{statements}")
+        };
+        let found = (resolution.summary.unwrap().kind, decision.confidence);
+        assert_eq!(found, (kind, confidence), "{statements}");
+    }
+}

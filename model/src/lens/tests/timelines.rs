@@ -74,9 +74,11 @@ impl LensScene {
 
     fn held_values(&self, how: TimelineTerms<'_>) -> HeldValues<'_> {
         let claims = self.stored();
-        HeldValues::of(&how.resolve(&claims, &self.context), |at| {
-            Some((claims[at].value, claims[at].unit))
-        })
+        HeldValues::of(
+            &how.resolve(&claims, &self.context),
+            &self.context.predicate,
+            |at| Some((claims[at].value, claims[at].unit)),
+        )
     }
 }
 
@@ -273,4 +275,24 @@ fn a_replaced_claim_gives_the_undated_answer_no_period() {
     let timeline = QuestionTimeline::new(&claims, &scene.context, how);
     let periods = Vec::from_iter(timeline.periods().map(|it| it.validity));
     assert_eq!(periods, [Validity::default(), since]);
+}
+
+#[test]
+fn the_same_amount_in_another_unit_is_no_change() {
+    let how = TimelineTerms {
+        lens: Some(Rule::Evidence.into()),
+        terms: LensTerms::at(Stamp::MAX),
+        chosen: &|_| true,
+    };
+    for (after, more, is_same) in [
+        ("5000:g", "", true),
+        ("5:g", "", false),
+        ("5000:g", "exact", false),
+    ] {
+        let [one, other] = ["5:kg", after].map(|it| super::meaning::stating(it, more));
+        assert_eq!(
+            one.held_values(how).are_the_same(&other.held_values(how)),
+            is_same
+        );
+    }
 }

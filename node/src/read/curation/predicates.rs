@@ -1,5 +1,6 @@
 //! Reads curators' descriptions of predicates: their number of values, meaning, type and unit.
 
+use crate::read::curation::aliases::set::AliasCache;
 use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
 use api::database::{DefinedPredicate, ReadError};
 use model::lens::{AuthorStanding, Cardinality, LensVersion, PredicatePolicy, clamped};
@@ -7,6 +8,7 @@ use model::record::{OpaqueKind as _, Predicate, PredicateDefinition};
 use model::{RecordId, Stamp, Timestamp};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{self, StoreReader};
 use storage::stored::StoredRecord;
@@ -37,6 +39,29 @@ pub(crate) fn defined(
         PredicatePolicy::default(),
         String::new(),
     ))
+}
+
+/// Whether a newer statement replaces older ones under each name of a predicate. An owner does not
+/// know whether the reader follows aliases.
+pub(crate) fn has_one_value(
+    reader: &StoreReader,
+    aliases: &AliasCache,
+    standing: &AuthorStanding,
+    predicate: &Predicate,
+    as_of: Stamp,
+) -> Result<bool, store::ReadError> {
+    // Aliases that cannot be read cannot be followed either.
+    let aliases = aliases
+        .get(reader, Arc::new(standing.clone()), as_of)
+        .unwrap_or_default();
+    let names = aliases.predicates.get(predicate);
+    for name in names.map_or(std::slice::from_ref(predicate), |names| names) {
+        let (cardinality, ..) = defined((reader, standing), name, &[], as_of)?;
+        if cardinality == Cardinality::Many {
+            return Ok(false);
+        }
+    }
+    Ok(true)
 }
 
 fn newest_rules(

@@ -13,13 +13,13 @@ use api::database::{
     SearchPlan, ValidAt,
 };
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use model::timeline::nearness;
-use std::sync::Arc;
-
+use model::comparison::{Quantity, UNIT_META_KEY, unit_in_force};
 use model::search::{ClaimSearch, FoundClaim, SubjectPart};
+use model::timeline::nearness;
 use model::{Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
+use std::sync::Arc;
 
 /// A page ends early, with a cursor, after so many matches.
 const MATCHES_MAX: usize = 8_192;
@@ -180,7 +180,10 @@ impl PageRequest<'_> {
     /// The claims that count in one of these answers and may match, each once: the latest first.
     fn matching(&self, answers: &[Arc<ResolvedQuestion>]) -> Vec<RecordId> {
         let mut known = BTreeSet::new();
-        let candidates = answers.iter().rev().flat_map(|answer| answer.candidates());
+        let candidates = answers
+            .iter()
+            .rev()
+            .flat_map(|answer| answer.candidates().filter(|it| self.has_amount(it, answer)));
         candidates
             .filter(|it| self.may_match(it) && known.insert(it.id))
             .map(|it| it.id)
@@ -221,6 +224,21 @@ impl PageRequest<'_> {
         let near = search.near.as_ref().filter(|_| !search.has_words());
         (search.ids.is_empty() || search.ids.iter().any(is_among))
             && near.is_none_or(|near| near.fits_body(&claim.assertion))
+    }
+
+    /// Whether a claim of an answer lies in the range of amounts, if the search has one.
+    fn has_amount(&self, claim: &ClaimView, answer: &ResolvedQuestion) -> bool {
+        self.plan.amounts.as_ref().is_none_or(|range| {
+            let stated = claim.assertion.meta.get(UNIT_META_KEY).unwrap_or_default();
+            let summary = answer.resolution.summary.as_ref();
+            let defined =
+                summary.map_or("", |it| it.implied_units.get(&claim.id).unwrap_or(&it.unit));
+            let quantity = Quantity {
+                value: (&claim.assertion.object).into(),
+                unit: unit_in_force(stated, defined),
+            };
+            range.contains(answer.question.predicate.as_str(), quantity)
+        })
     }
 
     /// The one of these claims on a question that fits best, if any fits.

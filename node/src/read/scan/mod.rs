@@ -13,7 +13,7 @@ use crate::read::curation::aliases::set::AliasCache;
 use crate::read::curation::curated::{CuratedOutcomes, RETRACTIONS_MAX, said_by};
 use crate::read::curation::judgements::is_under;
 use crate::read::curation::learned::LearnedCache;
-use crate::read::curation::predicates::defined;
+use crate::read::curation::predicates::has_one_value;
 use crate::read::error::{to_client_error, to_search_error};
 use crate::read::scan::hints::{HINTS_READ_MAX, question_of, scan_hints};
 use crate::read::scan::similar::nearest_questions;
@@ -21,7 +21,7 @@ use crate::read::scan::standing_claims::StandingClaims;
 use crate::read::scan::vote_counts::VoteCounts;
 use crate::store::text_index::TextIndex;
 use api::database::ReadError;
-use model::lens::{AuthorStanding, Cardinality, StoredBallot, VoteCount, VotePoll};
+use model::lens::{AuthorStanding, StoredBallot, VoteCount, VotePoll};
 use model::{AgentId, Home, Question, QuestionSelector, RecordId, Stamp};
 use proto::{ScanRequest, VoteForm};
 use std::collections::{BTreeMap, BTreeSet};
@@ -330,7 +330,7 @@ fn behind(questions: &BTreeSet<Question>, after: Option<&Question>, limit: usize
 
 /// The claims on a question that an answer needs, and how many others there are that would count.
 fn needed(
-    (reader, whole_claims_max): (&StoreReader, usize),
+    (reader, caches): (&StoreReader, &ReadCaches),
     question: &Question,
     (request, standing): (&ScanRequest, &AuthorStanding),
     bytes_max: u64,
@@ -370,7 +370,7 @@ fn needed(
         };
         return Ok((found, 0));
     }
-    match whole(whole_claims_max, WHOLE_BYTES_MAX.min(bytes_max)) {
+    match whole(caches.whole_claims_max, WHOLE_BYTES_MAX.min(bytes_max)) {
         Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) => {}
         found => return Ok((found?, 0)),
     }
@@ -381,8 +381,13 @@ fn needed(
         return Err(store::ReadError::TooLarge(bytes_max));
     }
     let limits = (limits.claims, limits.claims_bytes);
-    let (cardinality, ..) = defined((reader, standing), &question.predicate, &[], as_of)?;
-    if cardinality == Cardinality::One {
+    if has_one_value(
+        reader,
+        &caches.aliases,
+        standing,
+        &question.predicate,
+        as_of,
+    )? {
         let mut claims = StandingClaims::new(reader, standing, as_of, valid);
         let mut words = reader.last_words(question, as_of, limits, |said| claims.cover(said))?;
         if !words.is_cut {
@@ -461,8 +466,7 @@ pub(crate) fn claims(
 ) -> Result<ScannedQuestion, store::ReadError> {
     let standing = &*standing.on(&[question.subject.as_str()]);
     let as_of = request.as_of;
-    let whole = (reader, caches.whole_claims_max);
-    let (mut found, left_out) = needed(whole, question, (request, standing), bytes_max)?;
+    let (mut found, left_out) = needed((reader, caches), question, (request, standing), bytes_max)?;
     let can_count = |record: &StoredRecord| is_under(record, &question.subject, standing);
     let claims: Vec<_> = found
         .records

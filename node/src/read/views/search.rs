@@ -112,6 +112,7 @@ pub(crate) async fn must_have_length(
         None => Vec::from_iter(selection.prefix.clone().map(SubjectPart::Beginning)),
     };
     let plan = SearchPlan {
+        amounts: None,
         search: ClaimSearch {
             near: selection.near.clone(),
             subjects,

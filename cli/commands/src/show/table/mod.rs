@@ -141,7 +141,7 @@ impl TableCommand {
             };
             let rows = match moment {
                 None | Some("each" | "latest") => resolve::by_period(subject, &answers),
-                Some(_) => vec![resolve::at_one_moment(subject, &answers)],
+                Some(_) => resolve::at_one_moment(subject, &answers),
             };
             rows.iter().try_for_each(|row| spool.push(row))
         };

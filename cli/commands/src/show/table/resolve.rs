@@ -4,7 +4,7 @@ use answers::labels::{ClaimPeriod, shortest_period, unit, validity};
 use api_types::answer::{Answer, Claim, ClaimObject, Decided, ShownPeriod};
 use model::RecordId;
 use model::lens::POSITION_META_KEY;
-use model::timeline::{HeldInPeriod, TableRow, table_rows};
+use model::timeline::{HeldInPeriod, TableRow, rows_at_one_moment, table_rows};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -27,16 +27,27 @@ pub(super) struct ResolvedCell {
     pub(super) is_tie: bool,
 }
 
-/// The row of a subject whose answers are for one moment. Its period is the shortest among those of
-/// the winners.
-pub(super) fn at_one_moment(subject: &str, answers: &[Answer]) -> ResolvedRow {
-    let answers = answers.iter().filter_map(Answer::decided);
-    let of_answer = |answer| cells(answer, &Vec::from_iter(answer.held()));
-    ResolvedRow {
-        subject: subject.to_owned(),
-        period: shortest_period(answers.clone().flat_map(|it| &it.winner)),
-        cells: answers.flat_map(of_answer).collect(),
-    }
+/// The rows of a subject whose answers are for one moment. Each is named by its shortest period.
+pub(super) fn at_one_moment(subject: &str, answers: &[Answer]) -> Vec<ResolvedRow> {
+    let answers: Vec<_> = answers.iter().filter_map(Answer::decided).collect();
+    let row = |row: TableRow| {
+        let mut shown = Vec::new();
+        let mut all = Vec::new();
+        for (question, answer) in answers.iter().enumerate() {
+            let places = row.cells.get(&question).into_iter().flatten();
+            let claims = Vec::from_iter(places.filter_map(|(_, place)| answer.held().nth(*place)));
+            all.extend(cells(answer, &claims));
+            shown.extend(claims);
+        }
+        shown.retain(|it| !row.validity.is_bounded() || validity(it) == row.validity);
+        ResolvedRow {
+            subject: subject.to_owned(),
+            period: shortest_period(shown),
+            cells: all,
+        }
+    };
+    let held = Vec::from_iter(answers.iter().map(|it| held_in(it)));
+    rows_at_one_moment(&held).into_iter().map(row).collect()
 }
 
 /// The rows of a subject, from the answers on all periods of its questions.

@@ -60,6 +60,7 @@ pub(crate) async fn import_times(
 ) -> Result<Option<RangeInclusive<Stamp>>, ReadError> {
     let latest_until = |until| {
         let plan = SearchPlan {
+            amounts: None,
             search: ClaimSearch {
                 until,
                 ..claims.clone()
