@@ -342,14 +342,14 @@ fn with_hints_only(seed: u64) -> (SimRun, Vec<Record>) {
         assert_eq!(ask(&mut run, 0, write).status, 201);
     }
     // The first one back would get the records in less time than the other takes to start.
-    run.cluster.lose_calls(&["store"]);
+    run.cluster.isolate(0);
     run.cluster.start(1);
     run.cluster.start(2);
     run.until("both listen", LIMIT, |run| {
         [1, 2].map(|node| run.cluster.process(node)) == [ProcessState::Up, ProcessState::Up]
     })
     .unwrap();
-    run.cluster.lose_calls(&[]);
+    run.cluster.heal();
     let hints: Vec<_> = records
         .into_iter()
         .filter(|record| owned_at(&run, record).is_empty())
