@@ -613,7 +613,6 @@ impl From<ReadError> for Problem {
                 ))
                 .into()
             }
-            ReadError::TooBroad(refusal) => RequestFault::Parameter(refusal).into(),
             ReadError::Overloaded => Self::overloaded(),
             ReadError::Fault => Self::internal(),
         }

@@ -11,6 +11,7 @@ use api_types::acts::ActOrder;
 use model::acts::{ActDraft, ActKind, ActPeriod, ActQuestion, ActRefusal, PeriodChoices};
 use model::lens::{Rule, StoredClaim};
 use model::{Question, Stamp};
+use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
@@ -33,13 +34,10 @@ pub(crate) async fn draft(
     } = gathered;
     let act = &plan.order.act;
     if let Some(predicate) = act.predicate.clone().filter(|_| found.is_empty()) {
-        found.push(ScannedQuestion::of(
-            Question {
-                subject: act.subject.clone(),
-                predicate,
-            },
-            Vec::new(),
-        ));
+        found.push(unclaimed(Question {
+            subject: act.subject.clone(),
+            predicate,
+        }));
     }
     let next = page.next.filter(|_| act.predicate.is_none());
     let caches = Arc::clone(&gatherer.caches);
@@ -87,6 +85,16 @@ async fn gather(
         Box::pin(gather_page(gatherer, &query, wanted)).await?,
         wanted,
     ))
+}
+
+fn unclaimed(question: Question) -> ScannedQuestion {
+    ScannedQuestion {
+        question,
+        claims: Vec::new(),
+        damaged: None,
+        polls: BTreeMap::new(),
+        left_out: 0,
+    }
 }
 
 /// Drafts an act on the questions of one page.

@@ -37,7 +37,6 @@ mod services;
 mod set_aside;
 mod status;
 mod store;
-mod table_feed;
 mod timed_disk;
 mod write;
 mod zone_metrics;

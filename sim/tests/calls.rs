@@ -299,7 +299,6 @@ async fn read_streams(peers: RpcPeers, log: CallLog) {
             votes: proto::VoteForm::None,
             abridge: false,
             is_large: false,
-            only_differing: false,
             agent: None,
             valid: proto::ValidMoments::Unknown,
         };

@@ -57,7 +57,7 @@ macro_rules! parameters_of {
                 Self::NAMES
                     .iter()
                     .flat_map(|name| PARAMETERS.iter().find(|one| one.name == *name))
-                    .map(|one| parameter(one, Self::NAMES.contains(&"where")))
+                    .map(parameter)
                     .collect()
             }
         }
@@ -102,18 +102,6 @@ parameters_of! {
     /// The parameters of `GET /v1/changes`.
     ChangesQuery: "from" "to" "source" "only" "prefix" "predicate" "aliases" "lens" "valid_at"
         "compare" "tolerance" "limit" "cursor";
-    /// The parameters of `GET /v1/table`.
-    TableQuery: "prefix" "subject" "columns" "where" "order" "marks" "sources" "aliases" "lens"
-        "as_of" "valid_at" "compare" "tolerance" "consistency" "limit" "cursor";
-    /// The parameters of `GET /v1/table.csv` and `GET /v1/table.parquet`.
-    TableFileQuery: "prefix" "subject" "columns" "where" "order" "marks" "sources" "aliases" "lens"
-        "as_of" "valid_at" "compare" "tolerance" "consistency" "limit" "raw";
-    /// The parameters that choose a table whose changes are followed.
-    FollowedTableQuery: "prefix" "subject" "columns" "where" "marks" "sources" "aliases" "lens"
-        "valid_at" "compare" "tolerance";
-    /// The parameters of `GET /v1/table/count`.
-    RowCountQuery: "prefix" "subject" "columns" "where" "group" "aliases" "lens" "as_of" "valid_at"
-        "compare" "tolerance" "consistency" "limit";
     /// The parameters of `GET /v1/constraints`.
     ConstraintsQuery: "context" "aliases" "as_of" "valid_at" "half_life" "consistency"
         "max_staleness";
@@ -241,45 +229,6 @@ const PARAMETERS: &[Described] = &[
         what: "With `claimed`, only subjects that got a claim between the two times are compared. \
                That is fast at any size, but misses what retractions, votes or learning alone \
                changed. `source` implies it.",
-    },
-    Described {
-        name: "columns",
-        takes: Takes::Text { bytes_max: 16_384 },
-        what: "The predicates to show, with commas between them; all if not given. A name with a \
-               comma or a sign needs quotes.",
-    },
-    Described {
-        name: "where",
-        takes: Takes::Text { bytes_max: 16_384 },
-        what: "Conditions on the values that hold, as in `country = Peru and elevation > 3000 m`. \
-               There are also `!=`, `<`, `<=`, `>=`, `in (a, b)`, `contains`, `refers to`, \
-               `is missing`, `is contested` and `is tie`.",
-    },
-    Described {
-        name: "order",
-        takes: Takes::Text { bytes_max: 16_384 },
-        what: "The columns to sort by, as in `elevation desc, name`. Each page reads all rows.",
-    },
-    Described {
-        name: "group",
-        takes: Takes::Text { bytes_max: 16_384 },
-        what: "The column by whose values rows are counted.",
-    },
-    Described {
-        name: "marks",
-        takes: Takes::Words(TRUTH),
-        what: "With `true`, each cell says whether it is contested.",
-    },
-    Described {
-        name: "sources",
-        takes: Takes::Words(TRUTH),
-        what: "With `true`, each cell names those who support its value.",
-    },
-    Described {
-        name: "raw",
-        takes: Takes::Words(TRUTH),
-        what: "With `true`, CSV has texts exactly as they were signed. Otherwise an apostrophe \
-               stands before what a spreadsheet would run as a formula.",
     },
     Described {
         name: "min",
@@ -486,7 +435,7 @@ const PARAMETERS: &[Described] = &[
         name: "limit",
         takes: Takes::Count,
         what: "The most entries on a page; 100 if not given, 10 in a search, 20 contested \
-               questions (at most 100), and 50 steps of a history. A file has all rows.",
+               questions (at most 100), and 50 steps of a history.",
     },
     Described {
         name: "cursor",
@@ -525,10 +474,7 @@ fn schema(takes: &Takes) -> Object {
     }
 }
 
-fn parameter(one: &Described, is_of_table: bool) -> Parameter {
-    let mut schema = schema(&one.takes);
-    // A table takes any limit, and ends its pages by their size.
-    schema.maximum.take_if(|_| is_of_table);
+fn parameter(one: &Described) -> Parameter {
     ParameterBuilder::new()
         .name(one.name)
         .parameter_in(ParameterIn::Query)
@@ -538,6 +484,6 @@ fn parameter(one: &Described, is_of_table: bool) -> Parameter {
             Required::False
         })
         .description(Some(one.what))
-        .schema(Some(schema))
+        .schema(Some(schema(&one.takes)))
         .build()
 }

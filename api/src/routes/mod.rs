@@ -38,7 +38,6 @@ mod results;
 mod search;
 mod served;
 mod source_names;
-mod table;
 mod trace;
 mod write;
 mod write_token;
@@ -145,7 +144,6 @@ fn answers() -> DescribedRoutes {
         .merge(search::routes())
         .merge(disputes::routes())
         .merge(past::routes())
-        .merge(table::routes())
         .merge(overview::routes())
         .merge(audit::routes())
         .merge(trace::routes())
@@ -163,16 +161,12 @@ fn logins() -> DescribedRoutes {
 
 /// Routes whose answer is as long as what they are about.
 fn streams() -> DescribedRoutes {
-    DescribedRoutes::default()
-        .routes(routes!(bulk::records, export::export))
-        .merge(table::file_routes())
+    DescribedRoutes::default().routes(routes!(bulk::records, export::export))
 }
 
 /// Routes whose answer never ends by itself; the database limits how many there are.
 fn endless() -> DescribedRoutes {
-    DescribedRoutes::default()
-        .routes(routes!(feed::feed))
-        .routes(routes!(feed::table_changes))
+    DescribedRoutes::default().routes(routes!(feed::feed))
 }
 
 fn administration() -> DescribedRoutes {

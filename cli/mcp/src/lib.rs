@@ -21,7 +21,6 @@ mod outcome;
 mod search;
 mod similar;
 mod size;
-mod table;
 mod tools;
 mod values;
 

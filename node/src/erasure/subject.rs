@@ -164,7 +164,6 @@ impl SubjectListing {
                     FeedItem::Missing(_)
                     | FeedItem::Notice(_)
                     | FeedItem::Cursor(_)
-                    | FeedItem::Changes(_)
                     | FeedItem::Erased(_) => {}
                 }
             }

@@ -18,7 +18,6 @@ mod raft;
 mod record;
 mod refusal;
 mod report;
-mod rows;
 mod scan;
 mod store;
 mod supply;
@@ -49,7 +48,6 @@ pub use refusal::CallRefusal;
 pub use report::{
     HomeHints, HomeShortfall, KeyUse, NodeReport, PeerLag, RecordLoss, ReportRequest, WireFinding,
 };
-pub use rows::{RowsReply, RowsRequest};
 pub use scan::{ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, ValidMoments, VoteForm};
 pub use store::{StoreReply, StoreRequest, StoreVerdict};
 pub use supply::{SupplyReply, SupplyRequest};

@@ -20,7 +20,6 @@ mod client;
 mod error;
 mod reply;
 mod session;
-mod table;
 mod tls;
 mod transport;
 

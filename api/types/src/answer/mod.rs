@@ -10,8 +10,6 @@ mod predicates;
 mod receipt;
 mod search;
 mod shape;
-mod table;
-mod table_changes;
 mod trace;
 mod values;
 
@@ -25,7 +23,5 @@ pub use predicates::*;
 pub use receipt::*;
 pub use search::*;
 pub use shape::*;
-pub use table::*;
-pub use table_changes::*;
 pub use trace::*;
 pub use values::*;

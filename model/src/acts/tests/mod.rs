@@ -208,7 +208,7 @@ impl ActScene {
             } else {
                 ""
             };
-            format!("{}{}{mark}", claim.value.typed(), claim.unit)
+            format!("{}{}{mark}", matching::text(claim.value), claim.unit)
         });
         shown.collect::<Vec<_>>().join(" ")
     }

@@ -5,5 +5,4 @@ pub(crate) mod history;
 pub(crate) mod observation;
 pub(crate) mod registers;
 pub(crate) mod search;
-pub(crate) mod table;
 pub(crate) mod trace;

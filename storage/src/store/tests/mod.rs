@@ -10,7 +10,6 @@ mod erasure;
 mod expected;
 mod failing_index;
 mod last_words;
-mod listing;
 mod log_tail;
 mod merges;
 mod missing;
