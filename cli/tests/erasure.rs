@@ -16,8 +16,12 @@ const SECRET: &str = "a-value-that-has-to-go";
 
 fn erase(admin: &NodeClient, id: &str) -> Value {
     let body = json!({"id": id}).to_string();
-    let reply = admin.post("/v1/admin/erase", &[], "application/json", body.as_bytes());
-    reply.unwrap().taken().unwrap()
+    let mut answer = Value::Null;
+    until("the control plane takes the order", || {
+        let reply = admin.post("/v1/admin/erase", &[], "application/json", body.as_bytes());
+        reply.unwrap().taken().map(|taken| answer = taken)
+    });
+    answer
 }
 
 /// The files below a folder in which the secret stands.
