@@ -16,6 +16,7 @@ const VIEWS = {
   find: ["find", () => import("./views/find.js")],
   subject: ["find", () => import("./views/subject.js")],
   question: ["find", () => import("./views/question.js")],
+  table: ["table", () => import("./views/table.js")],
   contested: ["contested", () => import("./views/contested.js")],
   sources: ["sources", () => import("./views/sources.js")],
   source: ["sources", () => import("./views/source.js")],

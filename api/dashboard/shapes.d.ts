@@ -297,3 +297,18 @@ export interface Audited {
   status?: number;
   count?: number;
 }
+
+/** A row of the resolved table. */
+export interface TableRow {
+  subject: string;
+  period?: Dated["period"];
+  cells: Record<string, TableCell>;
+}
+
+export interface TableCell {
+  value: ClaimObject["value"] | ClaimObject["value"][];
+  unit?: string;
+  units?: string[];
+  tie?: boolean;
+  contested?: boolean;
+}

@@ -16,6 +16,6 @@ mod settings;
 
 pub use database::{Database, HttpObservation};
 pub use proxies::ProxyNetworks;
-pub use query::{named_subjects, without_words};
+pub use query::{named_subjects, relayed_table, without_words};
 pub use routes::{openapi, routers};
 pub use settings::{ApiSettings, StaticFile, WebPages};

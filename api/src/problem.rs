@@ -613,6 +613,7 @@ impl From<ReadError> for Problem {
                 ))
                 .into()
             }
+            ReadError::TooBroad(refusal) => RequestFault::Parameter(refusal).into(),
             ReadError::Overloaded => Self::overloaded(),
             ReadError::Fault => Self::internal(),
         }

@@ -75,6 +75,7 @@ pub(crate) const PAGES: WebPages = WebPages {
         "views/source.js",
         "views/sources.js",
         "views/subject.js",
+        "views/table.js",
         "views/timeline.js",
     },
 };

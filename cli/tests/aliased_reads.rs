@@ -34,7 +34,7 @@ impl AliasCluster {
         cluster
     }
 
-    fn operate(&self, path: &str, body: &Value) -> Value {
+    pub(crate) fn operate(&self, path: &str, body: &Value) -> Value {
         let mut answer = Value::Null;
         until("the node does as it is told", || {
             let body = body.to_string();

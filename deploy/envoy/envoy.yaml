@@ -152,6 +152,13 @@ static_resources:
                               "@type": "type.googleapis.com/envoy.extensions.filters.http.buffer.\
                                 v3.BufferPerRoute"
                               disabled: true
+                        # A count, a sorted page or a file begins only after a pass over all rows.
+                        - match: {prefix: /v1/table}
+                          route:
+                            cluster: stemedb
+                            timeout: 0s
+                            idle_timeout: 600s
+                            retry_policy: *stream
                         # A live event stream, which may be idle for a long time.
                         - match: {path: /v1/feed}
                           route:

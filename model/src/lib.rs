@@ -26,6 +26,7 @@ mod replica;
 pub mod search;
 pub mod set;
 pub mod sketch;
+pub mod table;
 pub mod time;
 pub mod timeline;
 pub mod tree;

@@ -11,7 +11,6 @@ use api_types::acts::ActOrder;
 use model::acts::{ActDraft, ActKind, ActPeriod, ActQuestion, ActRefusal, PeriodChoices};
 use model::lens::{Rule, StoredClaim};
 use model::{Question, Stamp};
-use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
@@ -34,10 +33,13 @@ pub(crate) async fn draft(
     } = gathered;
     let act = &plan.order.act;
     if let Some(predicate) = act.predicate.clone().filter(|_| found.is_empty()) {
-        found.push(unclaimed(Question {
-            subject: act.subject.clone(),
-            predicate,
-        }));
+        found.push(ScannedQuestion::of(
+            Question {
+                subject: act.subject.clone(),
+                predicate,
+            },
+            Vec::new(),
+        ));
     }
     let next = page.next.filter(|_| act.predicate.is_none());
     let caches = Arc::clone(&gatherer.caches);
@@ -85,16 +87,6 @@ async fn gather(
         Box::pin(gather_page(gatherer, &query, wanted)).await?,
         wanted,
     ))
-}
-
-fn unclaimed(question: Question) -> ScannedQuestion {
-    ScannedQuestion {
-        question,
-        claims: Vec::new(),
-        damaged: None,
-        polls: BTreeMap::new(),
-        left_out: 0,
-    }
 }
 
 /// Drafts an act on the questions of one page.

@@ -37,6 +37,7 @@ mod services;
 mod set_aside;
 mod status;
 mod store;
+mod table_feed;
 mod timed_disk;
 mod write;
 mod zone_metrics;

@@ -24,10 +24,10 @@ pub use convert::{
     FoundState, GreetReply, GreetRequest, GreetedMembership, HeldRecord, HomeHints, HomeMark,
     HomeShortfall, HomeSum, KeyUse, MessageHeader, NodeGreeting, NodeReport, NodeStanding, PeerLag,
     ProposeReply, ProposeRequest, RaftKind, RaftReply, RaftRequest, RecordLoss, RelayOutcome,
-    RelayedQuestion, ReportRequest, RestingSums, SalvagedRecords, ScanEnd, ScanPage, ScanPiece,
-    ScanRequest, ScanSelector, StoreReply, StoreRequest, StoreVerdict, SupplyReply, SupplyRequest,
-    SyncQuestion, SyncReply, SyncRequest, TableReply, TableRequest, UnnamedRecord, ValidMoments,
-    VoteForm, WireAnswer, WireFinding, WirePlace, WireRecord,
+    RelayedQuestion, ReportRequest, RestingSums, RowsReply, RowsRequest, SalvagedRecords, ScanEnd,
+    ScanPage, ScanPiece, ScanRequest, ScanSelector, StoreReply, StoreRequest, StoreVerdict,
+    SupplyReply, SupplyRequest, SyncQuestion, SyncReply, SyncRequest, TableReply, TableRequest,
+    UnnamedRecord, ValidMoments, VoteForm, WireAnswer, WireFinding, WirePlace, WireRecord,
 };
 pub use homes::HomeSet;
 pub use malformed::{FieldFault, MalformedMessage};

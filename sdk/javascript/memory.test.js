@@ -349,3 +349,16 @@ test("an older node is named as the cause", async (context) => {
   await assert.rejects(memory.say("a://b", "is", 1), /needs a newer node/);
   await assert.rejects(memory.ask("a://b", "is"), /needs a newer node/);
 });
+
+test("a table is filtered, sorted and counted", async (context) => {
+  const { bob, warnings } = await startNode(context);
+  for (const [code, metres] of Object.entries({ CUZ: 3310, JUL: 3826, LIM: 34 })) {
+    await bob.say(`strip://${code}`, "elevation", metres, { unit: "m" });
+  }
+  const [high, where] = [[], "elevation > 3 km"];
+  for await (const row of bob.table("strip://", { where, order: "elevation desc" })) high.push(row);
+  assert.deepEqual(high.map(({ cells }) => cells.elevation.value), [3826, 3310]);
+  assert.equal((await bob.count("", { where })).rows, 2);
+  await bob.count("", { where: "height > 1" });
+  assert.deepEqual(warnings, ["no value holds for height"]);
+});

@@ -212,6 +212,10 @@ export class Memory {
   about(subject: string, terms?: Terms): Promise<Answer[]>;
   /** All that is known of subjects that begin so, in the order of their names. */
   known(prefix?: string, terms?: Terms): AsyncGenerator<Answer, void>;
+  /** The values that hold. `terms` are `columns`, `where`, `order` and others of `/v1/table`. */
+  table(prefix?: string, terms?: Terms): AsyncGenerator<Row, void>;
+  /** How many rows the table has; with `group`, also for each value of that column. */
+  count(prefix?: string, terms?: Terms): Promise<RowCounts>;
   /** All that was ever said, the latest first. */
   history(subject: string, predicate?: string, terms?: Terms): Promise<HistoryClaim[]>;
   /** The open questions on which agents disagree, conflicts of substance first. */
@@ -237,3 +241,30 @@ export function sign(
 export function verify(envelope: string | object, kind?: string): Promise<string>;
 export function signatureHolds(key: Bytes, message: Bytes, signature: Bytes): Promise<boolean>;
 export function blake3(bytes: Uint8Array): Uint8Array;
+
+/** What holds of a subject in one period, by predicate. */
+export interface Row {
+  subject: string;
+  period?: Period;
+  cells: Record<string, Cell | undefined>;
+}
+
+/** `contested` needs the term `marks`, and `sources` the term of its name. */
+export interface Cell {
+  value: string | number | boolean | (string | number | boolean)[];
+  unit?: string;
+  /** Of each value, if they differ. */
+  units?: string[];
+  reference?: boolean;
+  tie?: boolean;
+  contested?: boolean;
+  sources?: string[];
+  sources_left_out?: number;
+}
+
+/** The most frequent values come first. */
+export interface RowCounts {
+  rows: number;
+  groups: { value: string | number | boolean | null; unit?: string; rows: number }[];
+  groups_left_out: number;
+}

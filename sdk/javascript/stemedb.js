@@ -373,6 +373,29 @@ export class Memory {
   }
 
   /**
+   * The values that hold, with a row for each subject and period.
+   *
+   * @param {string} [prefix]
+   * @param {Terms} [terms] of `GET /v1/table`
+   * @returns {AsyncGenerator<import("./stemedb.d.ts").Row, void>}
+   */
+  table(prefix = "", terms = {}) {
+    return this.#nodes.rows({ prefix: prefix || undefined, ...terms });
+  }
+
+  /**
+   * How many rows the table has; with `group`, also for each value of that column.
+   *
+   * @param {string} [prefix]
+   * @param {Terms} [terms] of `GET /v1/table/count`
+   * @returns {Promise<import("./stemedb.d.ts").RowCounts>}
+   */
+  async count(prefix = "", terms = {}) {
+    const asked = { prefix: prefix || undefined, ...terms };
+    return (await this.#nodes.tablePage("/v1/table/count", asked)).result;
+  }
+
+  /**
    * All that was ever said, the latest first, and why it counts no more.
    *
    * @param {string} subject
@@ -858,6 +881,29 @@ class Nodes {
       const question = `${damaged.subject} ${damaged.predicate}`;
       throw new StemeError(`a claim on ${question} is damaged on the disk of a node`);
     }
+  }
+
+  /** All rows of a table, or the first `limit`.
+   * @param {RequestTerms} terms @returns {AsyncGenerator<any, void>} */
+  async *rows({ limit = Number.MAX_SAFE_INTEGER, ...terms }) {
+    let [left, absent] = [Number(limit), /** @type {string[] | undefined} */ (undefined)];
+    do {
+      const { result, meta } = await this.tablePage("/v1/table", { ...terms, limit: left }, absent);
+      yield* result.rows;
+      left -= result.rows.length;
+      [terms.cursor, absent] = [meta.cursor, meta.absent];
+    } while (terms.cursor && left > 0);
+  }
+
+  /** Warns of what a page lacks. `absent` are the predicates that all earlier pages lacked.
+   * @param {string} path @param {RequestTerms} terms @param {string[]} [absent] */
+  async tablePage(path, terms, absent) {
+    const { result, meta } = await this.request(`${path}?${queryOf(terms)}`);
+    meta.absent = absent?.filter((name) => meta.absent?.includes(name)) ?? meta.absent ?? [];
+    for (const text of warningsOf(meta)) this.#warn(text);
+    for (const { explanation, count } of meta.gaps ?? []) this.#warn(`${explanation}: ${count}`);
+    for (const name of meta.cursor ? [] : meta.absent) this.#warn(`no value holds for ${name}`);
+    return { result, meta };
   }
 
   /** The lines of the feed. After a failure the next node goes on from the last cursor.

@@ -299,6 +299,7 @@ async fn read_streams(peers: RpcPeers, log: CallLog) {
             votes: proto::VoteForm::None,
             abridge: false,
             is_large: false,
+            only_differing: false,
             agent: None,
             valid: proto::ValidMoments::Unknown,
         };

@@ -52,6 +52,7 @@ CHECKS: tuple[Callable[[Stage, Tab], None], ...] = (
     reading.a_claim_opens_to_its_proof_and_a_forged_one_fails,
     reading.a_view_shows_its_command_and_its_json,
     reading.a_subject_has_a_line_for_each_predicate,
+    reading.the_table_is_filtered_sorted_saved_and_opens_its_cells,
     reading.sources_are_ranked_and_each_has_a_profile,
     reading.changes_are_summed_up_and_the_feed_is_live,
     reading.text_that_tries_to_be_markup_stays_text,

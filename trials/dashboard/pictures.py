@@ -34,6 +34,7 @@ def tour(tab: Tab, folder: Path | None) -> None:
         ("contested", "contested", {}),
         ("changes", "changes", {}),
         ("cluster", "cluster", {}),
+        ("table", "table", {"prefix": "geo://"}),
         ("sources", "sources", {}),
     ]
     for name, view, terms in views:

@@ -152,6 +152,24 @@ def a_subject_has_a_line_for_each_predicate(stage: Stage, tab: Tab) -> None:
     expect(tab.card("Who says what")).to_be_visible()
 
 
+def the_table_is_filtered_sorted_saved_and_opens_its_cells(stage: Stage, tab: Tab) -> None:
+    tab.open("table", columns="capital", where="capital ~ Sucre")
+    expect(tab.main).to_contain_text("in “capital ~ Sucre”")
+    tab.page.get_by_label("Where").fill("capital in (sucre, la paz, astana)")
+    tab.page.get_by_label("Where").press("Enter")
+    subjects = tab.main.get_by_role("rowheader")
+    expect(subjects).to_have_text(["geo://country/BO", KZ])
+    expect(tab.main).to_contain_text("2 rows")
+    tab.main.get_by_role("link", name="capital", exact=True).click()
+    expect(subjects).to_have_text([KZ, "geo://country/BO"])
+    with tab.page.expect_download() as download:
+        tab.page.get_by_role("button", name="Download CSV").click()
+    lines = download.value.path().read_text().splitlines()
+    require(lines[:2] == ["subject,capital", f"{KZ},Astana"], f"the file has these rows: {lines}")
+    tab.main.get_by_role("link", name="tie").click()
+    expect(tab.card("Who says what")).to_contain_text("La Paz")
+
+
 def sources_are_ranked_and_each_has_a_profile(stage: Stage, tab: Tab) -> None:
     tab.open("sources")
     expect(tab.main).to_contain_text("until stemedb learn has run")
@@ -195,6 +213,7 @@ def text_that_tries_to_be_markup_stays_text(stage: Stage, tab: Tab) -> None:
         ("", {"q": MARKUP, "predicate": MARKUP}),
         ("contested", {}),
         ("sources", {}),
+        ("table", {}),
         ("source", {"id": author["authors"][0]}),
         ("changes", {"prefix": "web://"}),
         ("question", {"subject": HOSTILE, "predicate": MARKUP}),

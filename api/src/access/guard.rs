@@ -437,12 +437,16 @@ impl<'a> GuardedDatabase<'a> {
     pub(crate) async fn feed(self, mut plan: FeedPlan) -> Result<Box<dyn Feed>, RequestFault> {
         self.must_have(&KeyScope::Feed)?;
         plan.selection.within = self.reads()?.clone();
-        let feed = self.database.feed(plan).await?;
-        Ok(Box::new(GuardedFeed {
+        Ok(self.while_admitted(self.database.feed(plan).await?))
+    }
+
+    /// Ends a feed once its key is no longer what it was.
+    pub(super) fn while_admitted(self, feed: Box<dyn Feed>) -> Box<dyn Feed> {
+        Box::new(GuardedFeed {
             feed,
             database: Arc::clone(self.database),
             access: self.access.clone(),
-        }))
+        })
     }
 
     /// As [`crate::database::DatabaseReads::export`].

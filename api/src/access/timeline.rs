@@ -2,10 +2,11 @@
 
 use super::guard::GuardedDatabase;
 use crate::database::{
-    AuthorsPlan, ChangesPage, ChangesPlan, ContestedPage, ContestedPlan, HistoryPage, QueryPlan,
-    SurveyedAuthors,
+    AuthorsPlan, ChangesPage, ChangesPlan, ContestedPage, ContestedPlan, Feed, HistoryPage,
+    QueryPlan, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use crate::problem::RequestFault;
+use api_types::answer::RowCounts;
 use model::search::ClaimSearch;
 use model::{Question, RecordId, Stamp};
 use std::ops::RangeInclusive;
@@ -22,6 +23,30 @@ impl GuardedDatabase<'_> {
             return Ok(HistoryPage::default());
         }
         Ok(self.database.history(question, plan).await?)
+    }
+
+    /// As [`crate::database::DatabaseReads::table`].
+    pub(crate) async fn table(self, mut plan: TablePlan) -> Result<TablePage, RequestFault> {
+        plan.terms.selection.within = self.reads()?.clone();
+        Ok(self.database.table(plan).await?)
+    }
+
+    /// As [`crate::database::DatabaseReads::count_rows`].
+    pub(crate) async fn count_rows(
+        self,
+        mut plan: TablePlan,
+    ) -> Result<(RowCounts, TableReading), RequestFault> {
+        plan.terms.selection.within = self.reads()?.clone();
+        Ok(self.database.count_rows(plan).await?)
+    }
+
+    /// As [`crate::database::DatabaseReads::follow_table`].
+    pub(crate) async fn follow_table(
+        self,
+        mut plan: TableFeedPlan,
+    ) -> Result<Box<dyn Feed>, RequestFault> {
+        plan.table.terms.selection.within = self.reads()?.clone();
+        Ok(self.while_admitted(self.database.follow_table(plan).await?))
     }
 
     /// As [`crate::database::DatabaseReads::changes`].

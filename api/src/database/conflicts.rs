@@ -16,6 +16,15 @@ pub struct ConflictFilter {
 }
 
 impl ConflictFilter {
+    /// Whether no question is wanted whose claims all state the same.
+    pub fn needs_a_difference(self) -> bool {
+        let is_divided = matches!(
+            self.verdict,
+            Some(ConflictVerdict::Agreed | ConflictVerdict::Contested)
+        );
+        (is_divided || self.kind.is_some()) && !self.or_dated
+    }
+
     /// Whether an answer of the lens `skeptic` is wanted.
     pub fn matches(self, answer: &ResolvedQuestion) -> bool {
         let kind = answer.resolution.summary.as_ref().and_then(|it| it.kind);
@@ -29,7 +38,7 @@ impl ConflictFilter {
 
 /// Whether a conflict has this verdict. A decision takes a question off the contested ones, until
 /// a claim challenges it.
-fn has_verdict(resolution: &Resolution, verdict: ConflictVerdict) -> bool {
+pub fn has_verdict(resolution: &Resolution, verdict: ConflictVerdict) -> bool {
     let mut decisions = resolution.summary.iter().flat_map(|one| &one.decision);
     let is_settled = decisions.any(|decision| !decision.is_challenged);
     matches!(&resolution.outcome, LensOutcome::Conflict(conflict) if conflict.verdict == verdict)

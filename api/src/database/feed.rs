@@ -2,6 +2,7 @@
 
 use super::{ClaimFilter, DatabaseFuture, QuestionSelection, ReadError};
 use api_types::access::ClientNetwork;
+use api_types::answer::TableChanges;
 use api_types::json::write_envelope;
 use model::record::Subject;
 use model::{Envelope, RecordBody, RecordId, Stamp};
@@ -63,6 +64,8 @@ pub enum FeedItem {
     Missing(RecordId),
     /// Something that the subscriber is to know about its subscription.
     Notice(FeedNotice),
+    /// Changed rows, with their cursor. The subscriber of a table gets nothing else.
+    Changes(Arc<TableChanges>),
 }
 
 /// Something that a subscriber is to know about its subscription.

@@ -14,6 +14,7 @@ mod read;
 mod roles;
 mod search;
 mod status;
+mod table;
 mod timeline;
 mod trace;
 mod write;
@@ -24,7 +25,7 @@ pub use audit::{
     AskedQuestion, AuditPage, AuditPlan, AuditPosition, DigestedResult, ResultDigest, ServedRequest,
 };
 pub use change::{ChangeError, LoginError};
-pub use conflicts::ConflictFilter;
+pub use conflicts::{ConflictFilter, has_verdict};
 pub use disputes::*;
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
 pub use read::{
@@ -36,6 +37,7 @@ pub use read::{
 pub use roles::*;
 pub use search::{AnsweredMatch, CountPage, CountPlan, HitPage, SearchPage, SearchPlan};
 pub use status::{HttpObservation, NodeIdentity};
+pub use table::{TableFeedPlan, TableGap, TablePage, TablePlan, TableReading};
 pub use timeline::{
     AnswerChange, ChangesPage, ChangesPlan, HistoryPage, PastAnswer, hold_the_same,
 };

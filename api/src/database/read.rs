@@ -600,6 +600,9 @@ pub enum ReadError {
         /// That of the longest stored one.
         stored: u64,
     },
+    /// What a parameter asks for takes more memory than a read may. Narrow it.
+    #[error(transparent)]
+    TooBroad(model::InputRefusal),
     /// Too much is in flight. Retry a little later.
     #[error("overloaded")]
     Overloaded,

@@ -6,6 +6,7 @@
 //! inside a question: version 3 | as_of 8 | digest 8 | beginning of the next period 8, signed
 //!         | length of the subject 2 | subject | predicate
 //! for a search: version 2 | as_of 8 | digest 8 | rank 45 | weights, if it has words
+//! for a table: version 4 | as_of 8 | digest 8 | the place of a row
 //! ```
 //!
 //! The cursor pins the time, so all pages show one moment. It also pins the digest of the
@@ -20,6 +21,7 @@ use model::{Question, Stamp, ValidTime, canonical, hex};
 const VERSION: u8 = 1;
 const SEARCH_VERSION: u8 = 2;
 const PERIOD_VERSION: u8 = 3;
+pub(super) const TABLE_VERSION: u8 = 4;
 const DIGEST_BYTES: usize = 8;
 
 /// What a cursor holds.
@@ -161,7 +163,7 @@ impl SearchCursor {
     }
 }
 
-fn printed(version: u8, as_of: Stamp, digest: &QueryDigest, place: &[u8]) -> String {
+pub(super) fn printed(version: u8, as_of: Stamp, digest: &QueryDigest, place: &[u8]) -> String {
     let bytes = [
         &[version][..],
         &as_of.to_bits().to_be_bytes(),
@@ -175,7 +177,7 @@ fn printed(version: u8, as_of: Stamp, digest: &QueryDigest, place: &[u8]) -> Str
 }
 
 /// The time and the place in a cursor of this version and digest.
-fn parsed(version: u8, text: &str, digest: &QueryDigest) -> Option<(Stamp, Vec<u8>)> {
+pub(super) fn parsed(version: u8, text: &str, digest: &QueryDigest) -> Option<(Stamp, Vec<u8>)> {
     let (pairs, rest) = text.as_bytes().as_chunks::<2>();
     let pair = |pair: &[u8; 2]| hex::parse::<1>(str::from_utf8(pair).ok()?).map(|[byte]| byte);
     let bytes: Vec<u8> = pairs.iter().map(pair).collect::<Option<_>>()?;

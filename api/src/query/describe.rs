@@ -57,7 +57,7 @@ macro_rules! parameters_of {
                 Self::NAMES
                     .iter()
                     .flat_map(|name| PARAMETERS.iter().find(|one| one.name == *name))
-                    .map(parameter)
+                    .map(|one| parameter(one, Self::NAMES.contains(&"where")))
                     .collect()
             }
         }
@@ -102,6 +102,18 @@ parameters_of! {
     /// The parameters of `GET /v1/changes`.
     ChangesQuery: "from" "to" "source" "only" "prefix" "predicate" "aliases" "lens" "valid_at"
         "compare" "tolerance" "limit" "cursor";
+    /// The parameters of `GET /v1/table`.
+    TableQuery: "prefix" "subject" "columns" "where" "order" "marks" "sources" "aliases" "lens"
+        "as_of" "valid_at" "compare" "tolerance" "consistency" "limit" "cursor";
+    /// The parameters of `GET /v1/table.csv` and `GET /v1/table.parquet`.
+    TableFileQuery: "prefix" "subject" "columns" "where" "order" "marks" "sources" "aliases" "lens"
+        "as_of" "valid_at" "compare" "tolerance" "consistency" "limit" "raw";
+    /// The parameters that choose a table whose changes are followed.
+    FollowedTableQuery: "prefix" "subject" "columns" "where" "marks" "sources" "aliases" "lens"
+        "valid_at" "compare" "tolerance";
+    /// The parameters of `GET /v1/table/count`.
+    RowCountQuery: "prefix" "subject" "columns" "where" "group" "aliases" "lens" "as_of" "valid_at"
+        "compare" "tolerance" "consistency" "limit";
     /// The parameters of `GET /v1/constraints`.
     ConstraintsQuery: "context" "aliases" "as_of" "valid_at" "half_life" "consistency"
         "max_staleness";
@@ -229,6 +241,45 @@ const PARAMETERS: &[Described] = &[
         what: "With `claimed`, only subjects that got a claim between the two times are compared. \
                That is fast at any size, but misses what retractions, votes or learning alone \
                changed. `source` implies it.",
+    },
+    Described {
+        name: "columns",
+        takes: Takes::Text { bytes_max: 16_384 },
+        what: "The predicates to show, with commas between them; all if not given. A name with a \
+               comma or a sign needs quotes.",
+    },
+    Described {
+        name: "where",
+        takes: Takes::Text { bytes_max: 16_384 },
+        what: "Conditions on the values that hold, as in `country = Peru and elevation > 3000 m`. \
+               There are also `!=`, `<`, `<=`, `>=`, `in (a, b)`, `contains`, `refers to`, \
+               `is missing`, `is contested` and `is tie`.",
+    },
+    Described {
+        name: "order",
+        takes: Takes::Text { bytes_max: 16_384 },
+        what: "The columns to sort by, as in `elevation desc, name`. Each page reads all rows.",
+    },
+    Described {
+        name: "group",
+        takes: Takes::Text { bytes_max: 16_384 },
+        what: "The column by whose values rows are counted.",
+    },
+    Described {
+        name: "marks",
+        takes: Takes::Words(TRUTH),
+        what: "With `true`, each cell says whether it is contested.",
+    },
+    Described {
+        name: "sources",
+        takes: Takes::Words(TRUTH),
+        what: "With `true`, each cell names those who support its value.",
+    },
+    Described {
+        name: "raw",
+        takes: Takes::Words(TRUTH),
+        what: "With `true`, CSV has texts exactly as they were signed. Otherwise an apostrophe \
+               stands before what a spreadsheet would run as a formula.",
     },
     Described {
         name: "min",
@@ -435,7 +486,7 @@ const PARAMETERS: &[Described] = &[
         name: "limit",
         takes: Takes::Count,
         what: "The most entries on a page; 100 if not given, 10 in a search, 20 contested \
-               questions (at most 100), and 50 steps of a history.",
+               questions (at most 100), and 50 steps of a history. A file has all rows.",
     },
     Described {
         name: "cursor",
@@ -474,7 +525,10 @@ fn schema(takes: &Takes) -> Object {
     }
 }
 
-fn parameter(one: &Described) -> Parameter {
+fn parameter(one: &Described, is_of_table: bool) -> Parameter {
+    let mut schema = schema(&one.takes);
+    // A table takes any limit, and ends its pages by their size.
+    schema.maximum.take_if(|_| is_of_table);
     ParameterBuilder::new()
         .name(one.name)
         .parameter_in(ParameterIn::Query)
@@ -484,6 +538,6 @@ fn parameter(one: &Described) -> Parameter {
             Required::False
         })
         .description(Some(one.what))
-        .schema(Some(schema(&one.takes)))
+        .schema(Some(schema))
         .build()
 }

@@ -1,7 +1,8 @@
 //! From the parameters of a feed to a [`FeedPlan`].
 
-use super::{QueryParameters, describe, filter, selection};
-use crate::database::{FeedPlan, FeedStart};
+use super::describe::FollowedTableQuery;
+use super::{QueryParameters, describe, filter, selection, table};
+use crate::database::{FeedPlan, FeedStart, TableFeedPlan};
 use crate::problem::RequestFault;
 use api_types::time;
 use model::{RefusalCode, Stamp};
@@ -37,9 +38,9 @@ const OWN: [(&str, Takes, &str); 4] = [
     (
         "from",
         Takes::Text,
-        "Where to begin: `now` (if not given), `start`, a time, or the last cursor of a feed; \
-         with any filters, at any node. The header `Last-Event-ID` has the same meaning, and \
-         takes precedence.",
+        "Where to begin: `now`, `start`, a time, or the last cursor, of any node. If not given, \
+         the feed begins now, and the changes of a table at the start. The header `Last-Event-ID` \
+         has the same meaning, and takes precedence.",
     ),
     (
         "follow",
@@ -54,6 +55,9 @@ const OWN: [(&str, Takes, &str); 4] = [
     ),
 ];
 
+/// Those that the changes of a table take too.
+const OF_STREAMS: [&str; 3] = ["from", "follow", "format"];
+
 enum Takes {
     Text,
     Switch,
@@ -62,6 +66,9 @@ enum Takes {
 
 /// The parameters of `GET /v1/feed`.
 pub(crate) struct FeedQuery;
+
+/// The parameters of `GET /v1/table/changes`.
+pub(crate) struct TableFeedQuery;
 
 /// Reads the query string of a feed, and whether it is to be in lines: `None` if that is left to
 /// the headers.
@@ -78,6 +85,54 @@ pub(crate) fn feed(
     let kind = parameters.get("kind", RefusalCode::UnknownValue, KINDS, |word| {
         kinds().find(|kind| *kind == word)
     })?;
+    let terms = stream_terms(&parameters, last_event)?;
+    let plan = FeedPlan {
+        selection: selection(&parameters)?,
+        filter: filter(&parameters)?,
+        kind,
+        from: terms.from.unwrap_or_default(),
+        follow: terms.follow,
+        client: None,
+    };
+    Ok((plan, terms.in_lines))
+}
+
+/// The same for the changes of a table.
+pub(crate) fn table_feed(
+    query: Option<&str>,
+    last_event: Option<&str>,
+) -> Result<(TableFeedPlan, Option<bool>), RequestFault> {
+    let parameters =
+        QueryParameters::parse(query, &[FollowedTableQuery::NAMES, &OF_STREAMS].concat())?;
+    let terms = stream_terms(&parameters, last_event)?;
+    let pairs = query.unwrap_or_default().split('&');
+    let of_table =
+        pairs.filter(|pair| !OF_STREAMS.contains(&pair.split('=').next().unwrap_or_default()));
+    let plan = TableFeedPlan {
+        table: table(
+            Some(Vec::from_iter(of_table).join("&")),
+            FollowedTableQuery::NAMES,
+        )?
+        .plan,
+        identity: serde_json::json!(parameters.sorted_without(&OF_STREAMS)).to_string(),
+        from: terms.from.unwrap_or(FeedStart::After(Stamp::ZERO)),
+        follow: terms.follow,
+        client: None,
+    };
+    Ok((plan, terms.in_lines))
+}
+
+/// What [`OF_STREAMS`] say.
+struct StreamTerms {
+    from: Option<FeedStart>,
+    follow: bool,
+    in_lines: Option<bool>,
+}
+
+fn stream_terms(
+    parameters: &QueryParameters,
+    last_event: Option<&str>,
+) -> Result<StreamTerms, RequestFault> {
     let from = parameters.get("from", RefusalCode::UnknownValue, FROM, start)?;
     let follow = parameters.get(
         "follow",
@@ -95,18 +150,13 @@ pub(crate) fn feed(
             _ => None,
         },
     )?;
-    let plan = FeedPlan {
-        selection: selection(&parameters)?,
-        filter: filter(&parameters)?,
-        kind,
+    Ok(StreamTerms {
         from: last_event
             .map(|cursor| FeedStart::Cursor(cursor.to_owned()))
-            .or(from)
-            .unwrap_or_default(),
+            .or(from),
         follow: follow.unwrap_or(true),
-        client: None,
-    };
-    Ok((plan, in_lines))
+        in_lines,
+    })
 }
 
 /// Text that is neither a word nor a time is left to the database to read.
@@ -159,6 +209,14 @@ impl IntoParams for FeedQuery {
             .filter(|parameter| AS_IN_QUERIES.contains(&parameter.name.as_str()))
             .chain(own)
             .collect()
+    }
+}
+
+impl IntoParams for TableFeedQuery {
+    fn into_params(_: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
+        let mut own = FeedQuery::into_params(|| None);
+        own.retain(|parameter| OF_STREAMS.contains(&parameter.name.as_str()));
+        [FollowedTableQuery::into_params(|| None), own].concat()
     }
 }
 

@@ -15,6 +15,7 @@ mod parameters;
 mod past;
 mod redaction;
 mod search;
+mod table;
 
 pub(crate) use aliases::{AliasesQuery, aliases};
 pub(crate) use audit::{AuditQuery, AuditedRequestsQuery, asked_again, audit, audited_requests};
@@ -22,16 +23,19 @@ pub(crate) use constraints::{Binding, CONSTRAINTS_LENS, ConstraintsRequest, cons
 pub(crate) use cursor::{QueryCursor, QueryDigest, RankedCursor, SearchCursor};
 pub(crate) use describe::{
     AccessQuery, AuthorQuery, AuthorsQuery, ChangesQuery, ConstraintsQuery, ContestedQuery,
-    CountQuery, HistoryQuery, LensedQuery, Query, QueryBody, SearchBody, SearchQuery, SkepticQuery,
+    CountQuery, HistoryQuery, LensedQuery, Query, QueryBody, RowCountQuery, SearchBody,
+    SearchQuery, SkepticQuery, TableFileQuery, TableQuery,
 };
 pub(crate) use disputes::{authors, contested, named_agent};
-pub(crate) use feed::{FeedQuery, feed};
+pub(crate) use feed::{FeedQuery, TableFeedQuery, feed, table_feed};
 pub(crate) use gold::{GoldQuery, curator, gold};
 pub(crate) use parameters::{QueryParameters, refuse};
 pub(crate) use past::{changes, history};
 pub(crate) use redaction::{named_prefix, without_cursor};
 pub use redaction::{named_subjects, without_words};
 pub(crate) use search::{SearchRequest, count, search};
+pub use table::relayed_table;
+pub(crate) use table::{TableRequest, table};
 
 use crate::database::{
     AnswerDetail, ClaimFilter, ClaimWindow, ConflictFilter, Consistency, QueryPlan,

@@ -125,6 +125,17 @@ impl QueryParameters {
         pairs.sort_unstable();
         pairs
     }
+
+    /// All but these.
+    pub(super) fn without(&self, names: &[&str]) -> Self {
+        Self(
+            self.0
+                .iter()
+                .filter(|(name, _)| !names.contains(&&**name))
+                .cloned()
+                .collect(),
+        )
+    }
 }
 
 /// A refusal of a parameter.

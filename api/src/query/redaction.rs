@@ -8,19 +8,29 @@ use super::parameters::decoded;
 use api_types::admin::HIDDEN;
 use std::borrow::Cow;
 
-/// The routes that take words.
-const SEARCHES: [&str; 2] = ["/v1/search", "/v1/terms"];
+/// The routes that take words, or conditions on values.
+const SEARCHES: [&str; 6] = [
+    "/v1/search",
+    "/v1/terms",
+    "/v1/table",
+    "/v1/table.csv",
+    "/v1/table.parquet",
+    "/v1/table/count",
+];
 /// Their parameters that hold no value of a claim. One that is not listed is hidden.
-const KEPT: [&str; 14] = [
+const KEPT: [&str; 17] = [
     "agent",
     "as_of",
     "by",
+    "columns",
     "consistency",
     "detail",
+    "group",
     "id",
     "lens",
     "limit",
     "names",
+    "order",
     "predicate",
     "prefix",
     "since",
@@ -89,6 +99,10 @@ mod tests {
             (
                 "/v1/terms?by=subject&after=a",
                 "/v1/terms?by=subject&after=*",
+            ),
+            (
+                "/v1/table.csv?columns=a&where=a%3Dada",
+                "/v1/table.csv?columns=a&where=*",
             ),
             ("/v1/query?cursor=61", "/v1/query?cursor=61"),
         ] {

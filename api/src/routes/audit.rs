@@ -30,7 +30,7 @@ pub(crate) struct AnswerFacts {
     lens_version: Option<u32>,
     ids: Vec<RecordId>,
     claims: u64,
-    is_aliased: bool,
+    pub(super) is_aliased: bool,
     /// Of the result, if others may have been sent the same.
     pub(crate) digest: ResultDigest,
 }
@@ -108,6 +108,18 @@ pub(crate) fn noted(
     (result, meta): (Vec<Bytes>, &impl Serialize),
 ) -> Result<Response, RequestFault> {
     let response = reply::json(&result, meta)?;
+    note(app, who, question, facts, result);
+    Ok(response)
+}
+
+/// Has it noted who got a result.
+pub(super) fn note(
+    app: &App,
+    who: Requester,
+    question: &AuditedQuestion<'_>,
+    facts: AnswerFacts,
+    result: Vec<Bytes>,
+) {
     let AnswerFacts {
         as_of,
         lens_version,
@@ -136,7 +148,6 @@ pub(crate) fn noted(
         result,
         digest,
     });
-    Ok(response)
 }
 
 /// The routes of this file.

@@ -7,7 +7,8 @@ use super::App;
 use super::describe::ExportProblems;
 use crate::database::{Feed, FeedItem, FeedNotice};
 use crate::problem::RequestFault;
-use crate::query::{FeedQuery, feed as request};
+use crate::query::{FeedQuery, TableFeedQuery, feed as request, table_feed};
+use api_types::answer::TableChanges;
 use axum::Extension;
 use axum::body::{Body, Bytes};
 use axum::extract::{ConnectInfo, RawQuery};
@@ -59,17 +60,57 @@ pub(crate) async fn feed(
     from: Option<Extension<ConnectInfo<SocketAddr>>>,
     headers: HeaderMap,
 ) -> Result<Response, RequestFault> {
-    let text = |name: HeaderName| headers.get(name).and_then(|value| value.to_str().ok());
-    let (mut plan, in_lines) = request(query.as_deref(), text(LAST_EVENT_ID))?;
+    let (mut plan, in_lines) = request(query.as_deref(), text(&headers, &LAST_EVENT_ID))?;
     plan.client = from.map(|Extension(ConnectInfo(from))| from.ip().into());
-    let accepts_lines =
-        text(header::ACCEPT).is_some_and(|accept| accept.contains(NDJSON) && !accept.contains(SSE));
+    let feed = app.database()?.feed(plan).await?;
+    Ok(streamed(&app, feed, in_lines, &headers))
+}
+
+/// Follow the changes of the table, whatever causes them.
+///
+/// The stream begins with all rows, unless `from` is given. A client that applies each batch, and
+/// stores its cursor in the same transaction, keeps an exact copy. Each line or event `changes` is
+/// one batch. With `valid_at=now`, values come and go with their periods.
+#[utoipa::path(
+    get, path = "/v1/table/changes", tag = "read", params(TableFeedQuery),
+    responses(
+        (
+            status = 200,
+            description = "Batches of changes.",
+            content((TableChanges = "application/x-ndjson"), (String = "text/event-stream")),
+        ),
+        ExportProblems,
+    ),
+)]
+pub(crate) async fn table_changes(
+    app: App,
+    RawQuery(query): RawQuery,
+    from: Option<Extension<ConnectInfo<SocketAddr>>>,
+    headers: HeaderMap,
+) -> Result<Response, RequestFault> {
+    let (mut plan, in_lines) = table_feed(query.as_deref(), text(&headers, &LAST_EVENT_ID))?;
+    plan.client = from.map(|Extension(ConnectInfo(from))| from.ip().into());
+    let feed = app.database()?.follow_table(plan).await?;
+    Ok(streamed(&app, feed, in_lines, &headers))
+}
+
+fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
+    headers.get(name)?.to_str().ok()
+}
+
+fn streamed(
+    app: &App,
+    feed: Box<dyn Feed>,
+    in_lines: Option<bool>,
+    headers: &HeaderMap,
+) -> Response {
+    let accepts_lines = text(headers, &header::ACCEPT)
+        .is_some_and(|accept| accept.contains(NDJSON) && !accept.contains(SSE));
     let form = if in_lines.unwrap_or(accepts_lines) {
         FeedForm::Lines
     } else {
         FeedForm::Events
     };
-    let feed = app.database()?.feed(plan).await?;
     let beginning = match form {
         FeedForm::Lines => Bytes::new(),
         FeedForm::Events => Bytes::from_static(RETRY),
@@ -92,7 +133,7 @@ pub(crate) async fn feed(
         (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
         (NOT_BUFFERED.0, HeaderValue::from_static(NOT_BUFFERED.1)),
     ];
-    Ok((headers, app.loss_header(), Body::from_stream(sent)).into_response())
+    (headers, app.loss_header(), Body::from_stream(sent)).into_response()
 }
 
 /// What is sent next.
@@ -130,6 +171,12 @@ impl FeedForm {
                 "cursor",
                 Some(cursor),
                 format!("{{\"cursor\":\"{cursor}\"}}"),
+            ),
+            FeedItem::Changes(batch) => (
+                "changes",
+                Some(&batch.cursor),
+                serde_json::to_string(&**batch)
+                    .unwrap_or_else(|error| unreachable!("it is plain values: {error}")),
             ),
             FeedItem::Erased(id) => ("erased", None, format!("{{\"erased\":\"{id}\"}}")),
             FeedItem::Missing(id) => ("missing", None, format!("{{\"missing\":\"{id}\"}}")),

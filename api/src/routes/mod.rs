@@ -38,6 +38,7 @@ mod results;
 mod search;
 mod served;
 mod source_names;
+mod table;
 mod trace;
 mod write;
 mod write_token;
@@ -144,6 +145,7 @@ fn answers() -> DescribedRoutes {
         .merge(search::routes())
         .merge(disputes::routes())
         .merge(past::routes())
+        .merge(table::routes())
         .merge(overview::routes())
         .merge(audit::routes())
         .merge(trace::routes())
@@ -161,12 +163,16 @@ fn logins() -> DescribedRoutes {
 
 /// Routes whose answer is as long as what they are about.
 fn streams() -> DescribedRoutes {
-    DescribedRoutes::default().routes(routes!(bulk::records, export::export))
+    DescribedRoutes::default()
+        .routes(routes!(bulk::records, export::export))
+        .merge(table::file_routes())
 }
 
 /// Routes whose answer never ends by itself; the database limits how many there are.
 fn endless() -> DescribedRoutes {
-    DescribedRoutes::default().routes(routes!(feed::feed))
+    DescribedRoutes::default()
+        .routes(routes!(feed::feed))
+        .routes(routes!(feed::table_changes))
 }
 
 fn administration() -> DescribedRoutes {

@@ -105,6 +105,11 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
         get /v1/skeptic: 200 400 401 403 422 429 500 503
         post /v1/sources: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
         get /v1/sources/{id}/impact: 200 400 401 403 422 429 500 503
+        get /v1/table: 200 400 401 403 422 429 500 503
+        get /v1/table.csv: 200 400 401 403 422 429 500 503
+        get /v1/table.parquet: 200 400 401 403 422 429 500 503
+        get /v1/table/changes: 200 400 401 403 429 500 503
+        get /v1/table/count: 200 400 401 403 422 429 500 503
         get /v1/terms: 200 400 401 403 422 429 500 503
         get /v1/trace/{id}: 200 400 401 403 404 410 429 500 503
         post /v1/vote: 200 201 400 401 403 408 410 413 415 422 429 500 503 507

@@ -1,13 +1,13 @@
 //! Goes over many questions as of one time, period by period.
 
 use super::reply;
-use api_types::answer::{Answer, Claim, Meta, NamedSource};
+use api_types::answer::{Answer, Claim, Contested, Meta, NamedSource, QueryAnswer};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use stemedb_client::whole_answer::whole;
+use stemedb_client::{NodeClient, NodeReply};
 use terminal::connection::INCOMPLETE;
 use terminal::failure::CommandFailure;
 use terminal::text::counted;
@@ -15,7 +15,7 @@ use terminal::text::counted;
 /// How many answers the first page has, and the most that a later one has.
 const PAGE_ANSWERS: (usize, usize) = (20, 1000);
 /// How long a page should be.
-const PAGE_BYTES: usize = 2 << 20;
+const PAGE_BYTES: usize = 4 << 20;
 /// The most names of sources and agents that are kept.
 const NAMES_MAX: usize = 10_000;
 
@@ -31,6 +31,8 @@ pub struct QuestionSurvey<'a> {
     limit: usize,
     cursor: Option<String>,
     is_over: bool,
+    /// Whether the answers are conflicts whose JSON is not needed, and so are read much faster.
+    pub(crate) has_bare_conflicts: bool,
     /// The time of the first page, and so of all answers.
     pub as_of: String,
     /// The sources that the answers so far have named, by id.
@@ -61,6 +63,7 @@ impl<'a> QuestionSurvey<'a> {
             limit: PAGE_ANSWERS.0,
             cursor: None,
             is_over: false,
+            has_bare_conflicts: false,
             as_of: String::new(),
             sources: BTreeMap::new(),
             agents: BTreeMap::new(),
@@ -85,8 +88,8 @@ impl<'a> QuestionSurvey<'a> {
             }
             let fitting = self.limit * PAGE_BYTES / reply.body.len().max(1);
             self.limit = fitting.clamp(1, PAGE_ANSWERS.1.min(self.limit * 8));
-            let page = whole(self.client, (self.path, &asked), reply)?;
-            let (answers, meta) = self.read(page)?;
+            let (answers, mut meta) = self.read(&asked, reply)?;
+            self.note(&mut meta);
             self.damaged += meta.damaged.len() as u64;
             self.abridged += meta.abridged.len() as u64;
             self.is_over = meta.cursor.is_none();
@@ -111,19 +114,34 @@ impl<'a> QuestionSurvey<'a> {
         self.is_over = false;
     }
 
-    fn read(&mut self, mut page: Value) -> Result<(Vec<SurveyedAnswer>, Meta), CommandFailure> {
+    fn read(
+        &self,
+        asked: &[(&str, String)],
+        reply: NodeReply,
+    ) -> Result<(Vec<SurveyedAnswer>, Meta), CommandFailure> {
+        if self.has_bare_conflicts {
+            let QueryAnswer { result, meta } = reply.parsed::<QueryAnswer<Box<Contested>>>()?;
+            if meta.more_claims.is_empty() {
+                let bare = |conflict| (Answer::Conflict(conflict), Value::Null);
+                return Ok((result.answers.into_iter().map(bare).collect(), meta));
+            }
+        }
+        let mut page = whole(self.client, (self.path, asked), reply)?;
         let mut part = |path| page.pointer_mut(path).map(Value::take).unwrap_or_default();
-        let mut meta: Meta = understood(part("/meta"))?;
+        let meta = understood(part("/meta"))?;
         let answers: Vec<Value> = understood(part("/result/answers"))?;
+        let typed = |json: Value| Ok((understood(json.clone())?, json));
+        let answers: Result<_, CommandFailure> = answers.into_iter().map(typed).collect();
+        Ok((answers?, meta))
+    }
+
+    fn note(&mut self, meta: &mut Meta) {
         self.may_be_incomplete |= meta.may_be_incomplete;
         self.may_be_stale |= meta.stale || meta.freshness_ms.is_none();
         if self.sources.len() + self.agents.len() < NAMES_MAX {
             self.sources.append(&mut meta.sources);
             self.agents.append(&mut meta.agents);
         }
-        let typed = |json: Value| Ok((understood(json.clone())?, json));
-        let answers: Result<_, CommandFailure> = answers.into_iter().map(typed).collect();
-        Ok((answers?, meta))
     }
 
     /// What the answers lack, a sentence each.

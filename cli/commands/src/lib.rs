@@ -128,7 +128,9 @@ fn act(
     use KeyOrLoginCommand::{Login, Logout};
     use NodeTaskCommand::{Init, Membership, Repair};
     use RecordCommand::{Add, Erase, Export, Value, Verify};
-    use ShowCommand::{Completions, Constraints, Feed, Manual, Names, Report, Table, Trace};
+    use ShowCommand::{
+        Changes, Completions, Constraints, Feed, Manual, Names, Report, Table, Trace,
+    };
 
     let CliArguments {
         at,
@@ -154,6 +156,7 @@ fn act(
         Contested(it) => it.run(&client()?, &keys, console),
         Show(Names(it)) | Former(Old::List(it)) => it.run(&client()?, &keys, console),
         Show(Table(it)) => it.run(&client()?, console),
+        Show(Changes(it)) => it.run(&client()?, &admin()?, console),
         Show(Report(it)) | Former(Old::Report(it)) => it.run(&client()?, &keys, console),
         Show(Constraints(it)) | Former(Old::Constraints(it)) => it.run(&client()?, &keys, console),
         Show(Trace(it)) | Former(Old::Trace(it)) => it.run(&client()?, console),

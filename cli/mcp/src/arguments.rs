@@ -82,7 +82,10 @@ impl ToolArguments {
                 None if *is_required => return Err(usage(format!("{name} is missing: {about}"))),
                 // A list of subjects would become one subject with brackets in its name.
                 Some(Value::Array(_) | Value::Object(_))
-                    if ["subject", "property"].contains(name) =>
+                    if [
+                        "subject", "property", "columns", "where", "order", "count_by",
+                    ]
+                    .contains(name) =>
                 {
                     return Err(usage(format!("{name}: expected one text")));
                 }

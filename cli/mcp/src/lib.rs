@@ -21,6 +21,7 @@ mod outcome;
 mod search;
 mod similar;
 mod size;
+mod table;
 mod tools;
 mod values;
 

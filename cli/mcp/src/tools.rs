@@ -5,7 +5,7 @@
 
 use super::arguments::{FieldKind, ToolArguments, ToolField};
 use super::call::ToolCall;
-use super::{acts, ask, contested, history, listing, search};
+use super::{acts, ask, contested, history, listing, search, table};
 use rmcp::model::{JsonObject, Tool, ToolAnnotations};
 use serde_json::{Value, json};
 use terminal::failure::CommandFailure;
@@ -46,7 +46,7 @@ const PERIOD: ToolField = ToolField::text(
 );
 const UNIT: ToolField = ToolField::text("unit", "The unit of a number, like kg");
 
-pub(super) static TOOLS: [AgentTool; 8] = [
+pub(super) static TOOLS: [AgentTool; 9] = [
     AgentTool {
         name: "remember",
         about: "Stores what you hold true, and tells whether it holds against what others say. It \
@@ -105,6 +105,35 @@ pub(super) static TOOLS: [AgentTool; 8] = [
         fields: &[PREFIX, VALID_AT, CURSOR],
         effect: ToolEffect::Reads,
         run: contested::contested,
+    },
+    AgentTool {
+        name: "table",
+        about: "Lists, sorts or counts the subjects whose values meet conditions, a row each. Use \
+                it for questions about many subjects; `words` lists their properties.",
+        fields: &[
+            PREFIX,
+            ToolField::text("columns", "The properties to show, like: name, elevation"),
+            ToolField::text(
+                "where",
+                "Like: country = Peru and elevation > 3000 m. Also !=, <=, in (a, b), contains, \
+                 refers to SUBJECT, is missing, is contested",
+            ),
+            ToolField::text("order", "Like: elevation desc"),
+            ToolField::text("count", "True to get only the number of rows").of(FieldKind::Boolean),
+            ToolField::text(
+                "count_by",
+                "Counts the rows for each value of this property",
+            ),
+            ToolField::text("sources", "True to see who supports each value")
+                .of(FieldKind::Boolean),
+            ToolField::text("limit", "The most rows, up to 100; 20 if not given")
+                .of(FieldKind::Integer),
+            AS_OF,
+            VALID_AT,
+            CURSOR,
+        ],
+        effect: ToolEffect::Reads,
+        run: table::table,
     },
     AgentTool {
         name: "history",

@@ -8,12 +8,12 @@
 
 pub mod connection;
 pub mod console;
-pub mod escaping;
 pub mod failure;
 pub mod file;
-mod parquet_rows;
 pub mod row_writer;
 pub mod sorter;
 pub mod text;
 pub mod time_flags;
 pub mod watch;
+
+pub use tabular::escaping;

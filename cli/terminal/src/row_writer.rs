@@ -1,59 +1,17 @@
 //! Rows as CSV, as JSON Lines or as a Parquet file.
 
-use super::escaping::{csv_cell, printable};
+use super::escaping::printable;
 use super::file::OutputFile;
-use super::parquet_rows::ParquetRows;
 use crate::failure::CommandFailure;
-use serde::{Deserialize, Serialize};
-use serde_json::{Number, Value};
+use serde_json::Value;
 use std::io::{self, Write};
 use std::path::Path;
+use tabular::ParquetRows;
 
-/// What stands between the items of a list in CSV.
-const ITEM_SEPARATOR: &str = "; ";
+pub use tabular::{ColumnType, RowCell, RowColumn};
 
-/// What the cells of a column are.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ColumnType {
-    /// A text that is never missing.
-    Label,
-    /// Text.
-    Text,
-    /// Numbers.
-    Number,
-    /// A whole number within 2^53.
-    Integer,
-    /// Booleans.
-    Boolean,
-    /// A text like 2026-07-14.
-    Day,
-}
-
-/// A column of rows.
-#[derive(Clone, Debug)]
-pub struct RowColumn {
-    /// Its heading.
-    pub name: String,
-    /// The type of its cells.
-    pub of: ColumnType,
-    /// Whether some of its cells are lists.
-    pub is_list: bool,
-}
-
-/// A cell. A number may be missing.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum RowCell {
-    /// Text.
-    Text(String),
-    /// A number in a column of texts.
-    Numeral(String),
-    /// A number, or no value.
-    Number(Option<f64>),
-    /// A boolean.
-    Boolean(bool),
-    /// Several values.
-    List(Vec<Self>),
-}
+/// About so many bytes of cells are a row group of Parquet.
+const GROUP_BYTES_MAX: usize = 32 << 20;
 
 /// The form of rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,23 +37,12 @@ pub struct RowWriter<'a> {
 enum RowEncoder<'a> {
     Csv(Box<csv::Writer<RowTarget<'a>>>, bool),
     Lines(io::BufWriter<RowTarget<'a>>),
-    Parquet(Box<ParquetRows>),
+    Parquet(Box<ParquetRows<OutputFile>>),
 }
 
 enum RowTarget<'a> {
     Stream(&'a mut dyn Write),
     File(OutputFile),
-}
-
-impl RowColumn {
-    /// A column with this heading.
-    pub fn new(name: &str, of: ColumnType) -> Self {
-        Self {
-            name: name.to_owned(),
-            of,
-            is_list: false,
-        }
-    }
 }
 
 impl RowFormat {
@@ -110,49 +57,6 @@ impl RowFormat {
                 "--out: expected a name that ends in .csv, .parquet or .jsonl, not {}",
                 path.display()
             ))),
-        }
-    }
-}
-
-impl RowCell {
-    /// A cell without a value, in a column of any type.
-    pub const MISSING: Self = Self::Number(None);
-
-    /// Its items: none if it is missing, one unless it is a list.
-    pub fn items(&self) -> &[Self] {
-        match self {
-            Self::List(items) => items,
-            Self::Number(None) => &[],
-            Self::Text(_) | Self::Numeral(_) | Self::Number(_) | Self::Boolean(_) => {
-                std::slice::from_ref(self)
-            }
-        }
-    }
-
-    /// As text. A list in which an item has the separator is written as JSON.
-    pub fn text(&self) -> String {
-        match self {
-            Self::Text(text) | Self::Numeral(text) => text.clone(),
-            Self::Number(number) => number.map_or_else(String::new, |number| number.to_string()),
-            Self::Boolean(boolean) => boolean.to_string(),
-            Self::List(items) => {
-                let texts: Vec<_> = items.iter().map(Self::text).collect();
-                match texts.iter().any(|text| text.contains(';')) {
-                    true => Value::from(texts).to_string(),
-                    false => texts.join(ITEM_SEPARATOR),
-                }
-            }
-        }
-    }
-
-    #[expect(clippy::cast_possible_truncation, reason = "the column is of integers")]
-    fn json(&self, of: ColumnType) -> Value {
-        match self {
-            Self::Text(text) | Self::Numeral(text) => text.as_str().into(),
-            Self::Number(Some(number)) if of == ColumnType::Integer => (*number as i64).into(),
-            Self::Number(number) => number.and_then(Number::from_f64).into(),
-            Self::Boolean(boolean) => (*boolean).into(),
-            Self::List(items) => items.iter().map(|item| item.json(of)).collect(),
         }
     }
 }
@@ -182,15 +86,13 @@ impl<'a> RowWriter<'a> {
         let encoder = match (format, target) {
             (RowFormat::Csv { is_raw }, target) => {
                 let mut out = csv::Writer::from_writer(target);
-                let names = columns.iter().map(|column| match is_raw {
-                    true => column.name.clone(),
-                    false => csv_cell(&column.name),
-                });
+                let names = columns.iter().map(|column| column.csv(is_raw));
                 out.write_record(names).map_err(unwrapped)?;
                 RowEncoder::Csv(Box::new(out), is_raw)
             }
             (RowFormat::Parquet, RowTarget::File(file)) => {
-                let rows = ParquetRows::new(file, &columns).map_err(io::Error::other)?;
+                let rows =
+                    ParquetRows::new(file, &columns, GROUP_BYTES_MAX).map_err(io::Error::other)?;
                 RowEncoder::Parquet(Box::new(rows))
             }
             (RowFormat::Lines | RowFormat::Parquet, target) => {
@@ -204,14 +106,7 @@ impl<'a> RowWriter<'a> {
     pub fn write(&mut self, row: Vec<RowCell>) -> io::Result<()> {
         match &mut self.encoder {
             RowEncoder::Csv(out, is_raw) => {
-                let text = |cell: &RowCell| match cell {
-                    RowCell::Text(_) | RowCell::List(_) if !*is_raw => csv_cell(&cell.text()),
-                    RowCell::Text(_)
-                    | RowCell::List(_)
-                    | RowCell::Numeral(_)
-                    | RowCell::Number(_)
-                    | RowCell::Boolean(_) => cell.text(),
-                };
+                let text = |cell: &RowCell| cell.csv(*is_raw);
                 out.write_record(row.iter().map(text)).map_err(unwrapped)
             }
             RowEncoder::Lines(out) => {

@@ -10,7 +10,7 @@ import sys
 from mcp import Client, StdioServerParameters
 
 PROGRAM, NODE, KEYS = sys.argv[1:]
-READING = {"ask", "search", "contested", "history", "subjects", "words"}
+READING = {"ask", "search", "contested", "history", "subjects", "words", "table"}
 APOLLO = {"subject": "project://apollo", "property": "deadline"}
 
 
@@ -50,6 +50,9 @@ async def talk(ann: Client, bob: Client) -> None:
     assert 'holds: "2027-01-15" (ann' in answer, answer
     assert 'overruled: "2027-03-01" (bob' in answer, answer
     assert "project://apollo" in await call(ann, "contested")
+    answer = await call(bob, "table", where="deadline < 2027-02")
+    assert answer == 'project://apollo: deadline = "2027-01-15" (contested)', answer
+    assert await call(bob, "table", where="deadline >= 2027-02", count=True) == "0 rows"
     await finds(ann, "deadline", "words")
 
     # A new claim replaces only the same agent's earlier claim.

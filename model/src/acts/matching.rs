@@ -32,7 +32,7 @@ impl<'a> ValueIndex<'a> {
                 .insert(at);
             index
                 .by_text
-                .entry(text(claim.value))
+                .entry(claim.value.typed())
                 .or_default()
                 .insert(at);
             if claim.value.is_number() {
@@ -91,18 +91,9 @@ impl<'a> ValueIndex<'a> {
         }
         let alike = self
             .by_text
-            .get(&text(value))
+            .get(&value.typed())
             .filter(|_| wanted.unit.is_none());
         same.extend(alike.into_iter().flatten());
         same
-    }
-}
-
-/// A value as it is typed.
-pub(super) fn text(value: ClaimValue<'_>) -> String {
-    match value {
-        ClaimValue::Text(text) | ClaimValue::Reference(text) => text.trim().to_owned(),
-        ClaimValue::Number(number) => ryu_js::Buffer::new().format(number).to_owned(),
-        ClaimValue::Boolean(boolean) => boolean.to_string(),
     }
 }

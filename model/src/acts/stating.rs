@@ -4,7 +4,7 @@
 //! the timestamp of its list, so the others keep their votes and sources, and concurrent additions
 //! all stay.
 
-use super::matching::{ValueIndex, text};
+use super::matching::ValueIndex;
 use super::period::{covers, shared};
 use super::question::{AgentView, ClaimSet};
 use super::records::{StatementTerms, claim_id};
@@ -164,7 +164,7 @@ fn values<'a>(act: &'a Act, view: &AgentView<'_>, list: &ClaimSet) -> Vec<(usize
             let value = ClaimValue::from(&wanted.object);
             let key = (
                 comparison_key(value),
-                is_exact.then(|| text(value)),
+                is_exact.then(|| value.typed()),
                 &wanted.unit,
             );
             seen.insert(key) && listed.same(wanted).is_empty()

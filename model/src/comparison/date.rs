@@ -28,7 +28,7 @@ impl WrittenDate {
         clippy::cast_possible_truncation,
         reason = "it is whole and has four digits"
     )]
-    pub(super) fn of(quantity: Quantity<'_>) -> Option<Self> {
+    pub(crate) fn of(quantity: Quantity<'_>) -> Option<Self> {
         match quantity.value {
             ClaimValue::Text(text) => Self::read(text),
             ClaimValue::Number(number) => {

@@ -54,6 +54,14 @@ impl<'a> WrittenInstant<'a> {
     }
 }
 
+/// Which of two texts is the earlier instant, if both are instants. A time without an offset is
+/// taken for UTC.
+pub(crate) fn order_of_instants(one: &str, other: &str) -> Option<std::cmp::Ordering> {
+    let [one, other] = [one, other]
+        .map(|text| WrittenInstant::read(text).map(|it| (it.minute, it.second, it.fraction)));
+    Some(one?.cmp(&other?))
+}
+
 /// The days since 1970 of the date at the start of `text`, and what follows it.
 pub(super) fn read_day(text: &str) -> Option<(i64, &str)> {
     let (year, rest) = read_digits(text, 4, 9999)?;

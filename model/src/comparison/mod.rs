@@ -22,6 +22,7 @@ mod unit;
 pub(crate) use amount::CommonUnits;
 pub(crate) use date::{DatePrecision, WrittenDate};
 pub use groups::{ConflictKind, ValueGroups};
+pub(crate) use instant::order_of_instants;
 pub(crate) use meaning::{ComparedValue, MeaningRules};
 pub use range::AmountRange;
 pub use tolerance::Tolerance;

@@ -48,6 +48,15 @@ impl<'a> ClaimValue<'a> {
         matches!(self, Self::Number(_))
     }
 
+    /// The value as somebody types it.
+    pub fn typed(self) -> String {
+        match self {
+            Self::Text(text) | Self::Reference(text) => text.trim().to_owned(),
+            Self::Number(number) => ryu_js::Buffer::new().format(number).to_owned(),
+            Self::Boolean(boolean) => boolean.to_string(),
+        }
+    }
+
     /// Whether it is ordered by [`Self::key`] among others that are.
     pub(crate) fn is_plain(&self) -> bool {
         let (.., text) = self.key();

@@ -194,7 +194,7 @@ impl DisputeLedger {
         self.is_truncated = true;
     }
 
-    fn set_conflict(&mut self, question: &Question, conflict: Option<WorstConflict>) {
+    pub(super) fn set_conflict(&mut self, question: &Question, conflict: Option<WorstConflict>) {
         let before = self.disputes.remove(question);
         self.dispute_bytes -= before.as_ref().map_or(0, |_| bytes_of(question));
         let has_room = self.dispute_bytes < DISPUTE_BYTES_MAX;

@@ -25,6 +25,29 @@ impl DisputeSurveys {
         reads: SurveyReads<'_>,
         plan: &ContestedPlan,
     ) -> Result<ContestedPage, ReadError> {
+        loop {
+            let page = Box::pin(self.as_surveyed(reads, plan)).await?;
+            // The cursor names the last question, which must not be one that was erased.
+            let is_gone = page
+                .rows
+                .last()
+                .is_some_and(|row| row.page.answers.is_empty());
+            let Some((_, last)) = page.next.as_ref().filter(|_| is_gone) else {
+                return Ok(page);
+            };
+            self.of(reads.within)
+                .lock()
+                .await
+                .ledger
+                .set_conflict(last, None);
+        }
+    }
+
+    async fn as_surveyed(
+        &self,
+        reads: SurveyReads<'_>,
+        plan: &ContestedPlan,
+    ) -> Result<ContestedPage, ReadError> {
         let depth = plan
             .author
             .map_or(SurveyDepth::Conflicts, |_| SurveyDepth::Sides);

@@ -26,6 +26,7 @@ use model::lens::{LensSettings, Rule};
 use model::record::Subject;
 use model::{Question, Stamp};
 use news::SurveyNews;
+use reads::SurveyBasis;
 use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -64,8 +65,8 @@ pub(crate) struct DisputeSurvey {
     news: SurveyNews,
     pass: Option<SurveyPass>,
     passes: u32,
-    /// When the last pass began, and under how many rulings and which lenses.
-    began: Option<(Stamp, usize, LensSettings)>,
+    /// When the last pass began, and on which basis and under which lenses.
+    began: Option<(Stamp, SurveyBasis, LensSettings)>,
 }
 
 /// How far a pass has come.
@@ -124,8 +125,8 @@ impl DisputeSurvey {
     /// Finds out what is to be done. Returns whether the feed was read to its end.
     async fn read_news(&mut self, reads: SurveyReads<'_>) -> Result<bool, ReadError> {
         let now = reads.present()?;
-        let is_outdated = |(began, rulings, lenses): (Stamp, usize, LensSettings)| {
-            (rulings, lenses) != (reads.rulings(), now.lenses)
+        let is_outdated = |(began, basis, lenses): (Stamp, SurveyBasis, LensSettings)| {
+            (basis, lenses) != (reads.basis(), now.lenses)
                 || now.as_of.ms().saturating_sub(began.ms()) > PASS_EVERY_MS
         };
         if self.began.is_none_or(is_outdated) {
@@ -152,7 +153,7 @@ impl DisputeSurvey {
         }
         if self.pass.is_none() {
             let now = reads.present()?;
-            self.began = Some((now.as_of, reads.rulings(), now.lenses));
+            self.began = Some((now.as_of, reads.basis(), now.lenses));
             self.news.begin_pass(now.as_of);
             self.ledger.begin_pass();
             self.pass = Some(SurveyPass::default());

@@ -1,10 +1,12 @@
 //! What a survey has yet to take in of the records that the cluster accepted.
 
 use super::SurveyReads;
+use crate::feed::RecordReach;
 use api::database::{FeedItem, FeedRecord, FeedStart, ReadError};
 use api_types::access::SubjectScope;
+use model::lens::AuthorStanding;
 use model::record::Subject;
-use model::{RecordBody, RecordId, Stamp};
+use model::{RecordId, Stamp};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::timeout;
@@ -45,13 +47,16 @@ impl SurveyNews {
             self.seen.retain(|(_, is_erasure)| *is_erasure);
         }
         let scope = reads.within;
+        let standing = reads.queries.gatherer.node.standing(Stamp::MAX);
         let reading = async {
             if self.needs_pass {
                 return Some(true);
             }
             let mut feed = reads.all_records(self.from.clone()).await?;
             while let Some(items) = feed.next().await {
-                items.into_iter().for_each(|item| self.take(item, scope));
+                for item in items {
+                    self.take(item, scope, &standing);
+                }
                 if self.needs_pass {
                     return Some(true);
                 }
@@ -61,33 +66,30 @@ impl SurveyNews {
         Ok(timeout(READING_MAX, reading).await == Ok(Some(true)))
     }
 
-    fn take(&mut self, item: FeedItem, scope: &SubjectScope) {
+    fn take(&mut self, item: FeedItem, scope: &SubjectScope, standing: &AuthorStanding) {
         match item {
-            FeedItem::Record(record) => self.take_record(&record, scope),
+            FeedItem::Record(record) => self.take_record(&record, scope, standing),
             FeedItem::Cursor(cursor) => self.from = FeedStart::Cursor(cursor),
             FeedItem::Erased(id) => self.needs_pass |= self.is_new((id, true)),
-            FeedItem::Missing(_) | FeedItem::Notice(_) => {}
+            FeedItem::Missing(_) | FeedItem::Notice(_) | FeedItem::Changes(_) => {}
         }
     }
 
-    fn take_record(&mut self, record: &FeedRecord, scope: &SubjectScope) {
-        let subject = match record.envelope.body() {
-            RecordBody::Assertion(claim) => Some(&claim.subject),
-            RecordBody::Vote(vote) => Some(&vote.subject),
-            RecordBody::GoldStandard(gold) => Some(&gold.subject),
-            RecordBody::Retraction(it) => it.subject(),
-            // It comes before the claims that cite it.
-            RecordBody::Source(_) => return,
-            RecordBody::Alias(_)
-            | RecordBody::Epoch(_)
-            | RecordBody::Outcome(_)
-            | RecordBody::Opaque(_) => None,
+    fn take_record(
+        &mut self,
+        record: &FeedRecord,
+        scope: &SubjectScope,
+        standing: &AuthorStanding,
+    ) {
+        let subject = match RecordReach::of(record.envelope.body(), scope, standing) {
+            RecordReach::Subject(subject) => Some(subject),
+            RecordReach::Everything => None,
+            RecordReach::Nothing | RecordReach::Citations => return,
         };
         let accepted_ms = record.received_at.ms();
         match subject {
             Some(subject) => {
-                let is_due = scope.contains(subject)
-                    && accepted_ms + READABLE_AFTER_MS >= self.began_ms
+                let is_due = accepted_ms + READABLE_AFTER_MS >= self.began_ms
                     && self.is_new((record.id, false));
                 if is_due {
                     self.subjects.insert(subject.clone());

@@ -1,5 +1,6 @@
 //! What a survey reads, on behalf of one request.
 
+use crate::erasure::erasures_digest;
 use crate::read::gather::page::empty_page;
 use crate::read::query::QueryCoordinator;
 use crate::read::query::pages::{answer_page, whole_timelines};
@@ -15,6 +16,15 @@ pub(crate) struct SurveyReads<'a> {
     pub(crate) queries: &'a Arc<QueryCoordinator>,
     pub(crate) feeds: &'a dyn DatabaseReads,
     pub(crate) within: &'a SubjectScope,
+}
+
+/// What changes answers without a word in the feed, which tells an erasure at the time of its
+/// record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct SurveyBasis {
+    rulings: usize,
+    erased_here: u64,
+    erasures: blake3::Hash,
 }
 
 impl SurveyReads<'_> {
@@ -42,14 +52,14 @@ impl SurveyReads<'_> {
         ))
     }
 
-    /// How many rulings operators have made.
-    pub(super) fn rulings(self) -> usize {
-        self.queries
-            .gatherer
-            .node
-            .control_state()
-            .rulings(Stamp::MAX)
-            .len()
+    pub(super) fn basis(self) -> SurveyBasis {
+        let node = &self.queries.gatherer.node;
+        let state = node.control_state();
+        SurveyBasis {
+            rulings: state.rulings(Stamp::MAX).len(),
+            erased_here: node.store.reader().counts().erased,
+            erasures: erasures_digest(&state),
+        }
     }
 
     /// All records since a time, on any subject; nothing if there is no feed now.

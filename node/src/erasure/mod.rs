@@ -10,6 +10,8 @@ mod set_aside;
 pub(crate) mod subject;
 pub(crate) mod subject_orders;
 
+pub(crate) use records::erasures_digest;
+
 use crate::audit::AuditSender;
 use crate::consensus::ConsensusMember;
 use crate::membership::LocalNode;

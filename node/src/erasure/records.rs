@@ -41,6 +41,15 @@ pub(super) const OPERATOR_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often it is looked at meanwhile.
 pub(super) const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
+/// A digest that changes when an erasure is ordered, and again when it is done.
+pub(crate) fn erasures_digest(state: &ControlState) -> blake3::Hash {
+    let mut hasher = blake3::Hasher::new();
+    for (name, value) in state.entries(ENTRIES).chain(state.entries(LAST_GONE)) {
+        hasher.update(name.as_bytes()).update(value);
+    }
+    hasher.finalize()
+}
+
 /// Who has a body of a record.
 #[derive(Debug, Default)]
 pub(super) struct KnownHolders {
@@ -315,7 +324,8 @@ impl Erasures {
     async fn note_gone(&self) {
         let state = self.node.control_state();
         let now_ms = self.node.clock.wall_ms();
-        if last_gone(&state).is_some_and(|gone_ms| now_ms < gone_ms + NOTED_EVERY_MS) {
+        // Sooner than an order can come and go, so that no digest of the erasures returns.
+        if last_gone(&state).is_some_and(|gone_ms| now_ms < gone_ms + GONE_FOR.0 / 2) {
             return;
         }
         let before = state.entry(LAST_GONE).map(<[u8]>::to_vec);

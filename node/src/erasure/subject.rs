@@ -164,6 +164,7 @@ impl SubjectListing {
                     FeedItem::Missing(_)
                     | FeedItem::Notice(_)
                     | FeedItem::Cursor(_)
+                    | FeedItem::Changes(_)
                     | FeedItem::Erased(_) => {}
                 }
             }

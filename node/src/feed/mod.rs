@@ -7,12 +7,14 @@
 
 mod backlog;
 mod change_source;
+mod reach;
 mod reader;
 mod relay;
 mod relays;
 mod subscriber_slots;
 
 pub(crate) use crate::feed::change_source::send_changes;
+pub(crate) use reach::RecordReach;
 pub(crate) use relay::RelayKind;
 pub(crate) use relays::FeedRelays;
 

@@ -2,6 +2,7 @@
 
 use api::database::{ClaimFilter, Consistency, QueryPlan, QuestionSelection, ValidAt};
 use model::lens::Rule;
+use model::record::{Predicate, Subject};
 use model::search::{QuestionScope, SubjectPart};
 use model::{Question, QuestionSelector, Stamp};
 use proto::{HomeSet, ScanRequest, ScanSelector, ValidMoments, VoteForm};
@@ -37,6 +38,7 @@ pub(crate) fn request(
         votes: votes(plan),
         abridge: true,
         is_large: false,
+        only_differing: false,
         // A voter has one voice on a question, whosever claims it votes on.
         agent: plan.filter.agent.filter(|_| votes(plan) == VoteForm::None),
         valid: valid_moments(plan, now, as_of),
@@ -106,4 +108,12 @@ fn selector(selection: &QuestionSelection, filter: &ClaimFilter) -> ScanSelector
         }
         (None, None, None, None) => ScanSelector::Indexed(QuestionSelector::All),
     }
+}
+
+/// The place in a list behind all questions on a subject.
+pub(crate) fn behind(subject: &Subject) -> Option<Question> {
+    Some(Question {
+        subject: subject.clone(),
+        predicate: Predicate::new(String::from(char::MAX)).ok()?,
+    })
 }

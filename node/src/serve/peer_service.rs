@@ -13,6 +13,7 @@ use crate::feed;
 use crate::read::gather::ask::fetch;
 use crate::read::gather::find::find_here;
 use crate::read::scan;
+use crate::read::views::table::rows_for_another;
 use crate::replica::supply::synced;
 use crate::services::NodeServices;
 use ::cluster::NodeKey;
@@ -24,8 +25,8 @@ use proto::{
     CallBack, CallRefusal, ConfirmReply, ConfirmRequest, FetchReply, FetchRequest, FindReply,
     FindRequest, FollowPage, FollowRequest, FoundRecord, FoundState, GreetReply, GreetRequest,
     HeldRecord, NodeReport, ProposeReply, ProposeRequest, RaftReply, RaftRequest, ReportRequest,
-    ScanEnd, ScanPage, ScanPiece, ScanRequest, StoreReply, StoreRequest, SupplyReply,
-    SupplyRequest, SyncReply, SyncRequest, TableReply, TableRequest,
+    RowsReply, RowsRequest, ScanEnd, ScanPage, ScanPiece, ScanRequest, StoreReply, StoreRequest,
+    SupplyReply, SupplyRequest, SyncReply, SyncRequest, TableReply, TableRequest,
 };
 use std::sync::Arc;
 use storage::store::ReadError;
@@ -233,6 +234,12 @@ impl RpcService for PeerService {
         self.0.node.store.state.note_request();
         let found = find_here(&self.0.queries.gatherer, request).await;
         found.map_err(|error| CallRefusal::Refused(error.to_string()))
+    }
+
+    async fn rows(&self, _: CallingNode, request: RowsRequest) -> Result<RowsReply, CallRefusal> {
+        self.0.node.store.state.note_request();
+        let rows = rows_for_another(&self.0.queries.gatherer, request).await;
+        rows.map_err(|error| CallRefusal::Refused(error.to_string()))
     }
 
     async fn scan(

@@ -52,7 +52,7 @@ async fn has_news(relays: &FeedRelays, after: Stamp) -> bool {
             record.received_at > after && !is_learned(record.envelope.body())
         }
         FeedItem::Erased(_) | FeedItem::Missing(_) => true,
-        FeedItem::Cursor(_) | FeedItem::Notice(_) => false,
+        FeedItem::Cursor(_) | FeedItem::Notice(_) | FeedItem::Changes(_) => false,
     };
     while let Some(items) = feed.next().await {
         if items.iter().any(is_news) {

@@ -22,6 +22,11 @@ impl BlockingPool {
         }
     }
 
+    /// How many reads can compute at the same time.
+    pub(crate) fn parallelism(&self) -> usize {
+        self.workers.parallelism()
+    }
+
     /// Runs `read` once there is a place for it. Its argument turns true when the caller no longer
     /// waits, so that it may end early.
     pub(crate) async fn run<T: Send + 'static>(

@@ -18,6 +18,7 @@ mod raft;
 mod record;
 mod refusal;
 mod report;
+mod rows;
 mod scan;
 mod store;
 mod supply;
@@ -48,6 +49,7 @@ pub use refusal::CallRefusal;
 pub use report::{
     HomeHints, HomeShortfall, KeyUse, NodeReport, PeerLag, RecordLoss, ReportRequest, WireFinding,
 };
+pub use rows::{RowsReply, RowsRequest};
 pub use scan::{ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, ValidMoments, VoteForm};
 pub use store::{StoreReply, StoreRequest, StoreVerdict};
 pub use supply::{SupplyReply, SupplyRequest};

@@ -47,6 +47,8 @@ pub struct ScanRequest {
     pub abridge: bool,
     /// Only one question is asked for, by itself: a scan takes more of it then.
     pub is_large: bool,
+    /// Questions whose claims all state the same value are not needed.
+    pub only_differing: bool,
     /// Claims of other agents than this one are not needed.
     pub agent: Option<AgentId>,
     /// When claims must hold to count.
@@ -141,6 +143,7 @@ impl Message for ScanRequest {
             },
             abridge: self.abridge,
             large: self.is_large,
+            only_differing: self.only_differing,
             agent: self.agent.map_or_else(Vec::new, |agent| agent.0.to_vec()),
             valid_first: self.valid.ends().0,
             valid_last: self.valid.ends().1,
@@ -162,6 +165,7 @@ impl Message for ScanRequest {
             votes: VoteForm::from_wire(wire.votes, &wire.voted_on)?,
             abridge: wire.abridge,
             is_large: wire.large,
+            only_differing: wire.only_differing,
             agent: (!wire.agent.is_empty())
                 .then(|| fixed(&wire.agent, "agent").map(AgentId))
                 .transpose()?,
@@ -568,6 +572,7 @@ mod tests {
                     votes,
                     abridge,
                     is_large,
+                    only_differing: hints != is_large,
                     agent,
                     valid,
                 }
@@ -617,6 +622,7 @@ mod tests {
                 votes: VoteForm::None,
                 abridge: false,
                 is_large: false,
+                only_differing: false,
                 agent: None,
                 valid: ValidMoments::Unknown,
             })

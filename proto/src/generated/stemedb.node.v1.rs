@@ -1903,6 +1903,45 @@ pub struct NameCount {
     #[prost(uint64, tag = "2")]
     pub claims: u64,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RowsRequest {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<Header>,
+    /// The parameters of `GET /v1/table`. A receiver that does not know one refuses the call.
+    #[prost(string, tag = "2")]
+    pub query: ::prost::alloc::string::String,
+    /// The prefixes that the client may read; `*` for all subjects.
+    #[prost(string, repeated, tag = "3")]
+    pub readable: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Only subjects that begin so.
+    #[prost(string, tag = "4")]
+    pub prefix: ::prost::alloc::string::String,
+    /// Only subjects after this one.
+    #[prost(string, tag = "5")]
+    pub after: ::prost::alloc::string::String,
+    /// Only subjects of these homes, as in a scan.
+    #[prost(bytes = "vec", tag = "6")]
+    pub homes: ::prost::alloc::vec::Vec<u8>,
+    /// Only what is stamped at or before it.
+    #[prost(fixed64, tag = "7")]
+    pub as_of: u64,
+    /// About how many claims the receiver passes, of any home.
+    #[prost(uint32, tag = "8")]
+    pub claims: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RowsReply {
+    #[prost(message, optional, tag = "1")]
+    pub header: ::core::option::Option<Header>,
+    /// JSON: the rows as clients get them, and where they end.
+    #[prost(bytes = "vec", tag = "2")]
+    pub stretch: ::prost::alloc::vec::Vec<u8>,
+    /// As at the end of a scan.
+    #[prost(uint64, tag = "3")]
+    pub cutoff_age_ms: u64,
+    #[prost(fixed64, tag = "4")]
+    pub stable_at: u64,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ScanRequest {
     #[prost(message, optional, tag = "1")]
@@ -1948,6 +1987,9 @@ pub struct ScanRequest {
     /// Claims of other agents than this one are not needed; empty if all claims are.
     #[prost(bytes = "vec", tag = "21")]
     pub agent: ::prost::alloc::vec::Vec<u8>,
+    /// Questions whose claims all state the same value are not needed.
+    #[prost(bool, tag = "22")]
+    pub only_differing: bool,
     #[prost(oneof = "scan_request::Selector", tags = "2, 3, 4, 5, 6, 13, 14")]
     pub selector: ::core::option::Option<scan_request::Selector>,
 }
@@ -2744,6 +2786,27 @@ pub mod data_client {
             req.extensions_mut().insert(GrpcMethod::new("stemedb.node.v1.Data", "Scan"));
             self.inner.server_streaming(req, path, codec).await
         }
+        /// Asks for rows of the resolved table.
+        pub async fn rows(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RowsRequest>,
+        ) -> std::result::Result<tonic::Response<super::RowsReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/stemedb.node.v1.Data/Rows",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("stemedb.node.v1.Data", "Rows"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Compares the homes that both keep, and moves what one has and the other lacks: one side
         /// asks, the other answers each question in turn and keeps nothing in mind between them. The
         /// first message each way has a header and says nothing else; all later messages belong to the
@@ -2884,6 +2947,11 @@ pub mod data_server {
             &self,
             request: tonic::Request<super::ScanRequest>,
         ) -> std::result::Result<tonic::Response<Self::ScanStream>, tonic::Status>;
+        /// Asks for rows of the resolved table.
+        async fn rows(
+            &self,
+            request: tonic::Request<super::RowsRequest>,
+        ) -> std::result::Result<tonic::Response<super::RowsReply>, tonic::Status>;
         /// Server streaming response type for the Compare method.
         type CompareStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::Tell, tonic::Status>,
@@ -3341,6 +3409,49 @@ pub mod data_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/stemedb.node.v1.Data/Rows" => {
+                    #[allow(non_camel_case_types)]
+                    struct RowsSvc<T: Data>(pub Arc<T>);
+                    impl<T: Data> tonic::server::UnaryService<super::RowsRequest>
+                    for RowsSvc<T> {
+                        type Response = super::RowsReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RowsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Data>::rows(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RowsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)

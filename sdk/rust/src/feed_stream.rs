@@ -36,6 +36,9 @@ pub struct FeedStream<'a> {
     client: &'a NodeClient,
     /// It is asked for the other nodes, if it answers.
     admin: &'a NodeClient,
+    path: &'static str,
+    /// Whether the last batch of a table left its copy behind.
+    is_behind: bool,
     /// Which records come.
     filters: Vec<(&'static str, String)>,
     /// Whether it goes on with what comes.
@@ -67,12 +70,25 @@ impl<'a> FeedStream<'a> {
         Self {
             client,
             admin,
+            path: "/v1/feed",
+            is_behind: false,
             filters,
             follow,
             cursor,
             lines: 0,
             ids: BTreeSet::new(),
             order: VecDeque::new(),
+        }
+    }
+
+    /// Reads the changes of the table that the filters choose, in place of records. Each line is an
+    /// [`api_types::answer::TableChanges`].
+    #[must_use]
+    pub fn of_table(self) -> Self {
+        Self {
+            path: "/v1/table/changes",
+            is_behind: true,
+            ..self
         }
     }
 
@@ -96,7 +112,9 @@ impl<'a> FeedStream<'a> {
             let before = self.lines;
             let failure = match self.listen(nodes.get(at).unwrap_or(self.client), &mut take) {
                 Err(failure) => return Attempt::Final(Err(failure)),
-                Ok(FeedEnding::Whole) if !self.follow => return Attempt::Final(Ok(())),
+                Ok(FeedEnding::Whole) if !self.follow && !self.is_behind => {
+                    return Attempt::Final(Ok(()));
+                }
                 Ok(FeedEnding::Whole) => ClientError::FeedEnded,
                 Ok(FeedEnding::Broken(failure)) => failure,
             };
@@ -119,7 +137,7 @@ impl<'a> FeedStream<'a> {
         node: &NodeClient,
         take: &mut impl FnMut(FeedEvent<'_>) -> Result<(), E>,
     ) -> Result<FeedEnding, E> {
-        let lines = match node.listen("/v1/feed", &self.parameters(), SILENCE_MAX) {
+        let lines = match node.listen(self.path, &self.parameters(), SILENCE_MAX) {
             Ok(lines) => BufReader::new(lines),
             Err(error) if error.is_refusal() => return Err(error.into()),
             Err(error) => return Ok(FeedEnding::Broken(error)),
@@ -162,7 +180,8 @@ impl<'a> FeedStream<'a> {
         take: &mut impl FnMut(FeedEvent<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         let value: Value = serde_json::from_str(line).or(Err(ClientError::NotJson("feed")))?;
-        self.lines += 1;
+        self.lines += u64::from(value.get("error").is_none());
+        self.is_behind = value.get("current") == Some(&Value::Bool(false));
         if let Some(cursor) = value.get("cursor").and_then(Value::as_str) {
             cursor.clone_into(&mut self.cursor);
         }

@@ -20,6 +20,7 @@ mod client;
 mod error;
 mod reply;
 mod session;
+mod table;
 mod tls;
 mod transport;
 

@@ -45,6 +45,15 @@ impl NodeReply {
         serde_json::from_slice(self.accepted()?).or(Err(ClientError::NotJson("answer")))
     }
 
+    /// The answer, read straight into its type.
+    ///
+    /// # Errors
+    ///
+    /// [`ClientError::Problem`] unless the status is 2xx, or [`ClientError::NotUnderstood`].
+    pub fn parsed<T: serde::de::DeserializeOwned>(&self) -> Result<T, ClientError> {
+        serde_json::from_slice(self.accepted()?).map_err(ClientError::NotUnderstood)
+    }
+
     /// The body of an answer that is no refusal.
     pub(crate) fn accepted(&self) -> Result<&[u8], ClientError> {
         self.is_success()

@@ -5,6 +5,7 @@
 
 mod author;
 mod choice;
+mod copied_table;
 mod http;
 mod policy;
 mod record_generator;
@@ -13,6 +14,7 @@ mod workload;
 
 pub use author::SigningAuthor;
 pub use choice::{CHECK_DEADLINE, CHECK_EVERY, NodeChoice};
+pub use copied_table::{CopiedRows, CopiedTable, TABLE_TERMS};
 pub use http::{AnswerLines, HttpAnswer, HttpClient, HttpRequest, NoAnswer, SharedKey};
 pub(crate) use policy::ending;
 pub use policy::{ATTEMPT_DEADLINE, PAUSES, write};

@@ -1,6 +1,7 @@
 //! A client that follows the feed: when its node goes away, or is silent for too long, it goes on
 //! at the next one from its last cursor, as `stemedb show feed --follow` does.
 
+use super::copied_table::{CopiedTable, TABLE_TERMS};
 use super::http::HttpClient;
 use model::RecordId;
 use serde_json::Value;
@@ -23,8 +24,8 @@ pub struct Subscription(Arc<Mutex<ReceivedRecords>>);
 pub struct ReceivedRecords {
     /// How often it received each record.
     pub records: BTreeMap<RecordId, u64>,
-    /// The last cursor.
-    pub cursor: Option<String>,
+    /// Its copy of the resolved table.
+    pub table: CopiedTable,
     /// How often it went on at another node.
     pub moves: u64,
 }
@@ -35,43 +36,48 @@ impl Subscription {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Follows the feed for ever, beginning at the node with that number.
+    /// Follows the feed and the table for ever, beginning at the node with that number.
     pub async fn run(self, http: HttpClient, nodes: Arc<[SocketAddr]>, first: usize) {
-        for node in (0..nodes.len()).cycle().skip(first) {
-            let Some(to) = nodes.get(node).copied() else {
-                return;
-            };
-            self.listen(&http, to).await;
+        let follow = |path| {
+            self.clone()
+                .follow(http.clone(), Arc::clone(&nodes), first, path)
+        };
+        tokio::spawn(follow(format!(
+            "/v1/table/changes?format=ndjson&{TABLE_TERMS}"
+        )));
+        follow("/v1/feed?format=ndjson".to_owned()).await;
+    }
+
+    async fn follow(self, http: HttpClient, nodes: Arc<[SocketAddr]>, first: usize, path: String) {
+        let mut cursor = "start".to_owned();
+        for to in nodes.iter().cycle().skip(first) {
+            let opened = tokio::time::timeout(
+                SILENCE_MAX,
+                http.listen(*to, format!("{path}&from={cursor}")),
+            );
+            if let Ok(Ok(mut lines)) = opened.await {
+                while let Ok(Ok(Some(line))) = tokio::time::timeout(SILENCE_MAX, lines.next()).await
+                {
+                    self.take(
+                        &serde_json::from_slice(&line).unwrap_or_default(),
+                        &mut cursor,
+                    );
+                }
+            }
             self.received().moves += 1;
             tokio::time::sleep(PAUSE).await;
         }
     }
 
-    /// Takes what one node says, until it says no more.
-    async fn listen(&self, http: &HttpClient, to: SocketAddr) {
-        let from = self
-            .received()
-            .cursor
-            .clone()
-            .unwrap_or_else(|| "start".to_owned());
-        let path = format!("/v1/feed?format=ndjson&from={from}");
-        let Ok(Ok(mut lines)) = tokio::time::timeout(SILENCE_MAX, http.listen(to, path)).await
-        else {
-            return;
-        };
-        while let Ok(Ok(Some(line))) = tokio::time::timeout(SILENCE_MAX, lines.next()).await {
-            self.take(&serde_json::from_slice(&line).unwrap_or_default());
-        }
-    }
-
-    fn take(&self, line: &Value) {
+    fn take(&self, line: &Value, cursor: &mut String) {
         let text = |name: &str| line.get(name).and_then(Value::as_str);
         let mut received = self.received();
         if let Some(id) = text("id").and_then(RecordId::from_hex) {
             *received.records.entry(id).or_default() += 1;
         }
-        if let Some(cursor) = text("cursor") {
-            received.cursor = Some(cursor.to_owned());
+        received.table.apply(line);
+        if let Some(next) = text("cursor") {
+            next.clone_into(cursor);
         }
     }
 }

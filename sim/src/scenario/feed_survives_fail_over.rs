@@ -3,11 +3,13 @@
 //!
 //! One subscriber starts at each node, and one more in the middle of the faults. Their nodes fail,
 //! and so do the owners whose changes those nodes follow. The replication factor changes, so homes
-//! get other owners. At the end every subscriber has every record.
+//! get other owners. At the end every subscriber has every record, and a true copy of the table.
 
 use super::change::{ask_for_copies, until_settled};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
-use crate::invariants::{EverySubscriberReceivesEveryRecord, Invariant, of_a_cluster};
+use crate::invariants::{
+    EveryCopyEqualsTheTable, EverySubscriberReceivesEveryRecord, Invariant, of_a_cluster,
+};
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
@@ -27,7 +29,10 @@ pub(super) const SCENARIO: Scenario = Scenario {
 
 fn invariants() -> Vec<Box<dyn Invariant>> {
     let delivery: Box<dyn Invariant> = Box::new(EverySubscriberReceivesEveryRecord);
-    [delivery].into_iter().chain(of_a_cluster()).collect()
+    [delivery, Box::new(EveryCopyEqualsTheTable)]
+        .into_iter()
+        .chain(of_a_cluster())
+        .collect()
 }
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {

@@ -9,7 +9,9 @@ use super::change::{ask_for_copies, until_homes_set_out, until_settled};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
 use crate::client::Workload;
 use crate::cluster::ClusterShape;
-use crate::invariants::{EverySubscriberReceivesEveryRecord, Invariant, of_a_cluster};
+use crate::invariants::{
+    EveryCopyEqualsTheTable, EverySubscriberReceivesEveryRecord, Invariant, of_a_cluster,
+};
 use crate::run::{RunFailure, SimRun};
 use crate::world::DiskTiming;
 use std::time::Duration;
@@ -46,7 +48,10 @@ fn shape() -> ClusterShape {
 
 fn invariants() -> Vec<Box<dyn Invariant>> {
     let delivery: Box<dyn Invariant> = Box::new(EverySubscriberReceivesEveryRecord);
-    [delivery].into_iter().chain(of_a_cluster()).collect()
+    [delivery, Box::new(EveryCopyEqualsTheTable)]
+        .into_iter()
+        .chain(of_a_cluster())
+        .collect()
 }
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {

@@ -15,6 +15,11 @@ use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+/// To copy so many bytes between two frames costs less than another read.
+const GAP_BYTES_MAX: u32 = 2 << 10;
+/// The most frames in one read.
+const RUN_FRAMES_MAX: usize = 128;
+
 /// Reads a log. Cheap to clone; any number of threads may read at once.
 #[derive(Clone, Debug)]
 pub struct LogReader {
@@ -95,6 +100,54 @@ impl LogReader {
             Some(offset) => read_at(&segment, position, offset, length),
             None => Err(FrameReadError::Gone(position)),
         }
+    }
+
+    /// Hands `visit` the frames at these positions, which ascend, each with its number among them.
+    /// Neighbours share one read. A frame that cannot be read is left out: [`LogReader::read`]
+    /// tells why.
+    pub fn read_each(
+        &self,
+        frames: &[(LogPosition, u32)],
+        visit: &mut dyn FnMut(usize, Frame<'_>),
+    ) {
+        let are_near = |(one, length): &(LogPosition, u32), (next, _): &(LogPosition, u32)| {
+            one.segment == next.segment
+                && next.at <= one.at.saturating_add(*length).saturating_add(GAP_BYTES_MAX)
+        };
+        let mut buffer = Vec::new();
+        let mut numbers = 0..;
+        for run in frames
+            .chunk_by(are_near)
+            .flat_map(|run| run.chunks(RUN_FRAMES_MAX))
+        {
+            let start = self.read_run(run, &mut buffer);
+            for (&(position, length), number) in run.iter().zip(&mut numbers) {
+                let bytes = start.and_then(|start| {
+                    buffer
+                        .get(wide(position.at.checked_sub(start)?)..)?
+                        .get(..wide(length))
+                });
+                if let Some(Ok(frame)) = bytes.map(|bytes| checked_frame(bytes, position)) {
+                    visit(number, frame);
+                } else if let Ok(owned) = self.read(position, length) {
+                    visit(number, owned.frame());
+                }
+            }
+        }
+    }
+
+    /// Reads from the first of some frames of one segment to the last, and returns its offset.
+    fn read_run(&self, run: &[(LogPosition, u32)], buffer: &mut Vec<u8>) -> Option<u32> {
+        let (first, _) = run.first()?;
+        let (last, length) = run.last()?;
+        let segment = self.shared.segment(first.segment)?;
+        let end = last.at.checked_add(*length)?;
+        if segment.is_compacted() || *last >= self.end() || end > segment.end() {
+            return None;
+        }
+        buffer.resize(wide(end.checked_sub(first.at)?), 0);
+        segment.file.read_exact_at(buffer, first.at.into()).ok()?;
+        Some(first.at)
     }
 
     /// Whether the batch with the frame at `position` is as it was written. A frame names its
@@ -227,7 +280,13 @@ fn read_at(
             source,
         })?,
     }
-    let whole = CheckedFrame::read(&bytes).filter(|frame| frame.header.at == position.at);
+    checked_frame(&bytes, position)?;
+    Ok(OwnedFrame { position, bytes })
+}
+
+/// The frame in `bytes`, if they are just the one that was written at `position`.
+fn checked_frame(bytes: &[u8], position: LogPosition) -> Result<Frame<'_>, FrameReadError> {
+    let whole = CheckedFrame::read(bytes).filter(|frame| frame.header.at == position.at);
     let frame = whole
         .filter(|frame| frame.bytes.len() == bytes.len())
         .ok_or(FrameReadError::Damaged(position))?;
@@ -238,7 +297,7 @@ fn read_at(
     if decoded.marks_loss_at(position) {
         return Err(FrameReadError::Damaged(position));
     }
-    Ok(OwnedFrame { position, bytes })
+    Ok(decoded)
 }
 
 /// What a step of a walk came to.

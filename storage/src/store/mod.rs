@@ -49,6 +49,7 @@ pub use maintenance::verify::{RecordFault, StoreVerification};
 pub use open::{OpenReport, Store, StoreSetup};
 pub use read::hints::{HINT_PAGE_BYTES_MAX, Hint, HintPage};
 pub use read::last_words::{Coverage, LastWords};
+pub use read::listing::{ClaimListing, ListedQuestion, ListingTerms, PreloadedQuestion};
 pub use read::log_tail::{StoreChange, StoreTail, TailError};
 pub use read::lookup::IdLookup;
 pub use read::postings::{PostedRecords, PostingsEnd, VisitSummary, answers};

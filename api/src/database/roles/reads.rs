@@ -5,9 +5,10 @@ use crate::database::{
     ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
     DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage,
     HitPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPlan, StoredEnvelope,
-    SurveyedAuthors,
+    SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
+use api_types::answer::RowCounts;
 use api_types::write_tokens::JoinedTokens;
 use model::record::{Source, Subject};
 use model::search::ClaimSearch;
@@ -31,6 +32,27 @@ pub trait DatabaseReads: Send + Sync {
     /// Answers a query: one page of questions, in ascending order of (subject, predicate), each
     /// resolved.
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>>;
+
+    /// One page of the resolved table.
+    fn table(&self, _plan: TablePlan) -> DatabaseFuture<'_, Result<TablePage, ReadError>> {
+        Box::pin(async { Err(ReadError::Fault) })
+    }
+
+    /// Counts the rows of the resolved table.
+    fn count_rows(
+        &self,
+        _plan: TablePlan,
+    ) -> DatabaseFuture<'_, Result<(RowCounts, TableReading), ReadError>> {
+        Box::pin(async { Err(ReadError::Fault) })
+    }
+
+    /// The changes of the resolved table.
+    fn follow_table(
+        &self,
+        _plan: TableFeedPlan,
+    ) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
+        Box::pin(async { Err(ReadError::Fault.into()) })
+    }
 
     /// One page of the history of a question, which is that of the plan.
     fn history(

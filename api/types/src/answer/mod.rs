@@ -10,6 +10,8 @@ mod predicates;
 mod receipt;
 mod search;
 mod shape;
+mod table;
+mod table_changes;
 mod trace;
 mod values;
 
@@ -23,5 +25,7 @@ pub use predicates::*;
 pub use receipt::*;
 pub use search::*;
 pub use shape::*;
+pub use table::*;
+pub use table_changes::*;
 pub use trace::*;
 pub use values::*;

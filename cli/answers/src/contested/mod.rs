@@ -427,6 +427,7 @@ impl ContestedCommand {
             .map(|path| RowWriter::file(path, RowFormat::of(path, self.raw)?, rows::columns()));
         let file = file.transpose()?;
         let mut rows = ContestedRows::default();
+        survey.has_bare_conflicts = true;
         while let Some(answers) = survey.page()? {
             let conflicts = self.conflicts(answers, &show.names);
             // Each page brings the names that its rows need.

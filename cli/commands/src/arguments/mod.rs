@@ -36,6 +36,7 @@ use crate::record::verify::VerifyCommand;
 use crate::record::vote::VoteCommand;
 use crate::restore::RestoreCommand;
 use crate::search::SearchCommand;
+use crate::show::changes::ChangesCommand;
 use crate::show::feed::FeedCommand;
 use crate::show::names::ListCommand;
 use crate::show::report::ReportCommand;
@@ -167,6 +168,8 @@ pub enum ShowCommand {
     Names(ListCommand),
     /// Writes the winning values as a table: a row per subject, a column per predicate
     Table(TableCommand),
+    /// Prints the answers that changed since a time, or as they change
+    Changes(ChangesCommand),
     /// Writes the claims on a subject, with their sources, as HTML or Markdown
     Report(ReportCommand),
     /// Shows what an agent must and must not use when it acts on a subject

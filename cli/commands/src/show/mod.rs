@@ -1,5 +1,6 @@
 //! `stemedb show`: names in use, tables, reports, constraints, traces and the feed.
 
+pub(crate) mod changes;
 pub(crate) mod completions;
 pub(crate) mod feed;
 pub(crate) mod manual;

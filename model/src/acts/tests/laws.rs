@@ -74,7 +74,7 @@ fn assert_done(act: &Act, effect: &ActEffect, before: &str, after: &str) {
     let values = act
         .values
         .iter()
-        .map(|it| matching::text((&it.object).into()));
+        .map(|it| lens::ClaimValue::from(&it.object).typed());
     let values: Vec<_> = values.collect();
     let has_all = values.iter().all(|value| after.contains(value));
     let is_done = match act.kind {

@@ -208,7 +208,7 @@ impl ActScene {
             } else {
                 ""
             };
-            format!("{}{}{mark}", matching::text(claim.value), claim.unit)
+            format!("{}{}{mark}", claim.value.typed(), claim.unit)
         });
         shown.collect::<Vec<_>>().join(" ")
     }

@@ -27,6 +27,12 @@ use own_writes::OwnWrites;
 use std::sync::Arc;
 use storage::reference::ReferenceKind;
 use storage::store::StoreReader;
+use tokio::sync::Semaphore;
+
+/// The most tables that are sorted or counted at a time. Each takes up to some 100 MB.
+const WHOLE_TABLES_MAX: usize = 4;
+/// The most subscribers to the changes of tables. Each takes up to some 20 MB.
+const TABLE_FEEDS_MAX: usize = 128;
 
 /// Reads from this node's store and from those of others. Clones share their caches and limits.
 #[derive(Clone, Debug)]
@@ -37,6 +43,12 @@ pub(crate) struct ClaimGatherer {
     pub(crate) caches: Arc<ReadCaches>,
     /// One similarity scan runs at a time.
     similarity_turn: Arc<tokio::sync::Mutex<()>>,
+    /// How many stretches of tables are resolved at a time, and a permit for each.
+    pub(crate) cores: usize,
+    pub(crate) stretch_turns: Arc<Semaphore>,
+    /// One for each read that keeps rows or groups until it has seen a whole table.
+    pub(crate) whole_table_turns: Arc<Semaphore>,
+    pub(crate) table_feed_slots: Arc<Semaphore>,
     /// The gaps of write tokens that are closed for good.
     closed_gaps: Arc<ClosedGaps>,
     /// The writes that its reads must show, if it serves one request with a write token.
@@ -50,7 +62,12 @@ impl ClaimGatherer {
             text: Some(Arc::clone(&node.store.text)),
             ..ReadCaches::default()
         };
+        let cores = node.store.blocking_pool.parallelism();
         Self {
+            cores,
+            stretch_turns: Arc::new(Semaphore::new(cores)),
+            whole_table_turns: Arc::new(Semaphore::new(WHOLE_TABLES_MAX)),
+            table_feed_slots: Arc::new(Semaphore::new(TABLE_FEEDS_MAX)),
             node,
             replica,
             caches: Arc::new(caches),

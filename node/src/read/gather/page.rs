@@ -8,7 +8,7 @@ use crate::read::gather::owners::{GatheredAnswers, older};
 use crate::read::plan::{WantedClaims, request};
 use crate::read::scan::ScannedQuestion;
 use crate::read::scan::selection::is_answered;
-use api::database::{AnswerPage, Consistency, QueryPlan, ReadError, ValidAt};
+use api::database::{AnswerPage, ConflictFilter, Consistency, QueryPlan, ReadError, ValidAt};
 use model::lens::AuthorStanding;
 use model::record::{Subject, Validity};
 use model::search::SubjectPart;
@@ -19,6 +19,8 @@ use std::sync::Arc;
 
 /// The most scans that one page takes, each going on where the one before ended.
 const ROUNDS_MAX: usize = 64;
+/// The same where a scan may read many claims and send none.
+const SIFTING_ROUNDS_MAX: usize = 2;
 /// The most bytes of claims on a page of several questions; the one that exceeds them ends it.
 const PAGE_BYTES_MAX: u64 = 4 << 20;
 
@@ -114,8 +116,17 @@ async fn gather_questions(
     let mut list = AliasedList::of(selection, aliases);
     // The nearest of each owner are wanted, and not the first.
     let is_ranked = selection.is_ranked();
+    // Only an owner that has all claims on a question can tell that they agree.
+    let only_differing = selection
+        .conflicts
+        .is_some_and(ConflictFilter::needs_a_difference)
+        && plan.consistency == Consistency::One
+        && selection.subject.is_none()
+        && list.is_none()
+        && !is_ranked;
     let scan = |after, limit| {
         let mut scan = request(plan, times, after, limit);
+        scan.only_differing = only_differing;
         scan.abridge = wanted != WantedClaims::All;
         scan.is_large = wanted == WantedClaims::ThatCountAlone;
         if !scan.abridge && scan.votes == VoteForm::Counted {
@@ -126,7 +137,11 @@ async fn gather_questions(
     let mut all = GatheredAnswers::nothing();
     let mut after = plan.after.clone();
     let mut found = Vec::new();
-    for _ in 0..ROUNDS_MAX {
+    for _ in 0..if only_differing {
+        SIFTING_ROUNDS_MAX
+    } else {
+        ROUNDS_MAX
+    } {
         let scan = scan(after.take(), questions_left(plan, &found));
         let gathered = match (list.as_mut().filter(|_| !is_ranked), joined) {
             (Some(list), _) => Box::pin(gather_list(gatherer, list, plan, scan)).await?,

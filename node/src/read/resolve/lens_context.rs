@@ -17,7 +17,7 @@ use model::lens::{
     Millionths, SourceIdentity, StoredClaim, VoteCount, VotePoll,
 };
 use model::record::{Predicate, SourceClass};
-use model::{AgentId, Assertion, Home, Question, RecordId, Stamp};
+use model::{AgentId, Home, Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
@@ -43,6 +43,8 @@ pub(crate) struct ClaimContext<'a> {
     /// Of agents whose trust is not that of everybody at the start.
     trust: BTreeMap<AgentId, Option<Millionths>>,
     learned: LearnedLookup,
+    /// Whether the store is known to have no gold standard, and nobody watches for one.
+    lacks_gold: bool,
     aliases: Option<&'a FollowedAliases>,
 }
 
@@ -65,6 +67,8 @@ impl<'a> ClaimContext<'a> {
             definitions: BTreeMap::new(),
             trust: BTreeMap::new(),
             learned: LearnedLookup::default(),
+            lacks_gold: !reader.is_watched()
+                && matches!(reader.has_none(ReferenceKind::GoldStandard), Ok(true)),
             aliases: None,
         }
     }
@@ -103,25 +107,19 @@ impl<'a> ClaimContext<'a> {
         let mut judgements = under_their_targets(records, &self.standing);
         judgements.retain(counts);
         let retractions = judgements.iter().copied().filter_map(retracted).collect();
-        let named = |name: &dyn Fn(&StoredClaim<'_>) -> Option<RecordId>| {
-            claims.iter().filter_map(name).collect::<BTreeSet<_>>()
-        };
         let mut sources = BTreeMap::new();
         let mut superseded_epochs = BTreeMap::new();
-        for id in named(&|claim| claim.source) {
-            sources.extend(self.source(id)?.map(|source| (id, source)));
-        }
-        for id in named(&|claim| claim.epoch) {
-            superseded_epochs.extend(self.successor(id)?.map(|successor| (id, successor)));
-        }
         let mut trust = BTreeMap::new();
-        let agents = claims
-            .iter()
-            .flat_map(|claim| claim.authors)
-            .map(AgentId::from)
-            .collect::<BTreeSet<_>>();
-        for agent in agents {
-            trust.extend(self.trusted(agent)?.map(|trusted| (agent, trusted)));
+        for claim in claims {
+            if let Some(id) = claim.source {
+                sources.extend(self.source(id)?.map(|source| (id, source)));
+            }
+            if let Some(id) = claim.epoch {
+                superseded_epochs.extend(self.successor(id)?.map(|successor| (id, successor)));
+            }
+            for agent in claim.authors.iter().map(AgentId::from) {
+                trust.extend(self.trusted(agent)?.map(|trusted| (agent, trusted)));
+            }
         }
         let standing = AuthorStanding::clone(&self.standing);
         let polls = self.polls(found, &judgements);
@@ -165,6 +163,9 @@ impl<'a> ClaimContext<'a> {
         };
         let learned = self.learned.in_force(view, question.subject.as_str())?;
         context.reliability = learned.map(|run| run.model);
+        if self.standing.curators.is_empty() || self.lacks_gold {
+            return Ok(());
+        }
         let names = self.aliases.map(|aliases| aliases.questions(question));
         for name in names.as_deref().unwrap_or(std::slice::from_ref(question)) {
             let gold = gold_on((self.reader, &self.standing), name, self.as_of)?;
@@ -176,10 +177,14 @@ impl<'a> ClaimContext<'a> {
 
     /// The title of the source of a claim, if it was looked up and one of the claim's authors
     /// signed it. Anybody can name any source, and must not be told its title for that.
-    pub(crate) fn title(&self, claim: &Assertion) -> Option<String> {
-        let (title, authors) = self.titles.get(&claim.source_hash?)?;
-        let is_own = |author| authors.contains(author);
-        (!title.is_empty() && claim.authors.as_slice().iter().any(is_own)).then(|| title.clone())
+    pub(crate) fn title(
+        &self,
+        source: Option<RecordId>,
+        mut authors: impl Iterator<Item = AgentId>,
+    ) -> Option<String> {
+        let (title, signers) = self.titles.get(&source?)?;
+        (!title.is_empty() && authors.any(|author| signers.contains(&author)))
+            .then(|| title.clone())
     }
 
     /// The claims whose source, which was looked up, none of their authors is known to have signed.
@@ -302,6 +307,9 @@ impl<'a> ClaimContext<'a> {
         found: &ScannedQuestion,
         judgements: &[&StoredRecord],
     ) -> BTreeMap<RecordId, VotePoll> {
+        if judgements.is_empty() {
+            return found.polls.clone();
+        }
         let records = found.claims.iter().map(|held| &held.record);
         let records = records.filter(|record| record.stamp() <= self.as_of);
         let claims: BTreeMap<_, _> = records.map(|record| (record.id(), record)).collect();

@@ -89,6 +89,12 @@ impl<'a> LoadedQuestion<'a> {
         self.claims.iter().any(|claim| claim.validity.is_bounded())
     }
 
+    /// What the `meta` of the claim at a position has under a key.
+    pub(crate) fn meta(&self, at: usize, key: &str) -> Option<&'a str> {
+        let mut pairs = self.records.get(at)?.assertion()?.body.meta.pairs();
+        pairs.find_map(|(name, text)| (name == key).then_some(text))
+    }
+
     /// Whether its default lens counts votes, which were not read.
     pub(crate) fn lacks_votes(&self) -> bool {
         votes(self.plan) == VoteForm::None
@@ -154,7 +160,12 @@ impl<'a> LoadedQuestion<'a> {
                 claims.extend(self.context.gold.iter().filter_map(gold::as_claim));
             }
             let winner = claims.get(decision.winner.claim);
-            winning_source = winner.and_then(|winner| sources.title(&winner.assertion));
+            winning_source = winner.and_then(|ClaimView { assertion, .. }| {
+                sources.title(
+                    assertion.source_hash,
+                    assertion.authors.as_slice().iter().copied(),
+                )
+            });
         }
         ResolvedQuestion {
             question: self.found.question.clone(),

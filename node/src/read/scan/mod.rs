@@ -7,6 +7,7 @@ pub(crate) mod hints;
 pub(crate) mod selection;
 pub(crate) mod similar;
 mod standing_claims;
+pub(crate) mod sweep;
 pub(crate) mod vote_counts;
 
 use crate::read::curation::aliases::set::AliasCache;
@@ -18,6 +19,7 @@ use crate::read::error::{to_client_error, to_search_error};
 use crate::read::scan::hints::{HINTS_READ_MAX, question_of, scan_hints};
 use crate::read::scan::similar::nearest_questions;
 use crate::read::scan::standing_claims::StandingClaims;
+use crate::read::scan::sweep::ClaimSweep;
 use crate::read::scan::vote_counts::VoteCounts;
 use crate::store::text_index::TextIndex;
 use api::database::ReadError;
@@ -139,6 +141,21 @@ pub(crate) struct ScannedQuestion {
 }
 
 impl ScannedQuestion {
+    /// A question with all its records, as an owner holds them.
+    pub(crate) fn of(question: Question, records: Vec<StoredRecord>) -> Self {
+        let owned = |record| ScannedRecord {
+            record,
+            hint: false,
+        };
+        Self {
+            question,
+            claims: records.into_iter().map(owned).collect(),
+            damaged: None,
+            polls: BTreeMap::new(),
+            left_out: 0,
+        }
+    }
+
     /// Takes what is said on another question as if it was said on this one.
     pub(crate) fn join(&mut self, other: Self) {
         self.claims.extend(other.claims);
@@ -219,6 +236,15 @@ pub(crate) fn scan(
 ) -> Result<ScanResult, ScanError> {
     if request.hints {
         return scan_hints(reader, request, abandoned);
+    }
+    let sweep = ClaimSweep {
+        reader,
+        caches,
+        request,
+        standing,
+    };
+    if let Some(scanned) = sweep.scan(abandoned)? {
+        return Ok(scanned);
     }
     let source = match &request.selector {
         proto::ScanSelector::Near(near, scope) => {
@@ -465,8 +491,33 @@ pub(crate) fn claims(
     bytes_max: u64,
 ) -> Result<ScannedQuestion, store::ReadError> {
     let standing = &*standing.on(&[question.subject.as_str()]);
+    let (found, left_out) = needed((reader, caches), question, (request, standing), bytes_max)?;
+    let sweep = ClaimSweep {
+        reader,
+        caches,
+        request,
+        standing,
+    };
+    Ok(ScannedQuestion {
+        left_out,
+        ..with_judgements(sweep, question, found, bytes_max)?
+    })
+}
+
+/// Adds the retractions of some claims, and the votes on them that are wanted. The standing is that
+/// on their subject.
+fn with_judgements(
+    ClaimSweep {
+        reader,
+        caches,
+        request,
+        standing,
+    }: ClaimSweep<'_>,
+    question: &Question,
+    mut found: PostedRecords,
+    bytes_max: u64,
+) -> Result<ScannedQuestion, store::ReadError> {
     let as_of = request.as_of;
-    let (mut found, left_out) = needed((reader, caches), question, (request, standing), bytes_max)?;
     let can_count = |record: &StoredRecord| is_under(record, &question.subject, standing);
     let claims: Vec<_> = found
         .records
@@ -526,21 +577,10 @@ pub(crate) fn claims(
         }
         VoteForm::None | VoteForm::Whole => BTreeMap::new(),
     };
-    let damaged = found.damaged.first().map(ToString::to_string);
-    let claims = found
-        .records
-        .into_iter()
-        .map(|record| ScannedRecord {
-            record,
-            hint: false,
-        })
-        .collect();
     Ok(ScannedQuestion {
-        question: question.clone(),
-        claims,
-        damaged,
+        damaged: found.damaged.first().map(ToString::to_string),
         polls,
-        left_out,
+        ..ScannedQuestion::of(question.clone(), found.records)
     })
 }
 

@@ -5,4 +5,5 @@ pub(crate) mod history;
 pub(crate) mod observation;
 pub(crate) mod registers;
 pub(crate) mod search;
+pub(crate) mod table;
 pub(crate) mod trace;

@@ -11,21 +11,23 @@ use crate::read::views::changes::{changes, import_times};
 use crate::read::views::history::history;
 use crate::read::views::registers::{list_aliases, list_predicates};
 use crate::read::views::search::count_claims;
-use api_types::access::SubjectScope;
-use model::search::ClaimSearch;
-use std::ops::{ControlFlow, RangeInclusive};
-
+use crate::read::views::table::{count_rows, table_page};
 use crate::read::views::trace::{gold_standards, trace};
+use crate::table_feed::follow_table;
 use api::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
     ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
     DatabaseReads, DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan,
     GoldPage, HistoryPage, HitPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPlan,
-    StoredEnvelope, SurveyedAuthors,
+    StoredEnvelope, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
 };
+use api_types::access::SubjectScope;
+use api_types::answer::RowCounts;
 use api_types::write_tokens::JoinedTokens;
 use model::record::{Source, Subject};
+use model::search::ClaimSearch;
 use model::{Question, RecordId, Stamp};
+use std::ops::{ControlFlow, RangeInclusive};
 use std::sync::Arc;
 use storage::log::LogPosition;
 
@@ -43,6 +45,29 @@ impl DatabaseReads for SharedDatabase {
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
         self.0.state.note_request();
         Box::pin(async move { answer_page(self.queries().await?, plan).await })
+    }
+
+    fn table(&self, plan: TablePlan) -> DatabaseFuture<'_, Result<TablePage, ReadError>> {
+        self.0.state.note_request();
+        Box::pin(async move { table_page(self.gatherer().await?, plan).await })
+    }
+
+    fn count_rows(
+        &self,
+        plan: TablePlan,
+    ) -> DatabaseFuture<'_, Result<(RowCounts, TableReading), ReadError>> {
+        self.0.state.note_request();
+        Box::pin(async move { count_rows(self.gatherer().await?, plan).await })
+    }
+
+    fn follow_table(
+        &self,
+        plan: TableFeedPlan,
+    ) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
+        Box::pin(async move {
+            let gatherer = Arc::clone(self.gatherer().await?);
+            follow_table(gatherer, self.0.relays.clone(), plan).await
+        })
     }
 
     fn history(

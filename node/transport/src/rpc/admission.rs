@@ -454,6 +454,11 @@ impl Data for CallAdmission {
         self.answer(call, RpcService::find).await
     }
 
+    async fn rows(&self, request: Request<wire::RowsRequest>) -> CallResponse<wire::RowsReply> {
+        let call = self.admit_to_data(request, &self.0.streams).await?;
+        self.answer(call, RpcService::rows).await
+    }
+
     async fn scan(&self, request: Request<wire::ScanRequest>) -> CallResponse<Self::ScanStream> {
         let call = self.admit_to_data(request, &self.0.streams).await?;
         Ok(

@@ -6,8 +6,9 @@ use proto::{
     AnswerReply, AnswerRequest, BequeathReply, BequeathRequest, BodiesPage, BodiesRequest,
     CallRefusal, ConfirmReply, ConfirmRequest, FetchReply, FetchRequest, FindReply, FindRequest,
     FollowPage, FollowRequest, GreetReply, GreetRequest, NodeReport, ProposeReply, ProposeRequest,
-    RaftReply, RaftRequest, ReportRequest, ScanPage, ScanRequest, StoreReply, StoreRequest,
-    SupplyReply, SupplyRequest, SyncReply, SyncRequest, TableReply, TableRequest,
+    RaftReply, RaftRequest, ReportRequest, RowsReply, RowsRequest, ScanPage, ScanRequest,
+    StoreReply, StoreRequest, SupplyReply, SupplyRequest, SyncReply, SyncRequest, TableReply,
+    TableRequest,
 };
 
 /// The caller. It was checked that it holds the cluster's key, and that it uses its own id.
@@ -110,6 +111,15 @@ pub trait RpcService: Send + Sync + 'static {
         _request: SupplyRequest,
     ) -> Result<SupplyReply, CallRefusal> {
         Err(CallRefusal::Refused("it supplies no records".to_owned()))
+    }
+
+    /// Resolves a stretch of the table.
+    async fn rows(
+        &self,
+        _caller: CallingNode,
+        _request: RowsRequest,
+    ) -> Result<RowsReply, CallRefusal> {
+        Err(CallRefusal::Refused("it resolves no rows".to_owned()))
     }
 
     /// Returns records for a reader who waits.

@@ -23,6 +23,7 @@ from stemedb.errors import RefusedError, StemeError, UnavailableError
 from stemedb.keys import AgentKey
 from stemedb.memory import AsyncMemory
 from stemedb.signing import verify_receipt, verify_record
+from stemedb.tables import Cell, Row, Table
 from stemedb.values import Subject
 
 __all__ = [
@@ -30,6 +31,7 @@ __all__ = [
     "Answer",
     "Answers",
     "AsyncMemory",
+    "Cell",
     "Claim",
     "Conflict",
     "Decision",
@@ -38,9 +40,11 @@ __all__ = [
     "Position",
     "Receipt",
     "RefusedError",
+    "Row",
     "Spread",
     "StemeError",
     "Subject",
+    "Table",
     "UnavailableError",
     "verify_receipt",
     "verify_record",

@@ -394,7 +394,7 @@ class Reader:
             conflict_kind=answer.get("conflict_kind", ""),
             decision=self._decision(answer),
             spread=Spread(*(spread[one.name] for one in fields(Spread))) if spread else None,
-            period=_period(answer),
+            period=read_period(answer),
             ordered=answer.get("ordered", False),
             _listed=tuple(read[claim["id"]] for claim in held),
         )
@@ -429,7 +429,7 @@ class Reader:
                 for one in conflict["values"]
             ),
             kind=conflict.get("kind", ""),
-            period=_period(answer),
+            period=read_period(answer),
             decision=self._decision(answer),
         )
 
@@ -460,7 +460,8 @@ class Reader:
         return f"{own} ({short})" if own else short
 
 
-def _period(answer: Mapping[str, Any]) -> Period | None:
+def read_period(answer: Mapping[str, Any]) -> Period | None:
+    """Return the period of an answer or a row, if it has one."""
     if not (told := answer.get("period")):
         return None
     start, end = _time(told.get("valid_from")), _time(told.get("valid_to"))

@@ -9,11 +9,13 @@ from stemedb.background import finish
 from stemedb.memory import AsyncMemory
 
 if TYPE_CHECKING:
+    from collections import Counter
     from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
     from types import TracebackType
 
     from stemedb.answers import Answer, Answers, Claim, Conflict, Receipt
     from stemedb.keys import AgentKey
+    from stemedb.tables import Table
     from stemedb.values import Time, Values
 
 Item = TypeVar("Item")
@@ -137,6 +139,22 @@ class Memory:
     def known(self, prefix: str = "", **terms: Any) -> Iterator[Answer]:
         """Yield all that is known of subjects that begin so, in the order of their names."""
         return _each(self.behind.known(prefix, **terms))
+
+    def table(self, prefix: str = "", *, columns: Sequence[str] = (), **terms: Any) -> Table:
+        """Return the values that hold, with a row for each subject and period.
+
+        `terms` are others of `GET /v1/table`, such as `where="elevation > 3000 m"`, `order`,
+        `limit`, `valid_at`, `marks` and `sources`.
+        """
+        return finish(self.behind.table(prefix, columns=columns, **terms))
+
+    def count(self, prefix: str = "", **terms: Any) -> int:
+        """Count the rows of `table`."""
+        return finish(self.behind.count(prefix, **terms))
+
+    def count_by(self, column: str, prefix: str = "", **terms: Any) -> Counter[Any]:
+        """Count the rows of `table` for each value of a column; `None` counts those without."""
+        return finish(self.behind.count_by(column, prefix, **terms))
 
     def search(self, words: str, *, limit: int = 10, **terms: Any) -> Answers[Answer]:
         """Find questions by the words of their claims, and with `embed` also by meaning."""

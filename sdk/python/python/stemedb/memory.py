@@ -17,9 +17,11 @@ from stemedb.nodes import Nodes, default_access_key, default_nodes, forget_close
 from stemedb.reads import PAGE_MAX, Reads
 from stemedb.searches import find_by_meaning, find_by_words
 from stemedb.signing import ClaimClock, verify_receipt, verify_record
+from stemedb.tables import Table, count_groups, count_rows
 from stemedb.values import Value, nfc, to_time, to_values, to_vector
 
 if TYPE_CHECKING:
+    from collections import Counter
     from collections.abc import AsyncIterator, Callable, Iterable, Sequence
     from types import TracebackType
 
@@ -156,6 +158,22 @@ class AsyncMemory:
         terms |= {"prefix": prefix} if prefix else {}
         async for reader, answer in self._reads.pages("/v1/query", **terms):
             yield reader.answer(answer)
+
+    async def table(self, prefix: str = "", *, columns: Sequence[str] = (), **terms: Any) -> Table:
+        """Return the values that hold, with a row for each subject and period.
+
+        `terms` are others of `GET /v1/table`, such as `where="elevation > 3000 m"`, `order`,
+        `limit`, `valid_at`, `marks` and `sources`.
+        """
+        return await Table.read(self._reads, columns, terms | {"prefix": prefix or None})
+
+    async def count(self, prefix: str = "", **terms: Any) -> int:
+        """Count the rows of `table`."""
+        return int((await count_rows(self._reads, terms | {"prefix": prefix or None}))["rows"])
+
+    async def count_by(self, column: str, prefix: str = "", **terms: Any) -> Counter[Any]:
+        """Count the rows of `table` for each value of a column; `None` counts those without."""
+        return await count_groups(self._reads, column, terms | {"prefix": prefix or None})
 
     async def search(self, words: str, *, limit: int = 10, **terms: Any) -> Answers[Answer]:
         """Find questions by the words of their claims, and with `embed` also by meaning."""

@@ -348,6 +348,14 @@ pub fn claim_question(key: &[u8]) -> Option<(Question, &[u8])> {
     Some((question(subject, predicate)?, tail))
 }
 
+/// The key of a `q` entry as [`claims_on`] its question, and its tail. Nothing is checked.
+pub fn split_claim_key(key: &[u8]) -> Option<(&[u8], &[u8])> {
+    key.split_at_checked(
+        key.len()
+            .checked_sub(StatementKey::LENGTH + 1 + size_of::<u64>())?,
+    )
+}
+
 /// The prefix of the records that refer to `anchor` in this relation.
 pub fn referring_to(anchor: &ReferenceAnchor, relation: ReferenceKind) -> Vec<u8> {
     joined(IndexTable::Reference, &[&anchor.0, &[relation.byte()]])

@@ -5,6 +5,7 @@
 mod fair_share;
 pub(super) mod hints;
 pub(super) mod last_words;
+pub(super) mod listing;
 pub(super) mod log_tail;
 pub(super) mod lookup;
 pub(super) mod postings;

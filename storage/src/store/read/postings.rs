@@ -279,9 +279,11 @@ impl StoreReader {
         relation: ReferenceKind,
         signers: impl IntoIterator<Item = &'a AgentId>,
     ) -> Result<bool, ReadError> {
-        signers
-            .into_iter()
-            .for_each(|signer| self.note(&referring_to(&to.by_agent(signer), relation)));
+        if self.is_watched() {
+            for signer in signers {
+                self.note(&referring_to(&to.by_agent(signer), relation));
+            }
+        }
         if self.has_none(relation)? {
             return Ok(false);
         }

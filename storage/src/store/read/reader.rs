@@ -61,6 +61,11 @@ impl StoreReader {
         self.note(&IdEntry::key(id));
     }
 
+    /// Whether a watch wants to know what is looked for, also in vain.
+    pub fn is_watched(&self) -> bool {
+        !self.watches.is_empty()
+    }
+
     pub(crate) fn note(&self, prefix: &[u8]) {
         self.watches.iter().for_each(|watch| watch.note(prefix));
     }

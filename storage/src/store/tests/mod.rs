@@ -10,6 +10,7 @@ mod erasure;
 mod expected;
 mod failing_index;
 mod last_words;
+mod listing;
 mod log_tail;
 mod merges;
 mod missing;

@@ -24,7 +24,13 @@ pub(crate) enum AuditVerdict {
 }
 
 /// The routes whose pages depend on all claims of today, or on how long the node took.
-const UNREPEATABLE: [&str; 4] = ["/v1/search", "/v1/contested", "/v1/history", "/v1/changes"];
+const UNREPEATABLE: [&str; 5] = [
+    "/v1/table",
+    "/v1/search",
+    "/v1/contested",
+    "/v1/history",
+    "/v1/changes",
+];
 
 /// An answer, of which only the very bytes of the result count.
 #[derive(Deserialize)]
@@ -49,7 +55,10 @@ pub(crate) fn ask_again(
     let is_erased = parameters
         .split_once('=')
         .is_some_and(|(_, value)| value == HIDDEN);
-    if UNREPEATABLE.contains(&path) || is_erased || audited.is_withheld() {
+    if UNREPEATABLE.iter().any(|route| path.starts_with(route))
+        || is_erased
+        || audited.is_withheld()
+    {
         return Ok(None);
     }
     let reply = client.get(&audited.question, &[])?;

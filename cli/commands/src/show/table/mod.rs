@@ -1,20 +1,20 @@
 //! `stemedb show table`: the winners alone, with a row for each subject and period, and a column
 //! for each predicate.
 
-mod resolve;
+mod selection;
 mod spool;
 
-use answers::labels::{listed, other_periods};
-use answers::survey::QuestionSurvey;
-use answers::{AliasTerms, ComparisonTerms};
-use api_types::answer::Answer;
+pub(crate) use selection::RowSelection;
+
+use api_types::answer::{CellValue, RowCountAnswer, RowGroup, TableMeta};
 use comfy_table::{Cell, CellAlignment};
 use host::text_input::composed;
-use spool::RowSpool;
-use std::collections::BTreeSet;
+use spool::{RowSpool, TypedRows};
 use std::io;
 use std::path::PathBuf;
 use stemedb_client::NodeClient;
+use tabular::CellDetails;
+use terminal::connection::INCOMPLETE;
 use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 use terminal::row_writer::{ColumnType, RowCell, RowColumn, RowFormat, RowWriter};
@@ -23,35 +23,27 @@ use terminal::time_flags;
 
 /// How many rows a terminal gets under one header.
 const SCREEN_ROWS_MAX: usize = 1000;
-/// The most answers on one subject, which are in memory together.
-const SUBJECT_ANSWERS_MAX: usize = 500_000;
-/// The most other periods that are kept for a hint.
-const PERIODS_MAX: usize = 20_000;
+/// How many other periods a hint names.
+const PERIODS_NAMED_MAX: usize = 8;
 
 /// Writes the values that hold as a table.
 #[derive(Clone, Debug, clap::Args)]
 pub struct TableCommand {
-    /// Only subjects with this prefix
-    #[arg(long)]
-    pub prefix: Option<String>,
-    /// Only these predicates, in this order; may be repeated
-    #[arg(long, num_args = 1..)]
-    pub predicate: Vec<String>,
-    /// Only values valid at this time, like 2019 [default: a row for each period]
-    #[arg(long, value_name = "TIME", value_parser = time_flags::for_time_parameter)]
-    pub valid_at: Option<String>,
+    /// Which table.
+    #[command(flatten)]
+    pub rows: RowSelection,
+    /// Sorts the rows, like 'elevation desc, name' [default: by subject]
+    #[arg(long, value_name = "COLUMNS")]
+    pub order: Option<String>,
+    /// Only so many rows
+    #[arg(long, value_name = "NUMBER")]
+    pub limit: Option<usize>,
+    /// Prints how many rows there are; with a column, for each of its values
+    #[arg(long, value_name = "COLUMN", conflicts_with_all = ["order", "marks", "sources"])]
+    pub count: Option<Option<String>>,
     /// As known at this time, or at the `as_of` of another answer
     #[arg(long, value_name = "TIME", value_parser = time_flags::for_stamp_parameter)]
     pub as_of: Option<String>,
-    /// How to resolve conflicts, as in `query`; the lens must pick a winner
-    #[arg(long)]
-    pub lens: Option<String>,
-    /// Which values agree.
-    #[command(flatten)]
-    pub comparison: ComparisonTerms,
-    /// Whether aliases are followed.
-    #[command(flatten)]
-    pub aliases: AliasTerms,
     /// The file to write: .csv, .parquet or .jsonl [default: standard output]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
@@ -64,7 +56,7 @@ pub struct TableCommand {
 }
 
 impl TableCommand {
-    /// Goes over all questions, and writes the table.
+    /// Fetches the table, and writes it.
     ///
     /// # Errors
     ///
@@ -80,116 +72,147 @@ impl TableCommand {
             None if console.is_json => RowFormat::Lines,
             None => RowFormat::Csv { is_raw: self.raw },
         };
-        let wanted: Vec<_> = self.predicate.iter().map(|name| composed(name)).collect();
-        let (spool, warnings) = self.resolved(client, &wanted)?;
-        let remarks = [spool.remarks(&wanted), warnings].concat();
-        let count = spool.rows;
-        let (columns, rows) = spool.finish(&wanted)?;
-        let size = format!(
-            "{} and {}",
-            counted(count, "row"),
-            counted(columns.len() as u64, "column")
-        );
-        let write = |mut out: RowWriter<'_>, rows: &mut dyn Iterator<Item = io::Result<_>>| {
-            for row in rows {
-                out.write(row?)?;
-            }
-            out.finish()
-        };
-        if let Some(path) = &self.out {
-            write(RowWriter::file(path, format, columns)?, &mut { rows })?;
-            tell(format_args!("Wrote {size} to {}.", path.display()));
-        } else if console.for_person && !self.csv && !console.is_json {
-            show(&columns, rows, console)?;
-        } else {
-            let out = RowWriter::stream(&mut *console.out, format, columns)?;
-            write(out, &mut { rows })?;
+        let wanted: Vec<_> = self
+            .rows
+            .predicate
+            .iter()
+            .map(|name| composed(name))
+            .collect();
+        let mut terms = self.rows.parameters();
+        terms.extend(self.order.as_deref().map(|it| ("order", composed(it))));
+        terms.extend(self.as_of.clone().map(|it| ("as_of", it)));
+        if let Some(group) = &self.count {
+            terms.extend(group.as_deref().map(|column| ("group", composed(column))));
+            terms.push(("limit", self.limit.unwrap_or(usize::MAX).to_string()));
+            let answer = client.count_rows(&terms)?;
+            warnings(&answer.meta).iter().for_each(tell);
+            return self.write(counts(answer, group.as_deref()), format, console);
         }
+        let spool = RowSpool::of(client.table_replies(&terms, self.limit))?;
+        let remarks = [spool.remarks(), warnings(&spool.meta)].concat();
+        let details = CellDetails {
+            marks: self.rows.marks,
+            sources: self.rows.sources,
+        };
+        let written = match spool.rows {
+            0 => Err(CommandFailure::Refused(self.why_empty(client, terms)?)),
+            _ => self.write(spool.finish(&wanted, details)?, format, console),
+        };
         remarks.iter().for_each(tell);
+        written
+    }
+
+    fn write(
+        &self,
+        TypedRows { columns, rows }: TypedRows,
+        format: RowFormat,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let width = counted(columns.len() as u64, "column");
+        let mut out = match &self.out {
+            Some(path) => RowWriter::file(path, format, columns)?,
+            None if console.for_person && !self.csv && !console.is_json => {
+                return Ok(show(&columns, rows, console)?);
+            }
+            None => RowWriter::stream(&mut *console.out, format, columns)?,
+        };
+        let mut count = 0;
+        for row in rows {
+            out.write(row?)?;
+            count += 1;
+        }
+        out.finish()?;
+        if let Some(path) = &self.out {
+            tell(format_args!(
+                "Wrote {} and {width} to {}.",
+                counted(count, "row"),
+                path.display()
+            ));
+        }
         Ok(())
     }
 
-    /// All rows, and what the answers lack.
-    fn resolved(
+    fn why_empty(
         &self,
         client: &NodeClient,
-        wanted: &[String],
-    ) -> Result<(RowSpool, Vec<String>), CommandFailure> {
-        let only = wanted.first().filter(|_| wanted.len() == 1);
-        let terms = [
-            ("prefix", self.prefix.as_deref().map(composed)),
-            ("predicate", only.cloned()),
-            ("as_of", self.as_of.clone()),
-            ("lens", self.lens.clone()),
-        ];
-        let terms = terms
-            .into_iter()
-            .filter_map(|(name, value)| Some((name, value?)));
-        let terms = terms.chain(self.comparison.parameters());
-        let terms = terms.chain(self.aliases.parameter()).collect();
-        let moment = self.valid_at.as_deref().filter(|time| *time != "any");
-        let mut survey = QuestionSurvey::new(client, "/v1/query", terms, moment);
-        let mut spool = RowSpool::new();
-        let mut periods = BTreeSet::new();
-        let mut undecided = 0;
-        // The answers on one subject, which may go on in the next page.
-        let mut answers: Vec<Answer> = Vec::new();
-        let mut close = |answers: &mut Vec<Answer>| {
-            let answers = std::mem::take(answers);
-            let Some((subject, _)) = answers.first().map(Answer::question) else {
-                return Ok(());
-            };
-            let rows = match moment {
-                None | Some("each" | "latest") => resolve::by_period(subject, &answers),
-                Some(_) => resolve::at_one_moment(subject, &answers),
-            };
-            rows.iter().try_for_each(|row| spool.push(row))
-        };
-        while let Some(page) = survey.page()? {
-            for (answer, _) in page {
-                let (subject, predicate) = answer.question();
-                if wanted.len() > 1 && !wanted.iter().any(|name| name == predicate) {
-                    continue;
-                }
-                if answer.decided().is_none() {
-                    undecided += 1;
-                    continue;
-                }
-                if periods.len() < PERIODS_MAX {
-                    periods.append(&mut other_periods(&answer));
-                }
-                if answers.last().is_some_and(|it| it.question().0 != subject) {
-                    close(&mut answers)?;
-                }
-                if answers.len() == SUBJECT_ANSWERS_MAX {
-                    return Err(CommandFailure::Refused(format!(
-                        "{} has more than {}: choose a period with --valid-at",
-                        harmless(subject),
-                        counted(SUBJECT_ANSWERS_MAX as u64, "answer")
-                    )));
-                }
-                answers.push(answer);
-            }
+        mut terms: Vec<(&'static str, String)>,
+    ) -> Result<String, CommandFailure> {
+        if !self.rows.conditions.is_empty() {
+            return Ok("no row meets the conditions".to_owned());
         }
-        close(&mut answers)?;
-        let mut warnings = survey.warnings();
-        if undecided > 0 {
-            warnings.push(format!(
-                "{} left out: the lens picks no winner; choose another with --lens.",
-                counted(undecided, "question")
-            ));
-        }
-        if spool.rows > 0 {
-            return Ok((spool, warnings));
-        }
-        warnings.iter().for_each(tell);
-        Err(CommandFailure::Refused(match periods.is_empty() {
+        terms.retain(|(name, _)| !["valid_at", "order", "marks", "sources"].contains(name));
+        terms.extend([
+            ("group", "period".to_owned()),
+            ("limit", PERIODS_NAMED_MAX.to_string()),
+        ]);
+        let counts = client.count_rows(&terms)?.result;
+        let labels = counts.groups.into_iter().filter_map(|group| group.value);
+        let mut labels = Vec::from_iter(labels.map(|label| harmless(&plain(label).text())));
+        labels.sort();
+        labels.extend(
+            (counts.groups_left_out > 0).then(|| format!("and {} more", counts.groups_left_out)),
+        );
+        Ok(match labels.is_empty() {
             true => "no value holds there; `stemedb show names subjects` lists subjects".to_owned(),
             false => format!(
                 "no value is valid then; there are claims for {}",
-                listed(&periods)
+                labels.join(", ")
             ),
-        }))
+        })
+    }
+}
+
+fn warnings(meta: &TableMeta) -> Vec<String> {
+    let lost = meta.may_be_incomplete.then(|| INCOMPLETE.to_owned());
+    meta.warnings()
+        .iter()
+        .map(|it| harmless(it))
+        .chain(lost)
+        .collect()
+}
+
+/// The number of rows as a table: one cell, or a row for each value of a column.
+fn counts(answer: RowCountAnswer, column: Option<&str>) -> TypedRows {
+    let count = |rows: u64| RowCell::Number(Some(rows as f64));
+    let row = move |RowGroup { value, unit, rows }| {
+        let value = value.map_or(RowCell::MISSING, plain);
+        let value = if unit.is_empty() {
+            value
+        } else {
+            RowCell::Text(format!("{} {unit}", value.text()))
+        };
+        vec![value, count(rows)]
+    };
+    let total = column.is_none().then(|| vec![count(answer.result.rows)]);
+    let grouped = column.map(|name| RowColumn::new(name, ColumnType::Text));
+    let counted = RowColumn::new(
+        if column == Some("rows") {
+            "rows_"
+        } else {
+            "rows"
+        },
+        ColumnType::Integer,
+    );
+    TypedRows {
+        columns: grouped.into_iter().chain([counted]).collect(),
+        rows: Box::new(
+            answer
+                .result
+                .groups
+                .into_iter()
+                .map(row)
+                .chain(total)
+                .map(Ok),
+        ),
+    }
+}
+
+fn plain(value: CellValue) -> RowCell {
+    match value {
+        CellValue::Text(text) => RowCell::Text(text),
+        CellValue::Number(number) => RowCell::Number(Some(number.get())),
+        CellValue::Boolean(truth) => RowCell::Boolean(truth),
+        CellValue::List(items) => RowCell::List(items.into_iter().map(plain).collect()),
     }
 }
 

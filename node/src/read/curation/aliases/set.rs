@@ -1,6 +1,6 @@
 //! Reads all aliases that count as of a time, from this node's copy of the global home.
 //!
-//! The result is kept until an alias, a retraction or an opaque record arrives there.
+//! The result is kept until a curator's alias or opaque record arrives, or its retraction.
 
 use crate::read::curation::aliases::graph::{AliasReach, NameGraph};
 use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
@@ -36,8 +36,13 @@ pub(crate) struct AliasSet {
     pub(crate) changed_at: Stamp,
 }
 
-/// The time of a set, and whose aliases count in it.
-type AliasSetKey = (Stamp, Arc<AuthorStanding>);
+/// A set, which holds from its last change until a time, under one standing.
+#[derive(Debug)]
+struct KeptAliasSet {
+    set: Arc<AliasSet>,
+    until: Stamp,
+    standing: Arc<AuthorStanding>,
+}
 
 /// The sets that were asked for last.
 #[derive(Debug, Default)]
@@ -48,8 +53,8 @@ struct KeptAliases {
     mark: GlobalMark,
     /// No record with a later stamp changes a set.
     settled_at: Stamp,
-    /// By time and standing, the last used first.
-    sets: VecDeque<(AliasSetKey, Arc<AliasSet>)>,
+    /// The last used first.
+    sets: VecDeque<KeptAliasSet>,
 }
 
 impl AliasCache {
@@ -66,13 +71,28 @@ impl AliasCache {
         let mut kept = lock(&self.0);
         kept.catch_up(reader)
             .map_err(|error| to_client_error(&error))?;
-        let key = (as_of.min(kept.settled_at), standing);
-        let place = kept.sets.iter().position(|(known, _)| *known == key);
-        let set = match place.and_then(|place| kept.sets.remove(place)) {
-            Some((_, set)) => set,
-            None => Arc::new(AliasSet::read(reader, &key.1, key.0)?),
+        let holds = |it: &KeptAliasSet| {
+            (it.set.changed_at..=it.until).contains(&as_of) && it.standing == standing
         };
-        kept.sets.push_front((key, Arc::clone(&set)));
+        let place = kept.sets.iter().position(holds);
+        let used = match place.and_then(|place| kept.sets.remove(place)) {
+            Some(known) => known,
+            None => KeptAliasSet {
+                set: Arc::new(AliasSet::read(
+                    reader,
+                    &standing,
+                    as_of.min(kept.settled_at),
+                )?),
+                until: if as_of < kept.settled_at {
+                    as_of
+                } else {
+                    Stamp::MAX
+                },
+                standing,
+            },
+        };
+        let set = Arc::clone(&used.set);
+        kept.sets.push_front(used);
         kept.sets.truncate(SETS_KEPT_MAX);
         Ok(set)
     }
@@ -82,13 +102,21 @@ impl KeptAliases {
     fn catch_up(&mut self, reader: &StoreReader) -> Result<(), store::ReadError> {
         let mut changed_at = None;
         let (mark, is_anew) = reader.follow_global(self.mark, &mut |element, kind| {
-            changed_at = changed_at.max(changes_aliases(kind).then_some(element.stamp));
+            if changes_aliases(kind) {
+                changed_at = changed_at.max(Some(element.stamp));
+                for kept in self.sets.iter_mut().filter(|it| it.until >= element.stamp) {
+                    if may_count(reader, &element.id, &kept.standing).unwrap_or(true) {
+                        kept.until = element.stamp.previous();
+                    }
+                }
+            }
         })?;
         self.mark = mark;
-        if is_anew || changed_at.is_some() {
-            self.settled_at = changed_at.unwrap_or(Stamp::ZERO);
+        if is_anew {
+            self.settled_at = Stamp::ZERO;
             self.sets.clear();
         }
+        self.settled_at = changed_at.unwrap_or(self.settled_at);
         Ok(())
     }
 }
@@ -204,6 +232,23 @@ fn has_none(reader: &StoreReader, standing: &AuthorStanding) -> Result<bool, sto
     let relation = ReferenceKind::Opaque;
     Ok(reader.has_none(ReferenceKind::Alias)?
         && !reader.may_be_referred_to(PREDICATE_ALIASES, relation, &standing.curators)?)
+}
+
+/// Whether a record is a curator's, or may take back one that is. `None` if it cannot be read.
+fn may_count(reader: &StoreReader, id: &RecordId, standing: &AuthorStanding) -> Option<bool> {
+    let mut record = posted(reader, id).ok()?.records.pop()?;
+    if let Some(retraction) = record.retraction() {
+        record = match reader.get(&(&retraction.body.target).into()).ok()? {
+            IdLookup::Found(target) => target,
+            IdLookup::Absent | IdLookup::Erased(_) => return Some(false),
+            IdLookup::Damaged(_) => return None,
+        };
+    }
+    let authors = record.agents();
+    Some(
+        record.kind() == ArchiveKind::Retraction
+            || standing.all_curators().any(|it| authors.contains(it)),
+    )
 }
 
 fn changes_aliases(kind: ArchiveKind) -> bool {

@@ -4,12 +4,13 @@ mod stretch;
 
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::lookup::find_record;
+use crate::read::plan::behind;
 use crate::read::views::search::{count_claims, search};
 use api::database::{ChangesPage, ChangesPlan, CountPlan, ReadError, SearchPlan};
 use futures_util::future::try_join_all;
-use model::record::{Predicate, Subject};
+use model::record::Subject;
 use model::search::{ClaimSearch, CountedField, SubjectPart};
-use model::{Question, RecordBody, Stamp};
+use model::{RecordBody, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::ops::RangeInclusive;
@@ -243,12 +244,4 @@ impl ChangesWalk<'_> {
             || self.page.next_period.is_some()
             || self.gatherer.node.clock.monotonic() >= self.deadline
     }
-}
-
-/// The place in a list behind all questions on a subject.
-fn behind(subject: &Subject) -> Option<Question> {
-    Some(Question {
-        subject: subject.clone(),
-        predicate: Predicate::new(String::from(char::MAX)).ok()?,
-    })
 }

@@ -29,8 +29,8 @@ use proto::{
     BequeathReply, BequeathRequest, BodiesPage, BodiesRequest, CompareRequest, ConfirmReply,
     ConfirmRequest, FetchReply, FetchRequest, FindReply, FindRequest, FollowPage, FollowRequest,
     GreetReply, GreetRequest, Message, NodeReport, ProposeReply, ProposeRequest, RaftReply,
-    RaftRequest, ReportRequest, SalvagedRecords, ScanPage, ScanRequest, SupplyReply, SupplyRequest,
-    TableReply, TableRequest, wire,
+    RaftRequest, ReportRequest, RowsReply, RowsRequest, SalvagedRecords, ScanPage, ScanRequest,
+    SupplyReply, SupplyRequest, TableReply, TableRequest, wire,
 };
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -394,6 +394,31 @@ impl RpcPeers {
                 .client
                 .ask("find", CallDemand::Member, deadline, request, send);
             Box::pin(self.measured(&peer, ask)).await
+        })
+    }
+
+    /// Has a node resolve a stretch of the table.
+    ///
+    /// # Errors
+    ///
+    /// [`CallError`]; [`CallError::Malformed`] at a node of an earlier release.
+    pub fn rows(
+        &self,
+        to: NodeId,
+        request: RowsRequest,
+        deadline: Duration,
+    ) -> BoxFuture<'_, Result<RowsReply, CallError>> {
+        Box::pin(async move {
+            let peer = self.peer(to)?;
+            let send = |wire| {
+                let mut stub = data(&peer.channels.bulk);
+                async move { stub.rows(wire).await }
+            };
+            Box::pin(
+                peer.client
+                    .ask("rows", CallDemand::Member, deadline, request, send),
+            )
+            .await
         })
     }
 

@@ -107,6 +107,7 @@ async fn every_stream_arrives_whole_and_ends() {
         votes,
         abridge: false,
         is_large: false,
+        only_differing: false,
         agent: None,
         valid: proto::ValidMoments::Unknown,
     };

@@ -24,6 +24,7 @@ const MANY: ScanRequest = ScanRequest {
     votes: VoteForm::None,
     abridge: false,
     is_large: false,
+    only_differing: false,
     agent: None,
     valid: proto::ValidMoments::Unknown,
 };

@@ -1,7 +1,6 @@
 //! Rows as a Parquet file with typed columns, one row group at a time.
 
-use super::file::OutputFile;
-use super::row_writer::{ColumnType, RowCell, RowColumn};
+use crate::cells::{ColumnType, RowCell, RowColumn};
 use jiff::civil::{Date, date};
 use parquet::basic::{Compression, ConvertedType, LogicalType, Repetition, Type as PhysicalType};
 use parquet::data_type::{BoolType, ByteArrayType, DataType, DoubleType, Int32Type, Int64Type};
@@ -9,20 +8,26 @@ use parquet::errors::ParquetError;
 use parquet::file::properties::WriterProperties;
 use parquet::file::writer::{SerializedColumnWriter, SerializedFileWriter};
 use parquet::schema::types::Type;
+use std::io::Write;
 use std::sync::Arc;
 
-/// About so many bytes of cells are a row group, and are in memory until it is whole.
-const GROUP_BYTES_MAX: usize = 32 << 20;
-
 /// A Parquet file that is being written.
-pub(super) struct ParquetRows {
-    file: SerializedFileWriter<OutputFile>,
+#[derive(Debug)]
+pub struct ParquetRows<W: Write> {
+    file: SerializedFileWriter<W>,
     group: Vec<Vec<RowCell>>,
     group_bytes: usize,
+    group_bytes_max: usize,
 }
 
-impl ParquetRows {
-    pub(super) fn new(file: OutputFile, columns: &[RowColumn]) -> Result<Self, ParquetError> {
+#[expect(clippy::missing_errors_doc, reason = "all are those of the output")]
+impl<W: Write + Send> ParquetRows<W> {
+    /// About `group_bytes_max` of cells are a row group, and are in memory until it is whole.
+    pub fn new(
+        file: W,
+        columns: &[RowColumn],
+        group_bytes_max: usize,
+    ) -> Result<Self, ParquetError> {
         let fields = columns.iter().map(field).collect::<Result<_, _>>()?;
         let schema = Type::group_type_builder("claims").with_fields(fields);
         let properties = WriterProperties::builder().set_compression(Compression::SNAPPY);
@@ -34,23 +39,26 @@ impl ParquetRows {
             )?,
             group: Vec::new(),
             group_bytes: 0,
+            group_bytes_max,
         })
     }
 
-    pub(super) fn write(
-        &mut self,
-        row: Vec<RowCell>,
-        columns: &[RowColumn],
-    ) -> Result<(), ParquetError> {
+    /// Takes a row, in the order of the columns.
+    pub fn write(&mut self, row: Vec<RowCell>, columns: &[RowColumn]) -> Result<(), ParquetError> {
         self.group_bytes += row.iter().map(bytes).sum::<usize>();
         self.group.push(row);
-        if self.group_bytes >= GROUP_BYTES_MAX {
+        if self.group_bytes >= self.group_bytes_max {
             self.write_group(columns)?;
         }
         Ok(())
     }
 
-    pub(super) fn finish(mut self, columns: &[RowColumn]) -> Result<OutputFile, ParquetError> {
+    pub(crate) fn output(&mut self) -> &mut W {
+        self.file.inner_mut()
+    }
+
+    /// Writes the last rows and the footer.
+    pub fn finish(mut self, columns: &[RowColumn]) -> Result<W, ParquetError> {
         self.write_group(columns)?;
         self.file.into_inner()
     }

@@ -1,0 +1,124 @@
+//! Typed columns, and their cells.
+
+use crate::escaping::csv_cell;
+use serde::{Deserialize, Serialize};
+use serde_json::{Number, Value};
+
+/// What stands between the items of a list in CSV.
+const ITEM_SEPARATOR: &str = "; ";
+
+/// What the cells of a column are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ColumnType {
+    /// A text that is never missing.
+    Label,
+    /// Text.
+    Text,
+    /// Numbers.
+    Number,
+    /// A whole number within 2^53.
+    Integer,
+    /// Booleans.
+    Boolean,
+    /// A text like 2026-07-14.
+    Day,
+}
+
+/// A column of rows.
+#[derive(Clone, Debug)]
+pub struct RowColumn {
+    /// Its heading.
+    pub name: String,
+    /// The type of its cells.
+    pub of: ColumnType,
+    /// Whether some of its cells are lists.
+    pub is_list: bool,
+}
+
+/// A cell. A number may be missing.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub enum RowCell {
+    /// Text.
+    Text(String),
+    /// A number in a column of texts.
+    Numeral(String),
+    /// A number, or no value.
+    Number(Option<f64>),
+    /// A boolean.
+    Boolean(bool),
+    /// Several values.
+    List(Vec<Self>),
+}
+
+impl RowColumn {
+    /// Its heading as a field of CSV.
+    pub fn csv(&self, is_raw: bool) -> String {
+        RowCell::Text(self.name.clone()).csv(is_raw)
+    }
+
+    /// A column with this heading.
+    pub fn new(name: &str, of: ColumnType) -> Self {
+        Self {
+            name: name.to_owned(),
+            of,
+            is_list: false,
+        }
+    }
+}
+
+impl RowCell {
+    /// A cell without a value, in a column of any type.
+    pub const MISSING: Self = Self::Number(None);
+
+    /// Its items: none if it is missing, one unless it is a list.
+    pub fn items(&self) -> &[Self] {
+        match self {
+            Self::List(items) => items,
+            Self::Number(None) => &[],
+            Self::Text(_) | Self::Numeral(_) | Self::Number(_) | Self::Boolean(_) => {
+                std::slice::from_ref(self)
+            }
+        }
+    }
+
+    /// As text. A list in which an item has the separator is written as JSON.
+    pub fn text(&self) -> String {
+        match self {
+            Self::Text(text) | Self::Numeral(text) => text.clone(),
+            Self::Number(number) => number.map_or_else(String::new, |number| number.to_string()),
+            Self::Boolean(boolean) => boolean.to_string(),
+            Self::List(items) => {
+                let texts: Vec<_> = items.iter().map(Self::text).collect();
+                match texts.iter().any(|text| text.contains(';')) {
+                    true => Value::from(texts).to_string(),
+                    false => texts.join(ITEM_SEPARATOR),
+                }
+            }
+        }
+    }
+
+    /// As a field of CSV. Unless it `is_raw`, no text acts in a spreadsheet.
+    pub fn csv(&self, is_raw: bool) -> String {
+        match self {
+            Self::Text(text) if !is_raw => csv_cell(text),
+            Self::List(_) if !is_raw => csv_cell(&self.text()),
+            Self::Text(_)
+            | Self::List(_)
+            | Self::Numeral(_)
+            | Self::Number(_)
+            | Self::Boolean(_) => self.text(),
+        }
+    }
+
+    /// As JSON, in a column of this type.
+    #[expect(clippy::cast_possible_truncation, reason = "the column is of integers")]
+    pub fn json(&self, of: ColumnType) -> Value {
+        match self {
+            Self::Text(text) | Self::Numeral(text) => text.as_str().into(),
+            Self::Number(Some(number)) if of == ColumnType::Integer => (*number as i64).into(),
+            Self::Number(number) => number.and_then(Number::from_f64).into(),
+            Self::Boolean(boolean) => (*boolean).into(),
+            Self::List(items) => items.iter().map(|item| item.json(of)).collect(),
+        }
+    }
+}

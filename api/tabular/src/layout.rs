@@ -1,0 +1,272 @@
+//! The typed columns of the resolved table: one for each predicate and unit.
+//!
+//! They are known only after the last row, so a file takes two passes over the rows.
+
+use crate::{ColumnType, RowCell, RowColumn};
+use api_types::answer::{ResolvedCell, ResolvedRow};
+use model::lens::ClaimValue;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most columns of values: a spreadsheet has 16,384.
+const COLUMNS_MAX: usize = 16_000;
+/// Beyond this a double does not hold every whole number.
+const INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
+
+/// What is told of a cell beside its value.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct CellDetails {
+    /// Whether it is contested, or a tie.
+    pub marks: bool,
+    /// Who supports it.
+    pub sources: bool,
+}
+
+/// Why rows make no file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum LayoutError {
+    /// Choose some columns.
+    #[error("the table would have more than 16,000 columns")]
+    TooWide,
+    /// A record has arrived late, between the two passes. Retry.
+    #[error("the columns changed while the table was read")]
+    Changed,
+}
+
+/// The columns of the rows so far.
+#[derive(Debug, Default)]
+pub struct FoundColumns {
+    /// By predicate, and then by unit.
+    found: BTreeMap<String, BTreeMap<String, RowColumn>>,
+    count: usize,
+    has_periods: bool,
+}
+
+/// Where each cell of a row goes.
+#[derive(Debug)]
+pub struct TableLayout {
+    /// In their order.
+    pub columns: Vec<RowColumn>,
+    /// For each predicate its first column, and the units of its columns. Its details follow them.
+    places: BTreeMap<String, (usize, Vec<String>)>,
+    has_periods: bool,
+    details: CellDetails,
+}
+
+impl FoundColumns {
+    /// Widens the columns so that they hold a row.
+    ///
+    /// # Errors
+    ///
+    /// [`LayoutError::TooWide`].
+    pub fn take(&mut self, row: &ResolvedRow) -> Result<(), LayoutError> {
+        self.has_periods |= row.period.is_some();
+        for (predicate, cell) in &row.cells {
+            let units = match self.found.get_mut(predicate) {
+                Some(units) => units,
+                None => self.found.entry(predicate.clone()).or_default(),
+            };
+            for (place, item) in cell.quantities().enumerate() {
+                let of = type_of(item.value);
+                if let Some(column) = units.get_mut(item.unit) {
+                    column.of = wider(column.of, of);
+                    column.is_list = column.is_list
+                        || cell.quantities().take(place).any(|it| it.unit == item.unit);
+                } else {
+                    units.insert(item.unit.to_owned(), RowColumn::new("", of));
+                    self.count += 1;
+                }
+            }
+        }
+        (self.count <= COLUMNS_MAX)
+            .then_some(())
+            .ok_or(LayoutError::TooWide)
+    }
+
+    /// Each predicate, with the number of its units.
+    pub fn units(&self) -> impl Iterator<Item = (&str, usize)> {
+        self.found
+            .iter()
+            .map(|(predicate, units)| (predicate.as_str(), units.len()))
+    }
+
+    /// The `wanted` predicates stand in that order, others by name.
+    pub fn into_layout(self, wanted: &[String], details: CellDetails) -> TableLayout {
+        let mut columns = Vec::new();
+        let mut names = BTreeSet::new();
+        let mut push = |stem: &str, suffix: &str, column: RowColumn| {
+            let mut name = format!("{stem}{suffix}");
+            while !names.insert(name.clone()) {
+                name.insert(stem.len(), '_');
+            }
+            columns.push(RowColumn { name, ..column });
+            columns.len() - 1
+        };
+        let of_type = |of| RowColumn::new("", of);
+        push("subject", "", of_type(ColumnType::Label));
+        if self.has_periods {
+            push("period", "", of_type(ColumnType::Text));
+        }
+        let mut found = Vec::from_iter(self.found);
+        found.sort_by_cached_key(|(predicate, _)| wanted.iter().position(|name| name == predicate));
+        let mut places = BTreeMap::new();
+        for (predicate, units) in found {
+            for (unit, column) in units {
+                let suffix = if unit.is_empty() {
+                    String::new()
+                } else {
+                    format!(" ({unit})")
+                };
+                let place = push(&predicate, &suffix, column);
+                let (_, units) = places
+                    .entry(predicate.clone())
+                    .or_insert((place, Vec::new()));
+                units.push(unit);
+            }
+            if details.marks {
+                push(&predicate, "_contested", of_type(ColumnType::Boolean));
+                push(&predicate, "_tie", of_type(ColumnType::Boolean));
+            }
+            if details.sources {
+                push(
+                    &predicate,
+                    "_sources",
+                    RowColumn {
+                        is_list: true,
+                        ..of_type(ColumnType::Text)
+                    },
+                );
+            }
+        }
+        TableLayout {
+            columns,
+            places,
+            has_periods: self.has_periods,
+            details,
+        }
+    }
+}
+
+impl TableLayout {
+    /// A row, in the order of the columns.
+    ///
+    /// # Errors
+    ///
+    /// [`LayoutError::Changed`] if the columns were not made for it.
+    pub fn cells(&self, row: &ResolvedRow) -> Result<Vec<RowCell>, LayoutError> {
+        let mut cells = Vec::with_capacity(self.columns.len());
+        cells.push(RowCell::Text(row.subject.clone()));
+        match &row.period {
+            Some(_) if !self.has_periods => return Err(LayoutError::Changed),
+            period => cells.extend(period.iter().map(|it| RowCell::Text(it.label.clone()))),
+        }
+        cells.resize(self.columns.len(), RowCell::MISSING);
+        for (predicate, cell) in &row.cells {
+            self.place(predicate, cell, &mut cells)
+                .ok_or(LayoutError::Changed)?;
+        }
+        Ok(cells)
+    }
+
+    fn place(&self, predicate: &str, cell: &ResolvedCell, cells: &mut [RowCell]) -> Option<()> {
+        let (first, units) = self.places.get(predicate)?;
+        for item in cell.quantities() {
+            let place = first + units.iter().position(|unit| unit == item.unit)?;
+            let column = self
+                .columns
+                .get(place)
+                .filter(|it| wider(it.of, type_of(item.value)) == it.of)?;
+            let target = cells.get_mut(place)?;
+            if *target == RowCell::MISSING {
+                *target = item.value.into();
+                continue;
+            }
+            match column.is_list.then_some(target)? {
+                RowCell::List(items) => items.push(item.value.into()),
+                only @ (RowCell::Text(_)
+                | RowCell::Numeral(_)
+                | RowCell::Number(_)
+                | RowCell::Boolean(_)) => {
+                    *only = RowCell::List(vec![only.clone(), item.value.into()])
+                }
+            }
+        }
+        let mut details = cells.get_mut(first + units.len()..)?.iter_mut();
+        if self.details.marks {
+            *details.next()? = RowCell::Boolean(cell.contested);
+            *details.next()? = RowCell::Boolean(cell.tie);
+        }
+        if self.details.sources {
+            let more = cell
+                .sources_left_out
+                .map(|count| format!("and {count} more"));
+            *details.next()? = RowCell::List(
+                cell.sources
+                    .iter()
+                    .cloned()
+                    .chain(more)
+                    .map(RowCell::Text)
+                    .collect(),
+            );
+        }
+        Some(())
+    }
+}
+
+impl From<ClaimValue<'_>> for RowCell {
+    fn from(value: ClaimValue<'_>) -> Self {
+        match value {
+            ClaimValue::Text(text) | ClaimValue::Reference(text) => Self::Text(text.to_owned()),
+            ClaimValue::Number(number) => Self::Number(Some(number)),
+            ClaimValue::Boolean(truth) => Self::Boolean(truth),
+        }
+    }
+}
+
+fn type_of(value: ClaimValue<'_>) -> ColumnType {
+    let is_day = |text: &str| {
+        let day = (text.len() == 10).then(|| text.parse::<jiff::civil::Date>().ok());
+        day.flatten().is_some_and(|day| day.to_string() == text)
+    };
+    match value {
+        ClaimValue::Number(it) if it.fract() == 0.0 && it.abs() <= INTEGER_MAX => {
+            ColumnType::Integer
+        }
+        ClaimValue::Number(_) => ColumnType::Number,
+        ClaimValue::Boolean(_) => ColumnType::Boolean,
+        ClaimValue::Text(text) if is_day(text) => ColumnType::Day,
+        ClaimValue::Text(_) | ClaimValue::Reference(_) => ColumnType::Text,
+    }
+}
+
+/// The type that holds the values of both.
+fn wider(one: ColumnType, other: ColumnType) -> ColumnType {
+    use ColumnType::{Integer, Number, Text};
+    match (one, other) {
+        _ if one == other => one,
+        (Integer, Number) | (Number, Integer) => Number,
+        _ => Text,
+    }
+}
+
+#[test]
+fn a_row_that_the_columns_were_not_made_for_is_refused() {
+    let row = |cell: &str| {
+        serde_json::from_str(&format!(r#"{{"subject":"s","cells":{{{cell}}}}}"#)).unwrap()
+    };
+    let mut found = FoundColumns::default();
+    found.take(&row(r#""a":{"value":1}"#)).unwrap();
+    let layout = found.into_layout(&[], CellDetails::default());
+    assert!(layout.cells(&row(r#""a":{"value":2}"#)).is_ok());
+    for other in [
+        r#""a":{"value":1.5}"#,
+        r#""a":{"value":[1,2]}"#,
+        r#""a":{"value":1,"unit":"m"}"#,
+        r#""b":{"value":1}"#,
+    ] {
+        assert_eq!(
+            layout.cells(&row(other)),
+            Err(LayoutError::Changed),
+            "{other}"
+        );
+    }
+}

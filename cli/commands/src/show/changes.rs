@@ -1,0 +1,158 @@
+//! `stemedb show changes`: prints the answers that change, a line for each cell of the table.
+
+use super::table::RowSelection;
+use api_types::answer::{ChangedSubject, ResolvedCell, ResolvedRow, TableChanges};
+use serde::Deserialize as _;
+use std::collections::{BTreeMap, BTreeSet};
+use stemedb_client::feed_stream::{FeedEvent, FeedStream};
+use stemedb_client::{ClientError, NodeClient};
+use terminal::console::{CommandConsole, tell};
+use terminal::failure::CommandFailure;
+use terminal::text::{counted, harmless};
+
+/// Which answers, and from when on.
+#[derive(Clone, Debug, clap::Args)]
+pub struct ChangesCommand {
+    /// Where to begin: now, start, a time, or the cursor of an earlier run [default: now with
+    /// --follow, else start]
+    #[arg(long, value_name = "CURSOR")]
+    pub from: Option<String>,
+    /// Waits for further changes until Ctrl-C
+    #[arg(long, short)]
+    pub follow: bool,
+    /// Which table.
+    #[command(flatten)]
+    pub rows: RowSelection,
+}
+
+impl ChangesCommand {
+    /// Prints changes up to the present, or for ever. `admin` is asked for the other nodes.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if a node refuses the question; if none answers, unless it follows.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        admin: &NodeClient,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let from = self
+            .from
+            .as_deref()
+            .unwrap_or(if self.follow { "now" } else { "start" });
+        let mut stream = FeedStream::new(
+            client,
+            admin,
+            self.rows.parameters(),
+            from.to_owned(),
+            self.follow,
+        )
+        .of_table();
+        let mut expects_reset = from == "start";
+        let mut gaps = BTreeSet::new();
+        let mut count = 0;
+        stream.read::<CommandFailure>(|event| {
+            let FeedEvent::Line(line, value) = event else {
+                return Ok(());
+            };
+            if console.is_json {
+                console.line(line)?;
+                return Ok(console.out.flush()?);
+            }
+            let batch = TableChanges::deserialize(value).map_err(ClientError::NotUnderstood)?;
+            if batch.reset && !std::mem::take(&mut expects_reset) {
+                tell("The earlier table is unknown, as after an erasure. All answers follow.");
+            }
+            for gap in batch.gaps.iter().filter(|&gap| gaps.insert(gap.clone())) {
+                let gap = harmless(gap);
+                tell(format_args!(
+                    "The table has gaps ({gap}): see `stemedb show table`."
+                ));
+            }
+            for line in batch.changes.iter().flat_map(changed_cells) {
+                console.line(harmless(&line))?;
+                count += 1;
+            }
+            batch
+                .error
+                .as_deref()
+                .map(harmless)
+                .into_iter()
+                .for_each(tell);
+            Ok(console.out.flush()?)
+        })?;
+        if !console.is_json {
+            tell(format_args!(
+                "{}. To continue: --from {}",
+                counted(count, "changed answer"),
+                stream.cursor
+            ));
+        }
+        Ok(())
+    }
+}
+
+fn changed_cells(change: &ChangedSubject) -> Vec<String> {
+    let subject = &change.subject;
+    let now = cells(&change.rows);
+    let Some(before) = change.before.as_deref().map(cells) else {
+        let lines = now
+            .iter()
+            .map(|(name, text)| format!("= {subject}  {name}  {text}"));
+        return lines
+            .chain(now.is_empty().then(|| format!("- {subject}")))
+            .collect();
+    };
+    let names: BTreeSet<_> = before.keys().chain(now.keys()).collect();
+    let line = |name: &String| match (before.get(name), now.get(name)) {
+        (Some(old), Some(new)) => {
+            (old != new).then(|| format!("~ {subject}  {name}  {old} → {new}"))
+        }
+        (Some(old), None) => Some(format!("- {subject}  {name}  {old}")),
+        (None, new) => Some(format!("+ {subject}  {name}  {}", new?)),
+    };
+    names.into_iter().filter_map(line).collect()
+}
+
+/// By predicate and period.
+fn cells(rows: &[ResolvedRow]) -> BTreeMap<String, String> {
+    let mut cells = BTreeMap::new();
+    for row in rows {
+        let period = row
+            .period
+            .as_ref()
+            .map(|it| format!(" ({})", it.label))
+            .unwrap_or_default();
+        cells.extend(
+            row.cells
+                .iter()
+                .map(|(name, cell)| (format!("{name}{period}"), cell_text(cell))),
+        );
+    }
+    cells
+}
+
+fn cell_text(cell: &ResolvedCell) -> String {
+    let values = cell.quantities().map(|it| {
+        format!("{} {}", it.value.typed(), it.unit)
+            .trim_end()
+            .to_owned()
+    });
+    let values = Vec::from_iter(values).join("; ");
+    let marks = [
+        cell.tie.then_some("tie"),
+        cell.contested.then_some("contested"),
+    ];
+    let notes = Vec::from_iter(
+        marks
+            .into_iter()
+            .flatten()
+            .chain(cell.sources.iter().map(String::as_str)),
+    );
+    if notes.is_empty() {
+        values
+    } else {
+        format!("{values} [{}]", notes.join(", "))
+    }
+}

@@ -1,0 +1,289 @@
+//! The resolved table agrees with queries, at three nodes with keys and in pages of any size.
+
+use crate::aliased_reads::{AliasCluster, get, gold, in_year, same, same_predicate, says};
+use crate::disputes::{surveyed, taken_back};
+use crate::support::cluster::until;
+use crate::support::{claim, key};
+use crate::timelines::measured;
+use model::Record;
+use parquet::file::reader::{FileReader as _, SerializedFileReader};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use stemedb_client::NodeClient;
+
+#[test]
+fn the_table_is_the_same_at_every_node_and_in_every_form() {
+    let mut cluster = AliasCluster::start();
+    let before = cluster
+        .store(&[random_claims(), airports()].concat())
+        .into_iter()
+        .max()
+        .unwrap();
+    let first = rows(&cluster.0.clients[0], "prefix=r://&marks=true");
+    cells_are_the_answers_of_queries(&cluster);
+    pages_and_conditions_select_from_one_table(&cluster.0.clients[1]);
+    airports_are_asked_for(&cluster.0.clients[2]);
+    files_have_typed_columns(&cluster.0.clients[2]);
+
+    cluster.store(&[
+        same("r://a/1", "r://b/2"),
+        same("r://a/3", "r://a/4"),
+        same_predicate("y", "z"),
+        same("land://Peru", "land://PE"),
+    ]);
+    cells_are_the_answers_of_queries(&cluster);
+    pages_and_conditions_select_from_one_table(&cluster.0.clients[1]);
+    assert_eq!(
+        subjects(&cluster.0.clients[0], "where=land refers to land://Peru"),
+        ["air://CUZ", "air://JUL", "air://LIM"]
+    );
+    an_erased_dispute_is_gone_at_every_node(&cluster);
+
+    cluster.0.kill(2);
+    assert_eq!(
+        rows(
+            &cluster.0.clients[0],
+            &format!("prefix=r://&marks=true&as_of={before}")
+        ),
+        first
+    );
+}
+
+/// Values, lists and years on a few subjects of two teams, some of them retracted.
+pub(crate) fn random_claims() -> Vec<Record> {
+    let mut records = vec![gold("r://a/0", "x", "gold")];
+    for step in 0..=u8::MAX {
+        let [team, subject, predicate, author, value, kind, time, ..] =
+            model::canonical::id_of(&[step]).0;
+        let subject = format!("r://{}/{}", ["a", "b"][usize::from(team % 2)], subject % 10);
+        let predicate = ["x", "y", "z", "yearly"][usize::from(predicate % 4)];
+        let value = ["red", "green", "blue"][usize::from(value % 3)];
+        let author = 1 + author % 3;
+        let mut stated = claim(&key(author), &subject, predicate, value, (time % 2).into());
+        if predicate == "yearly" {
+            stated = in_year((30 + kind % 3).into(), author, stated);
+        }
+        records.extend((kind % 8 == 0).then(|| taken_back(&stated)));
+        records.push(stated);
+    }
+    records
+}
+
+fn airports() -> Vec<Record> {
+    let all = [
+        ("CUZ", "PE", 3_310.0, "m"),
+        ("JUL", "PE", 12_552.0, "ft"),
+        ("LIM", "PE", 3_400.0, "cm"),
+        ("LPB", "BO", 4_061.0, "m"),
+        ("XXX", "BO", 5.0, "kg"),
+    ];
+    let claims = all.map(|(code, land, number, unit)| {
+        let subject = format!("air://{code}");
+        [
+            measured(1, &subject, number, unit),
+            says(1, &subject, "land", &format!("land://{land}")),
+        ]
+    });
+    [
+        claims.concat(),
+        vec![
+            says(1, "air://LIM", "name", "=Lima"),
+            says(1, "gone://a", "is", "a"),
+            says(2, "gone://a", "is", "b"),
+        ],
+    ]
+    .concat()
+}
+
+pub(crate) fn rows(client: &NodeClient, query: &str) -> Vec<Value> {
+    let mut page = get(client, "/v1/table", query);
+    let mut rows = Vec::new();
+    loop {
+        rows.append(page["result"]["rows"].as_array_mut().unwrap());
+        let Some(cursor) = page["meta"]["cursor"].as_str() else {
+            return rows;
+        };
+        page = get(client, "/v1/table", &format!("{query}&cursor={cursor}"));
+    }
+}
+
+fn subjects(client: &NodeClient, query: &str) -> Vec<Value> {
+    rows(client, query)
+        .iter()
+        .map(|row| row["subject"].clone())
+        .collect()
+}
+
+fn items(value: &Value) -> Vec<&str> {
+    let items = value
+        .as_array()
+        .map_or(std::slice::from_ref(value), Vec::as_slice);
+    items.iter().filter_map(Value::as_str).collect()
+}
+
+fn cells_are_the_answers_of_queries(cluster: &AliasCluster) {
+    let terms = "prefix=r://&valid_at=2001-06-01&aliases=follow&limit=1000";
+    for client in cluster
+        .0
+        .clients
+        .iter()
+        .chain(&cluster.clients_with(&["read r://a", "read r://b/5"]))
+    {
+        let answers = |path, more| {
+            get(client, path, &format!("{terms}&{more}"))["result"]["answers"]
+                .as_array()
+                .unwrap()
+                .clone()
+        };
+        let question = |it: &Value| format!("{} {}", it["subject"], it["predicate"]);
+        let contested = Vec::from_iter(
+            answers("/v1/skeptic", "verdict=contested")
+                .iter()
+                .map(question),
+        );
+        let mut expected = BTreeMap::new();
+        for answer in answers("/v1/query", "")
+            .iter()
+            .filter(|it| it["winner"].is_object())
+        {
+            let held = answer["beside"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .chain([&answer["winner"]]);
+            let mut values = Vec::from_iter(held.flat_map(|it| items(&it["object"]["value"])));
+            values.sort_unstable();
+            expected.insert(
+                question(answer),
+                json!([
+                    values,
+                    answer["tie"] == true,
+                    contested.contains(&question(answer))
+                ]),
+            );
+        }
+        let table = rows(client, &format!("{terms}&marks=true"));
+        let mut cells = BTreeMap::new();
+        for row in &table {
+            for (name, cell) in row["cells"].as_object().unwrap() {
+                cells.insert(
+                    format!("{} {name:?}", row["subject"]),
+                    json!([
+                        items(&cell["value"]),
+                        cell["tie"] == true,
+                        cell["contested"] == true
+                    ]),
+                );
+            }
+        }
+        assert!(expected.len() > contested.len() && !contested.is_empty());
+        assert_eq!(cells, expected);
+        assert_eq!(
+            get(client, "/v1/table/count", terms)["result"]["rows"],
+            table.len()
+        );
+    }
+}
+
+fn pages_and_conditions_select_from_one_table(client: &NodeClient) {
+    let table = |more: &str| {
+        rows(
+            client,
+            &format!("prefix=r://&marks=true&sources=true&{more}"),
+        )
+    };
+    let all = table("limit=1000");
+    for more in ["limit=1", "limit=2", "consistency=all"] {
+        assert_eq!(table(more), all, "{more}");
+    }
+    let assert_selects = |condition: &str, is_met: &dyn Fn(&Value) -> bool| {
+        let expected = Vec::from_iter(all.iter().filter(|row| is_met(&row["cells"])).cloned());
+        assert!((1..all.len()).contains(&expected.len()), "{condition}");
+        assert_eq!(
+            table(&format!("limit=3&where={condition}")),
+            expected,
+            "{condition}"
+        );
+    };
+    assert_selects("x = RED", &|cells| {
+        items(&cells["x"]["value"]).contains(&"red")
+    });
+    assert_selects("yearly = red", &|cells| {
+        items(&cells["yearly"]["value"]).contains(&"red")
+    });
+    assert_selects("x is contested", &|cells| cells["x"]["contested"] == true);
+    let mut sorted = all.clone();
+    sorted.sort_by_key(|row| {
+        std::cmp::Reverse(
+            items(&row["cells"]["x"]["value"])
+                .first()
+                .map(ToString::to_string),
+        )
+    });
+    assert_eq!(table("order=x desc&limit=7"), sorted);
+}
+
+fn airports_are_asked_for(client: &NodeClient) {
+    let high = "prefix=air://&where=is > 3,000 m";
+    assert_eq!(
+        subjects(
+            client,
+            &format!("{high} and land = land://PE&order=is desc")
+        ),
+        ["air://JUL", "air://CUZ"]
+    );
+    assert_eq!(
+        subjects(client, "prefix=air://L&columns=name&where=name is missing"),
+        ["air://LPB"]
+    );
+    let counted = get(client, "/v1/table/count", &format!("{high}&group=land"));
+    assert_eq!(
+        counted["result"]["groups"],
+        json!([{"value": "land://PE", "rows": 2}, {"value": "land://BO", "rows": 1}])
+    );
+    let gap = &counted["meta"]["gaps"][0];
+    assert_eq!(
+        json!([gap["reason"], gap["count"]]),
+        json!(["incomparable", 1])
+    );
+    assert_eq!(
+        get(client, "/v1/table", "columns=name&where=lnad = x")["meta"]["absent"],
+        json!(["lnad"])
+    );
+    let refused = client
+        .get("/v1/table", &[("where", "a = 1 and b ~ 2".to_owned())])
+        .unwrap();
+    assert!(refused.refuses("where") && refused.refusal().to_string().contains("“b ~ 2”"));
+}
+
+fn files_have_typed_columns(client: &NodeClient) {
+    let terms = [("prefix", "air://L"), ("columns", "name, is")]
+        .map(|(name, text)| (name, text.to_owned()));
+    let csv = String::from_utf8(client.get("/v1/table.csv", &terms).unwrap().body).unwrap();
+    assert_eq!(
+        csv,
+        "subject,name,is (cm),is (m)\nair://LIM,'=Lima,3400,\nair://LPB,,,4061\n"
+    );
+    let mut file = tempfile::tempfile().unwrap();
+    file.write_all(&client.get("/v1/table.parquet", &terms).unwrap().body)
+        .unwrap();
+    let file = SerializedFileReader::new(file).unwrap();
+    let first = file.get_row_iter(None).unwrap().next().unwrap().unwrap();
+    assert_eq!(
+        first.to_string(),
+        r#"{subject: "air://LIM", name: "=Lima", is (cm): 3400, is (m): null}"#
+    );
+}
+
+fn an_erased_dispute_is_gone_at_every_node(cluster: &AliasCluster) {
+    for total in [1, 0] {
+        for client in &cluster.0.clients {
+            until("the disputes are counted", || {
+                let page = surveyed(client, "/v1/contested", "prefix=gone://");
+                (page["result"]["total"] == total).then_some(()).ok_or(page)
+            });
+        }
+        cluster.operate("/v1/admin/erase/subject", &json!({"subject": "gone://a"}));
+    }
+}

@@ -1,0 +1,174 @@
+//! A copy that is kept from the changes of a table equals the table, whatever changed it.
+
+use crate::aliased_reads::{AliasCluster, retraction, same, same_predicate, says};
+use crate::resolved_table::{random_claims, rows};
+use crate::support::cluster::until;
+use crate::support::key;
+use api_types::answer::{ResolvedRow, TableChanges};
+use model::record::Validity;
+use model::{RecordBody, Stamp, acceptance};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::io::{BufRead as _, BufReader};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use stemedb_client::NodeClient;
+
+#[derive(Default)]
+struct KeptRows {
+    rows: BTreeMap<String, Vec<ResolvedRow>>,
+    cursor: Option<String>,
+    resets: usize,
+}
+
+struct TableSubscriber {
+    client: NodeClient,
+    query: &'static str,
+    kept: Arc<Mutex<KeptRows>>,
+}
+
+impl KeptRows {
+    fn apply(&mut self, batch: TableChanges) {
+        if batch.reset {
+            self.rows.clear();
+            self.resets += 1;
+        }
+        for change in batch.changes {
+            assert_ne!(change.before.as_ref(), Some(&change.rows));
+            let had = self
+                .rows
+                .insert(change.subject, change.rows)
+                .unwrap_or_default();
+            assert_eq!(change.before.as_ref().unwrap_or(&had), &had);
+        }
+        self.cursor = Some(batch.cursor);
+    }
+}
+
+impl TableSubscriber {
+    /// It goes on at the next node after so many batches.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "it is a client of real processes"
+    )]
+    fn start(clients: &[NodeClient], query: &'static str, batches: usize) -> Self {
+        let kept = Arc::<Mutex<KeptRows>>::default();
+        let shared = Arc::downgrade(&kept);
+        let nodes = clients.to_vec();
+        std::thread::spawn(move || {
+            for node in nodes.iter().rev().cycle() {
+                let Some(kept) = shared.upgrade() else { return };
+                let pairs = query
+                    .split('&')
+                    .filter_map(|pair| pair.split_once('='))
+                    .chain([("format", "ndjson")]);
+                let mut terms = Vec::from_iter(pairs.map(|(name, text)| (name, text.to_owned())));
+                terms.extend(kept.lock().unwrap().cursor.clone().map(|it| ("from", it)));
+                let Ok(body) = node.stream("/v1/table/changes", &terms) else {
+                    std::thread::sleep(Duration::from_millis(100));
+                    continue;
+                };
+                for line in BufReader::new(body)
+                    .lines()
+                    .map_while(Result::ok)
+                    .take(batches)
+                {
+                    kept.lock()
+                        .unwrap()
+                        .apply(serde_json::from_str(&line).unwrap());
+                }
+            }
+        });
+        Self {
+            client: clients[0].clone(),
+            query,
+            kept,
+        }
+    }
+
+    /// Waits until the copy equals the table.
+    fn level(&self, after: &str) -> String {
+        let mut table = json!([]);
+        until(
+            &format!("the copy of {} is level after {after}", self.query),
+            || {
+                table = json!(rows(&self.client, self.query));
+                let copy = json!(Vec::from_iter(
+                    self.kept.lock().unwrap().rows.values().flatten()
+                ));
+                (copy == table)
+                    .then_some(())
+                    .ok_or_else(|| format!("{copy}\n{table}"))
+            },
+        );
+        table.to_string()
+    }
+}
+
+#[test]
+fn a_copy_that_is_kept_from_the_changes_equals_the_table() {
+    let mut cluster = AliasCluster::start();
+    let claims = random_claims();
+    cluster.store(&claims[..100]);
+    let subscribers = [
+        TableSubscriber::start(&cluster.0.clients, "marks=true&sources=true", usize::MAX),
+        TableSubscriber::start(
+            &cluster.0.clients,
+            "prefix=r://b&columns=y&where=x = red",
+            3,
+        ),
+        TableSubscriber::start(&cluster.clients_with(&["read r://a"]), "valid_at=now", 4),
+    ];
+    let mut last = <[String; 3]>::default();
+    let mut assert_changed_by = |cause: &str| {
+        let tables = subscribers.each_ref().map(|it| it.level(cause));
+        assert_ne!(tables, last, "{cause}");
+        assert!(!tables[2].contains("r://b"));
+        last = tables;
+    };
+    assert_changed_by("the first claims");
+    cluster.store(&claims[100..]);
+    assert_changed_by("claims and retractions");
+    let alias = same("r://a/1", "r://b/2");
+    cluster.store(&[alias.clone(), same_predicate("y", "z")]);
+    assert_changed_by("aliases");
+    let stamps = cluster.store(&[says(1, "r://a/1", "new", "there")]);
+    assert_changed_by("a claim under another name");
+
+    let mut offer = says(1, "r://a/9", "offer", "ends")
+        .envelope()
+        .body()
+        .assertion()
+        .unwrap()
+        .clone();
+    offer.validity =
+        Validity::new(None, Some(Stamp::end_of_ms(stamps[0].ms() + 12_000).into())).unwrap();
+    cluster.store(&[acceptance::sign(RecordBody::Assertion(Box::new(offer)), &[key(1)]).unwrap()]);
+    until("the offer ends", || {
+        (!subscribers[2].level("its end").contains("offer"))
+            .then_some(())
+            .ok_or("it holds")
+    });
+    assert_changed_by("a period");
+    cluster.learn(&json!({}));
+    cluster.store(&[says(1, "r://a/8", "new", "after learning")]);
+    assert_changed_by("learning");
+    assert!(
+        subscribers
+            .iter()
+            .all(|it| it.kept.lock().unwrap().resets == 1)
+    );
+
+    cluster.operate("/v1/admin/erase/subject", &json!({"subject": "r://a/0"}));
+    assert_changed_by("an erasure");
+    cluster.0.kill(2);
+    for record in [
+        says(1, "r://a/7", "new", "without a node"),
+        retraction(&alias),
+    ] {
+        until("it is stored", || {
+            cluster.0.clients[0].submit(&record).map(drop)
+        });
+        assert_changed_by("a write while no time becomes stable");
+    }
+}

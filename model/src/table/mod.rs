@@ -1,0 +1,52 @@
+//! Conditions and orders on the rows of the resolved table. They see only the values that hold.
+
+mod condition;
+mod order;
+mod syntax;
+#[cfg(test)]
+mod tests;
+
+pub use condition::ColumnCondition;
+pub use order::ColumnOrder;
+pub use syntax::{parse_columns, parse_conditions, parse_order, quoted_column};
+
+use crate::comparison::Quantity;
+use crate::record::Predicate;
+
+/// A column of the table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TableColumn {
+    /// The subject of a row.
+    Subject,
+    /// The period of a row.
+    Period,
+    /// The values that hold for a predicate.
+    Predicate(Predicate),
+}
+
+/// What a row has in one column. By default nothing.
+#[derive(Debug, Default)]
+pub struct CellView<'a> {
+    /// The values that hold, in the order of their list.
+    pub values: Vec<Quantity<'a>>,
+    /// Whether different spellings are different values.
+    pub is_exact: bool,
+    /// Whether the question waits for a curator.
+    pub is_contested: bool,
+    /// Whether an opposing value has as much support.
+    pub is_tie: bool,
+}
+
+impl TableColumn {
+    /// The predicate, if the column is one.
+    pub fn predicate(&self) -> Option<&Predicate> {
+        match self {
+            Self::Predicate(predicate) => Some(predicate),
+            Self::Subject | Self::Period => None,
+        }
+    }
+
+    fn predicate_name(&self) -> &str {
+        self.predicate().map_or("", Predicate::as_str)
+    }
+}

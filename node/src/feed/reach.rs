@@ -1,0 +1,50 @@
+//! Which answers a record may change.
+
+use api_types::access::SubjectScope;
+use model::RecordBody;
+use model::lens::AuthorStanding;
+use model::record::Subject;
+
+/// The answers that must be read again after a record.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum RecordReach<'a> {
+    Nothing,
+    /// Those on a subject, under any of its names.
+    Subject(&'a Subject),
+    /// Those with claims that cite it. Mostly these come later.
+    Citations,
+    Everything,
+}
+
+impl<'a> RecordReach<'a> {
+    /// For the readers of a scope, until the next ruling.
+    pub(crate) fn of(
+        body: &'a RecordBody,
+        scope: &SubjectScope,
+        standing: &AuthorStanding,
+    ) -> Self {
+        let is_curators = || {
+            standing
+                .all_curators()
+                .any(|it| body.authors().as_slice().contains(it))
+        };
+        let on = |subject| {
+            if scope.contains(subject) {
+                Self::Subject(subject)
+            } else {
+                Self::Nothing
+            }
+        };
+        match body {
+            RecordBody::Assertion(claim) => on(&claim.subject),
+            RecordBody::Vote(vote) => on(&vote.subject),
+            RecordBody::GoldStandard(gold) => on(&gold.subject),
+            RecordBody::Retraction(it) => it.subject().map_or(Self::Everything, on),
+            RecordBody::Source(_) => Self::Citations,
+            RecordBody::Epoch(_) => Self::Everything,
+            RecordBody::Alias(_) if scope.lists(body) && is_curators() => Self::Everything,
+            RecordBody::Outcome(_) | RecordBody::Opaque(_) if is_curators() => Self::Everything,
+            RecordBody::Alias(_) | RecordBody::Outcome(_) | RecordBody::Opaque(_) => Self::Nothing,
+        }
+    }
+}

@@ -1,0 +1,179 @@
+//! Scans consecutive subjects with one pass over the index, and few reads of the log.
+
+use super::{
+    ReadCaches, ScanError, ScanLimits, ScanResult, ScannedQuestion, claims, length, with_judgements,
+};
+use model::lens::{AuthorStanding, StoredClaim};
+use model::record::Subject;
+use model::search::SubjectPart;
+use model::{Home, Question, QuestionSelector};
+use proto::{ScanRequest, ScanSelector, VoteForm};
+use std::sync::atomic::{AtomicBool, Ordering};
+use storage::reference::ReferenceKind;
+use storage::store::{
+    self, ClaimListing, ListingTerms, PostedRecords, PreloadedQuestion, StoreReader,
+};
+use storage::stored::StoredRecord;
+
+/// A scan that finds few questions ends after about so many claims, and says that more may follow.
+const SCAN_CLAIMS_MAX: usize = 65_536;
+/// About how many it lists at a time.
+const LISTED_CLAIMS: usize = 2_048;
+
+/// A request, and the store that it is put to.
+#[derive(Clone, Copy)]
+pub(crate) struct ClaimSweep<'a> {
+    pub(crate) reader: &'a StoreReader,
+    pub(crate) caches: &'a ReadCaches,
+    pub(crate) request: &'a ScanRequest,
+    pub(crate) standing: &'a AuthorStanding,
+}
+
+impl ClaimSweep<'_> {
+    /// `None` unless the request is for all claims on its subjects.
+    pub(super) fn scan(self, abandoned: &AtomicBool) -> Result<Option<ScanResult>, ScanError> {
+        let request = self.request;
+        let limit = request.limit as usize;
+        let bytes_max = ScanLimits::of(request).bytes;
+        let mut bytes_left = bytes_max;
+        let mut scanned = ScanResult {
+            found: Vec::new(),
+            looked_to: request.after.clone(),
+            loose: Vec::new(),
+        };
+        let mut passed = 0;
+        while passed < SCAN_CLAIMS_MAX {
+            let wanted = if request.only_differing {
+                LISTED_CLAIMS
+            } else {
+                limit - scanned.found.len()
+            };
+            let Some(listing) = self.list(scanned.looked_to.as_ref(), LISTED_CLAIMS, wanted)?
+            else {
+                return Ok(None);
+            };
+            let is_judged = self.may_be_judged()?;
+            for (question, records) in self.reader.read_listed(listing.questions) {
+                if abandoned.load(Ordering::Relaxed) {
+                    return Err(ScanError::Abandoned);
+                }
+                if request.only_differing && records.as_deref().is_some_and(state_one_value) {
+                    continue;
+                }
+                let is_full = match self.complete((question, records), is_judged, bytes_left) {
+                    Ok(found) if found.claims.is_empty() && found.damaged.is_none() => false,
+                    Ok(found) => {
+                        bytes_left = bytes_left.saturating_sub(found.bytes());
+                        scanned.found.push(found);
+                        scanned.found.len() == limit
+                    }
+                    // There is room for it in a scan of its own.
+                    Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_))
+                        if bytes_left < bytes_max =>
+                    {
+                        true
+                    }
+                    Err(error) => return Err(error.into()),
+                };
+                if is_full {
+                    scanned.looked_to = scanned.found.last().map(|last| last.question.clone());
+                    return Ok(Some(scanned));
+                }
+            }
+            passed += listing.entries;
+            scanned.looked_to = listing.looked_to;
+            if scanned.looked_to.is_none() {
+                break;
+            }
+        }
+        Ok(Some(scanned))
+    }
+
+    /// The next questions in the homes of the request, as [`ListingTerms`] limit them. `None`
+    /// unless it is for all claims on its subjects.
+    pub(crate) fn list(
+        self,
+        after: Option<&Question>,
+        entries: usize,
+        questions_max: usize,
+    ) -> Result<Option<ClaimListing>, store::ReadError> {
+        let request = self.request;
+        let part = match (&request.selector, request.agent) {
+            (ScanSelector::Indexed(QuestionSelector::All), None) => None,
+            (
+                ScanSelector::Indexed(QuestionSelector::Subject {
+                    subject,
+                    predicate: None,
+                }),
+                None,
+            ) => Some(SubjectPart::One(subject.clone())),
+            (
+                ScanSelector::Indexed(QuestionSelector::Prefix {
+                    prefix,
+                    predicate: None,
+                }),
+                None,
+            ) => match Subject::new(prefix) {
+                Ok(prefix) => Some(SubjectPart::Beginning(prefix)),
+                Err(_no_subject) => return Ok(None),
+            },
+            _ => return Ok(None),
+        };
+        let terms = ListingTerms {
+            part: part.as_ref(),
+            after,
+            as_of: request.as_of,
+            claims_max: self.caches.whole_claims_max,
+            entries,
+            questions_max,
+        };
+        self.reader
+            .list_claims(terms, &|subject| request.homes.contains(Home::of(subject)))
+            .map(Some)
+    }
+
+    /// Whether retractions or votes must be looked for.
+    pub(crate) fn may_be_judged(self) -> Result<bool, store::ReadError> {
+        Ok(self.request.votes != VoteForm::None
+            || !self.reader.has_none(ReferenceKind::Retraction)?)
+    }
+
+    /// A listed question with all that the request wants of it.
+    pub(crate) fn complete(
+        self,
+        (question, records): PreloadedQuestion,
+        is_judged: bool,
+        bytes_max: u64,
+    ) -> Result<ScannedQuestion, store::ReadError> {
+        match records.filter(|all| all.iter().map(length).sum::<u64>() <= bytes_max) {
+            Some(records) if !is_judged => Ok(ScannedQuestion::of(question, records)),
+            Some(records) => {
+                let standing = &*self.standing.on(&[question.subject.as_str()]);
+                let found = PostedRecords {
+                    records,
+                    damaged: Vec::new(),
+                };
+                with_judgements(ClaimSweep { standing, ..self }, &question, found, bytes_max)
+            }
+            None => claims(
+                (self.reader, self.caches),
+                &question,
+                (self.request, self.standing),
+                bytes_max,
+            ),
+        }
+    }
+}
+
+/// Whether no lens can find a conflict among these claims. Lists may differ by their repeats.
+fn state_one_value(records: &[StoredRecord]) -> bool {
+    let mut claims = records
+        .iter()
+        .filter_map(|it| Some(StoredClaim::of(it.id(), it.stamp(), it.assertion()?)));
+    claims.next().is_none_or(|first| {
+        claims.all(|it| {
+            (it.value, it.unit) == (first.value, first.unit)
+                && it.position.or(first.position).is_none()
+        })
+    })
+}

@@ -1,0 +1,280 @@
+//! What holds on one question, period by period. Claims stay in their archives.
+
+use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::resolve::question::LoadedQuestion;
+use api::database::{TablePlan, ValidAt, has_verdict};
+use api_types::answer::{CellValue, ResolvedCell};
+use model::comparison::{Quantity, UNIT_META_KEY, unit_in_force};
+use model::lens::{
+    ClaimValue, ConflictVerdict, LensOutcome, Resolution, Rule, StoredClaim, WinningClaim,
+};
+use model::record::Validity;
+use model::timeline::{
+    HeldInPeriod, PERIOD_META_KEY, QuestionTimeline, TimelinePeriod, TimelineTerms,
+};
+use model::{AgentId, RecordId};
+use std::cell::LazyCell;
+use std::cmp::Ordering;
+use std::collections::BTreeSet;
+
+/// The most sources that a cell names.
+const SOURCES_MAX: usize = 20;
+
+/// The answer to a question in one period.
+pub(super) struct PeriodAnswer<'a> {
+    pub(super) validity: Validity,
+    /// What a claim calls just this period.
+    pub(super) label: Option<&'a str>,
+    /// In the order of their list.
+    pub(super) held: Vec<HeldClaimValue<'a>>,
+    is_exact: bool,
+    is_tie: bool,
+    is_contested: bool,
+    sources: BTreeSet<String>,
+}
+
+/// A value that holds, by its best claim.
+pub(super) struct HeldClaimValue<'a> {
+    id: RecordId,
+    pub(super) validity: Validity,
+    /// What the claim calls its period.
+    pub(super) label: Option<&'a str>,
+    value: ClaimValue<'a>,
+    unit: String,
+    has_position: bool,
+}
+
+/// Resolves one question for a table.
+pub(super) struct CellResolver<'a, 'c> {
+    pub(super) plan: &'c TablePlan,
+    pub(super) question: &'a LoadedQuestion<'a>,
+    pub(super) sources: &'c ClaimContext<'c>,
+}
+
+impl<'a> CellResolver<'a, '_> {
+    /// The answers in the periods that the plan asks for; `None` if the lens picks no winner.
+    pub(super) fn periods(&self) -> Option<Vec<PeriodAnswer<'a>>> {
+        let LoadedQuestion {
+            claims,
+            context,
+            terms,
+            ..
+        } = self.question;
+        let skeptic = TimelineTerms {
+            lens: Some(Rule::Skeptic.into()),
+            ..self.question.how()
+        };
+        let valid_at = self.plan.terms.valid_at;
+        if !(valid_at.needs_timeline() && self.question.is_dated()) {
+            let resolution = self.question.how().resolve(claims, context);
+            return Some(vec![
+                self.answer(&resolution, None, || skeptic.resolve(claims, context))?,
+            ]);
+        }
+        let timeline = self.question.timeline();
+        let conflicts = LazyCell::new(|| QuestionTimeline::new(claims, context, skeptic));
+        let answer = |period: TimelinePeriod| {
+            self.answer(&timeline.resolve(&period.claims), Some(&period), || {
+                conflicts.resolve(&period.claims)
+            })
+        };
+        match valid_at == ValidAt::Latest {
+            true => timeline
+                .latest_period(terms.as_of.into())
+                .into_iter()
+                .map(answer)
+                .collect(),
+            false => timeline.periods().map(answer).collect(),
+        }
+    }
+
+    /// From a resolution of the claims of a period, or else of all claims.
+    fn answer(
+        &self,
+        resolution: &Resolution,
+        period: Option<&TimelinePeriod>,
+        skeptic: impl FnOnce() -> Resolution,
+    ) -> Option<PeriodAnswer<'a>> {
+        let LensOutcome::Decision(decision) = &resolution.outcome else {
+            return None;
+        };
+        let question = self.question;
+        // Gold standards are numbered after the claims.
+        let position = |number: usize| {
+            period.map_or(number, |period| {
+                period
+                    .claims
+                    .get(number)
+                    .copied()
+                    .unwrap_or_else(|| question.claims.len() + number - period.claims.len())
+            })
+        };
+        let summary = resolution.summary.as_ref();
+        let held = resolution.held().into_iter();
+        let may_be_contested =
+            self.plan.details.marks && summary.is_none_or(|it| it.kind.is_some());
+        let decision = decision.as_ref().filter(|_| self.plan.details.sources);
+        Some(PeriodAnswer {
+            validity: period.map(|it| it.validity).unwrap_or_default(),
+            label: period.and_then(|period| self.label(period)),
+            held: held
+                .filter_map(|number| self.value(position(number), resolution))
+                .collect(),
+            is_exact: question.context.comparison(&question.terms).exact,
+            is_tie: summary
+                .and_then(|it| it.support.as_ref())
+                .is_some_and(|it| it.is_tie),
+            is_contested: may_be_contested && has_verdict(&skeptic(), ConflictVerdict::Contested),
+            sources: decision
+                .map(|decision| self.supporters(resolution, decision, position))
+                .unwrap_or_default(),
+        })
+    }
+
+    fn label(&self, period: &TimelinePeriod) -> Option<&'a str> {
+        let states_it = |at: &&usize| {
+            self.question
+                .claims
+                .get(**at)
+                .is_some_and(|it| it.validity == period.validity)
+        };
+        period
+            .claims
+            .iter()
+            .filter(states_it)
+            .filter_map(|at| self.question.meta(*at, PERIOD_META_KEY))
+            .min()
+    }
+
+    fn value(&self, at: usize, resolution: &Resolution) -> Option<HeldClaimValue<'a>> {
+        let question = self.question;
+        let claim = question.claims.get(at);
+        let (id, value) = match claim {
+            Some(claim) => (claim.id, claim.value),
+            None => {
+                let gold = question.context.gold.get(at - question.claims.len())?;
+                (gold.id, (&gold.standard.object).into())
+            }
+        };
+        let summary = resolution.summary.as_ref().filter(|_| value.is_number());
+        let defined = summary.map_or("", |it| it.implied_units.get(&id).unwrap_or(&it.unit));
+        Some(HeldClaimValue {
+            id,
+            validity: claim.map(|it| it.validity).unwrap_or_default(),
+            label: question.meta(at, PERIOD_META_KEY),
+            value,
+            unit: unit_in_force(
+                question.meta(at, UNIT_META_KEY).unwrap_or_default(),
+                defined,
+            )
+            .to_owned(),
+            has_position: claim.is_some_and(|it| it.position.is_some()),
+        })
+    }
+
+    /// The names of those whose claims hold, or agree with one that does.
+    fn supporters(
+        &self,
+        resolution: &Resolution,
+        decision: &WinningClaim,
+        position: impl Fn(usize) -> usize,
+    ) -> BTreeSet<String> {
+        let claim = |number| self.question.claims.get(position(number));
+        let held: BTreeSet<_> = decision
+            .standing()
+            .filter_map(|it| Some(claim(it.claim)?.value))
+            .collect();
+        let support = resolution
+            .summary
+            .as_ref()
+            .and_then(|it| it.support.as_ref());
+        let supports = |number: usize, claim: &StoredClaim<'_>| match support {
+            Some(support) => support
+                .row_of
+                .get(number)
+                .and_then(|row| support.rows.get((*row)?))
+                .is_some_and(|row| row.stands),
+            None => held.contains(&claim.value),
+        };
+        let mut names = BTreeSet::new();
+        for ranked in decision.standing().chain(&decision.runners_up) {
+            if let Some(claim) = claim(ranked.claim).filter(|it| supports(ranked.claim, it)) {
+                let authors = claim.authors.iter().map(AgentId::from);
+                match self.sources.title(claim.source, authors.clone()) {
+                    Some(title) => names.extend([title]),
+                    None => names.extend(authors.map(|author| author.to_string())),
+                }
+            }
+        }
+        names
+    }
+}
+
+impl PeriodAnswer<'_> {
+    /// Whether it has a period, or a claim that holds in it has.
+    pub(super) fn is_dated(&self) -> bool {
+        self.validity.is_bounded() || self.held.iter().any(|it| it.validity.is_bounded())
+    }
+
+    pub(super) fn for_layout(&self) -> HeldInPeriod {
+        HeldInPeriod {
+            validity: self.validity,
+            claims: self.held.iter().map(|it| (it.id, it.validity)).collect(),
+        }
+    }
+
+    /// The cell with some of the values that hold from this period on, if there are any. The values
+    /// of a set are sorted, so that a table does not change with the ids of claims.
+    pub(super) fn cell(&self, mut held: Vec<&HeldClaimValue<'_>>) -> Option<ResolvedCell> {
+        if !held.iter().any(|it| it.has_position) {
+            held.sort_by(|one, other| order_in_a_set(one.quantity(), other.quantity()));
+        }
+        let first = held.first()?;
+        let has_one_unit = held.iter().all(|it| it.unit == first.unit);
+        Some(ResolvedCell {
+            value: match held.len() {
+                1 => first.value.into(),
+                _ => CellValue::List(held.iter().map(|it| it.value.into()).collect()),
+            },
+            unit: if has_one_unit {
+                first.unit.clone()
+            } else {
+                String::new()
+            },
+            units: held
+                .iter()
+                .filter(|_| !has_one_unit)
+                .map(|it| it.unit.clone())
+                .collect(),
+            reference: held
+                .iter()
+                .all(|it| matches!(it.value, ClaimValue::Reference(_))),
+            exact: self.is_exact,
+            tie: self.is_tie,
+            contested: self.is_contested,
+            sources: self.sources.iter().take(SOURCES_MAX).cloned().collect(),
+            sources_left_out: self
+                .sources
+                .len()
+                .checked_sub(SOURCES_MAX)
+                .filter(|left| *left > 0),
+        })
+    }
+}
+
+impl HeldClaimValue<'_> {
+    fn quantity(&self) -> Quantity<'_> {
+        Quantity {
+            value: self.value,
+            unit: &self.unit,
+        }
+    }
+}
+
+fn order_in_a_set(one: Quantity<'_>, other: Quantity<'_>) -> Ordering {
+    let by_value = match (one.value, other.value) {
+        (ClaimValue::Number(one), ClaimValue::Number(other)) => one.total_cmp(&other),
+        (one, other) => (!one.is_number(), one.typed()).cmp(&(!other.is_number(), other.typed())),
+    };
+    by_value.then(one.unit.cmp(other.unit))
+}

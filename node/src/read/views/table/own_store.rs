@@ -1,0 +1,252 @@
+//! Resolves a stretch from this node's store. Its homes are shared out among the cores.
+//!
+//! The columns that conditions name are read first, and the others only of subjects that may match.
+
+use super::rows::{RowMaker, StretchError};
+use super::stretch::{TableStretch, TableTask};
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::owners::older;
+use crate::read::plan::{behind, request};
+use crate::read::scan::sweep::ClaimSweep;
+use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
+use api::database::ReadError;
+use api_types::access::SubjectScope;
+use futures_util::future::try_join_all;
+use model::record::Subject;
+use model::{InputRefusal, RefusalCode};
+use proto::limits::ANSWER_BYTES_MAX;
+use proto::{HomeSet, RowsReply, RowsRequest, ScanRequest};
+use std::sync::Arc;
+use storage::store::{ListedQuestion, StoreReader};
+
+/// The most cores for one stretch. Each passes over the same entries of the index.
+const SHARES_MAX: usize = 8;
+/// A stretch ends with the subject by which its rows exceed this, so that it fits a message.
+const STRETCH_BYTES_FULL: usize = ANSWER_BYTES_MAX * 3 / 4;
+/// The most questions in a stretch, and the most bytes of claims on one subject.
+const QUESTIONS_MAX: usize = 500_000;
+pub(super) const SUBJECT_BYTES_MAX: u64 = 256 << 20;
+
+/// The stretch that another node asks for.
+pub(crate) async fn rows_for_another(
+    gatherer: &Arc<ClaimGatherer>,
+    mut request: RowsRequest,
+) -> Result<RowsReply, ReadError> {
+    let declined = |what: &str| ReadError::NotReady {
+        what: what.to_owned(),
+    };
+    let replica = &gatherer.replica;
+    replica.must_answer()?;
+    let age_ms = older(
+        replica.cutoff_age_ms(&request.homes),
+        replica.global_age_ms(),
+    );
+    let cutoff_age_ms = age_ms.ok_or_else(|| declined("this node is not in sync"))?;
+    let stable_at = replica
+        .stable_at(&request.homes)
+        .min(replica.global_stable_at());
+    let plan = api::relayed_table(std::mem::take(&mut request.query));
+    let mut plan = plan.ok_or_else(|| declined("this release cannot read the parameters"))?;
+    plan.terms.selection.within = SubjectScope::of(&request.readable);
+    let task = Arc::new(TableTask::new(gatherer, plan, request.as_of).await?);
+    let stretch = own_stretch(gatherer, &task, &request).await?;
+    let stretch = serde_json::to_vec(&stretch).or(Err(ReadError::Fault))?;
+    if stretch.len() > ANSWER_BYTES_MAX {
+        return Err(declined("the rows do not fit a message"));
+    }
+    Ok(RowsReply {
+        stretch,
+        cutoff_age_ms,
+        stable_at,
+    })
+}
+
+/// The next rows in some homes of this node. No subject or predicate there may have an alias.
+pub(super) async fn own_stretch(
+    gatherer: &ClaimGatherer,
+    task: &Arc<TableTask>,
+    request: &RowsRequest,
+) -> Result<TableStretch, ReadError> {
+    let shares = gatherer.cores.min(SHARES_MAX);
+    let share = |number| {
+        let share = StretchShare {
+            prefix: request.prefix.clone(),
+            after: request.after.clone(),
+            homes: request.homes.iter().skip(number).step_by(shares).collect(),
+            claims: request.claims as usize,
+            bytes_full: STRETCH_BYTES_FULL / shares,
+        };
+        let task = Arc::clone(task);
+        async move {
+            let turn = Arc::clone(&gatherer.stretch_turns).acquire_owned().await;
+            let resolved = gatherer.read_store(move |reader, caches| {
+                let _turn = turn; // until it is done, even if the caller no longer waits
+                let mut resolved = share.resolve(&task, reader, caches);
+                if matches!(resolved, Err(StretchError::LacksVotes)) {
+                    resolved = share.resolve(&task.with_votes(), reader, caches);
+                }
+                resolved.map_err(|error| match error {
+                    StretchError::Read(error) => error,
+                    StretchError::LacksVotes => ReadError::Fault,
+                })
+            });
+            resolved.await
+        }
+    };
+    Ok(TableStretch::merged(
+        try_join_all(Vec::from_iter((0..shares).map(share))).await?,
+    ))
+}
+
+/// The refusal of a subject whose claims do not fit into memory together.
+pub(super) fn too_large(subject: &Subject) -> ReadError {
+    let expected = format!("fewer of them, or a `valid_at`: {subject} has too many claims");
+    ReadError::TooBroad(InputRefusal::new(
+        RefusalCode::TooLarge,
+        "columns",
+        expected,
+    ))
+}
+
+/// The part of a stretch that one core resolves.
+struct StretchShare {
+    prefix: Option<Subject>,
+    after: Option<Subject>,
+    homes: HomeSet,
+    claims: usize,
+    bytes_full: usize,
+}
+
+/// Some questions on each of some subjects.
+type ListedSubjects = Vec<(Subject, Vec<ListedQuestion>)>;
+
+impl StretchShare {
+    fn resolve(
+        &self,
+        task: &TableTask,
+        reader: &StoreReader,
+        caches: &ReadCaches,
+    ) -> Result<TableStretch, StretchError> {
+        let mut terms = task.scanned_terms();
+        terms.selection.prefix.clone_from(&self.prefix);
+        let request = ScanRequest {
+            homes: self.homes,
+            ..request(
+                &terms,
+                (task.as_of, task.as_of),
+                self.after.as_ref().and_then(behind),
+                1,
+            )
+        };
+        let sweep = ClaimSweep {
+            reader,
+            caches,
+            request: &request,
+            standing: &task.standing,
+        };
+        let listing = sweep
+            .list(request.after.as_ref(), self.claims, QUESTIONS_MAX)?
+            .ok_or(ReadError::Fault)?;
+        if let Some(last) = listing.questions.get(QUESTIONS_MAX - 1) {
+            return Err(too_large(&last.question.subject).into());
+        }
+        let mut maker = RowMaker::new(task, reader, caches);
+        maker.stretch.end = listing.looked_to.map(|last| last.subject.to_string());
+        let mut subjects = ListedSubjects::new();
+        for listed in listing
+            .questions
+            .into_iter()
+            .filter(|it| task.reads(&it.question.predicate))
+        {
+            match subjects.last_mut() {
+                Some((subject, questions)) if *subject == listed.question.subject => {
+                    questions.push(listed)
+                }
+                Some(_) | None => subjects.push((listed.question.subject.clone(), vec![listed])),
+            }
+        }
+        if !task.plan.conditions.is_empty() {
+            subjects = candidates(subjects, task, sweep, &mut maker)?;
+        }
+        for read in read_subjects(subjects, sweep)? {
+            let (subject, found) = read?;
+            maker.add(&subject, &found)?;
+            if maker.bytes > self.bytes_full {
+                maker.stretch.end = Some(subject.to_string());
+                break;
+            }
+        }
+        Ok(maker.stretch)
+    }
+}
+
+/// The subjects that may have a row which meets the conditions.
+fn candidates(
+    subjects: ListedSubjects,
+    task: &TableTask,
+    sweep: ClaimSweep<'_>,
+    maker: &mut RowMaker<'_>,
+) -> Result<ListedSubjects, StretchError> {
+    let is_tested = |listed: &&ListedQuestion| {
+        task.plan
+            .conditions
+            .iter()
+            .any(|it| it.column.predicate() == Some(&listed.question.predicate))
+    };
+    let tested = subjects.iter().map(|(subject, questions)| {
+        (
+            subject.clone(),
+            questions.iter().filter(is_tested).cloned().collect(),
+        )
+    });
+    let mut kept = Vec::new();
+    for (read, listed) in read_subjects(tested.collect(), sweep)?.zip(subjects) {
+        let (subject, found) = read?;
+        if !maker.rules_out(&subject, &found)? {
+            kept.push(listed);
+        } else if maker.stretch.present.len() < task.names.len() {
+            // A column is not misspelt because no row matches.
+            let unread = listed
+                .1
+                .iter()
+                .filter(|it| !is_tested(it))
+                .map(|it| &it.question.predicate);
+            maker.stretch.present.extend(
+                unread
+                    .filter(|it| task.names.contains_key(*it))
+                    .map(ToString::to_string),
+            );
+        }
+    }
+    Ok(kept)
+}
+
+/// Each subject with the records on its questions.
+fn read_subjects(
+    subjects: ListedSubjects,
+    sweep: ClaimSweep<'_>,
+) -> Result<impl Iterator<Item = ReadSubject>, StretchError> {
+    let is_judged = sweep.may_be_judged()?;
+    let mut all = Vec::new();
+    let mut counts = Vec::with_capacity(subjects.len());
+    for (subject, questions) in subjects {
+        counts.push((subject, questions.len()));
+        all.extend(questions);
+    }
+    let mut preloaded = sweep.reader.read_listed(all);
+    Ok(counts.into_iter().map(move |(subject, count)| {
+        let mut found = Vec::with_capacity(count);
+        let mut bytes = 0;
+        for question in preloaded.by_ref().take(count) {
+            let question = sweep.complete(question, is_judged, SCAN_BYTES_MAX)?;
+            bytes += question.bytes();
+            if bytes > SUBJECT_BYTES_MAX {
+                return Err(too_large(&subject).into());
+            }
+            found.push(question);
+        }
+        Ok((subject, found))
+    }))
+}
+
+type ReadSubject = Result<(Subject, Vec<ScannedQuestion>), StretchError>;

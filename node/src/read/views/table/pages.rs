@@ -1,0 +1,180 @@
+//! One page of a table.
+//!
+//! The **place** of a row is its sort key, its subject, a zero byte, and its number among the rows
+//! of that subject in four bytes. Rows stand in the order of their places.
+
+use super::stretch::row_bytes;
+use super::walk::TableWalk;
+use crate::read::gather::ClaimGatherer;
+use api::database::{ReadError, TablePage, TablePlan};
+use api_types::answer::ResolvedRow;
+use model::comparison::Quantity;
+use model::lens::ClaimValue;
+use model::record::Subject;
+use model::table::{ColumnOrder, TableColumn};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A page in the order of subjects takes no further stretch after so long, or so many bytes.
+const PAGE_TIME_MAX: Duration = Duration::from_secs(1);
+const PAGE_BYTES_FULL: usize = 1 << 20;
+/// The most rows and bytes of a sorted page. Each costs a pass over the table.
+const SORTED_ROWS_MAX: usize = 50_000;
+const SORTED_BYTES_MAX: usize = 16 << 20;
+/// The number that stands behind all rows of a subject.
+const LAST_ROW: u32 = u32::MAX;
+
+/// Some rows, and the place at which they end if more may follow.
+type PlacedRows = (Vec<ResolvedRow>, Option<Vec<u8>>);
+
+/// The rows after the place that the plan names.
+pub(crate) async fn table_page(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: TablePlan,
+) -> Result<TablePage, ReadError> {
+    let mut walk = TableWalk::begin(gatherer, plan).await?;
+    let task = Arc::clone(&walk.task);
+    let (mut rows, next) = match task.plan.order.is_empty() {
+        true => by_subject(gatherer, &mut walk, &task.plan).await?,
+        false => {
+            let _turn = gatherer.whole_table_turns.acquire().await;
+            sorted(&mut walk, &task.plan).await?
+        }
+    };
+    task.keep_shown_columns(&mut rows);
+    Ok(TablePage {
+        rows,
+        next,
+        reading: walk.end(),
+    })
+}
+
+async fn by_subject(
+    gatherer: &ClaimGatherer,
+    walk: &mut TableWalk<'_>,
+    plan: &TablePlan,
+) -> Result<PlacedRows, ReadError> {
+    let deadline = gatherer.node.clock.monotonic() + PAGE_TIME_MAX;
+    let limit = plan.terms.limit.get();
+    let mut rows = Vec::new();
+    if let Some((subject, number)) = plan.after.as_deref().and_then(read_place) {
+        if number != LAST_ROW {
+            let rest = numbered(walk.only(&subject).await?.rows).filter(|(_, own)| *own > number);
+            if let Some(end) = fill(&mut rows, rest, limit) {
+                return Ok((rows, Some(end)));
+            }
+        }
+        walk.after = Some(subject);
+    }
+    let mut bytes = 0;
+    while rows.len() < limit
+        && let Some(mut stretch) = walk.next().await?
+    {
+        let room = limit - rows.len();
+        let last = stretch
+            .rows
+            .get(room - 1)
+            .filter(|_| stretch.rows.len() > room);
+        let behind_last = last.map(|row| place(Vec::new(), &row.subject, LAST_ROW));
+        if let Some(last) = last {
+            stretch.end_with(last.subject.clone());
+        }
+        walk.note(&stretch);
+        bytes += stretch.rows.iter().map(row_bytes).sum::<usize>();
+        if let Some(end) = fill(&mut rows, numbered(stretch.rows), limit).or(behind_last) {
+            return Ok((rows, Some(end)));
+        }
+        if stretch.end.is_some()
+            && (bytes >= PAGE_BYTES_FULL || gatherer.node.clock.monotonic() >= deadline)
+        {
+            break;
+        }
+    }
+    let last = walk.after.as_ref().filter(|_| !walk.is_over());
+    Ok((
+        rows,
+        last.map(|subject| place(Vec::new(), subject.as_str(), LAST_ROW)),
+    ))
+}
+
+/// Appends rows up to the limit. Returns the place of the last one if there are more.
+fn fill(
+    rows: &mut Vec<ResolvedRow>,
+    mut more: impl Iterator<Item = (ResolvedRow, u32)>,
+    limit: usize,
+) -> Option<Vec<u8>> {
+    let mut last = 0;
+    for (row, number) in more.by_ref().take(limit - rows.len()) {
+        rows.push(row);
+        last = number;
+    }
+    more.next()
+        .and(rows.last())
+        .map(|row| place(Vec::new(), &row.subject, last))
+}
+
+/// Goes over the whole table, and keeps the first rows after the place.
+async fn sorted(walk: &mut TableWalk<'_>, plan: &TablePlan) -> Result<PlacedRows, ReadError> {
+    let limit = plan.terms.limit.get().min(SORTED_ROWS_MAX);
+    let mut order = plan.order.clone();
+    let mut first = BTreeMap::new();
+    let mut bytes = 0;
+    // A later row that is short enough must not pass one for which there was no room.
+    let mut left_out = None::<Vec<u8>>;
+    while let Some(mut stretch) = walk.next().await? {
+        // The first page has counted them all.
+        stretch.gaps.retain(|_| plan.after.is_none());
+        walk.note(&stretch);
+        for (row, number) in numbered(stretch.rows) {
+            let place = place(sort_key(&mut order, &row), &row.subject, number);
+            if Some(&place) > plan.after.as_ref() && left_out.as_ref().is_none_or(|it| place < *it)
+            {
+                bytes += row_bytes(&row);
+                first.insert(place, row);
+            }
+            while (first.len() > limit || (bytes > SORTED_BYTES_MAX && first.len() > 1))
+                && let Some((place, row)) = first.pop_last()
+            {
+                bytes -= row_bytes(&row);
+                left_out = Some(place);
+            }
+        }
+    }
+    let end = left_out.and(first.keys().next_back()).cloned();
+    Ok((first.into_values().collect(), end))
+}
+
+fn sort_key(order: &mut [ColumnOrder], row: &ResolvedRow) -> Vec<u8> {
+    let mut key = Vec::new();
+    for order in order {
+        let first = match (&order.column, &row.period) {
+            (TableColumn::Period, Some(period)) => Some(Quantity {
+                value: ClaimValue::Number(period.valid_from.unwrap_or(i64::MIN) as f64),
+                unit: "",
+            }),
+            (column, _) => row.view(column).values.first().copied(),
+        };
+        order.push_key(first, &mut key);
+    }
+    key
+}
+
+/// Each row with its number among those of its subject.
+fn numbered(rows: Vec<ResolvedRow>) -> impl Iterator<Item = (ResolvedRow, u32)> {
+    let subjects = rows.chunk_by(|one, next| one.subject == next.subject);
+    let numbers = Vec::from_iter(subjects.flat_map(|rows| (0..).take(rows.len())));
+    rows.into_iter().zip(numbers)
+}
+
+fn place(mut key: Vec<u8>, subject: &str, number: u32) -> Vec<u8> {
+    key.extend(subject.bytes().chain([0]).chain(number.to_be_bytes()));
+    key
+}
+
+/// The inverse of [`place`] without a key.
+fn read_place(place: &[u8]) -> Option<(Subject, u32)> {
+    let (subject, number) = place.split_last_chunk()?;
+    let subject = str::from_utf8(subject.strip_suffix(&[0])?).ok()?;
+    Some((Subject::new(subject).ok()?, u32::from_be_bytes(*number)))
+}

@@ -1,0 +1,296 @@
+//! Makes the rows of a stretch, subject by subject, and keeps those that meet the conditions.
+
+use super::cells::{CellResolver, PeriodAnswer};
+use super::stretch::{TableStretch, TableTask, row_bytes};
+use crate::read::error::{ContextError, to_client_error};
+use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::resolve::question::LoadedQuestion;
+use crate::read::scan::{ReadCaches, ScannedQuestion};
+use api::database::{ReadError, TableGap, ValidAt};
+use api_types::answer::{ResolvedRow, ShownPeriod};
+use model::record::{Subject, Validity};
+use model::table::{ColumnCondition, TableColumn};
+use model::timeline::{TableRow, rows_at_one_moment, table_rows};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use storage::store::{self, StoreReader};
+
+/// Why a stretch was not made.
+#[derive(Debug)]
+pub(super) enum StretchError {
+    /// The lens of a question counts votes. Read them, too.
+    LacksVotes,
+    Read(ReadError),
+}
+
+/// A stretch while it is filled.
+pub(super) struct RowMaker<'a> {
+    task: &'a TableTask,
+    context: ClaimContext<'a>,
+    pub(super) stretch: TableStretch,
+    /// About the length of its rows.
+    pub(super) bytes: usize,
+}
+
+/// The answers to one question, under a name of its predicate.
+struct AnsweredColumn<'a> {
+    name: &'a str,
+    periods: Vec<PeriodAnswer<'a>>,
+}
+
+impl<'a> RowMaker<'a> {
+    pub(super) fn new(
+        task: &'a TableTask,
+        reader: &'a StoreReader,
+        caches: &'a ReadCaches,
+    ) -> Self {
+        let context = ClaimContext::new((reader, caches), Arc::clone(&task.standing), task.as_of);
+        Self {
+            task,
+            context: context.following(&task.aliases),
+            stretch: TableStretch::default(),
+            bytes: 0,
+        }
+    }
+
+    /// Adds the rows of a subject, from all of its questions that the task reads.
+    pub(super) fn add(
+        &mut self,
+        subject: &Subject,
+        found: &[ScannedQuestion],
+    ) -> Result<(), StretchError> {
+        let mut gaps = Vec::new();
+        for row in self.rows(subject, found, &mut gaps)? {
+            match meets(&row, self.task.plan.conditions.iter()) {
+                Some(true) => {
+                    self.bytes += row_bytes(&row);
+                    self.stretch.rows.push(row);
+                }
+                Some(false) => {}
+                None => gaps.push(TableGap::Incomparable),
+            }
+        }
+        self.bytes += gaps.len() * (subject.as_str().len() + size_of::<String>());
+        self.stretch
+            .gaps
+            .extend(gaps.into_iter().map(|gap| (subject.to_string(), gap)));
+        Ok(())
+    }
+
+    /// Whether the questions that conditions name show that no row of a subject meets them. Where
+    /// they have periods that is not told, since other questions may cut these.
+    pub(super) fn rules_out(
+        &mut self,
+        subject: &Subject,
+        tested: &[ScannedQuestion],
+    ) -> Result<bool, StretchError> {
+        let mut gaps = Vec::new();
+        let mut rows = self.rows(subject, tested, &mut gaps)?;
+        let row = rows.pop().unwrap_or_else(|| ResolvedRow {
+            subject: subject.to_string(),
+            ..ResolvedRow::default()
+        });
+        let conditions = self
+            .task
+            .plan
+            .conditions
+            .iter()
+            .filter(|it| it.column != TableColumn::Period);
+        Ok(gaps.is_empty()
+            && rows.is_empty()
+            && row.period.is_none()
+            && meets(&row, conditions) == Some(false))
+    }
+
+    fn rows(
+        &mut self,
+        subject: &Subject,
+        found: &[ScannedQuestion],
+        gaps: &mut Vec<TableGap>,
+    ) -> Result<Vec<ResolvedRow>, StretchError> {
+        let TableTask {
+            plan,
+            aliases,
+            names,
+            ..
+        } = self.task;
+        let terms = plan.terms.terms(self.task.as_of);
+        let mut questions = Vec::with_capacity(found.len());
+        for found in found {
+            match LoadedQuestion::load(&plan.terms, terms, found, &mut self.context) {
+                Ok(Some(question)) if question.lacks_votes() => {
+                    return Err(StretchError::LacksVotes);
+                }
+                Ok(Some(question)) => questions.push((&found.question.predicate, question)),
+                Ok(None) => {}
+                Err(ContextError::Damaged(_)) => gaps.push(TableGap::Damaged),
+                Err(ContextError::Read(error)) => return Err(error.into()),
+            }
+            gaps.extend((found.left_out > 0).then_some(TableGap::Abridged));
+            gaps.extend(
+                aliases
+                    .unfollowed(&found.question)
+                    .next()
+                    .map(|_| TableGap::TooManyNames),
+            );
+        }
+        self.note_expiry(questions.iter().map(|(_, question)| question));
+        let mut columns = Vec::with_capacity(questions.len());
+        for (predicate, question) in &questions {
+            let asked = names.get(aliases.preferred(predicate));
+            for name in asked
+                .into_iter()
+                .flatten()
+                .chain(asked.is_none().then_some(*predicate))
+            {
+                let Some(periods) = (CellResolver {
+                    plan,
+                    question,
+                    sources: &self.context,
+                })
+                .periods() else {
+                    gaps.push(TableGap::Undecided);
+                    continue;
+                };
+                let name = name.as_str();
+                if asked.is_some()
+                    && !self.stretch.present.contains(name)
+                    && periods.iter().any(|it| !it.held.is_empty())
+                {
+                    self.stretch.present.insert(name.to_owned());
+                }
+                columns.push(AnsweredColumn { name, periods });
+            }
+        }
+        let mut rows = laid_out(subject, &columns, plan.terms.valid_at.needs_timeline());
+        rows.retain(|row| !row.cells.is_empty());
+        Ok(rows)
+    }
+
+    fn note_expiry<'q>(&mut self, questions: impl Iterator<Item = &'q LoadedQuestion<'q>>) {
+        let now_ms = self.task.as_of.ms();
+        let follows_clock = matches!(
+            self.task.plan.terms.valid_at,
+            ValidAt::AsOf | ValidAt::Latest
+        );
+        let claims = questions
+            .filter(|_| follows_clock)
+            .flat_map(|it| &it.claims);
+        let ends = claims.flat_map(|it| [it.validity.from(), it.validity.to()]);
+        let coming = ends
+            .filter_map(|end| u64::try_from(end?.ms()).ok())
+            .filter(|ms| *ms > now_ms);
+        let fading = (!self.context.lasts()).then_some(now_ms);
+        self.stretch.expires_ms = coming.chain(fading).chain(self.stretch.expires_ms).min();
+    }
+}
+
+/// The conjunction of three-valued logic.
+fn meets<'c>(
+    row: &ResolvedRow,
+    conditions: impl Iterator<Item = &'c ColumnCondition>,
+) -> Option<bool> {
+    let mut known = Some(true);
+    for condition in conditions {
+        match condition.is_met(&row.view(&condition.column)) {
+            Some(true) => {}
+            Some(false) => return Some(false),
+            None => known = None,
+        }
+    }
+    known
+}
+
+fn laid_out(
+    subject: &Subject,
+    columns: &[AnsweredColumn<'_>],
+    is_by_period: bool,
+) -> Vec<ResolvedRow> {
+    let answers = || columns.iter().flat_map(|column| &column.periods);
+    if !answers().any(PeriodAnswer::is_dated) {
+        let cell = |column: &AnsweredColumn<'_>| {
+            let answer = column.periods.first()?;
+            Some((
+                column.name.to_owned(),
+                answer.cell(answer.held.iter().collect())?,
+            ))
+        };
+        let mut cells = BTreeMap::new();
+        cells.extend(columns.iter().filter_map(cell));
+        return vec![ResolvedRow {
+            subject: subject.to_string(),
+            period: None,
+            cells,
+        }];
+    }
+    let timeline = |column: &AnsweredColumn<'_>| {
+        column
+            .periods
+            .iter()
+            .map(PeriodAnswer::for_layout)
+            .collect()
+    };
+    let layout = match is_by_period {
+        true => table_rows(&Vec::from_iter(columns.iter().map(timeline))),
+        false => rows_at_one_moment(&Vec::from_iter(answers().map(PeriodAnswer::for_layout))),
+    };
+    let row = |mut row: TableRow| {
+        if !is_by_period && !row.validity.is_bounded() {
+            let periods = answers()
+                .flat_map(|answer| &answer.held)
+                .map(|it| it.validity);
+            row.validity = periods.min_by_key(|it| length_ms(*it)).unwrap_or_default();
+        }
+        dated_row(subject, columns, &row)
+    };
+    layout.into_iter().map(row).collect()
+}
+
+fn dated_row(subject: &Subject, columns: &[AnsweredColumn<'_>], row: &TableRow) -> ResolvedRow {
+    let mut label = None;
+    let cells = row.cells.iter().filter_map(|(number, places)| {
+        let AnsweredColumn { name, periods } = columns.get(*number)?;
+        let held = places
+            .iter()
+            .filter_map(|(period, place)| periods.get(*period)?.held.get(*place));
+        let answer = periods.get(places.first()?.0)?;
+        let mut labels = held
+            .clone()
+            .map(|it| (it.validity, it.label))
+            .chain([(answer.validity, answer.label)]);
+        label = label.or_else(|| {
+            labels.find_map(|(validity, label)| label.filter(|_| validity == row.validity))
+        });
+        // The marks and sources are those of the period in which the row begins.
+        let begun = periods.partition_point(|it| it.validity.from() <= row.validity.from());
+        let at_start = periods.get(begun.saturating_sub(1)).filter(|it| {
+            answer.validity.is_bounded() && it.validity.from() > answer.validity.from()
+        });
+        Some((
+            (*name).to_owned(),
+            at_start.unwrap_or(answer).cell(held.collect())?,
+        ))
+    });
+    ResolvedRow {
+        subject: subject.to_string(),
+        cells: cells.collect(),
+        period: ShownPeriod::of(row.validity, label),
+    }
+}
+
+fn length_ms(period: Validity) -> u64 {
+    let to = period.to().map_or(i64::MAX, |it| it.ms());
+    to.abs_diff(period.from().map_or(i64::MIN, |it| it.ms()))
+}
+
+impl From<ReadError> for StretchError {
+    fn from(error: ReadError) -> Self {
+        Self::Read(error)
+    }
+}
+
+impl From<store::ReadError> for StretchError {
+    fn from(error: store::ReadError) -> Self {
+        Self::Read(to_client_error(&error))
+    }
+}

@@ -1,0 +1,364 @@
+//! Goes over a table in the order of its subjects, a stretch at a time.
+//!
+//! Owners resolve their own homes and send rows. Where they cannot, this node gathers the claims as
+//! for a query: if aliases join claims of several homes, all owners must be heard, or one fails, is
+//! behind or is of an earlier release.
+
+use super::own_store::{SUBJECT_BYTES_MAX, own_stretch, too_large};
+use super::rows::{RowMaker, StretchError};
+use super::stretch::{TableStretch, TableTask};
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::owners::older;
+use crate::read::gather::page::{empty_page, gather_page};
+use crate::read::plan::{WantedClaims, behind};
+use crate::read::scan::ScannedQuestion;
+use crate::replica::stable_time::CUTOFF_BACK_MS;
+use ::cluster::NodeId;
+use ::cluster::placement::homes;
+use ::cluster::replication::read::cover;
+use api::database::{Consistency, ReadError, TableGap, TablePlan, TableReading};
+use futures_util::future::join_all;
+use model::record::Subject;
+use model::search::SubjectPart;
+use model::{Stamp, SubjectPrefix};
+use proto::{HomeSet, RowsRequest};
+use std::collections::VecDeque;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+/// About how many claims the first stretch passes. Each further one has twice as many, up to the
+/// second number.
+const FIRST_CLAIMS: u32 = 2_048;
+const CLAIMS_MAX: u32 = 16_384;
+/// How many questions are gathered at once.
+const GATHERED_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
+
+/// How far a table has been read.
+pub(super) struct TableWalk<'a> {
+    gatherer: &'a Arc<ClaimGatherer>,
+    pub(super) task: Arc<TableTask>,
+    /// What is left of the subjects that the client may read; `None` stands for all.
+    parts: VecDeque<Option<SubjectPart>>,
+    /// All up to this subject is done.
+    pub(super) after: Option<Subject>,
+    claims: u32,
+    /// Whether owners are asked for rows, until one fails.
+    asks_owners: bool,
+    reading: TableReading,
+}
+
+/// A stretch, and how far its owner is known to be in sync.
+struct OwnedStretch {
+    stretch: TableStretch,
+    age_ms: Option<u64>,
+    stable_at: Option<Stamp>,
+}
+
+impl<'a> TableWalk<'a> {
+    /// Fixes the time of the table.
+    pub(super) async fn begin(
+        gatherer: &'a Arc<ClaimGatherer>,
+        plan: TablePlan,
+    ) -> Result<Self, ReadError> {
+        gatherer.replica.must_answer()?;
+        let hears_all = plan.terms.consistency == Consistency::All && !gatherer.node.is_alone();
+        if hears_all {
+            Box::pin(gatherer.catch_up_with_all()).await?;
+        }
+        let as_of = time_of(gatherer, &plan);
+        let mut page = empty_page(gatherer, as_of);
+        page.freshness_ms = if hears_all {
+            Some(0)
+        } else {
+            gatherer.replica.global_age_ms()
+        };
+        page.stable_at = gatherer.replica.global_stable_at();
+        let selection = &plan.terms.selection;
+        let parts = match (
+            &selection.subject,
+            selection.within.parts(selection.prefix.as_ref()),
+        ) {
+            (Some(subject), _) if selection.within.contains(subject) => {
+                [Some(SubjectPart::One(subject.clone()))].into()
+            }
+            (Some(_), _) => VecDeque::new(),
+            (None, Some(parts)) => parts.into_iter().map(Some).collect(),
+            (None, None) => [selection.prefix.clone().map(SubjectPart::Beginning)].into(),
+        };
+        Ok(Self {
+            gatherer,
+            parts,
+            after: None,
+            claims: if plan.terms.limit.get() < FIRST_CLAIMS as usize {
+                FIRST_CLAIMS
+            } else {
+                CLAIMS_MAX
+            },
+            asks_owners: !hears_all,
+            reading: TableReading {
+                page,
+                gaps: [].into(),
+                absent: plan.predicates().map(ToString::to_string).collect(),
+            },
+            task: Arc::new(TableTask::new(gatherer, plan, as_of).await?),
+        })
+    }
+
+    /// Whether no stretch is left.
+    pub(super) fn is_over(&self) -> bool {
+        self.parts.is_empty()
+    }
+
+    /// The next stretch, which may have no rows.
+    pub(super) async fn next(&mut self) -> Result<Option<TableStretch>, ReadError> {
+        let Some(part) = self.parts.front().cloned() else {
+            return Ok(None);
+        };
+        let stretch = match Box::pin(self.by_owners(part.as_ref())).await {
+            Some(stretch) => stretch,
+            None => Box::pin(self.gathered(part, self.after.clone())).await?,
+        };
+        self.claims = (self.claims * 2).min(CLAIMS_MAX);
+        let last = stretch
+            .end
+            .iter()
+            .chain(stretch.rows.last().map(|row| &row.subject));
+        let last = last
+            .chain(stretch.gaps.iter().map(|(subject, _)| subject))
+            .max();
+        if let Some(last) = last {
+            self.after = Some(Subject::new(last).or(Err(ReadError::Fault))?);
+        }
+        if stretch.end.is_none() {
+            self.parts.pop_front();
+        }
+        Ok(Some(stretch))
+    }
+
+    /// The rows of one subject, if the table has it.
+    pub(super) async fn only(&mut self, subject: &Subject) -> Result<TableStretch, ReadError> {
+        if !self
+            .parts
+            .iter()
+            .any(|part| part.as_ref().is_none_or(|it| it.contains(subject)))
+        {
+            return Ok(TableStretch::default());
+        }
+        Box::pin(self.gathered(Some(SubjectPart::One(subject.clone())), None)).await
+    }
+
+    /// Counts what a stretch lacks, once it is known how much of it the client gets.
+    pub(super) fn note(&mut self, stretch: &TableStretch) {
+        for (_, gap) in &stretch.gaps {
+            *self.reading.gaps.entry(*gap).or_default() += 1;
+        }
+        self.reading
+            .absent
+            .retain(|name| !stretch.present.contains(name));
+    }
+
+    pub(super) fn end(mut self) -> TableReading {
+        let node = &self.gatherer.node;
+        let page = &mut self.reading.page;
+        page.may_be_incomplete = node.may_lack_records(|_| true) || self.gatherer.may_miss_writes();
+        if let Some(silence) = node.zone_silence() {
+            let age_ms = node
+                .has_reached_other_zone()
+                .then_some(silence.0 + CUTOFF_BACK_MS);
+            page.freshness_ms = older(page.freshness_ms, age_ms);
+            page.is_stale = true;
+        }
+        self.reading
+    }
+
+    /// `None` if the claims must be gathered, which also tells the error if there is one.
+    async fn by_owners(&mut self, part: Option<&SubjectPart>) -> Option<TableStretch> {
+        let prefix = match part {
+            Some(SubjectPart::One(_)) => return None,
+            Some(SubjectPart::Beginning(prefix)) => Some(prefix.clone()),
+            None => None,
+        };
+        if self.task.aliases.concern(part, None) || !std::mem::take(&mut self.asks_owners) {
+            return None;
+        }
+        let plan = &self.task.plan;
+        let readable = plan.terms.selection.within.prefixes();
+        let request = RowsRequest {
+            query: plan.query.clone(),
+            readable: readable.map_or_else(|| Vec::from_iter(SubjectPrefix::parse("*")), Vec::from),
+            prefix,
+            after: self.after.clone(),
+            homes: HomeSet::all(),
+            as_of: self.task.as_of,
+            claims: self.claims,
+        };
+        let asks = self.owners()?.into_iter().map(|(node, homes)| {
+            self.ask(
+                node,
+                RowsRequest {
+                    homes,
+                    ..request.clone()
+                },
+            )
+        });
+        let mut stretches = Vec::new();
+        for owned in join_all(Vec::from_iter(asks)).await {
+            let owned = owned?;
+            self.count_in(owned.age_ms, owned.stable_at);
+            stretches.push(owned.stretch);
+        }
+        let stretch = TableStretch::merged(stretches);
+        self.asks_owners = stretch
+            .gaps
+            .iter()
+            .all(|(_, gap)| *gap != TableGap::Damaged);
+        self.asks_owners.then_some(stretch)
+    }
+
+    /// Few owners that are in sync, and hold all homes between them.
+    fn owners(&self) -> Option<Vec<(NodeId, HomeSet)>> {
+        let ClaimGatherer { node, replica, .. } = &**self.gatherer;
+        if node.is_alone() {
+            return Some(vec![(node.id, HomeSet::all())]);
+        }
+        let down = node.down();
+        let table = node.table()?;
+        let is_eligible = |owner, home| {
+            (!down.contains(&owner) && replica.is_eligible(owner, home)).then_some(true)
+        };
+        let covered = cover(&table, homes(), is_eligible, |owner| node.latency_us(owner));
+        let asks = covered
+            .asks
+            .into_iter()
+            .map(|(owner, homes)| (owner, homes.into_iter().collect()));
+        covered.left.is_empty().then(|| asks.collect())
+    }
+
+    async fn ask(&self, owner: NodeId, request: RowsRequest) -> Option<OwnedStretch> {
+        let ClaimGatherer { node, replica, .. } = &**self.gatherer;
+        let epoch = node.epoch();
+        self.gatherer.catch_up(owner, request.homes).await.ok()?;
+        let owned = if owner == node.id {
+            OwnedStretch {
+                age_ms: if node.is_alone() {
+                    Some(0)
+                } else {
+                    replica.cutoff_age_ms(&request.homes)
+                },
+                stable_at: replica.stable_at(&request.homes),
+                stretch: own_stretch(self.gatherer, &self.task, &request)
+                    .await
+                    .ok()?,
+            }
+        } else {
+            node.finish_learning();
+            let reply = node
+                .peers
+                .rows(owner, request, node.settings.read_deadline)
+                .await
+                .ok()?;
+            OwnedStretch {
+                stretch: serde_json::from_slice(&reply.stretch).ok()?,
+                age_ms: Some(reply.cutoff_age_ms),
+                stable_at: reply.stable_at,
+            }
+        };
+        // Under another placement, the owner may have given homes away.
+        (node.epoch() == epoch).then_some(owned)
+    }
+
+    /// The stretch from the claims of all owners.
+    async fn gathered(
+        &mut self,
+        part: Option<SubjectPart>,
+        after: Option<Subject>,
+    ) -> Result<TableStretch, ReadError> {
+        loop {
+            let (found, end) = self.whole_subjects(part.clone(), after.as_ref()).await?;
+            let task = Arc::clone(&self.task);
+            let resolved = self.gatherer.read_store(move |reader, caches| {
+                let mut maker = RowMaker::new(&task, reader, caches);
+                maker.stretch.end = end.map(|subject| subject.to_string());
+                let mut subjects =
+                    found.chunk_by(|one, next| one.question.subject == next.question.subject);
+                let added = subjects.try_for_each(|all| {
+                    all.first()
+                        .map_or(Ok(()), |it| maker.add(&it.question.subject, all))
+                });
+                Ok(added.map(|()| maker.stretch))
+            });
+            match resolved.await? {
+                Ok(stretch) => return Ok(stretch),
+                Err(StretchError::LacksVotes) => self.task = Arc::new(self.task.with_votes()),
+                Err(StretchError::Read(error)) => return Err(error),
+            }
+        }
+    }
+
+    /// The questions on the next subjects, and the last of these if more may follow.
+    async fn whole_subjects(
+        &mut self,
+        part: Option<SubjectPart>,
+        after: Option<&Subject>,
+    ) -> Result<(Vec<ScannedQuestion>, Option<Subject>), ReadError> {
+        let mut terms = self.task.scanned_terms();
+        terms.limit = GATHERED_QUESTIONS;
+        terms.after = after.and_then(behind);
+        if let Some(part) = part.filter(|_| terms.selection.subject.is_none()) {
+            terms.selection.narrow(part);
+        }
+        if !self.task.reads_all && self.task.names.len() == 1 {
+            terms.selection.predicate = self.task.names.keys().next().cloned();
+        }
+        let mut found = Vec::new();
+        loop {
+            let gathered =
+                Box::pin(gather_page(self.gatherer, &terms, WantedClaims::ThatCount)).await?;
+            self.count_in(gathered.page.freshness_ms, gathered.page.stable_at);
+            found.extend(gathered.found);
+            let next = gathered.page.next;
+            let whole = found.partition_point(|it| {
+                next.as_ref()
+                    .is_none_or(|next| it.question.subject < next.subject)
+            });
+            let end = found
+                .get(whole.wrapping_sub(1))
+                .map(|last| last.question.subject.clone());
+            found.truncate(if end.is_some() { whole } else { usize::MAX });
+            found.retain(|it| self.task.reads(&it.question.predicate));
+            match next {
+                None => return Ok((found, None)),
+                Some(_) if end.is_some() => return Ok((found, end)),
+                Some(next)
+                    if found.iter().map(ScannedQuestion::bytes).sum::<u64>()
+                        > SUBJECT_BYTES_MAX =>
+                {
+                    return Err(too_large(&next.subject));
+                }
+                next => terms.after = next,
+            }
+        }
+    }
+
+    fn count_in(&mut self, age_ms: Option<u64>, stable_at: Option<Stamp>) {
+        let page = &mut self.reading.page;
+        page.freshness_ms = older(page.freshness_ms, age_ms);
+        page.stable_at = page.stable_at.min(stable_at);
+    }
+}
+
+/// Owners resolve apart, so unlike a query a table cannot take its time from the claims it finds.
+fn time_of(gatherer: &ClaimGatherer, plan: &TablePlan) -> Stamp {
+    let node = &gatherer.node;
+    let now = gatherer.not_before_own_writes(gatherer.now());
+    let latest = if node.is_alone() {
+        now
+    } else {
+        node.ahead_of(now)
+    };
+    let wanted = match plan.terms.consistency {
+        Consistency::One => now.max(node.stamp_now()).max(node.store.last_stamp()),
+        Consistency::All => latest,
+    };
+    plan.terms.as_of.unwrap_or(wanted).min(latest)
+}

@@ -1,0 +1,109 @@
+//! What a follower reads from the cluster.
+
+use super::cursor::TableBasis;
+use crate::erasure::erasures_digest;
+use crate::feed::{FeedRelays, RelayKind};
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::page::gather_page;
+use crate::read::plan::WantedClaims;
+use crate::read::views::table::{SliceSubjects, TableSlice, table_slice};
+use api::database::{Feed, FeedError, FeedPlan, FeedStart, QueryPlan, ReadError, TableFeedPlan};
+use model::Stamp;
+use model::lens::Rule;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The table of one subscriber.
+#[derive(Debug)]
+pub(super) struct TableSource {
+    pub(super) gatherer: Arc<ClaimGatherer>,
+    pub(super) relays: FeedRelays,
+    pub(super) plan: TableFeedPlan,
+}
+
+impl TableSource {
+    pub(super) async fn slice(
+        &self,
+        subjects: &SliceSubjects,
+        as_of: Stamp,
+    ) -> Result<TableSlice, ReadError> {
+        Box::pin(table_slice(
+            &self.gatherer,
+            &self.plan.table,
+            subjects,
+            as_of,
+        ))
+        .await
+    }
+
+    pub(super) async fn records_after(&self, time: Stamp) -> Result<Box<dyn Feed>, FeedError> {
+        let plan = FeedPlan {
+            from: FeedStart::After(time),
+            follow: true,
+            client: self.plan.client,
+            ..FeedPlan::default()
+        };
+        self.relays.subscribe_in(plan, RelayKind::Shared).await
+    }
+
+    /// A time that is stable in all partitions, if one is known.
+    pub(super) async fn stable_time(&self) -> Result<Option<Stamp>, ReadError> {
+        let plan = QueryPlan {
+            limit: NonZeroUsize::MIN,
+            ..QueryPlan::every(Rule::Skeptic.into())
+        };
+        let gathered =
+            Box::pin(gather_page(&self.gatherer, &plan, WantedClaims::ThatCount)).await?;
+        Ok(gathered.page.stable_at)
+    }
+
+    /// No write that was acknowledged has a later stamp.
+    pub(super) fn present(&self) -> Stamp {
+        let node = &self.gatherer.node;
+        if node.is_alone() {
+            node.stamp_now().max(node.store.last_stamp())
+        } else {
+            node.ahead_of(self.gatherer.now())
+        }
+    }
+
+    /// How many rulings operators had made by then.
+    pub(super) fn rulings(&self, as_of: Stamp) -> usize {
+        self.gatherer.node.control_state().rulings(as_of).len()
+    }
+
+    /// An erasure changes the past too, and a restored cluster has another one.
+    pub(super) fn basis(&self) -> TableBasis {
+        let node = &self.gatherer.node;
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(erasures_digest(&node.control_state()).as_bytes());
+        hasher.update(
+            &node
+                .credentials
+                .cluster()
+                .map(::cluster::feed::cursor::tag)
+                .unwrap_or_default(),
+        );
+        hasher.update(self.plan.identity.as_bytes());
+        for prefix in self
+            .plan
+            .table
+            .terms
+            .selection
+            .within
+            .prefixes()
+            .into_iter()
+            .flatten()
+        {
+            hasher.update(format!("\0{prefix}").as_bytes());
+        }
+        let mut digest = [0; 8];
+        hasher.finalize_xof().fill(&mut digest);
+        TableBasis(u64::from_le_bytes(digest))
+    }
+
+    pub(super) fn monotonic(&self) -> Duration {
+        self.gatherer.node.clock.monotonic()
+    }
+}

@@ -1,0 +1,237 @@
+//! Reads the claims on many consecutive questions: one pass over the index lists them, and
+//! neighbours in the log are read together.
+//!
+//! Whatever is out of the ordinary (a large question, damage, a record that was moved meanwhile) is
+//! left to [`StoreReader::claims`]. No watch sees these reads.
+
+use super::postings::answers;
+use super::reader::StoreReader;
+use crate::index::entry::{
+    Posting, StatementKey, claim_question, claims_about, claims_after, claims_below,
+    split_claim_key,
+};
+use crate::log::Frame;
+use crate::store::error::{ReadError, unreadable};
+use crate::store::shared::state::IndexNeeds;
+use crate::stored::StoredRecord;
+use model::record::Subject;
+use model::search::SubjectPart;
+use model::{Question, Stamp};
+use std::ops::ControlFlow;
+
+/// About so many bytes of claims are read at a time. A question with more is large.
+const BATCH_BYTES: u64 = 256 << 10;
+
+/// Which claims are listed.
+#[derive(Clone, Copy, Debug)]
+pub struct ListingTerms<'a> {
+    /// On these subjects; on all if there is none.
+    pub part: Option<&'a SubjectPart>,
+    /// Only on questions after this one.
+    pub after: Option<&'a Question>,
+    /// Only claims with a stamp at or before it.
+    pub as_of: Stamp,
+    /// A question with more claims is large.
+    pub claims_max: usize,
+    /// The list ends with the subject in which it has passed so many entries, wanted or not.
+    pub entries: usize,
+    /// It ends at once with so many questions.
+    pub questions_max: usize,
+}
+
+/// Consecutive questions.
+#[derive(Debug, Default)]
+pub struct ClaimListing {
+    /// In ascending order.
+    pub questions: Vec<ListedQuestion>,
+    /// The last question that was passed, wanted or not, if more follow.
+    pub looked_to: Option<Question>,
+    /// How many entries of the index were passed.
+    pub entries: usize,
+}
+
+/// A question, and where its claims are.
+#[derive(Clone, Debug)]
+pub struct ListedQuestion {
+    /// The subject and the predicate.
+    pub question: Question,
+    /// None if it is large.
+    postings: Option<Vec<Posting>>,
+    bytes: u64,
+}
+
+/// A question with its claims in log order; without them if [`StoreReader::claims`] must be asked.
+pub type PreloadedQuestion = (Question, Option<Vec<StoredRecord>>);
+
+impl StoreReader {
+    /// Lists the questions on the subjects that are wanted. No claim is read for it.
+    ///
+    /// # Errors
+    ///
+    /// As [`StoreReader::questions`].
+    pub fn list_claims(
+        &self,
+        terms: ListingTerms<'_>,
+        is_wanted: &dyn Fn(&Subject) -> bool,
+    ) -> Result<ClaimListing, ReadError> {
+        let prefix = match terms.part {
+            Some(SubjectPart::One(subject)) => claims_about(subject),
+            part => claims_below(part.map_or("", SubjectPart::text)),
+        };
+        let mut lister = ClaimLister {
+            terms,
+            is_wanted,
+            listing: ClaimListing::default(),
+            subject_key: Vec::new(),
+            question_key: Vec::new(),
+            is_listing: false,
+            passed: 0,
+        };
+        let mut from = terms.after.map(claims_after).unwrap_or_default();
+        loop {
+            let step = self.shared.index_with(IndexNeeds::Postings, |index, _| {
+                let mut step = Ok(ListingStep::Next);
+                index.scan(&prefix, &from, &mut |key, value| {
+                    step = lister
+                        .take(key, value)
+                        .ok_or_else(|| unreadable("q", &key.escape_ascii()));
+                    match step {
+                        Ok(ListingStep::Next) => ControlFlow::Continue(()),
+                        Ok(_) | Err(_) => ControlFlow::Break(()),
+                    }
+                })?;
+                Ok(step?)
+            })?;
+            match step {
+                ListingStep::Skip(question) => from = claims_after(&question),
+                ListingStep::Next | ListingStep::End => return Ok(lister.listing),
+            }
+        }
+    }
+
+    /// Reads the claims on listed questions, a batch at a time.
+    pub fn read_listed(
+        &self,
+        questions: Vec<ListedQuestion>,
+    ) -> impl Iterator<Item = PreloadedQuestion> {
+        let mut questions = questions.into_iter();
+        let batches = std::iter::from_fn(move || {
+            let mut bytes = 0;
+            let last = questions.as_slice().iter().position(|listed| {
+                bytes += listed.bytes;
+                bytes >= BATCH_BYTES
+            });
+            let count = last.map_or(questions.len(), |last| last + 1);
+            (count > 0).then(|| self.read_batch(questions.by_ref().take(count).collect()))
+        });
+        batches.flatten()
+    }
+
+    fn read_batch(&self, batch: Vec<ListedQuestion>) -> Vec<PreloadedQuestion> {
+        let mut postings = Vec::new();
+        let mut claims = Vec::with_capacity(batch.len());
+        for (place, listed) in batch.iter().enumerate() {
+            let own = listed.postings.as_deref().unwrap_or_default();
+            postings.extend(own.iter().map(|posting| (*posting, place)));
+            claims.push(Vec::with_capacity(own.len()));
+        }
+        postings.sort_unstable_by_key(|(posting, _)| posting.position.to_bits());
+        let frames = Vec::from_iter(postings.iter().map(|(it, _)| (it.position, it.length)));
+        self.shared.log.read_each(&frames, &mut |number, frame| {
+            if let (Some((posting, place)), Frame::Record(frame)) = (postings.get(number), frame)
+                && let Some(record) = StoredRecord::new(&frame, posting.stamp)
+                && self.shared.is_named_right(posting.position, &record)
+                && let Some(claims) = claims.get_mut(*place)
+            {
+                claims.push(record);
+            }
+        });
+        let checked = |(listed, claims): (ListedQuestion, Vec<_>)| {
+            let is_whole = listed.postings.is_some_and(|it| it.len() == claims.len())
+                && claims.iter().all(answers(&listed.question));
+            (listed.question, is_whole.then_some(claims))
+        };
+        batch.into_iter().zip(claims).map(checked).collect()
+    }
+}
+
+/// Where a pass over the index goes on.
+enum ListingStep {
+    Next,
+    /// Behind this large question.
+    Skip(Question),
+    End,
+}
+
+struct ClaimLister<'a> {
+    terms: ListingTerms<'a>,
+    is_wanted: &'a dyn Fn(&Subject) -> bool,
+    listing: ClaimListing,
+    /// What the keys on the present subject begin with, and those on the present question.
+    subject_key: Vec<u8>,
+    question_key: Vec<u8>,
+    /// Whether the present subject is wanted.
+    is_listing: bool,
+    /// The entries on the present question.
+    passed: usize,
+}
+
+impl ClaimLister<'_> {
+    /// `None` if the entry cannot be read.
+    fn take(&mut self, key: &[u8], value: &[u8]) -> Option<ListingStep> {
+        let (question_key, tail) = split_claim_key(key)?;
+        if question_key != self.question_key {
+            let is_first = self.question_key.is_empty();
+            let is_new_subject = is_first || !key.starts_with(&self.subject_key);
+            let is_full = self.listing.questions.len() >= self.terms.questions_max
+                || (is_new_subject && self.listing.entries >= self.terms.entries);
+            if is_full && !is_first {
+                self.listing.looked_to = Some(claim_question(&self.question_key)?.0);
+                return Some(ListingStep::End);
+            }
+            self.turn_to(question_key, is_new_subject)?;
+        }
+        self.listing.entries += 1;
+        self.passed += 1;
+        let mut is_large = self.passed > self.terms.claims_max;
+        if let Some(listed) = self
+            .listing
+            .questions
+            .last_mut()
+            .filter(|_| self.is_listing)
+        {
+            let posting = Posting::decode_claim(tail, value)?;
+            if StatementKey::is_first(tail) && posting.stamp <= self.terms.as_of {
+                listed.bytes += u64::from(posting.length);
+                listed.postings.as_mut()?.push(posting);
+            }
+            is_large |= listed.bytes > BATCH_BYTES;
+            listed.postings.take_if(|_| is_large);
+        }
+        Some(match is_large {
+            true => ListingStep::Skip(claim_question(key)?.0),
+            false => ListingStep::Next,
+        })
+    }
+
+    fn turn_to(&mut self, question_key: &[u8], is_new_subject: bool) -> Option<()> {
+        question_key.clone_into(&mut self.question_key);
+        self.passed = 0;
+        if !is_new_subject && !self.is_listing {
+            return Some(());
+        }
+        let (question, _) = claim_question(question_key)?;
+        if is_new_subject {
+            self.subject_key = claims_about(&question.subject);
+            self.is_listing = (self.is_wanted)(&question.subject);
+        }
+        if self.is_listing {
+            self.listing.questions.push(ListedQuestion {
+                question,
+                postings: Some(Vec::new()),
+                bytes: 0,
+            });
+        }
+        Some(())
+    }
+}

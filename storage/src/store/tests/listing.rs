@@ -1,0 +1,51 @@
+//! Compares a listing with reads of one question at a time.
+
+use super::super::ListingTerms;
+use super::records::RECORDS;
+use super::world::TestStore;
+use model::{QuestionSelector, Stamp};
+
+#[test]
+fn a_listing_in_pages_of_any_size_has_the_claims_of_each_question() {
+    let world = TestStore::new().filled(0..RECORDS);
+    let (_appender, reader, _) = world.open();
+    let all = reader.questions(&QuestionSelector::All, None, 99).unwrap();
+    let unwanted = all[0].subject.clone();
+    let wanted = Vec::from_iter(all.into_iter().filter(|it| it.subject != unwanted));
+    assert!(wanted.len() > 1);
+    for (claims_max, entries, questions_max) in
+        [(999, 999, 99), (999, 1, 99), (999, 999, 1), (0, 999, 99)]
+    {
+        let mut listed = Vec::new();
+        let mut after = None;
+        loop {
+            let terms = ListingTerms {
+                part: None,
+                after: after.as_ref(),
+                as_of: Stamp::MAX,
+                claims_max,
+                entries,
+                questions_max,
+            };
+            let page = reader
+                .list_claims(terms, &|subject| *subject != unwanted)
+                .unwrap();
+            for (question, records) in reader.read_listed(page.questions) {
+                let alone = reader.claims(
+                    &question.subject,
+                    &question.predicate,
+                    Stamp::MAX,
+                    999,
+                    u64::MAX,
+                );
+                assert_eq!(records, (claims_max > 0).then_some(alone.unwrap().records));
+                listed.push(question);
+            }
+            after = page.looked_to;
+            if after.is_none() {
+                break;
+            }
+        }
+        assert_eq!(listed, wanted);
+    }
+}
