@@ -52,8 +52,11 @@ impl<'s, 'c, 'a> AuthorList<'s, 'c, 'a> {
         let mut pairs = self.0.array_windows();
         let share_one =
             self.0.len() > 1 && pairs.all(|[a, b]| a.claim.position == b.claim.position);
+        // A value that joins a set has a position, and gives the others no order.
+        let unplaced = self.0.iter().filter(|one| one.claim.position.is_none());
         context.cardinality == Cardinality::One
             && self.has_positions()
+            && unplaced.count() < 2
             && !share_one
             && !self.0.iter().any(|one| one.claim.is_of_a_set)
     }

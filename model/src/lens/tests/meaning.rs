@@ -249,6 +249,15 @@ fn a_value_that_two_writers_add_at_once_holds_once() {
 }
 
 #[test]
+fn a_set_stays_a_set_when_a_value_is_added() {
+    for statements in ["{a;b;c} [a;b;c]", "{a;b;c} [b;a;c]"] {
+        let mut scene = stating(statements, "");
+        scene.owned[2].position = Some(2);
+        assert!(is_unanimous(&scene), "{statements}");
+    }
+}
+
+#[test]
 fn a_decision_gives_the_order() {
     let mut scene = stating("[a;b;a] [a;b;a] [b;a]", "curator a2");
     scene.context.decisions = scene.owned[6..].iter().map(|one| id(one.name)).collect();
