@@ -30,9 +30,13 @@ impl<'a> HeldValues<'a> {
         stated: impl Fn(usize) -> Option<(ClaimValue<'a>, &'a str)>,
     ) -> Self {
         let summary = resolution.summary.as_ref();
+        // Decisions that name no unit all take the same one from the other claims.
+        let decided = summary.filter(|it| it.decision.is_some());
+        let implied = decided.and_then(|it| it.implied_units.values().next());
+        let defined = implied.or(summary.map(|it| &it.unit));
         let quantity = |claim| {
             let (value, unit) = stated(claim)?;
-            let unit = unit_key(unit_in_force(unit, summary.map_or("", |it| &it.unit)));
+            let unit = unit_key(unit_in_force(unit, defined.map_or("", String::as_str)));
             Some((
                 value,
                 if value.is_number() {

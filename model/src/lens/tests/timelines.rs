@@ -243,6 +243,20 @@ fn another_unit_is_another_answer() {
 }
 
 #[test]
+fn a_decision_without_a_unit_has_that_of_the_claims() {
+    let how = how(Rule::Evidence.into(), Stamp::MAX, None);
+    let [claimed, confirmed, smaller] = ["5:kg", "5:kg 5", "5:g 5"].map(|statements| {
+        let mut scene = super::meaning::stating(statements, "curator a1");
+        let decisions = scene.owned.iter().skip(1);
+        scene.context.decisions = decisions.map(|one| super::scene::id(one.name)).collect();
+        scene
+    });
+    let confirmed = confirmed.held_values(how);
+    assert!(confirmed.are_the_same(&claimed.held_values(how)));
+    assert!(!confirmed.are_the_same(&smaller.held_values(how)));
+}
+
+#[test]
 fn a_finer_date_is_another_answer_and_another_spelling_is_not() {
     let how = how(Rule::Evidence.into(), Stamp::MAX, None);
     for (first, second, is_same) in [("1999", "1999-03-04", false), ("Yaounde", "YAOUNDE", true)] {
