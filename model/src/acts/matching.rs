@@ -6,14 +6,19 @@ use super::ActValue;
 use super::question::{AgentView, ClaimSet};
 use crate::comparison::{Quantity, ValueComparison, comparison_key, unit_in_force};
 use crate::lens::{ClaimValue, StoredClaim};
+use crate::units::WrittenUnit;
 use std::collections::BTreeMap;
+
+/// The share of a number by which the errors of converting it are surely covered.
+const CONVERSION_ERROR_MAX: f64 = 1e-9;
 
 /// Some claims, by their values.
 pub(super) struct ValueIndex<'a> {
     view: &'a AgentView<'a>,
     by_key: BTreeMap<String, ClaimSet>,
     by_text: BTreeMap<String, ClaimSet>,
-    numbers_by_unit: BTreeMap<&'a str, ClaimSet>,
+    /// Numbers and texts such as `30 s`: each number with its claim.
+    amounts_by_unit: BTreeMap<&'a str, Vec<(f64, usize)>>,
 }
 
 impl<'a> ValueIndex<'a> {
@@ -22,7 +27,7 @@ impl<'a> ValueIndex<'a> {
             view,
             by_key: BTreeMap::new(),
             by_text: BTreeMap::new(),
-            numbers_by_unit: BTreeMap::new(),
+            amounts_by_unit: BTreeMap::new(),
         };
         for (at, claim) in view.each(claims) {
             index
@@ -35,12 +40,13 @@ impl<'a> ValueIndex<'a> {
                 .entry(claim.value.typed())
                 .or_default()
                 .insert(at);
-            if claim.value.is_number() {
-                index
-                    .numbers_by_unit
-                    .entry(claim.unit)
-                    .or_default()
-                    .insert(at);
+            let stated = Quantity {
+                value: claim.value,
+                unit: unit_in_force(claim.unit, &view.question.context.unit),
+            };
+            if let Some((number, unit)) = amount(stated) {
+                let amounts = index.amounts_by_unit.entry(unit).or_default();
+                amounts.push((number, at));
             }
         }
         index
@@ -71,13 +77,13 @@ impl<'a> ValueIndex<'a> {
             };
             comparison.same(&context.predicate, stated, wanted)
         };
-        let converted = unit.into_iter().flat_map(|unit| {
-            let numbers = self.numbers_by_unit.iter();
-            numbers.filter_map(move |(other, claims)| (*other != unit).then_some(claims))
+        let mut near = self.near_in_amount(Quantity {
+            value,
+            unit: unit.unwrap_or_default(),
         });
-        let near = converted.chain(self.by_key.get(&comparison_key(value)));
-        near.flat_map(|claims| self.view.those(claims, is_same))
-            .collect()
+        let spelled = self.by_key.get(&comparison_key(value));
+        near.extend(spelled.into_iter().flatten());
+        self.view.those(&near, is_same)
     }
 
     /// The claims that somebody means who takes a value back: of this very spelling if one of
@@ -96,4 +102,39 @@ impl<'a> ValueIndex<'a> {
         same.extend(alike.into_iter().flatten());
         same
     }
+
+    /// The claims that may state the same amount. Reading a unit is slow, so the value is converted
+    /// once for each unit, and not for each claim.
+    fn near_in_amount(&self, wanted: Quantity<'_>) -> ClaimSet {
+        let mut near = ClaimSet::new();
+        if amount(wanted).is_none() {
+            return near;
+        }
+        for (unit, amounts) in &self.amounts_by_unit {
+            let Some(number) = wanted.in_unit(&self.view.question.context.predicate, unit) else {
+                continue;
+            };
+            let reach = number.abs() * CONVERSION_ERROR_MAX;
+            for &(stated, at) in amounts {
+                if (stated - number).abs() <= reach {
+                    near.insert(at);
+                }
+            }
+        }
+        near
+    }
+}
+
+/// The number and the unit of a number, or of a text that lenses read as one.
+fn amount(quantity: Quantity<'_>) -> Option<(f64, &str)> {
+    let read = match quantity.value {
+        ClaimValue::Text(text) => {
+            Quantity::parse(text).filter(|it| WrittenUnit::read(it.unit).is_bare())?
+        }
+        ClaimValue::Number(_) | ClaimValue::Boolean(_) | ClaimValue::Reference(_) => quantity,
+    };
+    let ClaimValue::Number(number) = read.value else {
+        return None;
+    };
+    Some((number, read.unit))
 }

@@ -57,7 +57,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     }
     let timestamp = act.timestamp.or(joined.map(|last| last.timestamp));
     let terms = StatementTerms {
-        timestamp: timestamp.unwrap_or_else(|| next_timestamp(act, view)),
+        timestamp: timestamp.unwrap_or_else(|| next_timestamp(act, view, decides)),
         period: &period,
         first_position: joined.map_or(0, |_| next_position(view, &followed)),
         follows,
@@ -136,9 +136,16 @@ fn decisions(view: &AgentView<'_>, claims: &ClaimSet) -> ClaimSet {
 }
 
 /// Later than all that the agent said, also within a millisecond or after a clock that was fast.
-fn next_timestamp(act: &Act, view: &AgentView<'_>) -> Timestamp {
+/// The newest decision counts, so a new one is also later than those of other curators.
+fn next_timestamp(act: &Act, view: &AgentView<'_>, decides: bool) -> Timestamp {
+    let mut earlier = view.signed.clone();
+    if decides {
+        let standing = &view.question.context.standing;
+        let is_by_curator = |claim: &StoredClaim<'_>| standing.has_curator(claim.authors);
+        earlier.extend(view.those(&decisions(view, &view.upheld), is_by_curator));
+    }
     let later = view
-        .each(&view.signed)
+        .each(&earlier)
         .map(|(_, claim)| claim.clamped_timestamp().ms() + 1);
     let believed = later.filter(|ms| *ms <= act.now.ms() + TIMESTAMP_LEAD_MS_MAX);
     believed

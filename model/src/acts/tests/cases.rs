@@ -67,6 +67,26 @@ fn a_value_is_found_by_its_very_spelling_and_else_by_any() {
 }
 
 #[test]
+fn a_text_with_a_unit_is_found_as_its_amount() {
+    check(One, "say 5:kg 30s x; remove 5000g 0.5:min", ["x"; 2]);
+    check(One, "say 30seconds; forget 30s", [""; 2]);
+    check(One, "say 30seconds; add 30s 31s", ["30seconds 31s"; 2]);
+}
+
+#[test]
+fn a_decision_is_later_than_that_of_a_curator_whose_clock_is_ahead() {
+    let mut scene = ActScene::after(One, "");
+    scene.context.standing.curators.insert(agent(2));
+    let ahead = Act {
+        now: Timestamp::from_ms(NOW_MS + 30_000).unwrap(),
+        ..act("decide a by2")
+    };
+    scene.run(ahead).unwrap();
+    let draft = scene.draft(&act("decide b")).unwrap();
+    assert_eq!(draft.claims[0].claim.timestamp.ms(), NOW_MS + 30_001);
+}
+
+#[test]
 fn a_corrected_decision_stays_a_decision() {
     check(One, "decide a; correct b", ["b!"; 2]);
     check(One, "decide a; say b; add c", ["b! c!"; 2]);
