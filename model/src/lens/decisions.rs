@@ -72,6 +72,14 @@ pub(super) fn imply_units(candidates: &mut [OrderedClaim<'_, '_>], context: &Len
         one.claim.value.is_number() && one.claim.unit.trim().is_empty() && is_decision(one, context)
     };
     let others = candidates.iter().filter(|one| !lacks_unit(one));
+    // From version 6 on, numbers that came later count only if no earlier one does.
+    let decided = candidates.iter().filter(|one| lacks_unit(one));
+    let decided_at = decided.map(|one| one.claim.received_at).max();
+    let is_earlier = |one: &OrderedClaim<'_, '_>| {
+        one.claim.value.is_number() && Some(one.claim.received_at) <= decided_at
+    };
+    let skips_later = context.has_version_6() && others.clone().any(is_earlier);
+    let others = others.filter(|one| !skips_later || is_earlier(one));
     let unit = unit_of_truth("", claimed_units(others, context));
     for decision in candidates.iter_mut().filter(|one| lacks_unit(one)) {
         decision.unit = unit;

@@ -258,6 +258,14 @@ fn a_set_stays_a_set_when_a_value_is_added() {
 }
 
 #[test]
+fn a_later_claim_does_not_take_the_unit_from_a_decision() {
+    let mut scene = stating("5:kg 5 5000:g", "curator a1");
+    let decision = id(scene.owned[1].name);
+    scene.context.decisions.insert(decision);
+    assert!(is_unanimous(&scene));
+}
+
+#[test]
 fn a_decision_gives_the_order() {
     let mut scene = stating("[a;b;a] [a;b;a] [b;a]", "curator a2");
     scene.context.decisions = scene.owned[6..].iter().map(|one| id(one.name)).collect();
