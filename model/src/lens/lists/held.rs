@@ -8,7 +8,7 @@ use super::{AuthorList, has_positions};
 use crate::lens::order::OrderedClaim;
 use crate::lens::{DecidingReason, LensContext, ListedClaims, WinningClaim};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The list of what holds by a decision among the candidates. Cost: O(n log n).
 pub(in crate::lens) fn held(
@@ -34,6 +34,14 @@ pub(in crate::lens) fn held(
     let mut lists = by_author(supporting);
     if !lists.iter().any(AuthorList::has_positions) {
         return ListedClaims::default();
+    }
+    // Repeats that only an outvoted value kept apart are one.
+    let outvoted = candidates
+        .iter()
+        .filter(|one| !unlisted.contains_key(&one.group));
+    let outvoted: BTreeSet<_> = outvoted.map(|one| one.claim.authors).collect();
+    for AuthorList(own) in &mut lists {
+        own.dedup_by(|next, one| next.group == one.group && outvoted.contains(&one.claim.authors));
     }
     // Where one value holds, or a curator's, only the winner's own list can repeat it.
     if decision.reason != DecidingReason::Decided && !decision.beside.is_empty() {

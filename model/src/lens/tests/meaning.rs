@@ -249,6 +249,11 @@ fn a_value_that_two_writers_add_at_once_holds_once() {
 }
 
 #[test]
+fn an_outvoted_value_leaves_no_repeat_behind() {
+    assert_eq!(held(&stating("a a a [a;b;a]", ""), Rule::Evidence), "a");
+}
+
+#[test]
 fn a_set_stays_a_set_when_a_value_is_added() {
     for statements in ["{a;b;c} [a;b;c]", "{a;b;c} [b;a;c]"] {
         let mut scene = stating(statements, "");
