@@ -15,10 +15,11 @@ use crate::read::gather::page::gather_page;
 use crate::read::plan::{WantedClaims, votes};
 use crate::read::resolve::answer::resolve_page;
 use crate::read::resolve::answer_cache::{AnswerCache, QuestionSize};
+use crate::read::views::search::must_have_length;
 use crate::replica::LocalReplica;
 use ::cluster::Millis;
 use ::cluster::timing::hedge_allowance;
-use api::database::{AnswerPage, QueryPlan, ReadError, ValidAt};
+use api::database::{AnswerPage, ClaimFilter, QueryPlan, ReadError, ValidAt};
 use api_types::access::SubjectScope;
 use api_types::write_tokens::JoinedTokens;
 use model::lens::Rule;
@@ -82,7 +83,9 @@ impl QueryCoordinator {
         if plan.selection.conflicts.is_some() {
             return Box::pin(self.sifted(plan)).await;
         }
-        if plan.valid_at == ValidAt::Latest && plan.selection.is_one_question() {
+        // An answer does not tell the claims that a filter passed over from its candidates.
+        let is_filtered = plan.filter != ClaimFilter::default() || plan.selection.near.is_some();
+        if plan.valid_at == ValidAt::Latest && plan.selection.is_one_question() && !is_filtered {
             // Most questions have an answer now, and that one may be cached or relayed.
             let now = Box::new(QueryPlan {
                 valid_at: ValidAt::AsOf,
@@ -130,8 +133,9 @@ impl QueryCoordinator {
             return self.with_votes(plan).await;
         };
         let page = self.with_votes(&plain).await?;
-        // The question has no other name, but its values may.
-        if page.has_references() {
+        // The question has no other name, but its values may: also those of an answer that was
+        // left out for its verdict.
+        if page.has_references() || plan.selection.conflicts.is_some() {
             let aliases = self
                 .gatherer
                 .aliases_within(&plan.selection.within, Stamp::MAX);
@@ -214,7 +218,11 @@ impl QueryCoordinator {
         let from_claims =
             || Box::pin(self.gather_and_resolve(plan.clone(), WantedClaims::ThatCount));
         let Some(ask) = ask else {
-            return from_claims().await;
+            let page = from_claims().await?;
+            if plan.selection.near.is_some() && page.answers.is_empty() {
+                Box::pin(must_have_length(&self.gatherer, plan)).await?;
+            }
+            return Ok(page);
         };
         // The claims on the question need not be transferred, unless the other node fails or is
         // slow to answer.

@@ -106,10 +106,12 @@ pub(crate) async fn must_have_length(
     query: &QueryPlan,
 ) -> Result<(), ReadError> {
     let selection = &query.selection;
-    let subjects = match selection.within.parts(selection.prefix.as_ref()) {
-        Some(parts) if parts.is_empty() => return Ok(()),
-        Some(parts) => parts,
-        None => Vec::from_iter(selection.prefix.clone().map(SubjectPart::Beginning)),
+    let readable = selection.within.parts(selection.prefix.as_ref());
+    let subjects = match (selection.subject.clone(), readable) {
+        (Some(subject), _) => vec![SubjectPart::One(subject)],
+        (None, Some(parts)) if parts.is_empty() => return Ok(()),
+        (None, Some(parts)) => parts,
+        (None, None) => Vec::from_iter(selection.prefix.clone().map(SubjectPart::Beginning)),
     };
     let plan = SearchPlan {
         amounts: None,
