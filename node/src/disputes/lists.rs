@@ -51,6 +51,13 @@ impl DisputeSurveys {
         let depth = plan
             .author
             .map_or(SurveyDepth::Conflicts, |_| SurveyDepth::Sides);
+        let aliases = reads.aliases().await?;
+        // The ledger has each question under its preferred names.
+        let is_asked = |question: &Question| {
+            plan.scope.contains(question)
+                || !aliases.is_empty()
+                    && (aliases.questions(question).iter()).any(|name| plan.scope.contains(name))
+        };
         let (locked, survey) = self.advanced(reads, depth, plan.wait).await?;
         let author = (plan.author).map(|(author, role)| (locked.ledger.number(&author), role));
         let is_wanted = |dispute: &Dispute, kind: Option<ConflictKind>| {
@@ -64,12 +71,7 @@ impl DisputeSurveys {
                     AuthorRole::Decides => side.decides,
                 })
         };
-        let mut rows = Vec::from_iter(
-            locked
-                .ledger
-                .disputes()
-                .filter(|(it, _)| plan.scope.contains(it)),
-        );
+        let mut rows = Vec::from_iter(locked.ledger.disputes().filter(|(it, _)| is_asked(it)));
         let count = |kind| rows.iter().filter(|(_, it)| is_wanted(it, kind)).count() as u64;
         let total = count(plan.kind);
         let counts = ConflictCounts {

@@ -1,6 +1,7 @@
 //! What a survey reads, on behalf of one request.
 
 use crate::erasure::erasures_digest;
+use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::page::empty_page;
 use crate::read::query::QueryCoordinator;
 use crate::read::query::pages::{answer_page, whole_timelines};
@@ -40,6 +41,13 @@ impl SurveyReads<'_> {
     ) -> Result<AnswerPage, ReadError> {
         plan.selection.within = self.within.clone();
         whole_timelines(self.queries, plan).await
+    }
+
+    /// The aliases that count now.
+    pub(super) async fn aliases(self) -> Result<FollowedAliases, ReadError> {
+        let gatherer = &self.queries.gatherer;
+        gatherer.replica.must_answer()?;
+        gatherer.aliases_within(self.within, Stamp::MAX).await
     }
 
     /// An empty page, for its time and its lenses.
