@@ -42,6 +42,12 @@ pub(super) async fn compare_stretch(
     if let Some(part) = part {
         terms.selection.narrow(part.clone());
     }
+    // A cursor may name any subject, and the next one would tell its predicates.
+    if let Some(subject) = &terms.selection.subject
+        && !terms.selection.within.contains(subject)
+    {
+        return Ok(ChangesPage::default());
+    }
     loop {
         let gathered = Box::pin(GatheredStretch::of(gatherer, plan, terms.clone())).await?;
         match gatherer
