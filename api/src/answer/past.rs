@@ -39,6 +39,7 @@ pub(crate) fn history_step(step: &PastAnswer) -> HistoryStep {
             .iter()
             .filter_map(|it| Some(step_claim(answer?, it, &step.citing)))
             .collect(),
+        claims_left_out: (step.claims_left_out > 0).then_some(step.claims_left_out),
     }
 }
 

@@ -28,7 +28,9 @@ pub struct PastAnswer {
     pub cause: StepCause,
     /// The first claims that were made or retracted.
     pub claims: Vec<ClaimView>,
-    /// Those of them that cite a source which none of their authors signed.
+    /// How many more there were.
+    pub claims_left_out: usize,
+    /// Those of `claims` that cite a source which none of their authors signed.
     pub citing: Vec<RecordId>,
     /// Nothing if the question had no claim.
     pub answer: Option<ResolvedQuestion>,

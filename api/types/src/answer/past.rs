@@ -38,6 +38,10 @@ pub struct HistoryStep {
     pub cause: Word,
     /// The first twenty claims that were made or retracted.
     pub claims: Vec<StepClaim>,
+    /// How many more there were.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub claims_left_out: Option<usize>,
 }
 
 /// A claim in a history.

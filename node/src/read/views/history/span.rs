@@ -163,6 +163,7 @@ impl SpanAnswers<'_, '_> {
                     .filter(|id| all.context.citations.contains(id))
                     .collect(),
                 claims,
+                claims_left_out: step.about.len().saturating_sub(STEP_CLAIMS_MAX),
                 ..other(step.as_of, self.answer(&step, step.as_of)?)
             };
             if walk.push(past).is_break() {
@@ -239,6 +240,7 @@ fn other(as_of: Stamp, answer: Option<ResolvedQuestion>) -> PastAnswer {
         as_of,
         cause: StepCause::Other,
         claims: Vec::new(),
+        claims_left_out: 0,
         citing: Vec::new(),
         answer,
         is_changed: false,
