@@ -108,8 +108,7 @@ impl ShownActEffect {
                 "It does not count: you are barred, or have said something else since.".to_owned()
             }),
             Some(ended),
-            (restored > 0)
-                .then(|| format!("It restores {restored} that you made for other periods.")),
+            (restored > 0).then(|| format!("It restores {restored} of your earlier claims.")),
         ];
         Vec::from_iter(sentences.into_iter().flatten()).join(" ")
     }
