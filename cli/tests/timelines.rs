@@ -1,11 +1,13 @@
 //! The views of a timeline agree with plain queries, at three nodes with keys and in pages of one.
 
-use crate::aliased_reads::{AliasCluster, get, gold, in_year, retraction, same, same_predicate};
+use crate::aliased_reads::{
+    AliasCluster, get, gold, in_year, retraction, same, same_predicate, says,
+};
 use crate::disputes::{change, held, later, paged, rows, surveyed, taken_back};
 use crate::support::cluster::until;
 use crate::support::{claim, key};
-use model::record::{FiniteNumber, Meta, Object, Vector};
-use model::{Record, RecordBody, Stamp, acceptance};
+use model::record::{FiniteNumber, Lifecycle, Meta, Object, Subject, Vector};
+use model::{Assertion, Record, RecordBody, Stamp, acceptance};
 use serde_json::Value;
 use stemedb_client::NodeClient;
 
@@ -19,6 +21,9 @@ fn the_views_of_a_timeline_agree_with_queries() {
     a_vector_of_another_length_is_refused(&cluster);
     a_large_question_has_the_cardinality_of_its_alias(&cluster);
     a_range_with_a_unit_finds_other_units(&cluster);
+    a_filter_does_not_hide_the_latest_period(&cluster);
+    a_dispute_is_found_and_judged_under_all_names(&cluster);
+    a_step_counts_the_claims_that_it_leaves_out(&cluster);
 }
 
 /// Claims with and without years under two names, and what curators make of them.
@@ -183,9 +188,15 @@ fn a_vector_of_another_length_is_refused(cluster: &AliasCluster) {
     claim.vector = Vector::new(&[1.0, 0.0, 0.0]).unwrap();
     cluster.store(&[acceptance::sign(RecordBody::Assertion(claim), &[key(1)]).unwrap()]);
     for client in cluster.clients_with(&["read note://"]) {
-        for path in ["/v1/search", "/v1/query"] {
+        for (path, subject) in [
+            ("/v1/search", None),
+            ("/v1/query", None),
+            ("/v1/query", Some("note://a")),
+        ] {
+            let mut terms = vec![("vector", "1,0".to_owned())];
+            terms.extend(subject.map(|subject| ("subject", subject.to_owned())));
             until("the vector is refused", || {
-                let reply = client.get(path, &[("vector", "1,0".to_owned())]).unwrap();
+                let reply = client.get(path, &terms).unwrap();
                 let body = String::from_utf8(reply.body).unwrap();
                 let is_refused = body.contains("3 numbers like the stored vectors, not 2");
                 is_refused.then_some(()).ok_or(body)
@@ -251,6 +262,62 @@ fn a_range_with_a_unit_finds_other_units(cluster: &AliasCluster) {
             (found == [expected]).then_some(()).ok_or(page)
         });
     }
+}
+
+/// A claim with some of its fields changed.
+fn amended(author: u8, record: &Record, amend: impl FnOnce(&mut Assertion)) -> Record {
+    let mut claim = record.body().assertion().unwrap().clone();
+    amend(&mut claim);
+    acceptance::sign(claim.into(), &[key(author)]).unwrap()
+}
+
+fn a_filter_does_not_hide_the_latest_period(cluster: &AliasCluster) {
+    let past = in_year(30, 1, later(1, "plan://a", "past", 1));
+    cluster.store(&[
+        amended(1, &past, |claim| claim.lifecycle = Lifecycle::Proposed),
+        later(2, "plan://a", "present", 2),
+    ]);
+    for selection in ["subject=plan://a&predicate=is", "prefix=plan://"] {
+        let terms = format!("{selection}&lifecycle=proposed&valid_at=latest");
+        let page = get(&cluster.0.clients[0], "/v1/query", &terms);
+        assert_eq!(rows(&page["result"]["answers"], winner), ["past"]);
+    }
+}
+
+fn a_dispute_is_found_and_judged_under_all_names(cluster: &AliasCluster) {
+    let refers = |author, name: &str| {
+        amended(author, &later(author, "trip://a", "-", 1), |claim| {
+            claim.object = Object::Reference(Subject::new(name).unwrap());
+        })
+    };
+    cluster.store(&[
+        refers(1, "town://Bombay"),
+        refers(2, "town://Mumbai"),
+        says(1, "town://Bombay", "hue", "red"),
+        says(2, "town://Mumbai", "colour", "blue"),
+        same("town://Bombay", "town://Mumbai"),
+        same_predicate("hue", "colour"),
+    ]);
+    let client = &cluster.clients_with(&["read town://", "read trip://"])[0];
+    let agreed = "subject=trip://a&predicate=is&aliases=follow&verdict=unanimous";
+    let page = get(client, "/v1/skeptic", agreed);
+    let name = |it: &Value| format!("{} {}", it["subject"], it["predicate"]);
+    assert_eq!(rows(&page["result"]["answers"], name), ["trip://a is"]);
+    for terms in ["subject=town://Bombay", "prefix=town://B", "predicate=hue"] {
+        let page = surveyed(client, "/v1/contested", terms);
+        let listed = rows(&page["result"]["questions"], name);
+        assert_eq!(listed, ["town://Mumbai colour"], "{terms}");
+    }
+}
+
+fn a_step_counts_the_claims_that_it_leaves_out(cluster: &AliasCluster) {
+    let values = (0..23).map(|value| later(1, "list://a", &format!("v{value}"), 1));
+    cluster.store(&Vec::from_iter(values));
+    let question = "subject=list://a&predicate=is";
+    let page = get(&cluster.0.clients[0], "/v1/history", question);
+    let step = &page["result"]["steps"][0];
+    assert_eq!(step["claims"].as_array().unwrap().len(), 20);
+    assert_eq!(step["claims_left_out"], 3);
 }
 
 /// The values that hold in an answer.
