@@ -761,13 +761,16 @@ function askedClaim(request, follows, draft, at) {
   const among = (drafted, ...allowed) => allowed.includes(drafted) ? drafted : allowed[0];
   const [notes, list] = [draft.meta ?? {}, act === "add" ? follows : undefined];
   const reasons = follows?.meta?.decision ? [reason, follows.meta.decision] : [];
+  const decision = act === "decide" ? reason : among(notes.decision, undefined, ...reasons);
+  const isDecidedNumber = decision && request.values[at].object.type === "Number";
+  const implied = isDecidedNumber ? notes.unit : among(notes.unit, undefined, list?.meta?.unit);
   const meta = {
     position: notes.position?.match(/^\d+$/)?.[0],
     added: notes.added?.match(/^\d+$/)?.[0],
-    unit: request.values[at].unit ?? among(notes.unit, undefined, list?.meta?.unit),
+    unit: request.values[at].unit ?? implied,
     order: among(notes.order, undefined, list?.meta?.order),
     period: among(notes.period, undefined, request.period, follows?.meta?.period),
-    decision: act === "decide" ? reason : among(notes.decision, undefined, ...reasons),
+    decision,
   };
   const soon = Math.min(Math.max(draft.timestamp, now), now + AHEAD_MS_MAX);
   /** @type {Body} */

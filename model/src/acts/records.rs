@@ -23,6 +23,8 @@ pub(super) struct StatementTerms<'a> {
     pub first_position: u64,
     /// As [`super::ActDraft::follows`].
     pub follows: Option<&'a Assertion>,
+    /// The unit of the numbers that a decision chooses between.
+    pub decided_unit: Option<&'a str>,
 }
 
 impl Act {
@@ -47,8 +49,9 @@ impl Act {
         let is_list = self.is_list || self.values.len() > 1 || self.kind == ActKind::Add;
         let position = terms.first_position.saturating_add(offset);
         let of_list = |key| joined.and_then(|last| last.meta.get(key));
-        let list_unit =
-            of_list(UNIT_META_KEY).filter(|_| matches!(value.object, Object::Number(_)));
+        let implied_unit = of_list(UNIT_META_KEY)
+            .or(decision.and(terms.decided_unit))
+            .filter(|_| matches!(value.object, Object::Number(_)));
         let meta = [
             // It also gives a value that was removed and is added again a new id.
             (ADDED_META_KEY, joined.map(|_| self.now.ms().to_string())),
@@ -58,7 +61,7 @@ impl Act {
             (POSITION_META_KEY, is_list.then(|| position.to_string())),
             (
                 UNIT_META_KEY,
-                value.unit.as_deref().or(list_unit).map(str::to_owned),
+                value.unit.as_deref().or(implied_unit).map(str::to_owned),
             ),
         ];
         let meta = meta

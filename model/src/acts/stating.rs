@@ -13,7 +13,7 @@ use super::{
     Act, ActDraft, ActKind, ActPeriod, ActRefusal, ActValue, DraftedClaim, NamedPeriod,
     PeriodChoices,
 };
-use crate::comparison::comparison_key;
+use crate::comparison::{comparison_key, unit_key, unit_of_truth};
 use crate::lens::{ClaimValue, StoredClaim, TIMESTAMP_LEAD_MS_MAX};
 use crate::record::{ArchivedStoredBody, Lifecycle, StoredBody, Validity};
 use crate::{Assertion, Envelope, Timestamp, ValidTime};
@@ -61,6 +61,9 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         period: &period,
         first_position: joined.map_or(0, |_| next_position(view, &followed)),
         follows,
+        decided_unit: decides
+            .then(|| shared_unit(view, period.validity))
+            .flatten(),
     };
     let mut claims = Vec::new();
     for (offset, (value, stated)) in (0..).zip(values(act, view, &followed)) {
@@ -88,6 +91,17 @@ fn period_of_list(act: &Act, view: &AgentView<'_>) -> Option<NamedPeriod> {
     let now = (act.kind == ActKind::Add).then_some(ValidTime::from(act.now))?;
     let last = view.in_order(&view.list_at(now)).pop()?;
     Some(NamedPeriod::of(&view.decoded(last)?.body))
+}
+
+/// The unit of all numbers that count in a period, if the predicate has none. A decision signs it,
+/// so that 5 stays 5 kg when the sources turn to grams.
+fn shared_unit<'a>(view: &AgentView<'a>, period: Validity) -> Option<&'a str> {
+    let context = view.question.context;
+    let numbers = view.those(&view.counting(period, &view.upheld, &[]), |claim| {
+        claim.value.is_number() && !(claim.unit.is_empty() && context.decisions.contains(&claim.id))
+    });
+    let units = view.each(&numbers).map(|(_, claim)| unit_key(claim.unit));
+    Some(unit_of_truth("", units)).filter(|unit| !unit.is_empty() && context.unit.trim().is_empty())
 }
 
 /// Refuses a statement for all time where the claims that count share no moment. A decision

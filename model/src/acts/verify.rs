@@ -1,12 +1,13 @@
 //! A client's check that drafts say what it asked, before it signs them.
 //!
-//! It cannot tell whether the node left something out, whether two names are aliases, or which of
-//! the agent's claims on the question had to be retracted.
+//! It cannot tell whether the node left something out, whether two names are aliases, which of the
+//! agent's claims on the question had to be retracted, or in which unit a bare number is decided.
 
 use super::period::covers;
 use super::records::StatementTerms;
 use super::{Act, ActDraft, ActKind, ActPeriod, NamedPeriod};
 use crate::acceptance::accept;
+use crate::comparison::UNIT_META_KEY;
 use crate::lens::{POSITION_META_KEY, TIMESTAMP_LEAD_MS_MAX};
 use crate::{Assertion, InputRefusal, RefusalCode};
 use std::collections::BTreeSet;
@@ -109,13 +110,14 @@ impl Act {
         };
         ensure(is_in_period, "period", "that of the act")?;
         let position = joined.and_then(|_| first.meta.get(POSITION_META_KEY)?.parse().ok());
-        let terms = StatementTerms {
-            timestamp: first.timestamp,
-            period: &period,
-            first_position: position.unwrap_or(0),
-            follows,
-        };
         for (offset, drafted) in (0..).zip(&draft.claims) {
+            let terms = StatementTerms {
+                timestamp: first.timestamp,
+                period: &period,
+                first_position: position.unwrap_or(0),
+                follows,
+                decided_unit: drafted.claim.meta.get(UNIT_META_KEY),
+            };
             let asked = self
                 .values
                 .get(drafted.value)

@@ -87,6 +87,15 @@ fn a_decision_is_later_than_that_of_a_curator_whose_clock_is_ahead() {
 }
 
 #[test]
+fn a_decided_number_keeps_the_unit_that_the_claims_had() {
+    check(One, "say 4:kg by2; decide 5; say 4:g by2", ["5kg!"; 2]);
+    check(One, "say 4:kg by2; decide 5; correct 6", ["6kg!"; 2]);
+    check(One, "say 4:kg by2; decide 5:g", ["5g!"; 2]);
+    check(One, "say 4:kg 4:g by2; decide 5", ["5!"; 2]);
+    check(One, "say 4:kg by2; say 5", ["5"; 2]);
+}
+
+#[test]
 fn a_corrected_decision_stays_a_decision() {
     check(One, "decide a; correct b", ["b!"; 2]);
     check(One, "decide a; say b; add c", ["b! c!"; 2]);

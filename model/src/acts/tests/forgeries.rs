@@ -28,6 +28,8 @@ fn the_drafts_of_another_act_are_refused() {
         ("say x @10", "decide x @10"),
         ("say x y @10", "say y x @10"),
         ("say 5:mg @10", "say 5:g @10"),
+        ("say 5 @10", "say 5:g @10"),
+        ("decide 5:mg @10", "decide 5:g @10"),
         ("add x @10", "add x y @10"),
         ("add x @10", "forget @10"),
         ("forget a", "say a @all"),
