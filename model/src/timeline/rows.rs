@@ -3,6 +3,8 @@
 //! A claim's **tenure** is an unbroken time in which it holds. Each tenure gets a row, so a year
 //! and its quarters keep a row each. A cell has only what holds throughout the period of its row.
 //!
+//! The values of a list stay together: their tenures all end where one of them comes or goes.
+//!
 //! The exception is a figure for a year or less that gives way only to figures for its parts. It
 //! keeps the row of its own period: a year's revenue is not that of its last nine months.
 
@@ -21,6 +23,8 @@ pub struct HeldInPeriod {
     pub validity: Validity,
     /// The claims that hold, each with its own validity.
     pub claims: Vec<(RecordId, Validity)>,
+    /// Whether a claim has a position in a list, or the predicate has many values.
+    pub is_stated_as_list: bool,
 }
 
 /// A subject in one period.
@@ -44,6 +48,14 @@ struct ClaimTenure {
 
 /// Orders rows by their beginning and then by their end, where no end comes last.
 type RowKey = (Option<ValidTime>, bool, Option<ValidTime>);
+
+impl HeldInPeriod {
+    /// Whether its values hold together, unlike the figures for a year and for its quarter.
+    fn is_list(&self) -> bool {
+        let periods: BTreeSet<_> = self.claims.iter().map(|(_, own)| key(*own)).collect();
+        self.claims.len() > 1 && (self.is_stated_as_list || periods.len() < self.claims.len())
+    }
+}
 
 /// The rows for these questions, each with its periods in their order.
 pub fn table_rows(questions: &[Vec<HeldInPeriod>]) -> Vec<TableRow> {
@@ -108,7 +120,8 @@ pub fn rows_at_one_moment(questions: &[HeldInPeriod]) -> Vec<TableRow> {
             .map(|(_, own)| *own)
             .filter(|own| is_reporting(*own));
         let periods: BTreeMap<_, _> = own.map(|own| (key(own), own)).collect();
-        Some(periods).filter(|it| it.len() > 1).unwrap_or_default()
+        let are_figures = periods.len() > 1 && !held.is_list();
+        are_figures.then_some(periods).unwrap_or_default()
     };
     let reported: Vec<_> = questions.iter().map(reported).collect();
     let mut periods: BTreeMap<_, _> = reported
@@ -141,14 +154,25 @@ fn is_reporting(period: Validity) -> bool {
 fn tenures(periods: &[HeldInPeriod]) -> Vec<ClaimTenure> {
     let mut tenures = Vec::<ClaimTenure>::new();
     let mut latest = BTreeMap::<_, usize>::new();
+    let mut listed = BTreeSet::new();
+    let mut previous = None::<&HeldInPeriod>;
     let dated = periods
         .iter()
         .enumerate()
         .filter(|(_, it)| it.validity.is_bounded());
-    for (period, HeldInPeriod { validity, claims }) in dated {
+    for (period, held) in dated {
+        let HeldInPeriod {
+            validity, claims, ..
+        } = held;
+        let is_list = held.is_list();
+        let changes_list = previous
+            .replace(held)
+            .is_some_and(|it| (is_list || it.is_list()) && it.claims != *claims);
+        listed.extend(claims.iter().filter(|_| is_list).map(|(id, _)| *id));
         for (place, (id, own)) in claims.iter().enumerate() {
             if let Some(tenure) = latest.get(id).and_then(|at| tenures.get_mut(*at))
-                && tenure.is_dated
+                && (tenure.is_dated || is_list)
+                && !changes_list
                 && tenure.validity.to() == validity.from()
                 && let Ok(longer) = Validity::new(tenure.validity.from(), validity.to())
             {
@@ -173,7 +197,9 @@ fn tenures(periods: &[HeldInPeriod]) -> Vec<ClaimTenure> {
         tenure.row = match claim {
             Some((id, _)) if whole.contains(id) => None,
             Some(&(id, own))
-                if own != tenure.validity && yields_only_to_parts(periods, id, own) =>
+                if own != tenure.validity
+                    && !listed.contains(&id)
+                    && yields_only_to_parts(periods, id, own) =>
             {
                 whole.insert(id);
                 Some(own)
@@ -194,7 +220,9 @@ fn yields_only_to_parts(periods: &[HeldInPeriod], id: RecordId, own: Validity) -
     };
     let first = periods.partition_point(|it| it.validity.from() < own.from());
     let mut reached = own.from();
-    for HeldInPeriod { validity, claims } in periods
+    for HeldInPeriod {
+        validity, claims, ..
+    } in periods
         .iter()
         .skip(first)
         .take_while(|it| is_part(it.validity))
@@ -236,22 +264,79 @@ fn key(validity: Validity) -> RowKey {
     (validity.from(), validity.to().is_none(), validity.to())
 }
 
-#[test]
-fn at_one_moment_a_year_and_its_quarter_are_no_list() {
-    let until = |days: &i64| {
-        Validity::new(ValidTime::from_ms(0), ValidTime::from_ms(days * 86_400_000)).unwrap()
-    };
-    let held = |days: &[i64]| HeldInPeriod {
-        validity: Validity::default(),
-        claims: days
-            .iter()
-            .map(|it| (RecordId([0; 32]), until(it)))
-            .collect(),
-    };
-    let rows = rows_at_one_moment(&[held(&[365, 90]), held(&[2_000, 3_000])]);
-    let row = |days, place| TableRow {
-        validity: until(&days),
-        cells: [(0, vec![(0, place)]), (1, vec![(0, 0), (0, 1)])].into(),
-    };
-    assert_eq!(rows, [row(90, 1), row(365, 0)]);
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn days(from: i64, to: i64) -> Validity {
+        let [from, to] = [from, to].map(|day| ValidTime::from_ms(day * 86_400_000));
+        Validity::new(from, to).unwrap()
+    }
+
+    /// Claims are named by a letter. A capital has a position in a list.
+    fn held(validity: Validity, claims: &[(char, Validity)]) -> HeldInPeriod {
+        HeldInPeriod {
+            validity,
+            claims: Vec::from_iter(
+                claims
+                    .iter()
+                    .map(|(name, own)| (RecordId([*name as u8; 32]), *own)),
+            ),
+            is_stated_as_list: claims.iter().any(|(name, _)| name.is_uppercase()),
+        }
+    }
+
+    /// The period and the claims of each row.
+    fn laid_out(periods: &[HeldInPeriod]) -> Vec<(Validity, String)> {
+        let name =
+            |(period, place): &(usize, usize)| periods[*period].claims[*place].0.0[0] as char;
+        let rows = table_rows(&[periods.to_vec()]).into_iter();
+        rows.map(|row| (row.validity, row.cells[&0].iter().map(name).collect()))
+            .collect()
+    }
+
+    #[test]
+    fn at_one_moment_a_year_and_its_quarter_are_no_list() {
+        let figures = [('a', days(0, 365)), ('b', days(0, 90))];
+        let others = [('c', days(0, 2_000)), ('d', days(0, 3_000))];
+        let list = [('E', days(0, 365)), ('F', days(0, 90))];
+        let questions = [figures, others, list].map(|it| held(Validity::default(), &it));
+        let both = || vec![(0, 0), (0, 1)];
+        let row = |to, place| TableRow {
+            validity: days(0, to),
+            cells: [(0, vec![(0, place)]), (1, both()), (2, both())].into(),
+        };
+        assert_eq!(rows_at_one_moment(&questions), [row(90, 1), row(365, 0)]);
+    }
+
+    #[test]
+    fn a_list_is_whole_in_the_period_of_an_added_value() {
+        let [before, during, after] = [days(0, 10), days(10, 20), days(20, 30)];
+        for (names, added) in [("AB", 'C'), ("ab", 'c'), ("a", 'C')] {
+            let list = Vec::from_iter(names.chars().map(|name| (name, days(0, 30))));
+            let longer = [&list[..], &[(added, during)]].concat();
+            let periods = [
+                held(before, &list),
+                held(during, &longer),
+                held(after, &list),
+            ];
+            let rows = [
+                (before, names.to_owned()),
+                (during, format!("{names}{added}")),
+                (after, names.to_owned()),
+            ];
+            assert_eq!(laid_out(&periods), rows);
+        }
+    }
+
+    #[test]
+    fn a_list_is_whole_where_another_claim_stands_for_one_value() {
+        let [first, second, all] = [days(0, 10), days(10, 20), days(0, 20)];
+        let periods = [
+            held(first, &[('A', all), ('B', all)]),
+            held(second, &[('c', second), ('B', all)]),
+        ];
+        let rows = [(first, "AB".to_owned()), (second, "cB".to_owned())];
+        assert_eq!(laid_out(&periods), rows);
+    }
 }

@@ -6,7 +6,8 @@ use api::database::{TablePlan, ValidAt, has_verdict};
 use api_types::answer::{CellValue, ResolvedCell};
 use model::comparison::{Quantity, UNIT_META_KEY, unit_in_force};
 use model::lens::{
-    ClaimValue, ConflictVerdict, LensOutcome, Resolution, Rule, StoredClaim, WinningClaim,
+    Cardinality, ClaimValue, ConflictVerdict, LensOutcome, Resolution, Rule, StoredClaim,
+    WinningClaim,
 };
 use model::record::Validity;
 use model::timeline::{
@@ -27,6 +28,7 @@ pub(super) struct PeriodAnswer<'a> {
     pub(super) label: Option<&'a str>,
     /// In the order of their list.
     pub(super) held: Vec<HeldClaimValue<'a>>,
+    has_many_values: bool,
     is_exact: bool,
     is_tie: bool,
     is_contested: bool,
@@ -120,6 +122,7 @@ impl<'a> CellResolver<'a, '_> {
             held: held
                 .filter_map(|number| self.value(position(number), resolution))
                 .collect(),
+            has_many_values: question.context.cardinality == Cardinality::Many,
             is_exact: question.context.comparison(&question.terms).exact,
             is_tie: summary
                 .and_then(|it| it.support.as_ref())
@@ -220,6 +223,7 @@ impl PeriodAnswer<'_> {
         HeldInPeriod {
             validity: self.validity,
             claims: self.held.iter().map(|it| (it.id, it.validity)).collect(),
+            is_stated_as_list: self.has_many_values || self.held.iter().any(|it| it.has_position),
         }
     }
 
