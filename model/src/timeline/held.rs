@@ -89,21 +89,34 @@ impl<'a> HeldValues<'a> {
         are_alike_in(self) || are_alike_in(other) || self.have_equal_amounts(other)
     }
 
-    /// Whether both are the same numbers but for their units.
+    /// Whether both are the same values but for the units of their numbers.
     fn have_equal_amounts(&self, other: &Self) -> bool {
         let Some(predicate) = self.converting.and(other.converting) else {
             return false;
         };
-        self.values.len() == other.values.len()
-            && self.values.iter().zip(&other.values).all(|(one, other)| {
-                let [one, other] = [one, other].map(|(value, unit)| Quantity {
-                    value: *value,
-                    unit,
-                });
-                one.value.is_number()
-                    && other.value.is_number()
-                    && ValueComparison::default().same(predicate, one, other)
-            })
+        let [mut ones, mut others] = [self, other].map(|held| {
+            Vec::from_iter(held.values.iter().map(|(value, unit)| Quantity {
+                value: *value,
+                unit,
+            }))
+        });
+        if !(self.is_ordered && other.is_ordered) {
+            let first = ones.iter().find(|it| it.value.is_number());
+            let unit = first.map_or("", |it| it.unit);
+            let key = |it: &Quantity<'_>| {
+                let amount = it.in_unit(predicate, unit).filter(|_| it.value.is_number());
+                amount.map_or_else(|| (it.value.typed(), 0), |it| (String::new(), it.to_bits()))
+            };
+            ones.sort_by_cached_key(key);
+            others.sort_by_cached_key(key);
+        }
+        let are_equal = |(one, other): (Quantity<'_>, Quantity<'_>)| match one.value.is_number()
+            && other.value.is_number()
+        {
+            true => ValueComparison::default().same(predicate, one, other),
+            false => one.value == other.value,
+        };
+        ones.len() == others.len() && ones.into_iter().zip(others).all(are_equal)
     }
 }
 

@@ -203,6 +203,7 @@ fn held_by_period(scene: &LensScene) -> Vec<HeldInPeriod> {
             .map(|at| claims[period.claims[at]]);
         HeldInPeriod {
             validity: period.validity,
+            is_stated_as_list: scene.context.cardinality == Cardinality::Many,
             claims: held.map(|it| (it.id, it.validity)).collect(),
         }
     };
@@ -240,6 +241,21 @@ fn another_unit_is_another_answer() {
     let scenes = ["mg", "g"].map(|unit| LensScene::parse(&format!("a@1 ann 5 0.9\nunit {unit}")));
     let [small, large] = scenes.each_ref().map(|it| it.held_values(how));
     assert!(small.are_the_same(&small) && !small.are_the_same(&large));
+}
+
+#[test]
+fn equal_amounts_are_no_change_in_a_list_or_a_set() {
+    let how = how(Rule::Evidence.into(), Stamp::MAX, None);
+    for (before, after, is_same) in [
+        ("[flour;5:kg]", "[flour;5000:g]", true),
+        ("{1:kg;2:kg}", "{2000:g;1000:g}", true),
+        ("[1:kg;2:kg]", "[2000:g;1000:g]", false),
+        ("[flour;5:kg]", "[sugar;5000:g]", false),
+    ] {
+        let scenes = [before, after].map(|it| super::meaning::stating(it, ""));
+        let [earlier, later] = scenes.each_ref().map(|it| it.held_values(how));
+        assert_eq!(earlier.are_the_same(&later), is_same, "{before} {after}");
+    }
 }
 
 #[test]
