@@ -39,7 +39,8 @@ pub(crate) async fn changes(
     };
     let (before_import, after_import) = import.map(RangeInclusive::into_inner).unzip();
     let to = terms.as_of.or(after_import).unwrap_or(present.as_of);
-    let from = request.from.or(before_import).unwrap_or(to);
+    // A `from` after the import, or after now, has seen no change.
+    let from = request.from.or(before_import).unwrap_or(to).min(to);
     let plan = ChangesPlan {
         terms: terms.clone(),
         from,
