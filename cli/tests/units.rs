@@ -73,6 +73,20 @@ fn a_second_source_takes_the_unit_of_the_first_until_a_definition_names_another(
 }
 
 #[test]
+fn a_second_source_takes_the_unit_of_past_years_too() {
+    let node = NodeFolder::start();
+    let metric = table(&node, "metric", "Mass (kg)", "45.359237") + " --period 1950";
+    let imperial = table(&node, "imperial", "Mass (lb)", "100") + " --period 2020";
+    node.run(&metric);
+    node.run(&imperial);
+    let answer = answer_to(&node, "mass --valid-at 2020");
+    assert_eq!(answer["winner"]["unit"], "kg");
+    for again in [&imperial, &metric] {
+        assert_eq!(node.json(again)["created"], 0);
+    }
+}
+
+#[test]
 fn units_that_do_not_convert_are_reported_and_contested() {
     let node = NodeFolder::start();
     node.run(&table(&node, "one", "Price (EUR)", "5"));

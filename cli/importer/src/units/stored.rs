@@ -62,6 +62,8 @@ impl StoredUnits {
         let terms = [
             ("predicate", predicate.to_owned()),
             ("lens", "none".to_owned()),
+            // Yearly figures are not valid now.
+            ("valid_at", "any".to_owned()),
             ("limit", QUESTIONS_ASKED.to_string()),
         ];
         let page = self
