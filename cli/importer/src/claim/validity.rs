@@ -9,6 +9,8 @@ use serde_json::value::RawValue;
 use terminal::text::iso_moment;
 
 const BOUNDS: [&str; 2] = ["valid_from", "valid_to"];
+const DAY_MS: i64 = 86_400_000;
+const YEAR_MS: i64 = 365 * DAY_MS;
 
 /// When the claim of a line holds.
 #[derive(Clone, Copy, Debug)]
@@ -40,12 +42,15 @@ impl LineValidity {
         let [first_day, last_day] = BOUNDS.map(|name| early_day(fields, name));
         let [from_epoch, to_epoch] = BOUNDS.map(|name| epoch(fields, name));
         let first_day = first_day.filter(|day| *day < ValidTime::EPOCH || last_day.is_some());
-        let mut take = |name, day: Option<ValidTime>| match day {
+        // The first months of 1970 look like seconds, but those are hardly both whole days.
+        let [from_ms, to_ms] = BOUNDS.map(|name| day_near_epoch(fields, name));
+        let (from_ms, to_ms) = from_ms.zip(to_ms).unzip();
+        let mut take = |name, day: Option<ValidTime>, ms: Option<ValidTime>| match day {
             Some(_) => Ok(None),
-            None => fields.optional(name, |raw| bound(name, raw)),
+            None => fields.optional(name, |raw| bound(name, raw).or_else(|why| ms.ok_or(why))),
         };
-        let from = take("valid_from", first_day)?;
-        let to = take("valid_to", last_day)?;
+        let from = take("valid_from", first_day, from_ms)?;
+        let to = take("valid_to", last_day, to_ms)?;
         let taken = match is_exact {
             true => Validity::new(from, to)?,
             false => Validity::from_signed(from.map(ValidTime::ms), to.map(ValidTime::ms))?,
@@ -70,6 +75,12 @@ fn early_day(fields: &JsonFields<'_>, name: &str) -> Option<ValidTime> {
 fn epoch(fields: &JsonFields<'_>, name: &str) -> Option<ValidTime> {
     let text = fields.raw(name)?.strip_prefix('"')?.strip_suffix('"')?;
     (iso_moment(text)?.ms() == 0).then_some(ValidTime::EPOCH)
+}
+
+/// A bound that is a whole day in milliseconds, within a year of the beginning of 1970.
+fn day_near_epoch(fields: &JsonFields<'_>, name: &str) -> Option<ValidTime> {
+    let ms: i64 = fields.raw(name)?.parse().ok()?;
+    ValidTime::from_ms(ms).filter(|_| ms % DAY_MS == 0 && (-YEAR_MS..=YEAR_MS).contains(&ms))
 }
 
 fn bound(name: &str, raw: &RawValue) -> Result<ValidTime, InputRefusal> {
@@ -118,6 +129,12 @@ fn a_line_keeps_its_numbers_before_format_3_and_has_true_times_from_then_on() {
             "31536000000",
             [Some(719_528), Some(YEAR)],
             [0, YEAR],
+        ),
+        (
+            "2678400000",
+            "5097600000",
+            [Some(31 * DAY_MS), Some(59 * DAY_MS)],
+            [31 * DAY_MS, 59 * DAY_MS],
         ),
     ] {
         let said = r#""subject":"s","predicate":"p","object":{"type":"Number","value":1}"#;
