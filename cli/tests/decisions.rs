@@ -416,6 +416,17 @@ fn a_list_is_changed_and_retracted_under_all_its_names() {
 }
 
 #[test]
+fn a_removal_tells_a_replaced_claim_from_the_removed_value() {
+    let node = CuratedNode::start();
+    node.says("record value correct t://a stop Rome");
+    node.says("record value correct t://a stop Bern Rome");
+    let told = node.prints("record value remove t://a stop Bern");
+    assert!(told.contains("  Rome  (did not count)\n"), "{told}");
+    assert!(told.contains("  Bern\n"), "{told}");
+    assert_eq!(values(&node.answer("t://a stop")), ["Rome"]);
+}
+
+#[test]
 fn views_keep_the_periods_units_and_rules_of_their_claims() {
     let node = CuratedNode::start();
     node.write("z.csv", "N,P,rev\nz,2020,100\nz,2020-Q1,20\nz,2020-Q2,30\n");

@@ -98,8 +98,15 @@ pub(super) fn show(
         true => (&done.stated, "stated"),
         false => (&done.retracted, "of your claims retracted"),
     };
+    // Replaced claims are retracted too, and may have a value that goes on to hold.
+    let ended = &done.effect.ended;
+    let knows_ended = !act.kind.states() && ended.count == ended.claims.len();
     for claim in claims {
-        console.line(format_args!("{}  {}", console.id(&claim.id), shown(claim)))?;
+        let mut line = format!("{}  {}", console.id(&claim.id), shown(claim));
+        if knows_ended && ended.claims.iter().all(|it| it.id != claim.id) {
+            line.push_str("  (did not count)");
+        }
+        console.line(line)?;
     }
     console.line(format_args!("{} {what}", grouped(claims.len() as u64)))?;
     if act.kind.states() || done.effect.restored.count > 0 {
