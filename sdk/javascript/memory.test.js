@@ -279,7 +279,8 @@ test("`stemedb mcp` and the module add to one list and read it in order", async 
 test("early years are signed, verified and found", async (context) => {
   const { ann, indexed } = await startNode(context);
   const question = ["pet://rex", "is"];
-  await ann.say(...question, "a cat", { valid_from: "1950-03-04", valid_to: "1951-01-09" });
+  const bounds = { valid_from: "1950-03-04", valid_to: "1951-01-09" };
+  assert.equal((await ann.write(...question, "a cat", bounds)).holds, true);
   assert.equal((await ann.write(...question, "a dog", { period: "1970" })).holds, true);
   const [{ period }] = await ann.timeline(...question);
   assert.equal(period.valid_from, Date.parse("1950-03-04"));
@@ -301,6 +302,16 @@ test("an addition to the set of another keeps its units", async (context) => {
   const his = (await bob.history(...question)).filter(({ id }) => ids.includes(id));
   const told = his.map(({ value, unit, meta }) => `${value} ${unit} ${meta.order}`);
   assert.deepEqual(told.sort(), ["1 kg any", "5 kg any", "500 g any"]);
+});
+
+test("the meanings of an addition go to the added values", async (context) => {
+  const { url, bob } = await startNode(context);
+  await bob.say("s://a", "has", "fur");
+  const texts = [];
+  const options = { embed: (text) => (texts.push(text), [1, 0]) };
+  const cy = new Memory(url, await AgentKey.create(), options);
+  await cy.add("s://a", "has", ["paws"], { meaning: ["four feet"] });
+  assert.deepEqual(texts, ["s://a has fur", "four feet"]);
 });
 
 test("a draft of something else is not signed", async (context) => {

@@ -514,7 +514,9 @@ export class Memory {
     const received_at = stored.map((one) => one.received_at).sort(byStamp)[stored.length - 1];
     // A list is in two zones only if each of its values is.
     const { ack } = stored.find((one) => one.ack !== "zones") ?? stored[0];
-    const terms = { valid_at: fields.period ? period?.valid_at : undefined };
+    const [from, to] = endsOf(period ?? {});
+    const isOfNow = !fields.period && from <= Date.now() && Date.now() < to;
+    const terms = { valid_at: isOfNow ? undefined : period?.valid_at };
     // The write stands even if it cannot be read.
     const answer = await this.ask(operands.subject, operands.predicate, terms).catch(() =>
       undefined
@@ -549,7 +551,9 @@ export class Memory {
     const { effect, period } = await this.#nodes.request("/v1/acts", canonical(add));
     if (effect.kept.count) return;
     const answer = await this.ask(add.subject, add.predicate, { valid_at: period?.valid_at });
-    add.values.unshift(...heldIn(answer).map(({ object, unit }) => ({ object, unit })));
+    const held = heldIn(answer);
+    add.values.unshift(...held.map(({ object, unit }) => ({ object, unit })));
+    if (Array.isArray(extras.meaning)) extras.meaning = [...Array(held.length), ...extras.meaning];
     if (answer?.beside?.length && !answer.ordered) extras.meta = { order: "any", ...extras.meta };
   }
 

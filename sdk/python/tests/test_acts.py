@@ -12,7 +12,7 @@ from stemedb import AsyncMemory, Memory, RefusedError
 
 def test_a_period_of_a_timeline_is_one_of_an_act(ann: Memory) -> None:
     question = ("years://aldmere", "population")
-    ann.say(*question, 1, valid_from=date(1950, 3, 4), valid_to=date(1951, 1, 9))
+    assert ann.say(*question, 1, valid_from=date(1950, 3, 4), valid_to=date(1951, 1, 9)).holds
     assert ann.say(*question, 2, period="1970").holds
     early, _ = ann.timeline(*question)
     assert early.winner

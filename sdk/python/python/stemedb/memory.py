@@ -300,8 +300,10 @@ class AsyncMemory:
                 if self.embed and text and "vector" not in extras:
                     extras["vector"] = await self._vector(text)
             done = await (actor.say_unread if is_unread else actor.perform)(act, signed=signed)
-        period = done.drafts.get("period", {}) if fields.get("period") else {}
-        question = {"subject": subject, "predicate": predicate, "valid_at": period.get("valid_at")}
+        period, now = done.drafts.get("period", {}), act.request["now"]
+        is_of_now = period.get("valid_from", now) <= now < period.get("valid_to", now + 1)
+        valid_at = None if is_of_now and not fields.get("period") else period.get("valid_at")
+        question = {"subject": subject, "predicate": predicate, "valid_at": valid_at}
         return await self._checked(done.receipt(), question) if check else done.receipt()
 
     async def _list_of_others(self, add: Act) -> Answer | None:
