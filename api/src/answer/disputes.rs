@@ -25,3 +25,10 @@ pub(crate) fn supported_values(answer: &ResolvedQuestion) -> Vec<SupportedValue>
     let support = values::support(decision.as_ref(), SUPPORTED_VALUES_MAX - 1, claims);
     support.values.unwrap_or_default()
 }
+
+/// How many values [`supported_values`] leaves out, if any.
+pub(crate) fn values_left_out(answer: &ResolvedQuestion) -> Option<usize> {
+    let rows = &answer.resolution.summary.as_ref()?.support.as_ref()?.rows;
+    let left_out = rows.len().checked_sub(SUPPORTED_VALUES_MAX)?;
+    (left_out > 0).then_some(left_out)
+}

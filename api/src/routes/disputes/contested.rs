@@ -1,6 +1,8 @@
 //! The contested questions, sorted and counted.
 
-use crate::answer::{PrintedAnswer, held_answer, named_period, print_part, supported_values};
+use crate::answer::{
+    PrintedAnswer, held_answer, named_period, print_part, supported_values, values_left_out,
+};
 use crate::database::{AnsweredDispute, AuthorRole, ClaimWindow, ContestedPlan};
 use crate::problem::RequestFault;
 use crate::query::{self, ContestedQuery, RankedCursor};
@@ -98,6 +100,7 @@ fn listed(row: &AnsweredDispute, plan: &ContestedPlan) -> Option<ListedConflict<
         answer: print_part(answer, SHOWN_CLAIMS),
         holds: held_answer(held.as_deref()),
         values: held.as_deref().map(supported_values).unwrap_or_default(),
+        values_left_out: held.as_deref().and_then(values_left_out),
         without: matches!(plan.author, Some((_, AuthorRole::Decides)))
             .then(|| held_answer(without.as_deref())),
     })

@@ -80,6 +80,10 @@ pub struct ListedConflict<A = Answer> {
     /// The first 100 values with their support under that lens, as `/v1/query` gives them.
     #[serde(default)]
     pub values: Vec<SupportedValue>,
+    /// How many more values there are.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub values_left_out: Option<usize>,
     /// With `role=decides`, that answer without the author's claims.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
