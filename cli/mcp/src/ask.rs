@@ -42,7 +42,13 @@ pub(super) fn ask(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, 
     let text = match shown.as_slice() {
         [] if given.text("as_of").is_some() => NONE_BY_THEN.to_owned(),
         [only] if valid_at.is_none() && only.period().is_some() => {
-            format!("Nothing holds now. In the latest period:\n{held}")
+            let begins_ms = only
+                .period()
+                .and_then(|it| u64::try_from(it.valid_from?).ok());
+            match begins_ms > Some(call.now().ms()) {
+                true => format!("Nothing holds yet. In the first period:\n{held}"),
+                false => format!("Nothing holds now. In the latest period:\n{held}"),
+            }
         }
         _ => held,
     };

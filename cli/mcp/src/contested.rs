@@ -147,10 +147,9 @@ fn sides(conflict: &Conflict) -> Vec<(String, ClaimList<'_>)> {
         );
         let firsts = Vec::from_iter(authors.iter().filter_map(|it| it.first().copied()));
         let during = period(firsts.first().and_then(|it| it.period.as_ref()));
-        (
-            values(&Vec::from_iter(&statement.values), MENTION_BYTES_MAX) + &during,
-            firsts,
-        )
+        let shown = values(&Vec::from_iter(&statement.values), MENTION_BYTES_MAX);
+        let more = (statement.values_left_out).map(|count| format!(" and {count} further values"));
+        (shown + &more.unwrap_or_default() + &during, firsts)
     });
     let single = conflict.values.iter().filter_map(|value| {
         Some((
