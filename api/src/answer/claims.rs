@@ -12,11 +12,10 @@ use model::lens::{
 };
 use model::timeline::PERIOD_META_KEY;
 use model::{AgentId, RecordId};
-use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most outdated claims that a brief answer lists.
-const BRIEF_OUTDATED_MAX: usize = 10;
+/// The most outdated claims that a brief answer lists, and the most that are not valid.
+const BRIEF_EXCLUDED_MAX: usize = 10;
 /// The most values that a competing statement shows.
 const STATED_VALUES_MAX: usize = 1_000;
 
@@ -328,32 +327,32 @@ impl<'a> NumberedClaims<'a> {
         })
     }
 
-    /// The excluded claims that are shown. A brief answer does not grow with its authors' past.
+    /// The excluded claims that are shown. A brief answer grows neither with its authors' past,
+    /// nor with other periods.
     pub(super) fn all_excluded(&self, all: &[lens::ExcludedClaim]) -> Vec<Excluded> {
         let is_cut = self.version >= LensVersion::V6
             && self.detail == AnswerDetail::Brief
             && self.window == ClaimWindow::ALL
-            && all.len() > BRIEF_OUTDATED_MAX;
-        let outdated_at = |one: &lens::ExcludedClaim| {
-            let is_outdated = matches!(one.reason, lens::ExclusionReason::Outdated(_));
-            let view = self
-                .views
-                .get(one.claim)
-                .filter(|_| is_cut && is_outdated)?;
-            Some((view.assertion.timestamp, view.id))
-        };
-        let mut times: Vec<_> = all.iter().filter_map(outdated_at).collect();
-        times.sort_unstable();
-        let left_out = times.len().saturating_sub(BRIEF_OUTDATED_MAX);
-        let oldest = times.get(left_out).copied().filter(|_| left_out > 0);
-        let shown = self.window.of(all).iter().filter_map(|one| {
-            let older_left_out = match outdated_at(one).map(|time| Some(time).cmp(&oldest)) {
-                Some(Ordering::Less) => return None,
-                Some(Ordering::Equal) => Some(left_out),
-                Some(Ordering::Greater) | None => None,
-            };
+            && all.len() > BRIEF_EXCLUDED_MAX;
+        let is_outdated = |reason| matches!(reason, lens::ExclusionReason::Outdated(_));
+        let is_not_valid = |reason| matches!(reason, lens::ExclusionReason::NotValid);
+        let mut hidden = BTreeSet::new();
+        let mut older_left_out = BTreeMap::new();
+        for is_meant in [is_outdated, is_not_valid].iter().filter(|_| is_cut) {
+            let mut claims = Vec::from_iter(all.iter().filter(|one| is_meant(one.reason)));
+            claims.sort_unstable_by_key(|one| {
+                (self.views.get(one.claim)).map(|view| (view.assertion.timestamp, view.id))
+            });
+            let (older, newest) = claims.split_at(claims.len().saturating_sub(BRIEF_EXCLUDED_MAX));
+            hidden.extend(older.iter().map(|one| one.claim));
+            let oldest = newest.first().filter(|_| !older.is_empty());
+            older_left_out.extend(oldest.map(|one| (one.claim, older.len())));
+        }
+        let shown = self.window.of(all).iter();
+        let shown = shown.filter(|one| !hidden.contains(&one.claim));
+        let shown = shown.filter_map(|one| {
             Some(Excluded {
-                older_left_out,
+                older_left_out: older_left_out.get(&one.claim).copied(),
                 ..self.excluded(one)?
             })
         });

@@ -369,12 +369,15 @@ async fn rules_for_a_context_are_those_on_it_and_above_it() {
 }
 
 #[test]
-fn a_brief_answer_counts_the_outdated_claims_that_it_leaves_out() {
-    let excluded = |version| {
+fn a_brief_answer_counts_the_excluded_claims_that_it_leaves_out() {
+    let excluded = |version, validity| {
         let mut context = LensContext::default();
         context.standing.lenses.version = version;
-        let claims =
-            (20..50).map(|id| claim(id, 1, ("sky", "colour", "blue"), SourceClass::Expert));
+        let claims = (20..50).map(|id| {
+            let mut view = claim(id, 1, ("sky", "colour", "blue"), SourceClass::Expert);
+            view.assertion.validity = validity;
+            view
+        });
         let page = page(
             model::lens::Rule::Evidence.into(),
             claims.collect(),
@@ -387,6 +390,12 @@ fn a_brief_answer_counts_the_outdated_claims_that_it_leaves_out() {
             excluded[0]["older_left_out"].as_u64(),
         )
     };
-    assert_eq!(excluded(model::lens::LensVersion::V5), (29, None));
-    assert_eq!(excluded(model::lens::LensVersion::V6), (10, Some(19)));
+    let always = Validity::default();
+    let past = Validity::new(None, model::ValidTime::from_ms(AS_OF_MS.cast_signed() - 1)).unwrap();
+    assert_eq!(excluded(model::lens::LensVersion::V5, always), (29, None));
+    assert_eq!(
+        excluded(model::lens::LensVersion::V6, always),
+        (10, Some(19))
+    );
+    assert_eq!(excluded(model::lens::LensVersion::V6, past), (10, Some(20)));
 }

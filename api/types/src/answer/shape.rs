@@ -588,8 +588,8 @@ pub struct Excluded {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub outdated_by: Option<String>,
-    /// With `detail=brief` and without `claims`, only the ten newest outdated claims are listed. On
-    /// the oldest of them, how many more there are.
+    /// With `detail=brief` and without `claims`, only the ten newest outdated claims are listed,
+    /// and the ten newest that are not valid. On the oldest of each, how many more there are.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub older_left_out: Option<usize>,
