@@ -2,3 +2,4 @@
 # --config sdk/openapi-python-client.yaml`
 content_type_overrides:
   application/x-ndjson: application/octet-stream
+  application/vnd.apache.parquet: application/octet-stream

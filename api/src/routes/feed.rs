@@ -77,7 +77,7 @@ pub(crate) async fn feed(
         (
             status = 200,
             description = "Batches of changes.",
-            content((TableChanges = "application/x-ndjson"), (String = "text/event-stream")),
+            content((String = "text/event-stream"), (TableChanges = "application/x-ndjson")),
         ),
         ExportProblems,
     ),

@@ -91,7 +91,10 @@ fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> Answer
         let resolution = resolve(
             lens,
             &seen.collect::<Vec<_>>(),
-            &LensTerms::at(as_of),
+            &LensTerms {
+                valid_at: Some(as_of.into()),
+                ..LensTerms::at(as_of)
+            },
             context,
         );
         Arc::new(ResolvedQuestion {

@@ -50,7 +50,7 @@ async def talk(ann: Client, bob: Client) -> None:
     assert 'holds: "2027-01-15" (ann' in answer, answer
     assert 'overruled: "2027-03-01" (bob' in answer, answer
     assert "project://apollo" in await call(ann, "contested")
-    answer = await call(bob, "table", where="deadline < 2027-02")
+    answer = await call(bob, "table", where="deadline < 2027-02", columns="deadline")
     assert answer == 'project://apollo: deadline = "2027-01-15" (contested)', answer
     assert await call(bob, "table", where="deadline >= 2027-02", count=True) == "0 rows"
     await finds(ann, "deadline", "words")

@@ -163,7 +163,19 @@ def write_and_read(generated: GeneratedClient) -> None:
         "signatures": claim["signatures"],
     }
     generated.is_refused("define_predicate", body=models.PredicateEnvelope.from_dict(definition))
+    read_the_table(generated, claim["subject"])
     log_in(generated)
+
+
+def read_the_table(generated: GeneratedClient, subject: str) -> None:
+    """Reads the row of a subject in every form."""
+    told = generated.told
+    rows = told("table", subject=subject)["result"]["rows"]
+    assert rows[0]["subject"] == subject, rows
+    assert told("count_rows", subject=subject)["result"]["rows"] == len(rows)
+    assert subject in told("table_csv", subject=subject)
+    assert told("table_parquet", subject=subject).payload.read().startswith(b"PAR1")
+    assert subject in told("table_changes", subject=subject, follow=False)
 
 
 def log_in(generated: GeneratedClient) -> None:

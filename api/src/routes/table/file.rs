@@ -18,12 +18,19 @@ use axum::response::{AppendHeaders, IntoResponse as _, Response};
 use futures_util::stream;
 use model::table::TableColumn;
 use model::{InputRefusal, RefusalCode};
+use serde::Serialize;
 use std::io;
 use std::num::NonZeroUsize;
 use tabular::{FileChunks, FileFormat, FoundColumns};
+use utoipa::ToSchema;
 
 /// The most rows that are encoded without a pause for other requests.
 const CHUNK_ROWS_MAX: usize = 128;
+
+/// A file of Apache Parquet.
+#[derive(Serialize, ToSchema)]
+#[schema(format = Binary)]
+struct ParquetFile(String);
 
 /// Get the table as CSV.
 ///
@@ -53,7 +60,12 @@ pub(super) async fn table_csv(
 #[utoipa::path(
     get, path = "/v1/table.parquet", tag = "read", params(TableFileQuery),
     responses(
-        (status = 200, description = "All rows.", content_type = "application/vnd.apache.parquet"),
+        (
+            status = 200,
+            description = "All rows.",
+            body = inline(ParquetFile),
+            content_type = "application/vnd.apache.parquet",
+        ),
         QueryProblems,
     ),
 )]
