@@ -159,7 +159,11 @@ fn a_copy_that_is_kept_from_the_changes_equals_the_table() {
             .all(|it| it.kept.lock().unwrap().resets == 1)
     );
 
-    cluster.operate("/v1/admin/erase/subject", &json!({"subject": "r://a/0"}));
+    // Each request carries the erasure some way further.
+    until("the subject is erased", || {
+        let report = cluster.operate("/v1/admin/erase/subject", &json!({"subject": "r://a/0"}));
+        (report["status"] == "erased").then_some(()).ok_or(report)
+    });
     assert_changed_by("an erasure");
     cluster.0.kill(2);
     for record in [
