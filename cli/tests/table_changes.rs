@@ -3,7 +3,7 @@
 use crate::aliased_reads::{AliasCluster, retraction, same, same_predicate, says};
 use crate::resolved_table::{random_claims, rows};
 use crate::support::cluster::until;
-use crate::support::key;
+use crate::support::{NodeServer, key};
 use api_types::answer::{ResolvedRow, TableChanges};
 use model::record::Validity;
 use model::{RecordBody, Stamp, acceptance};
@@ -175,4 +175,30 @@ fn a_copy_that_is_kept_from_the_changes_equals_the_table() {
         });
         assert_changed_by("a write while no time becomes stable");
     }
+}
+
+#[test]
+fn an_erasure_at_a_single_node_reaches_the_copy() {
+    let folder = tempfile::tempdir().unwrap();
+    let server = NodeServer::start(folder.path(), &[]);
+    let client = NodeClient::new(&server.url).unwrap();
+    for subject in ["e://kept", "e://secret"] {
+        client.submit(&says(1, subject, "is", "there")).unwrap();
+    }
+    let subscriber = TableSubscriber::start(&[client], "prefix=e://", usize::MAX);
+    assert!(subscriber.level("the claims").contains("secret"));
+
+    let order = json!({"subject": "e://secret"}).to_string();
+    let admin = NodeClient::new(&server.admin_url).unwrap();
+    let reply = admin.post(
+        "/v1/admin/erase/subject",
+        &[],
+        "application/json",
+        order.as_bytes(),
+    );
+    reply.unwrap().taken().unwrap();
+    until("the copy lacks it", || {
+        let table = subscriber.level("the erasure");
+        (!table.contains("secret")).then_some(()).ok_or(table)
+    });
 }

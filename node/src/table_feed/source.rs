@@ -78,6 +78,10 @@ impl TableSource {
         let node = &self.gatherer.node;
         let mut hasher = blake3::Hasher::new();
         hasher.update(erasures_digest(&node.control_state()).as_bytes());
+        // A single node erases without an order.
+        if node.is_alone() {
+            hasher.update(&node.store.reader().counts().erased.to_le_bytes());
+        }
         hasher.update(
             &node
                 .credentials

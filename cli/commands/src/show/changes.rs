@@ -62,7 +62,7 @@ impl ChangesCommand {
             }
             let batch = TableChanges::deserialize(value).map_err(ClientError::NotUnderstood)?;
             if batch.reset && !std::mem::take(&mut expects_reset) {
-                tell("The earlier table is unknown, as after an erasure. All answers follow.");
+                tell("Something was erased, or the flags or rights differ. All answers follow.");
             }
             for gap in batch.gaps.iter().filter(|&gap| gaps.insert(gap.clone())) {
                 let gap = harmless(gap);
