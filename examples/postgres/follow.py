@@ -8,6 +8,7 @@ It may be killed at any moment. STEMEDB_ACCESS_KEY has the key, where one is nee
 
 import json
 import os
+import re
 import sys
 import time
 from http.client import HTTPException
@@ -25,6 +26,11 @@ create table if not exists answers_cursor (cursor text not null)
 INSERT = "insert into answers select * from jsonb_populate_recordset(null::answers, %s)"
 
 
+def as_jsonb(rows: list[Any]) -> str:
+    """Return JSON with U+FFFD for each NUL, which PostgreSQL cannot store."""
+    return re.sub(r"(\\\\)|\\u0000", lambda found: found[1] or "\ufffd", json.dumps(rows))
+
+
 def apply(database: psycopg.Connection[Any], batch: dict[str, Any]) -> None:
     """Store the changes and their cursor, or neither."""
     latest = {change["subject"]: change["rows"] for change in batch["changes"]}
@@ -32,7 +38,7 @@ def apply(database: psycopg.Connection[Any], batch: dict[str, Any]) -> None:
         if batch.get("reset"):
             database.execute("delete from answers")
         database.execute("delete from answers where subject = any(%s)", [list(latest)])
-        database.execute(INSERT, [json.dumps([row for rows in latest.values() for row in rows])])
+        database.execute(INSERT, [as_jsonb([row for rows in latest.values() for row in rows])])
         database.execute("delete from answers_cursor")
         database.execute("insert into answers_cursor values (%s)", [batch["cursor"]])
 
