@@ -213,6 +213,11 @@ fn pages_and_conditions_select_from_one_table(client: &NodeClient) {
         items(&cells["yearly"]["value"]).contains(&"red")
     });
     assert_selects("x is contested", &|cells| cells["x"]["contested"] == true);
+    for condition in ["nope is missing", "period is missing"] {
+        let mut found = table(&format!("columns=x&where={condition}"));
+        found.retain(|row| row["cells"]["x"].is_object());
+        assert_eq!(found, table("columns=x"), "{condition}");
+    }
     let mut sorted = all.clone();
     sorted.sort_by_key(|row| {
         std::cmp::Reverse(
@@ -264,6 +269,12 @@ fn files_have_typed_columns(client: &NodeClient) {
     assert_eq!(
         csv,
         "subject,name,is (cm),is (m)\nair://LIM,'=Lima,3400,\nair://LPB,,,4061\n"
+    );
+    let unnamed = [("columns", "name, land"), ("where", "is > 4000 m")];
+    let unnamed = unnamed.map(|(name, text)| (name, text.to_owned()));
+    assert_eq!(
+        String::from_utf8(client.get("/v1/table.csv", &unnamed).unwrap().body).unwrap(),
+        "subject,name,land\nair://LPB,,land://BO\n"
     );
     let mut file = tempfile::tempfile().unwrap();
     file.write_all(&client.get("/v1/table.parquet", &terms).unwrap().body)

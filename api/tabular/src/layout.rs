@@ -89,8 +89,18 @@ impl FoundColumns {
             .map(|(predicate, units)| (predicate.as_str(), units.len()))
     }
 
-    /// The `wanted` predicates stand in that order, others by name.
-    pub fn into_layout(self, wanted: &[String], details: CellDetails) -> TableLayout {
+    /// The `wanted` predicates stand in that order, others by name. A wanted one has a column even
+    /// if these rows have no value for it, unless it is `absent` from the table.
+    pub fn into_layout(
+        mut self,
+        wanted: &[String],
+        absent: &[String],
+        details: CellDetails,
+    ) -> TableLayout {
+        for name in wanted.iter().filter(|name| !absent.contains(name)) {
+            let empty = || [(String::new(), RowColumn::new("", ColumnType::Text))].into();
+            self.found.entry(name.clone()).or_insert_with(empty);
+        }
         let mut columns = Vec::new();
         let mut names = BTreeSet::new();
         let mut push = |stem: &str, suffix: &str, column: RowColumn| {
@@ -255,7 +265,7 @@ fn a_row_that_the_columns_were_not_made_for_is_refused() {
     };
     let mut found = FoundColumns::default();
     found.take(&row(r#""a":{"value":1}"#)).unwrap();
-    let layout = found.into_layout(&[], CellDetails::default());
+    let layout = found.into_layout(&[], &[], CellDetails::default());
     assert!(layout.cells(&row(r#""a":{"value":2}"#)).is_ok());
     for other in [
         r#""a":{"value":1.5}"#,

@@ -120,8 +120,8 @@ pub fn rows_at_one_moment(questions: &[HeldInPeriod]) -> Vec<TableRow> {
             .map(|(_, own)| *own)
             .filter(|own| is_reporting(*own));
         let periods: BTreeMap<_, _> = own.map(|own| (key(own), own)).collect();
-        let are_figures = periods.len() > 1 && !held.is_list();
-        are_figures.then_some(periods).unwrap_or_default()
+        let figures = Some(periods).filter(|it| it.len() > 1 && !held.is_list());
+        figures.unwrap_or_default()
     };
     let reported: Vec<_> = questions.iter().map(reported).collect();
     let mut periods: BTreeMap<_, _> = reported

@@ -151,7 +151,10 @@ async fn file(
             .filter_map(TableColumn::predicate)
             .map(ToString::to_string),
     );
-    let chunks = FileChunks::new(found.into_layout(&wanted, plan.details), format);
+    let chunks = FileChunks::new(
+        found.into_layout(&wanted, &meta.absent, plan.details),
+        format,
+    );
     let body = FileBody {
         pages: TablePages {
             app,

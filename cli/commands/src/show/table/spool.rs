@@ -85,7 +85,7 @@ impl RowSpool {
         wanted: &[String],
         details: CellDetails,
     ) -> io::Result<TypedRows> {
-        let layout = self.columns.into_layout(wanted, details);
+        let layout = self.columns.into_layout(wanted, &self.meta.absent, details);
         self.file.rewind()?;
         let mut read = move |length| {
             let mut page = vec![0; length];

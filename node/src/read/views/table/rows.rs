@@ -86,10 +86,7 @@ impl<'a> RowMaker<'a> {
     ) -> Result<bool, StretchError> {
         let mut gaps = Vec::new();
         let mut rows = self.rows(subject, tested, &mut gaps)?;
-        let row = rows.pop().unwrap_or_else(|| ResolvedRow {
-            subject: subject.to_string(),
-            ..ResolvedRow::default()
-        });
+        let row = rows.pop().unwrap_or_else(|| empty_row(subject));
         let conditions = self
             .task
             .plan
@@ -136,6 +133,7 @@ impl<'a> RowMaker<'a> {
         }
         self.note_expiry(questions.iter().map(|(_, question)| question));
         let mut columns = Vec::with_capacity(questions.len());
+        let mut has_other_values = false;
         for (predicate, question) in &questions {
             let asked = names.get(aliases.preferred(predicate));
             for name in asked
@@ -153,17 +151,22 @@ impl<'a> RowMaker<'a> {
                     continue;
                 };
                 let name = name.as_str();
-                if asked.is_some()
-                    && !self.stretch.present.contains(name)
-                    && periods.iter().any(|it| !it.held.is_empty())
-                {
+                let has_value = periods.iter().any(|it| !it.held.is_empty());
+                if asked.is_some() && has_value && !self.stretch.present.contains(name) {
                     self.stretch.present.insert(name.to_owned());
                 }
-                columns.push(AnsweredColumn { name, periods });
+                // Other predicates only show that the subject is there: their periods cut no rows.
+                match asked.is_some() || self.task.shows_all() {
+                    true => columns.push(AnsweredColumn { name, periods }),
+                    false => has_other_values |= has_value,
+                }
             }
         }
         let mut rows = laid_out(subject, &columns, plan.terms.valid_at.needs_timeline());
         rows.retain(|row| !row.cells.is_empty());
+        if rows.is_empty() && has_other_values {
+            rows.push(empty_row(subject));
+        }
         Ok(rows)
     }
 
@@ -182,6 +185,13 @@ impl<'a> RowMaker<'a> {
             .filter(|ms| *ms > now_ms);
         let fading = (!self.context.lasts()).then_some(now_ms);
         self.stretch.expires_ms = coming.chain(fading).chain(self.stretch.expires_ms).min();
+    }
+}
+
+fn empty_row(subject: &Subject) -> ResolvedRow {
+    ResolvedRow {
+        subject: subject.to_string(),
+        ..ResolvedRow::default()
     }
 }
 

@@ -70,10 +70,9 @@ impl TableTask {
                 .insert(name.clone());
         }
         // A row that lacks all named predicates shows only by the others.
-        let wants_empty_cells = plan
-            .conditions
-            .iter()
-            .any(|it| it.is_met(&CellView::default()) == Some(true));
+        let wants_empty_cells = plan.conditions.iter().any(|it| {
+            it.column.predicate().is_some() && it.is_met(&CellView::default()) == Some(true)
+        });
         Ok(Self {
             reads_all: plan.columns.is_empty() || names.is_empty() || wants_empty_cells,
             plan,
@@ -87,6 +86,11 @@ impl TableTask {
     /// Whether the claims with a predicate are needed.
     pub(super) fn reads(&self, predicate: &Predicate) -> bool {
         self.reads_all || self.names.contains_key(self.aliases.preferred(predicate))
+    }
+
+    /// Whether rows have all predicates, and not just those that the plan names.
+    pub(super) fn shows_all(&self) -> bool {
+        self.plan.columns.is_empty() || self.names.is_empty()
     }
 
     /// What is scanned. The claims of other periods tell when a present row expires.
