@@ -46,6 +46,12 @@ pub const QUIET_HIGH_WATER_EVERY: Millis = Millis(60_000);
 /// How much longer a quiet node waits between two probes of gossip.
 const QUIET_PROBE_DELAY: Millis = Millis(1_000);
 
+/// How many terms in a row a node may see no leader before it backs off.
+const LEADERLESS_TERMS_FREE: u32 = 4;
+/// The first backoff of a candidate, and how often it doubles.
+const ELECTION_BACKOFF_MIN: Millis = Millis(250);
+const ELECTION_BACKOFF_DOUBLINGS_MAX: u32 = 5;
+
 /// What a peer's distance adds to the deadline of a call.
 pub fn call_allowance(distance: Millis) -> Millis {
     distance * ROUND_TRIPS_OF_A_CALL
@@ -70,6 +76,16 @@ pub fn election_time(farthest: Millis, node: NodeId, term: u64) -> Millis {
     let seed = [node.0.to_be_bytes(), term.to_be_bytes()];
     let [draw, ..] = *blake3::hash(seed.as_flattened()).as_bytes();
     farthest * 2 + Millis(farthest.0 * u64::from(draw) / 64)
+}
+
+/// What is added to that after so many terms without a leader. A candidate with a shorter log
+/// cannot win, but its term deposes each new leader. If its timeouts are shorter than theirs, as on
+/// a faster disk, the others never overtake that term unless it waits.
+pub fn election_backoff(leaderless_terms: u32) -> Millis {
+    let doublings = leaderless_terms.checked_sub(LEADERLESS_TERMS_FREE + 1);
+    doublings.map_or(Millis(0), |doublings| {
+        ELECTION_BACKOFF_MIN * (1 << doublings.min(ELECTION_BACKOFF_DOUBLINGS_MAX))
+    })
 }
 
 /// What the timers of gossip follow.

@@ -8,7 +8,7 @@ use ::cluster::control::{CommitSample, CommitWatch};
 use ::cluster::findings::Code;
 use ::cluster::founding::FoundingList;
 use ::cluster::timing::{
-    GRACE_AFTER_STALL, QUORUM_UNHEARD_MAX, REMOTE_HEARTBEAT_EVERY, election_time,
+    GRACE_AFTER_STALL, QUORUM_UNHEARD_MAX, REMOTE_HEARTBEAT_EVERY, election_backoff, election_time,
     leader_silence_max,
 };
 use node_raft::{ControlPlane, RaftMetrics};
@@ -26,6 +26,7 @@ impl ConsensusMember {
     ) {
         let mut commits = CommitWatch::default();
         let mut term_since = (control.metrics().term, Millis(0));
+        let mut leaderless_terms = 0;
         let mut next_beat = Millis(0);
         loop {
             let now = self.node.now();
@@ -46,8 +47,14 @@ impl ConsensusMember {
                 silence >= silence_max && !self.node.has_stalled_since(now - GRACE_AFTER_STALL);
             if term_since.0 != raft.term {
                 term_since = (raft.term, now);
+                leaderless_terms += 1;
             }
-            let is_electing = now - term_since.1 < election_time(farthest, self.node.id, raft.term);
+            if raft.leader.is_some() || !sees_quorum {
+                leaderless_terms = 0;
+            }
+            let is_electing = now - term_since.1
+                < election_time(farthest, self.node.id, raft.term)
+                    + election_backoff(leaderless_terms);
             control.allow_elections(sees_quorum && !is_electing && (!is_follower || misses_leader));
 
             control.beat_by_itself(!zones.saves_traffic);
