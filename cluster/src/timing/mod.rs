@@ -109,3 +109,9 @@ impl GossipPace {
         self.probe_delay() * 2
     }
 }
+
+#[test]
+fn a_candidate_backs_off_only_after_several_terms_and_within_a_limit() {
+    let waits = [0, 4, 5, 6, 10, u32::MAX].map(|terms| election_backoff(terms).0);
+    assert_eq!(waits, [0, 0, 250, 500, 8_000, 8_000]);
+}

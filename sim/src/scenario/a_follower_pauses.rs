@@ -3,7 +3,7 @@
 //! Whenever it wakes, its timers have run out. It must not depose the leader for that, nor blame a
 //! setting or another node. The others name it as slow.
 
-use super::change::{findings_at, name_of, vote};
+use super::change::{findings_at, name_of};
 use super::{Scenario, three_nodes};
 use crate::client::{HttpRequest, Workload};
 use crate::cluster::ClusterShape;
@@ -72,6 +72,12 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         return Err(violated(format!("it is not named as slow: {findings:?}")));
     }
     Ok(())
+}
+
+/// The last vote on the disk of a node.
+fn vote(run: &SimRun, node: usize) -> String {
+    let log = run.cluster.control_log(node).ok().flatten();
+    format!("{:?}", log.map(|log| log.kept.vote))
 }
 
 fn violated(detail: String) -> RunFailure {

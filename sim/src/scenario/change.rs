@@ -59,12 +59,6 @@ pub(super) fn until_found<T>(
     }
 }
 
-/// The last vote on the disk of a node.
-pub(super) fn vote(run: &SimRun, node: usize) -> String {
-    let log = run.cluster.control_log(node).ok().flatten();
-    format!("{:?}", log.map(|log| log.kept.vote))
-}
-
 /// The findings that a node shows, each with its code and the name of its node.
 pub(super) fn findings_at(
     run: &mut SimRun,

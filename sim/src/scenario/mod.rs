@@ -2,7 +2,6 @@
 
 mod a_cluster_grows_into_regions;
 mod a_core_is_left;
-mod a_fast_candidate_is_behind;
 mod a_follower_pauses;
 mod a_key_is_revoked;
 mod a_node_is_drained;
@@ -113,7 +112,6 @@ pub struct Scenario {
 pub const ALL: &[Scenario] = &[
     a_cluster_grows_into_regions::SCENARIO,
     a_core_is_left::SCENARIO,
-    a_fast_candidate_is_behind::SCENARIO,
     a_follower_pauses::SCENARIO,
     a_key_is_revoked::SCENARIO,
     a_node_is_drained::SCENARIO,
