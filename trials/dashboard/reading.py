@@ -155,6 +155,7 @@ def a_subject_has_a_line_for_each_predicate(stage: Stage, tab: Tab) -> None:
 def the_table_is_filtered_sorted_saved_and_opens_its_cells(stage: Stage, tab: Tab) -> None:
     tab.open("table", columns="capital", where="capital ~ Sucre")
     expect(tab.main).to_contain_text("in “capital ~ Sucre”")
+    tab.check_errors("status of 400")
     tab.page.get_by_label("Where").fill("capital in (sucre, la paz, astana)")
     tab.page.get_by_label("Where").press("Enter")
     subjects = tab.main.get_by_role("rowheader")
@@ -166,7 +167,7 @@ def the_table_is_filtered_sorted_saved_and_opens_its_cells(stage: Stage, tab: Ta
         tab.page.get_by_role("button", name="Download CSV").click()
     lines = download.value.path().read_text().splitlines()
     require(lines[:2] == ["subject,capital", f"{KZ},Astana"], f"the file has these rows: {lines}")
-    tab.main.get_by_role("link", name="tie").click()
+    tab.main.get_by_role("link", name=re.compile(r"Sucre\s*contested")).click()
     expect(tab.card("Who says what")).to_contain_text("La Paz")
 
 
