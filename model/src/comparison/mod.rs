@@ -25,6 +25,7 @@ pub use groups::{ConflictKind, ValueGroups};
 pub(crate) use instant::order_of_instants;
 pub(crate) use meaning::{ComparedValue, MeaningRules};
 pub use range::AmountRange;
+pub(crate) use spelling::with_folded_letters;
 pub use tolerance::Tolerance;
 pub use unit::{UNIT_META_KEY, unit_in_force, unit_key, unit_of_truth};
 

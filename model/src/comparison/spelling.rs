@@ -40,6 +40,15 @@ pub(super) fn write_folded(text: &str, out: &mut String) {
     }
 }
 
+/// A text whose letters are all folded like those of words. Spaces and signs stay, so that a part
+/// of it folds as it does within the whole.
+pub(crate) fn with_folded_letters(text: &str) -> String {
+    let composer = icu_normalizer::ComposingNormalizerBorrowed::new_nfc();
+    let mut folded = String::with_capacity(text.len());
+    write_word(&composer.normalize(text), &mut folded);
+    folded
+}
+
 /// Whether a text of one or two letters is a symbol, in which case and punctuation count: `CO` and
 /// `Co`, `I-V` and `IV`.
 fn is_symbol(text: &str) -> bool {

@@ -4,7 +4,7 @@
 //! cell meets no comparison, negated or not.
 
 use super::{CellView, TableColumn};
-use crate::comparison::{Quantity, ValueComparison, WrittenDate};
+use crate::comparison::{Quantity, ValueComparison, WrittenDate, with_folded_letters};
 use crate::lens::ClaimValue;
 use crate::record::Subject;
 use std::cmp::Ordering;
@@ -32,7 +32,7 @@ pub(super) enum ValueTest {
     OneOf(Vec<String>),
     /// How the value may stand to the operand.
     Ordered(RangeInclusive<Ordering>, String),
-    /// In lower case.
+    /// Without case and accents.
     Contains(String),
     /// The names of one thing.
     RefersTo(Vec<Subject>),
@@ -100,7 +100,7 @@ impl TestedValue<'_> {
             ValueTest::OneOf(operands) => any(operands.iter().map(|it| self.equals(it))),
             ValueTest::Ordered(wanted, operand) => Some(wanted.contains(&self.order(operand)?)),
             ValueTest::Contains(part) => {
-                Some(self.quantity.value.typed().to_lowercase().contains(part))
+                Some(with_folded_letters(&self.quantity.value.typed()).contains(part))
             }
             ValueTest::RefersTo(names) => {
                 let text = self.quantity.value.typed();

@@ -5,6 +5,7 @@
 
 use super::condition::{CellTest, ValueTest};
 use super::{ColumnCondition, ColumnOrder, TableColumn};
+use crate::comparison::with_folded_letters;
 use crate::record::{Predicate, Subject};
 use crate::{InputRefusal, RefusalCode};
 use std::cmp::Ordering::{Equal, Greater, Less};
@@ -205,7 +206,7 @@ impl<'a> TokenPhrase<'a> {
         if self.take("=") || self.take("==") {
             Ok(ValueTest::OneOf(vec![self.operand()?]))
         } else if self.take("contains") {
-            Ok(ValueTest::Contains(self.operand()?.to_lowercase()))
+            Ok(ValueTest::Contains(with_folded_letters(&self.operand()?)))
         } else if self.take("in") {
             (self.take("(") && self.take_last(")"))
                 .then_some(())

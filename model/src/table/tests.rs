@@ -79,6 +79,24 @@ fn a_condition_is_met_or_not_or_cannot_be_told() {
 }
 
 #[test]
+fn contains_ignores_the_accents_that_spellings_do() {
+    for (part, text, is_met) in [
+        ("sao p", "São Paulo", true),
+        ("SÃO", "Sao Paulo", true),
+        ("são", "Sa\u{303}o Paulo", true),
+        ("strasse 5", "Hauptstraße 5", true),
+        ("lodz", "Łódź", true),
+        ("ΟΔΟΣ", "οδός", true),
+        ("й", "чаи\u{306}", true),
+        ("и", "чай", false),
+        ("' de '", "Dresden", false),
+    ] {
+        let conditions = parse_conditions(&format!("x contains {part}")).unwrap();
+        assert_eq!(conditions[0].is_met(&cell(text)), Some(is_met), "{part}");
+    }
+}
+
+#[test]
 fn a_condition_that_cannot_be_read_is_named() {
     for faulty in [
         "b 5",
