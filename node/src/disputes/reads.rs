@@ -1,6 +1,6 @@
 //! What a survey reads, on behalf of one request.
 
-use crate::erasure::erasures_digest;
+use crate::erasure::mark::ErasureMark;
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::page::empty_page;
 use crate::read::query::QueryCoordinator;
@@ -24,8 +24,7 @@ pub(crate) struct SurveyReads<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SurveyBasis {
     rulings: usize,
-    erased_here: u64,
-    erasures: blake3::Hash,
+    erasures: ErasureMark,
 }
 
 impl SurveyReads<'_> {
@@ -62,11 +61,9 @@ impl SurveyReads<'_> {
 
     pub(super) fn basis(self) -> SurveyBasis {
         let node = &self.queries.gatherer.node;
-        let state = node.control_state();
         SurveyBasis {
-            rulings: state.rulings(Stamp::MAX).len(),
-            erased_here: node.store.reader().counts().erased,
-            erasures: erasures_digest(&state),
+            rulings: node.control_state().rulings(Stamp::MAX).len(),
+            erasures: ErasureMark::of(node),
         }
     }
 

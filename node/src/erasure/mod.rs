@@ -4,13 +4,12 @@
 
 pub(crate) mod backups;
 mod files;
+pub(crate) mod mark;
 mod models;
 pub(crate) mod records;
 mod set_aside;
 pub(crate) mod subject;
 pub(crate) mod subject_orders;
-
-pub(crate) use records::erasures_digest;
 
 use crate::audit::AuditSender;
 use crate::consensus::ConsensusMember;

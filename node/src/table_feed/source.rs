@@ -1,7 +1,7 @@
 //! What a follower reads from the cluster.
 
 use super::cursor::TableBasis;
-use crate::erasure::erasures_digest;
+use crate::erasure::mark::ErasureMark;
 use crate::feed::{FeedRelays, RelayKind};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_page;
@@ -77,11 +77,7 @@ impl TableSource {
     pub(super) fn basis(&self) -> TableBasis {
         let node = &self.gatherer.node;
         let mut hasher = blake3::Hasher::new();
-        hasher.update(erasures_digest(&node.control_state()).as_bytes());
-        // A single node erases without an order.
-        if node.is_alone() {
-            hasher.update(&node.store.reader().counts().erased.to_le_bytes());
-        }
+        hasher.update(&ErasureMark::of(node).shared_bytes());
         hasher.update(
             &node
                 .credentials

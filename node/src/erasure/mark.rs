@@ -1,0 +1,53 @@
+//! Tells that something was erased: that changes past answers too, and adds no record.
+
+use crate::erasure::records::erasures_digest;
+use crate::membership::LocalNode;
+
+/// The erasures that a node knows of. It differs from an earlier one if something was erased.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ErasureMark {
+    orders: blake3::Hash,
+    erased_here: u64,
+    is_alone: bool,
+}
+
+impl ErasureMark {
+    /// As it is now.
+    pub(crate) fn of(node: &LocalNode) -> Self {
+        Self {
+            orders: erasures_digest(&node.control_state()),
+            erased_here: node.store.reader().counts().erased,
+            is_alone: node.is_alone(),
+        }
+    }
+
+    /// What all nodes have in common of it, for a cursor that goes from one to another.
+    pub(crate) fn shared_bytes(self) -> Vec<u8> {
+        let mut bytes = self.orders.as_bytes().to_vec();
+        // A single node erases without an order.
+        if self.is_alone {
+            bytes.extend(self.erased_here.to_le_bytes());
+        }
+        bytes
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn nodes_share_their_orders_and_a_single_one_its_count() {
+        let shared = |orders: &str, erased_here, is_alone| {
+            let mark = ErasureMark {
+                orders: blake3::hash(orders.as_bytes()),
+                erased_here,
+                is_alone,
+            };
+            mark.shared_bytes()
+        };
+        assert_eq!(shared("a", 1, false), shared("a", 2, false));
+        assert_ne!(shared("a", 1, false), shared("b", 1, false));
+        assert_ne!(shared("a", 1, true), shared("a", 2, true));
+    }
+}
