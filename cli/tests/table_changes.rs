@@ -1,12 +1,13 @@
 //! A copy that is kept from the changes of a table equals the table, whatever changed it.
 
-use crate::aliased_reads::{AliasCluster, retraction, same, same_predicate, says};
+use crate::aliased_reads::{AliasCluster, in_year, retraction, same, same_predicate, says};
 use crate::resolved_table::{random_claims, rows};
 use crate::support::cluster::until;
+use crate::support::folder::NodeFolder;
 use crate::support::{NodeServer, key};
 use api_types::answer::{ResolvedRow, TableChanges};
 use model::record::Validity;
-use model::{RecordBody, Stamp, acceptance};
+use model::{Record, RecordBody, Stamp, acceptance};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader};
@@ -201,4 +202,25 @@ fn an_erasure_at_a_single_node_reaches_the_copy() {
         let table = subscriber.level("the erasure");
         (!table.contains("secret")).then_some(()).ok_or(table)
     });
+}
+
+#[test]
+fn an_undated_value_is_no_change_when_its_rows_get_periods() {
+    let node = NodeFolder::start();
+    let client = NodeClient::new(&node.node.url).unwrap();
+    let store = |record: Record| client.submit(&record).unwrap().received_at.unwrap();
+    let mut last = store(says(1, "c://a", "name", "Lima"));
+    // The same value in a second year is a change, unlike the name that its row repeats.
+    for year in [30, 32] {
+        let stored = store(in_year(year, 1, says(1, "c://a", "mayor", "Ann")));
+        let printed = node.prints(&format!("show changes --prefix c:// --from {last}"));
+        assert_eq!(printed.lines().count(), 1, "{printed}");
+        assert!(printed.starts_with("+ c://a  mayor ("), "{printed}");
+        assert!(printed.ends_with(")  Ann\n"), "{printed}");
+        last = stored;
+    }
+    let table = rows(&client, "prefix=c://");
+    let cells = json!({"mayor": {"value": "Ann"}, "name": {"value": "Lima", "undated": true}});
+    assert_eq!(table.len(), 2);
+    assert!(table.iter().all(|row| row["cells"] == cells), "{table:?}");
 }

@@ -58,6 +58,9 @@ pub struct ResolvedCell {
     /// True if different spellings count as different values.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub exact: bool,
+    /// True if its row has a period and it has none: other rows may repeat it.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub undated: bool,
     /// True if an opposing value has as much support.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub tie: bool,

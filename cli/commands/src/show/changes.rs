@@ -115,7 +115,7 @@ fn changed_cells(change: &ChangedSubject) -> Vec<String> {
     names.into_iter().filter_map(line).collect()
 }
 
-/// By predicate and period.
+/// By predicate and period. A value without a period is one answer, in whichever rows it stands.
 fn cells(rows: &[ResolvedRow]) -> BTreeMap<String, String> {
     let mut cells = BTreeMap::new();
     for row in rows {
@@ -124,11 +124,10 @@ fn cells(rows: &[ResolvedRow]) -> BTreeMap<String, String> {
             .as_ref()
             .map(|it| format!(" ({})", it.label))
             .unwrap_or_default();
-        cells.extend(
-            row.cells
-                .iter()
-                .map(|(name, cell)| (format!("{name}{period}"), cell_text(cell))),
-        );
+        for (name, cell) in &row.cells {
+            let period = if cell.undated { "" } else { period.as_str() };
+            cells.insert(format!("{name}{period}"), cell_text(cell));
+        }
     }
     cells
 }

@@ -254,6 +254,7 @@ impl PeriodAnswer<'_> {
                 .iter()
                 .all(|it| matches!(it.value, ClaimValue::Reference(_))),
             exact: self.is_exact,
+            undated: false,
             tie: self.is_tie,
             contested: self.is_contested,
             sources: self.sources.iter().take(SOURCES_MAX).cloned().collect(),

@@ -276,10 +276,9 @@ fn dated_row(subject: &Subject, columns: &[AnsweredColumn<'_>], row: &TableRow) 
         let at_start = periods.get(begun.saturating_sub(1)).filter(|it| {
             answer.validity.is_bounded() && it.validity.from() > answer.validity.from()
         });
-        Some((
-            (*name).to_owned(),
-            at_start.unwrap_or(answer).cell(held.collect())?,
-        ))
+        let mut cell = at_start.unwrap_or(answer).cell(held.collect())?;
+        cell.undated = row.validity.is_bounded() && !answer.is_dated();
+        Some(((*name).to_owned(), cell))
     });
     ResolvedRow {
         subject: subject.to_string(),
