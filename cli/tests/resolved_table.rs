@@ -3,6 +3,7 @@
 use crate::aliased_reads::{AliasCluster, get, gold, in_year, same, same_predicate, says};
 use crate::disputes::{surveyed, taken_back};
 use crate::support::cluster::until;
+use crate::support::folder::NodeFolder;
 use crate::support::{claim, key};
 use crate::timelines::measured;
 use model::Record;
@@ -48,6 +49,38 @@ fn the_table_is_the_same_at_every_node_and_in_every_form() {
         ),
         first
     );
+}
+
+#[test]
+fn an_order_by_another_column_adds_no_rows() {
+    let node = NodeFolder::start();
+    let client = NodeClient::new(&node.node.url).unwrap();
+    let yearly = |year, subject: &str, predicate: &str, value: &str| {
+        in_year(year, 1, says(1, subject, predicate, value))
+    };
+    for record in [
+        says(1, "o://bare", "name", "Bare"),
+        says(1, "o://nameless", "rank", "a"),
+        says(1, "o://plain", "name", "Plain"),
+        says(1, "o://plain", "rank", "d"),
+        says(1, "o://ranked", "name", "Ranked"),
+        yearly(30, "o://ranked", "rank", "z"),
+        yearly(32, "o://ranked", "rank", "c"),
+        yearly(30, "o://renamed", "name", "Old"),
+        yearly(32, "o://renamed", "name", "New"),
+        yearly(30, "o://renamed", "rank", "e"),
+        says(1, "o://renamed", "rank", "b"),
+    ] {
+        client.submit(&record).unwrap();
+    }
+    let sorted = rows(&client, "prefix=o://&columns=name&order=rank&limit=2");
+    let names = Vec::from_iter(sorted.iter().map(|row| &row["cells"]["name"]["value"]));
+    assert_eq!(
+        json!(names),
+        json!(["New", "Ranked", "Plain", "Old", "Bare"])
+    );
+    let missing = "prefix=o://&columns=name&where=name is missing&order=rank";
+    assert_eq!(subjects(&client, missing), ["o://nameless"]);
 }
 
 /// Values, lists and years on a few subjects of two teams, some of them retracted.
@@ -227,6 +260,13 @@ fn pages_and_conditions_select_from_one_table(client: &NodeClient) {
         )
     });
     assert_eq!(table("order=x desc&limit=7"), sorted);
+    for chosen in ["columns=x", "columns=yearly", "columns=subject"] {
+        let mut sorted = table(&format!("{chosen}&order=y,yearly desc"));
+        let mut unsorted = table(chosen);
+        sorted.sort_by_key(Value::to_string);
+        unsorted.sort_by_key(Value::to_string);
+        assert_eq!(sorted, unsorted, "{chosen}");
+    }
 }
 
 fn airports_are_asked_for(client: &NodeClient) {

@@ -15,6 +15,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::store::{self, StoreReader};
 
+/// The beginning and the end of a row without a period.
+const ALL_TIME_MS: (i64, i64) = (i64::MIN, i64::MAX);
+
 /// Why a stretch was not made.
 #[derive(Debug)]
 pub(super) enum StretchError {
@@ -133,6 +136,7 @@ impl<'a> RowMaker<'a> {
         }
         self.note_expiry(questions.iter().map(|(_, question)| question));
         let mut columns = Vec::with_capacity(questions.len());
+        let mut sorting = Vec::new();
         let mut has_other_values = false;
         for (predicate, question) in &questions {
             let asked = names.get(aliases.preferred(predicate));
@@ -150,22 +154,35 @@ impl<'a> RowMaker<'a> {
                     gaps.push(TableGap::Undecided);
                     continue;
                 };
+                let only_sorts = self.task.only_sorting.contains(name);
                 let name = name.as_str();
                 let has_value = periods.iter().any(|it| !it.held.is_empty());
                 if asked.is_some() && has_value && !self.stretch.present.contains(name) {
                     self.stretch.present.insert(name.to_owned());
                 }
-                // Other predicates only show that the subject is there: their periods cut no rows.
-                match asked.is_some() || self.task.shows_all() {
-                    true => columns.push(AnsweredColumn { name, periods }),
-                    false => has_other_values |= has_value,
+                let column = AnsweredColumn { name, periods };
+                if self.task.shows_all || (asked.is_some() && !only_sorts) {
+                    columns.push(column);
+                    continue;
                 }
+                // Other predicates only show that the subject is there: their periods cut no rows.
+                has_other_values |= has_value && self.task.reads_all;
+                sorting.extend(only_sorts.then_some(column));
             }
         }
-        let mut rows = laid_out(subject, &columns, plan.terms.valid_at.needs_timeline());
+        let is_by_period = plan.terms.valid_at.needs_timeline();
+        let mut rows = laid_out(subject, &columns, is_by_period);
         rows.retain(|row| !row.cells.is_empty());
         if rows.is_empty() && has_other_values {
             rows.push(empty_row(subject));
+        }
+        for column in sorting {
+            let own_rows = laid_out(subject, &[column], is_by_period);
+            for row in &mut rows {
+                if let Some(own) = row_to_sort_by(&own_rows, span_ms(row)) {
+                    row.cells.extend(own.cells.clone());
+                }
+            }
         }
         Ok(rows)
     }
@@ -285,6 +302,26 @@ fn dated_row(subject: &Subject, columns: &[AnsweredColumn<'_>], row: &TableRow) 
         cells: cells.collect(),
         period: ShownPeriod::of(row.validity, label),
     }
+}
+
+/// Among the rows of one column, that of the same period; else the latest one that overlaps it;
+/// else the one without a period.
+fn row_to_sort_by(rows: &[ResolvedRow], (from, to): (i64, i64)) -> Option<&ResolvedRow> {
+    let exactly = |span: (i64, i64)| rows.binary_search_by_key(&span, span_ms).ok();
+    let begun = rows.get(..rows.partition_point(|it| span_ms(it).0 < to))?;
+    let overlaps = |it: &ResolvedRow| it.period.is_some() && span_ms(it).1 > from;
+    let place = exactly((from, to))
+        .or_else(|| begun.iter().rposition(overlaps))
+        .or_else(|| exactly(ALL_TIME_MS))?;
+    rows.get(place)
+}
+
+/// The beginning and the end of a row. The rows of a subject stand in this order.
+fn span_ms(row: &ResolvedRow) -> (i64, i64) {
+    row.period.as_ref().map_or(ALL_TIME_MS, |period| {
+        let from = period.valid_from.unwrap_or(i64::MIN);
+        (from, period.valid_to.unwrap_or(i64::MAX))
+    })
 }
 
 fn length_ms(period: Validity) -> u64 {

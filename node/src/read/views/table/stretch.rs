@@ -7,7 +7,7 @@ use api_types::answer::{ResolvedCell, ResolvedRow};
 use model::Stamp;
 use model::lens::{AuthorStanding, ClaimValue};
 use model::record::Predicate;
-use model::table::CellView;
+use model::table::{CellView, TableColumn};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -24,6 +24,10 @@ pub(super) struct TableTask {
     pub(super) aliases: FollowedAliases,
     /// The names by which the plan calls each predicate, by its preferred one.
     pub(super) names: BTreeMap<Predicate, BTreeSet<Predicate>>,
+    /// Those that only its order has. They get cells in the rows of the others, and make none.
+    pub(super) only_sorting: BTreeSet<Predicate>,
+    /// Whether rows have all predicates, and not just those that the plan names.
+    pub(super) shows_all: bool,
     /// Whether the predicates that the plan does not name are read, too.
     pub(super) reads_all: bool,
 }
@@ -73,8 +77,19 @@ impl TableTask {
         let wants_empty_cells = plan.conditions.iter().any(|it| {
             it.column.predicate().is_some() && it.is_met(&CellView::default()) == Some(true)
         });
+        let tested = plan.conditions.iter().map(|it| &it.column);
+        let chosen = plan.columns.iter().chain(tested).chain(&plan.counted_by);
+        let chosen: BTreeSet<_> = chosen.filter_map(TableColumn::predicate).collect();
+        let shows_all = plan.columns.is_empty() || chosen.is_empty();
+        let only_sorting: BTreeSet<_> = plan
+            .predicates()
+            .filter(|name| !(shows_all || chosen.contains(name)))
+            .cloned()
+            .collect();
         Ok(Self {
-            reads_all: plan.columns.is_empty() || names.is_empty() || wants_empty_cells,
+            only_sorting,
+            shows_all,
+            reads_all: shows_all || wants_empty_cells,
             plan,
             as_of,
             standing: gatherer.node.standing(as_of),
@@ -86,11 +101,6 @@ impl TableTask {
     /// Whether the claims with a predicate are needed.
     pub(super) fn reads(&self, predicate: &Predicate) -> bool {
         self.reads_all || self.names.contains_key(self.aliases.preferred(predicate))
-    }
-
-    /// Whether rows have all predicates, and not just those that the plan names.
-    pub(super) fn shows_all(&self) -> bool {
-        self.plan.columns.is_empty() || self.names.is_empty()
     }
 
     /// What is scanned. The claims of other periods tell when a present row expires.
