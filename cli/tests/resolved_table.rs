@@ -56,7 +56,7 @@ fn an_order_by_another_column_adds_no_rows() {
     let node = NodeFolder::start();
     let client = NodeClient::new(&node.node.url).unwrap();
     let yearly = |year, subject: &str, predicate: &str, value: &str| {
-        in_year(year, 1, says(1, subject, predicate, value))
+        in_year(year, 1, claim(&key(1), subject, predicate, value, 2))
     };
     for record in [
         says(1, "o://bare", "name", "Bare"),
@@ -81,6 +81,18 @@ fn an_order_by_another_column_adds_no_rows() {
     );
     let missing = "prefix=o://&columns=name&where=name is missing&order=rank";
     assert_eq!(subjects(&client, missing), ["o://nameless"]);
+}
+
+#[test]
+fn a_mistyped_column_is_named_under_an_order_with_a_limit() {
+    let node = NodeFolder::start();
+    let client = NodeClient::new(&node.node.url).unwrap();
+    for subject in ["m://a", "m://b"] {
+        client.submit(&says(1, subject, "name", "Lima")).unwrap();
+    }
+    let warned = node.warns("show table --predicate name --order nmae --limit 1");
+    assert!(warned.contains("No value holds for nmae."), "{warned}");
+    assert!(!warned.contains("for name"), "{warned}");
 }
 
 /// Values, lists and years on a few subjects of two teams, some of them retracted.

@@ -224,3 +224,17 @@ fn an_undated_value_is_no_change_when_its_rows_get_periods() {
     assert_eq!(table.len(), 2);
     assert!(table.iter().all(|row| row["cells"] == cells), "{table:?}");
 }
+
+#[test]
+fn a_mistyped_column_of_the_changes_is_named_once() {
+    let node = NodeFolder::start();
+    let client = NodeClient::new(&node.node.url).unwrap();
+    let receipt = client.submit(&says(1, "m://a", "name", "Lima")).unwrap();
+    client.submit(&says(1, "m://a", "land", "Peru")).unwrap();
+    for from in ["start".to_owned(), receipt.received_at.unwrap()] {
+        let line = format!("show changes --from {from} --predicate name land nmae");
+        let warned = node.warns(&line);
+        let named = Vec::from_iter(warned.lines().filter(|it| it.starts_with("No value")));
+        assert_eq!(named, ["No value holds for nmae."], "{warned}");
+    }
+}

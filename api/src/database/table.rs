@@ -113,6 +113,7 @@ impl TableReading {
                 .map(|(gap, count)| gap.counted(count))
                 .collect(),
             absent: self.absent.into_iter().collect(),
+            read_all: false,
         }
     }
 }

@@ -3,6 +3,7 @@
 //! A **step** brings the copy to the next stable time. It compares the subjects that got records,
 //! or as a **pass** all subjects. Between its slices, the newest changes are sent early.
 
+use super::absent::AbsentPredicates;
 use super::copy::{RowComparison, TableCopy};
 use super::cursor::{self, TableBasis};
 use super::news::TableNews;
@@ -86,6 +87,7 @@ struct TableFollower {
     /// As it is once the subscriber has `unsent`.
     copy: TableCopy,
     unsent: TableChanges,
+    absent: AbsentPredicates,
     news: TableNews,
     step: Option<CopyStep>,
     /// The subjects that are read early a second time: their owner may have lacked the record.
@@ -164,6 +166,7 @@ impl TableFollower {
                 reset,
                 ..TableChanges::default()
             },
+            absent: AbsentPredicates::default(),
             pause: Duration::ZERO,
             pass_time: Duration::ZERO,
             passed_at: Duration::ZERO,
@@ -182,6 +185,10 @@ impl TableFollower {
             && self.source.monotonic() < deadline
         {
             error = Box::pin(self.turn()).await.err().map(|it| it.to_string());
+        }
+        // Until then it may have yet to meet a predicate that was written just before the request.
+        if self.is_current {
+            self.unsent.absent = self.absent.of_whole_table();
         }
         TableChanges {
             cursor: cursor::print(&self.copy, self.basis),
@@ -404,6 +411,10 @@ impl TableFollower {
             is_stable: to.is_some(),
         });
         self.unsent.changes.extend(changes);
+        self.absent.note_slice(&later.reading.absent);
+        if let SliceSubjects::After(after) = subjects {
+            self.absent.note_pass(after.is_none(), end.is_none());
+        }
         self.unsent.note(later.reading.into_meta(None));
         Ok(SliceOutcome::Compared(end))
     }

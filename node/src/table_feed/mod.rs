@@ -10,9 +10,11 @@
 //! | `copy` | what a subscriber has, and what it must be sent |
 //! | `cursor` | the same as a text |
 //! | `news` | which subjects got records |
+//! | `absent` | which predicates of the request have no value |
 //! | `source` | the reads |
 //! | `follower` | which rows are compared next |
 
+mod absent;
 mod copy;
 mod cursor;
 mod follower;

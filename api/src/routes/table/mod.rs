@@ -49,7 +49,9 @@ async fn table(
     let result = printed(&TableResult { rows: page.rows })?;
     let (question, facts) = audited("/v1/table", &request, &page.reading);
     note(&app, who, &question, facts, result.clone());
-    reply::json(&result, &page.reading.into_meta(cursor))
+    let mut meta = page.reading.into_meta(cursor);
+    meta.read_all = !request.plan.order.is_empty();
+    reply::json(&result, &meta)
 }
 
 /// Count the rows of the table, in all or by the values of a column.

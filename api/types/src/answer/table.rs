@@ -115,6 +115,10 @@ pub struct TableMeta {
     /// may be misspelt.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<String>,
+    /// True if all rows were read for this page, as for a sorted one: `absent` is then final,
+    /// although a cursor may follow.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub read_all: bool,
 }
 
 /// Some rows or questions that a table lacks for one reason.
@@ -243,14 +247,20 @@ impl TableMeta {
             .gaps
             .iter()
             .map(|gap| format!("{}: {}.", gap.explanation, gap.count));
-        let absent = self.absent.iter().filter(|_| self.cursor.is_none());
+        let is_final = self.read_all || self.cursor.is_none();
+        let absent = self.absent.iter().filter(|_| is_final);
         let mut warnings: Vec<_> = gaps
-            .chain(absent.map(|name| format!("No value holds for {name}.")))
+            .chain(absent.map(|name| Self::warning_of_absence(name)))
             .collect();
         if self.stale || self.freshness_ms.is_none() {
             warnings.push("This may be stale.".to_owned());
         }
         warnings
+    }
+
+    /// What people are told of a predicate for which a whole table has no value.
+    pub fn warning_of_absence(predicate: &str) -> String {
+        format!("No value holds for {predicate}.")
     }
 }
 

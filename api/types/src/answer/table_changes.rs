@@ -24,6 +24,10 @@ pub struct TableChanges {
     /// `may_be_incomplete`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub gaps: BTreeSet<String>,
+    /// The predicates of the request for which the stream has met no value, once it is current and
+    /// has read the whole table. They may be misspelt.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub absent: BTreeSet<String>,
     /// Why the stream ends here. Go on from the cursor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

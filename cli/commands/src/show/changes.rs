@@ -1,7 +1,7 @@
 //! `stemedb show changes`: prints the answers that change, a line for each cell of the table.
 
 use super::table::RowSelection;
-use api_types::answer::{ChangedSubject, ResolvedCell, ResolvedRow, TableChanges};
+use api_types::answer::{ChangedSubject, ResolvedCell, ResolvedRow, TableChanges, TableMeta};
 use serde::Deserialize as _;
 use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::feed_stream::{FeedEvent, FeedStream};
@@ -50,7 +50,7 @@ impl ChangesCommand {
         )
         .of_table();
         let mut expects_reset = from == "start";
-        let mut gaps = BTreeSet::new();
+        let mut told = BTreeSet::new();
         let mut count = 0;
         stream.read::<CommandFailure>(|event| {
             let FeedEvent::Line(line, value) = event else {
@@ -64,11 +64,8 @@ impl ChangesCommand {
             if batch.reset && !std::mem::take(&mut expects_reset) {
                 tell("Something was erased, or the flags or rights differ. All answers follow.");
             }
-            for gap in batch.gaps.iter().filter(|&gap| gaps.insert(gap.clone())) {
-                let gap = harmless(gap);
-                tell(format_args!(
-                    "The table has gaps ({gap}): see `stemedb show table`."
-                ));
+            for warning in warnings(&batch).filter(|it| told.insert(it.clone())) {
+                tell(harmless(&warning));
             }
             for line in batch.changes.iter().flat_map(changed_cells) {
                 console.line(harmless(&line))?;
@@ -91,6 +88,16 @@ impl ChangesCommand {
         }
         Ok(())
     }
+}
+
+/// What the table lacks, a sentence each.
+fn warnings(batch: &TableChanges) -> impl Iterator<Item = String> {
+    let gaps = batch
+        .gaps
+        .iter()
+        .map(|gap| format!("The table has gaps ({gap}): see `stemedb show table`."));
+    let absent = batch.absent.iter().map(String::as_str);
+    gaps.chain(absent.map(TableMeta::warning_of_absence))
 }
 
 fn changed_cells(change: &ChangedSubject) -> Vec<String> {
