@@ -1,4 +1,5 @@
-//! Gathers the claims that bear on an act, and has [`model::acts`] draft its records.
+//! Gathers the claims that bear on an act, and has [`model::acts`] draft its records, or tell the
+//! effect of a claim that is stored.
 
 use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
@@ -6,11 +7,16 @@ use crate::read::gather::page::{GatheredPage, gather_page};
 use crate::read::plan::WantedClaims;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::scan::ScannedQuestion;
-use api::database::{ActError, ActPlan, ActRound, QueryPlan, ReadError, ValidAt};
+use api::database::{
+    ActError, ActPlan, ActRound, Consistency, EffectPlan, QueryPlan, ReadError, ValidAt,
+};
 use api_types::acts::ActOrder;
-use model::acts::{ActDraft, ActKind, ActPeriod, ActQuestion, ActRefusal, PeriodChoices};
+use model::acts::{
+    ActDraft, ActKind, ActPeriod, ActQuestion, ActRefusal, ClaimEffect, PeriodChoices,
+};
 use model::lens::{Rule, StoredClaim};
-use model::{Question, Stamp};
+use model::record::ArchivedStoredBody;
+use model::{Assertion, Question, Stamp};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
@@ -68,6 +74,7 @@ async fn gather(
     query.selection.within = plan.within.clone();
     query.filter.agent = (!act.reads_others()).then_some(act.agent);
     query.valid_at = ValidAt::Any;
+    query.reads_votes = act.adopts;
     query.limit = QUESTIONS_MAX;
     query.after = after.clone().map(|predicate| Question {
         subject: act.subject.clone(),
@@ -130,22 +137,18 @@ impl RoundDrafter<'_> {
     }
 
     fn draft(&mut self, found: &ScannedQuestion, room_bytes: usize) -> Result<ActDraft, ActError> {
-        if let Some(position) = found.damaged.clone() {
-            return Err(ReadError::from(ContextError::Damaged(position)).into());
-        }
-        let stored = found.claims.iter().filter_map(|held| {
-            let archive = held.record.assertion()?;
-            Some((
-                StoredClaim::of(held.record.id(), held.record.stamp(), archive),
-                archive,
-            ))
-        });
-        let (claims, archives): (Vec<_>, Vec<_>) = stored.unzip();
+        let (claims, archives) = claims_on(found)?;
         let act = &self.plan.order.act;
+        let mut context = self.context.of(&claims, found).map_err(ReadError::from)?;
+        if act.adopts {
+            (self.context)
+                .add_gold_and_learning(&mut context, &found.question)
+                .map_err(ReadError::from)?;
+        }
         let mut draft = act.draft(&ActQuestion {
             claims: &claims,
             archives: &archives,
-            context: &self.context.of(&claims, found).map_err(ReadError::from)?,
+            context: &context,
             as_of: self.as_of,
             format: self.plan.format,
             room_bytes,
@@ -153,7 +156,64 @@ impl RoundDrafter<'_> {
         if self.is_abridged {
             draft.is_cut |= !act.kind.states() && !draft.retractions.is_empty();
             draft.effect.is_new_question = false;
+            draft.effect.is_abridged = true;
         }
         Ok(draft)
     }
+}
+
+/// The effect of a claim; nothing if later claims have pushed it out of what is read. The owner
+/// that is asked first may have been late for it, while another node stood in; then all are asked.
+pub(crate) async fn claim_effect(
+    gatherer: &Arc<ClaimGatherer>,
+    plan: EffectPlan,
+) -> Result<Option<ClaimEffect>, ReadError> {
+    let mut query = QueryPlan::about(plan.question, Rule::None.into());
+    query.selection.follow_aliases = true;
+    query.selection.within = plan.within;
+    query.valid_at = ValidAt::Each;
+    for consistency in [Consistency::One, Consistency::All] {
+        query.consistency = consistency;
+        let gathered = Box::pin(gather_page(gatherer, &query, WantedClaims::ThatCount)).await?;
+        let effect = gatherer.read_store(move |reader, caches| {
+            let Some(found) = gathered.found.first() else {
+                return Ok(None);
+            };
+            let as_of = gathered.page.as_of;
+            let (claims, archives) = claims_on(found)?;
+            let context = ClaimContext::new((reader, caches), gathered.standing, as_of)
+                .following(&gathered.aliases)
+                .of(&claims, found)?;
+            let question = ActQuestion {
+                claims: &claims,
+                archives: &archives,
+                context: &context,
+                as_of,
+                format: 1, // nothing is drafted
+                room_bytes: 0,
+            };
+            Ok(question.effect_of(plan.claim))
+        });
+        if let Some(effect) = effect.await? {
+            return Ok(Some(effect));
+        }
+    }
+    Ok(None)
+}
+
+type ClaimArchives<'a> = Vec<&'a ArchivedStoredBody<Assertion>>;
+
+/// The claims on a question, and the archive of each.
+fn claims_on(
+    found: &ScannedQuestion,
+) -> Result<(Vec<StoredClaim<'_>>, ClaimArchives<'_>), ReadError> {
+    if let Some(position) = found.damaged.clone() {
+        return Err(ContextError::Damaged(position).into());
+    }
+    let stored = found.claims.iter().filter_map(|held| {
+        let archive = held.record.assertion()?;
+        let claim = StoredClaim::of(held.record.id(), held.record.stamp(), archive);
+        Some((claim, archive))
+    });
+    Ok(stored.unzip())
 }

@@ -1,11 +1,12 @@
 //! The acts that a key may have drafted: on subjects that it writes, from claims that it reads.
 
 use super::guard::GuardedDatabase;
-use crate::database::{ActError, ActPlan, ActRound, ReadError};
+use crate::database::{ActError, ActPlan, ActRound, EffectPlan, ReadError};
 use crate::problem::RequestFault;
 use api_types::acts::ActOrder;
-use model::acts::ActKind;
+use model::acts::{ActKind, ClaimEffect};
 use model::record::Subject;
+use model::{Question, RecordId};
 
 impl GuardedDatabase<'_> {
     /// As [`crate::database::DatabaseReads::draft`]. An agent can `say` something wherever it can
@@ -46,6 +47,25 @@ impl GuardedDatabase<'_> {
             self.must_write_on(&drafted.target.subject)?;
         }
         Ok(round)
+    }
+
+    /// As [`crate::database::DatabaseReads::claim_effect`], for a key that may read the question.
+    pub(crate) async fn claim_effect(
+        self,
+        claim: RecordId,
+        question: Question,
+    ) -> Result<Option<ClaimEffect>, RequestFault> {
+        let within = self.reads()?.clone();
+        if !within.contains(&question.subject) {
+            let why = "the effect of a claim needs a key that may read its subject";
+            return Err(RequestFault::Forbidden(why.to_owned()));
+        }
+        let plan = EffectPlan {
+            claim,
+            question,
+            within,
+        };
+        Ok(self.database.claim_effect(plan).await?)
     }
 
     fn must_write_on(self, subject: &Subject) -> Result<(), RequestFault> {

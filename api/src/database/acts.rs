@@ -4,6 +4,7 @@ use super::ReadError;
 use api_types::access::SubjectScope;
 use api_types::acts::ActOrder;
 use model::acts::{ActDraft, ActRefusal};
+use model::{Question, RecordId};
 
 /// One round of an act.
 #[derive(Clone, Debug, PartialEq)]
@@ -14,6 +15,17 @@ pub struct ActPlan {
     pub within: SubjectScope,
     /// The version of the formats that is active.
     pub format: u16,
+}
+
+/// A stored claim whose effect is wanted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EffectPlan {
+    /// Its id.
+    pub claim: RecordId,
+    /// Its question.
+    pub question: Question,
+    /// The subjects whose aliases are followed.
+    pub within: SubjectScope,
 }
 
 /// The drafts of one round.

@@ -5,16 +5,14 @@
 
 use super::App;
 use crate::access::GuardedDatabase;
-use crate::database::{
-    AnswerPage, ClaimView, Consistency, QueryPlan, RecordTrace, ResolvedQuestion, SubmitError,
-    ValidAt,
-};
+use crate::database::{RecordTrace, SubmitError};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::answer::{ReplacedClaim, WriteEffect};
-use model::lens::{DECISION_META_KEY, ExclusionReason, LensOutcome, Rule};
-use model::record::{Object, Retraction, Validity};
-use model::{AgentId, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Timestamp, Vote};
+use model::acts::ClaimEffect;
+use model::lens::{DECISION_META_KEY, ExclusionReason};
+use model::record::{Object, Retraction};
+use model::{AgentId, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Vote};
 
 /// The most claims that are listed as replaced.
 const REPLACED_MAX: usize = 20;
@@ -38,14 +36,12 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 subject: claim.subject.clone(),
                 predicate: claim.predicate.clone(),
             };
-            let mut plan = QueryPlan::about(question, Rule::None.into()).unrelayed();
-            plan.valid_at = own_moment(claim.validity, app.wall_ms());
             let database = app.database().ok()?;
-            let page = with_claim(database, plan, id).await?;
-            let is_decision = claim.meta.pairs().any(|(key, _)| key == DECISION_META_KEY);
-            page.answers.first().map(|answer| WriteEffect {
+            let found = database.claim_effect(id, question).await.ok()?;
+            let is_decision = claim.meta.get(DECISION_META_KEY).is_some();
+            Some(WriteEffect {
                 by_curator: is_decision.then(|| is_curated(database, envelope.body())),
-                ..of_claim(id, answer)
+                ..of_claim(&claim.object, found)
             })
         }
         RecordBody::Vote(vote) => {
@@ -76,37 +72,6 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         | RecordBody::Outcome(_)
         | RecordBody::Opaque(_) => of_curated(app.database().ok()?, envelope.body()),
     }
-}
-
-/// When a claim is judged: now if it holds now, else at the beginning of its period.
-fn own_moment(validity: Validity, now_ms: u64) -> ValidAt {
-    let now = Timestamp::from_ms(now_ms).map(Into::into);
-    match validity.moment() {
-        Some(first) => ValidAt::Moment(now.filter(|now| validity.contains(*now)).unwrap_or(first)),
-        None => ValidAt::AsOf,
-    }
-}
-
-/// The answer to the question of a claim that was just stored. The owner that is asked first may
-/// have been late for it, while another node stood in; then all are asked.
-async fn with_claim(
-    database: GuardedDatabase<'_>,
-    plan: QueryPlan,
-    id: RecordId,
-) -> Option<AnswerPage> {
-    let page = database.query(plan.clone()).await.ok()?;
-    let mut claims = page.answers.iter().flat_map(|answer| &answer.claims);
-    if claims.any(|claim| claim.id == id) {
-        return Some(page);
-    }
-    let consistency = Consistency::All;
-    let of_all = database
-        .query(QueryPlan {
-            consistency,
-            ..plan
-        })
-        .await;
-    Some(of_all.unwrap_or(page))
 }
 
 /// Whether a curator of all subjects that a record names signed it.
@@ -250,72 +215,34 @@ fn of_vote(vote: &Vote, target: Result<Envelope, RequestFault>) -> Option<WriteE
     })
 }
 
-/// What came of a claim, by the answer to its question that shows every candidate.
-fn of_claim(id: RecordId, answer: &ResolvedQuestion) -> WriteEffect {
-    let at = |claim: usize| answer.claims.get(claim);
-    let value = |claim: &ClaimView| printed(&claim.assertion.object);
-    let Some(own) = answer.claims.iter().find(|claim| claim.id == id) else {
+/// The effect of a claim of this value, in words.
+fn of_claim(object: &Object, effect: Option<ClaimEffect>) -> WriteEffect {
+    let Some(effect) = effect else {
         return WriteEffect::none("your later claims on this question count");
     };
-    let excluded = &answer.resolution.excluded;
-    let why_not = excluded
-        .iter()
-        .find(|excluded| at(excluded.claim).is_some_and(|claim| claim.id == id));
-    if let Some(excluded) = why_not {
-        return WriteEffect::none(match excluded.reason {
-            ExclusionReason::Retracted(_) => "it was retracted",
-            ExclusionReason::Quarantined(_) => "a curator has quarantined it",
-            ExclusionReason::SourceWithdrawn { .. } => "the source that it rests on was withdrawn",
-            ExclusionReason::Superseded(_) => "another claim supersedes it",
-            ExclusionReason::SupersededEpoch { .. } => "its epoch was superseded",
-            ExclusionReason::Inactive(_) => {
-                return WriteEffect {
-                    replaces: replaced(id, answer),
-                    ..WriteEffect::of(
-                        true,
-                        format!("{} no longer holds, according to your claim.", value(own)),
-                    )
-                };
-            }
-            ExclusionReason::Blocked => "an operator has blocked you",
-            ExclusionReason::NotAdmitted => "no operator has admitted you",
-            ExclusionReason::NotValid => "it does not hold now; `valid_at` asks for another time",
-            ExclusionReason::Outdated(_) => "you have said something else since",
-        });
-    }
-    let replaces = replaced(id, answer);
-    let is_beside = match &answer.resolution.outcome {
-        LensOutcome::All(candidates) => candidates
-            .iter()
-            .filter_map(|at| answer.claims.get(*at))
-            .any(|other| {
-                other.id != id
-                    && other.assertion.authors == own.assertion.authors
-                    && other.assertion.timestamp == own.assertion.timestamp
-            }),
-        LensOutcome::Decision(_)
-        | LensOutcome::Conflict(_)
-        | LensOutcome::Layers(_)
-        | LensOutcome::Constraints(_) => false,
-    };
-    let explanation = match replaces.as_slice() {
-        [] if is_beside => format!(
-            "You say {} alongside your other claims with the same timestamp.",
-            value(own)
-        ),
-        [] => format!("You say {}.", value(own)),
-        [one] if one.value == value(own) => {
-            format!("You said {} before; this claim counts now.", one.value)
+    let value = printed(object);
+    let replaced = effect.replaced.listed.iter().take(REPLACED_MAX);
+    let replaces = Vec::from_iter(replaced.map(|it| ReplacedClaim {
+        id: it.id.to_string(),
+        value: printed(&it.claim.object),
+        timestamp: it.claim.timestamp.ms(),
+    }));
+    let explanation = match (effect.exclusion, replaces.as_slice()) {
+        (Some(ExclusionReason::Inactive(_)), _) => {
+            format!("{value} no longer holds, according to your claim.")
         }
-        [one] => format!("You say {}; it replaces your {}.", value(own), one.value),
-        several if several.len() < REPLACED_MAX => format!(
-            "You say {}; it replaces {} of your claims.",
-            value(own),
-            several.len()
-        ),
-        _ => format!(
-            "You say {}; it replaces all that you said before.",
-            value(own)
+        (Some(reason), _) => return WriteEffect::none(why_excluded(reason)),
+        (None, []) if effect.is_beside_others => {
+            format!("You say {value} alongside your other claims with the same timestamp.")
+        }
+        (None, []) => format!("You say {value}."),
+        (None, [one]) if one.value == value => {
+            format!("You said {value} before; this claim counts now.")
+        }
+        (None, [one]) => format!("You say {value}; it replaces your {}.", one.value),
+        (None, _) => format!(
+            "You say {value}; it replaces {} of your claims.",
+            effect.replaced.count
         ),
     };
     WriteEffect {
@@ -324,29 +251,19 @@ fn of_claim(id: RecordId, answer: &ResolvedQuestion) -> WriteEffect {
     }
 }
 
-/// The claims that this one put out of the answer: those that it supersedes, and of the author's
-/// statements the last one. The others had been replaced before.
-fn replaced(id: RecordId, answer: &ResolvedQuestion) -> Vec<ReplacedClaim> {
-    let by_it = |is_meant: fn(&ExclusionReason, RecordId) -> bool| {
-        let excluded = answer.resolution.excluded.iter();
-        excluded
-            .filter(move |excluded| is_meant(&excluded.reason, id))
-            .filter_map(|excluded| answer.claims.get(excluded.claim))
-    };
-    let outdated =
-        || by_it(|reason, id| matches!(reason, ExclusionReason::Outdated(by) if *by == id));
-    let superseded =
-        by_it(|reason, id| matches!(reason, ExclusionReason::Superseded(by) if *by == id));
-    let last = outdated().map(|claim| claim.assertion.timestamp).max();
-    superseded
-        .chain(outdated().filter(|claim| Some(claim.assertion.timestamp) == last))
-        .take(REPLACED_MAX)
-        .map(|claim| ReplacedClaim {
-            id: claim.id.to_string(),
-            value: printed(&claim.assertion.object),
-            timestamp: claim.assertion.timestamp.ms(),
-        })
-        .collect()
+fn why_excluded(reason: ExclusionReason) -> &'static str {
+    match reason {
+        ExclusionReason::Retracted(_) => "it was retracted",
+        ExclusionReason::Quarantined(_) => "a curator has quarantined it",
+        ExclusionReason::SourceWithdrawn { .. } => "the source that it rests on was withdrawn",
+        ExclusionReason::Superseded(_) => "another claim supersedes it",
+        ExclusionReason::SupersededEpoch { .. } => "its epoch was superseded",
+        ExclusionReason::Inactive(_) => "it is deprecated or rejected",
+        ExclusionReason::Blocked => "an operator has blocked you",
+        ExclusionReason::NotAdmitted => "no operator has admitted you",
+        ExclusionReason::NotValid => "it does not hold now; `valid_at` asks for another time",
+        ExclusionReason::Outdated(_) => "you have said something else since",
+    }
 }
 
 /// A value with its type, as people tell them apart.

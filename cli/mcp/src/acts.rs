@@ -52,7 +52,8 @@ pub(super) fn remember(
     let is_opposed = answer.is_some_and(|(answer, _)| !ranked(answer).overruled.is_empty());
     lines.extend((adds && is_opposed).then(|| OWN_LIST_ONLY.to_owned()));
     lines.extend(is_quoted_list(&given.values()?).then(|| QUOTED_LIST.to_owned()));
-    lines.extend(done.effect.unread.then_some(done.effect.explanation));
+    let is_partial = done.effect.unread || done.effect.abridged;
+    lines.extend(is_partial.then_some(done.effect.explanation));
     lines.extend(hints);
     Ok(bounded(joined(&lines)))
 }

@@ -1,6 +1,7 @@
 //! What comes of an act: unsigned records, and their effect.
 
-use super::NamedPeriod;
+use super::{ActValue, NamedPeriod};
+use crate::canonical::canonical_bytes;
 use crate::record::Retraction;
 use crate::{Assertion, Envelope, RecordId, Stamp};
 
@@ -10,6 +11,8 @@ use crate::{Assertion, Envelope, RecordId, Stamp};
 pub struct ActDraft {
     /// The new claims.
     pub claims: Vec<DraftedClaim>,
+    /// The values that hold and are stated before those of the act, if it adopts them.
+    pub adopted: Vec<ActValue>,
     /// The retractions.
     pub retractions: Vec<DraftedRetraction>,
     /// The agent's signed claim from which the new ones inherit: the end of the list that they
@@ -21,14 +24,14 @@ pub struct ActDraft {
     pub effect: ActEffect,
     /// How much of the room for retractions it takes.
     pub used_bytes: usize,
-    /// Whether more is to be retracted once these records are stored.
+    /// Whether more is to be done once these records are stored. New claims come in the last round.
     pub is_cut: bool,
 }
 
 /// A new claim.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DraftedClaim {
-    /// Which of the act's values it states.
+    /// Which value it states, of the adopted ones and then the act's.
     pub value: usize,
     /// The claim.
     pub claim: Assertion,
@@ -60,6 +63,8 @@ pub struct ActEffect {
     pub is_new_question: bool,
     /// Whether the question could not be read, so that the effect is unknown.
     pub is_unread: bool,
+    /// Whether the question has too many claims, so that only the agent's newest were read.
+    pub is_abridged: bool,
 }
 
 /// Some claims of the agent.
@@ -83,12 +88,20 @@ pub struct OwnClaim {
 }
 
 impl ActDraft {
+    /// Adds a retraction, and counts its bytes.
+    pub(super) fn retract(&mut self, drafted: DraftedRetraction) {
+        self.used_bytes += canonical_bytes(&drafted.target.clone().into()).len();
+        self.used_bytes += canonical_bytes(&drafted.retraction.clone().into()).len();
+        self.retractions.push(drafted);
+    }
+
     /// Adds the retractions on a further question of the subject.
     pub fn append(&mut self, other: Self) {
         self.retractions.extend(other.retractions);
         self.effect.ended.append(other.effect.ended);
         self.effect.kept.append(other.effect.kept);
         self.effect.restored.append(other.effect.restored);
+        self.effect.is_abridged |= other.effect.is_abridged;
         self.used_bytes += other.used_bytes;
         self.is_cut |= other.is_cut;
     }

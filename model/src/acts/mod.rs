@@ -5,10 +5,12 @@
 //! after. [`Act::verify`] is the client's side: it refuses drafts that say anything else.
 //!
 //! Invariants: an act changes nothing outside its period, retracts only claims that its agent
-//! signed alone, and states only values that it names.
+//! signed alone, and states only values that it names or asks to adopt.
 //!
 //! [timeline]: crate::timeline
 
+mod adopting;
+mod claim_effect;
 mod draft;
 mod matching;
 mod period;
@@ -20,6 +22,7 @@ mod stating;
 mod tests;
 mod verify;
 
+pub use claim_effect::ClaimEffect;
 pub use draft::{ActDraft, ActEffect, DraftedClaim, DraftedRetraction, OwnClaim, OwnClaims};
 pub use period::{ActPeriod, NamedPeriod, PeriodChoices};
 pub use question::ActQuestion;
@@ -70,6 +73,8 @@ pub struct Act {
     pub values: Vec<ActValue>,
     /// Whether a single value is a list.
     pub is_list: bool,
+    /// Whether an addition by an agent without a list first states the values that hold.
+    pub adopts: bool,
     /// The time that it is about.
     pub period: ActPeriod,
     /// The reason of a decision, and of retractions.
@@ -185,9 +190,9 @@ impl Act {
         Ok(draft)
     }
 
-    /// Whether its drafts depend on the claims of other agents, through their periods.
+    /// Whether its drafts depend on the claims of other agents.
     pub fn reads_others(&self) -> bool {
         let is_exact = matches!(self.period, ActPeriod::Exact(_));
-        self.kind == ActKind::Decide || (self.kind.states() && !is_exact)
+        self.kind == ActKind::Decide || self.adopts || (self.kind.states() && !is_exact)
     }
 }

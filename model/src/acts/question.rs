@@ -167,7 +167,7 @@ impl<'a> AgentView<'a> {
         }
     }
 
-    fn listed(&self, set: &ClaimSet) -> OwnClaims {
+    pub(super) fn listed(&self, set: &ClaimSet) -> OwnClaims {
         let first = self.in_order(set).into_iter().take(OwnClaims::LISTED_MAX);
         let listed = first.filter_map(|at| {
             let stored = self.question.claims.get(at)?;

@@ -5,7 +5,9 @@
 use super::{Act, ActKind, ActValue, DraftedRetraction, NamedPeriod};
 use crate::canonical::{canonical_bytes, id_of};
 use crate::comparison::UNIT_META_KEY;
-use crate::lens::{ADDED_META_KEY, DECISION_META_KEY, ORDER_META_KEY, POSITION_META_KEY};
+use crate::lens::{
+    ADDED_META_KEY, ANY_ORDER, DECISION_META_KEY, ORDER_META_KEY, POSITION_META_KEY,
+};
 use crate::record::{
     Authors, Brief, Confidence, Lifecycle, Meta, Object, Retraction, SourceClass, Vector,
 };
@@ -23,6 +25,8 @@ pub(super) struct StatementTerms<'a> {
     pub first_position: u64,
     /// As [`super::ActDraft::follows`].
     pub follows: Option<&'a Assertion>,
+    /// Whether the order of the list that they begin means nothing.
+    pub is_set: bool,
     /// The unit of the numbers that a decision chooses between.
     pub decided_unit: Option<&'a str>,
 }
@@ -52,11 +56,12 @@ impl Act {
         let implied_unit = of_list(UNIT_META_KEY)
             .or(decision.and(terms.decided_unit))
             .filter(|_| matches!(value.object, Object::Number(_)));
+        let order = of_list(ORDER_META_KEY).or(terms.is_set.then_some(ANY_ORDER));
         let meta = [
             // It also gives a value that was removed and is added again a new id.
             (ADDED_META_KEY, joined.map(|_| self.now.ms().to_string())),
             (DECISION_META_KEY, decision.map(str::to_owned)),
-            (ORDER_META_KEY, of_list(ORDER_META_KEY).map(str::to_owned)),
+            (ORDER_META_KEY, order.map(str::to_owned)),
             (PERIOD_META_KEY, terms.period.name.clone()),
             (POSITION_META_KEY, is_list.then(|| position.to_string())),
             (

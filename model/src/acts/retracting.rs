@@ -8,7 +8,6 @@ use super::matching::ValueIndex;
 use super::period::{covers, shared};
 use super::question::{AgentView, ClaimSet};
 use super::{Act, ActDraft, ActKind, ActRefusal, PeriodChoices};
-use crate::canonical::canonical_bytes;
 use crate::lens::StoredClaim;
 use crate::record::Validity;
 use std::collections::BTreeSet;
@@ -61,10 +60,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
             draft.is_cut = true;
             break;
         }
-        let drafted = act.retraction(target)?;
-        draft.used_bytes += canonical_bytes(&drafted.target.clone().into()).len();
-        draft.used_bytes += canonical_bytes(&drafted.retraction.clone().into()).len();
-        draft.retractions.push(drafted);
+        draft.retract(act.retraction(target)?);
         retracted.insert(at);
     }
     draft.effect = view.effect(&before, &view.after(period, &[], &retracted));

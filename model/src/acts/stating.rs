@@ -4,6 +4,7 @@
 //! the timestamp of its list, so the others keep their votes and sources, and concurrent additions
 //! all stay.
 
+use super::adopting::AdoptedList;
 use super::matching::ValueIndex;
 use super::period::{covers, shared};
 use super::question::{AgentView, ClaimSet};
@@ -55,12 +56,18 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     if act.kind == ActKind::Add && !joins_present_list {
         must_be_one_list(view, &before, joined)?;
     }
+    let adopted = match act.adopts && before.is_empty() {
+        true => AdoptedList::of(act, view, period.validity),
+        false => AdoptedList::default(),
+    };
+    let act = &act.after_adopting(&adopted.values);
     let timestamp = act.timestamp.or(joined.map(|last| last.timestamp));
     let terms = StatementTerms {
         timestamp: timestamp.unwrap_or_else(|| next_timestamp(act, view, decides)),
         period: &period,
         first_position: joined.map_or(0, |_| next_position(view, &followed)),
         follows,
+        is_set: adopted.is_set,
         decided_unit: decides
             .then(|| shared_unit(view, period.validity))
             .flatten(),
@@ -77,6 +84,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         .transpose()?;
     let mut draft = ActDraft {
         claims,
+        adopted: adopted.values,
         follows,
         period,
         ..ActDraft::default()
@@ -230,15 +238,14 @@ fn replace(
     let earlier = &unreplaced(act, view) - &stated;
     if !earlier.is_disjoint(&after) {
         let retracted = view.those(&earlier, |claim| covers(period, claim.validity));
-        for target in view
-            .in_order(&retracted)
-            .into_iter()
-            .filter_map(|at| view.decoded(at))
-        {
-            draft.retractions.push(act.retraction(target.body)?);
-        }
         after = view.after(period, &drafts, &retracted);
         must_lie_in(period, view, &(&earlier & &after))?;
+        let in_this_round = retract(act, view, &retracted, draft)?;
+        if draft.is_cut {
+            draft.claims.clear();
+            draft.effect = view.effect(before, &view.after(period, &[], &in_this_round));
+            return Ok(());
+        }
     }
     let is_inactive = matches!(
         act.lifecycle,
@@ -251,6 +258,28 @@ fn replace(
         true => Err(ActRefusal::WithoutEffect),
         false => Ok(()),
     }
+}
+
+/// Drafts as many retractions as a round has room for, and returns their targets. Decisions go
+/// last: the final round has to see that it corrects one.
+fn retract(
+    act: &Act,
+    view: &AgentView<'_>,
+    targets: &ClaimSet,
+    draft: &mut ActDraft,
+) -> Result<ClaimSet, ActRefusal> {
+    let decided = decisions(view, targets);
+    let ordered = [targets - &decided, decided].map(|claims| view.in_order(&claims));
+    let mut retracted = ClaimSet::new();
+    for at in ordered.concat() {
+        draft.is_cut = draft.used_bytes > view.question.room_bytes;
+        let Some(target) = view.decoded(at).filter(|_| !draft.is_cut) else {
+            break;
+        };
+        draft.retract(act.retraction(target.body)?);
+        retracted.insert(at);
+    }
+    Ok(retracted)
 }
 
 /// The claims that the act must retract to replace them, since the predicate has many values.

@@ -1,14 +1,15 @@
 //! A client's check that drafts say what it asked, before it signs them.
 //!
 //! It cannot tell whether the node left something out, whether two names are aliases, which of the
-//! agent's claims on the question had to be retracted, or in which unit a bare number is decided.
+//! agent's claims on the question had to be retracted, in which unit a bare number is decided, or
+//! whether adopted values hold.
 
 use super::period::covers;
 use super::records::StatementTerms;
 use super::{Act, ActDraft, ActKind, ActPeriod, NamedPeriod};
 use crate::acceptance::accept;
 use crate::comparison::UNIT_META_KEY;
-use crate::lens::{POSITION_META_KEY, TIMESTAMP_LEAD_MS_MAX};
+use crate::lens::{ORDER_META_KEY, POSITION_META_KEY, TIMESTAMP_LEAD_MS_MAX};
 use crate::{Assertion, InputRefusal, RefusalCode};
 use std::collections::BTreeSet;
 
@@ -67,11 +68,17 @@ impl Act {
                 "only those of the act, within its period",
             )?;
         }
-        self.verify_claims(draft)
+        let may_adopt = self.adopts && draft.follows.is_none();
+        ensure(
+            may_adopt || draft.adopted.is_empty(),
+            "adopted",
+            "only the act's own values",
+        )?;
+        self.after_adopting(&draft.adopted).verify_claims(draft)
     }
 
     fn verify_claims(&self, draft: &ActDraft) -> Result<(), InputRefusal> {
-        let count = if self.kind.states() {
+        let count = if self.kind.states() && !draft.is_cut {
             self.values.len()
         } else {
             0
@@ -116,6 +123,7 @@ impl Act {
                 period: &period,
                 first_position: position.unwrap_or(0),
                 follows,
+                is_set: !draft.adopted.is_empty() && first.meta.get(ORDER_META_KEY).is_some(),
                 decided_unit: drafted.claim.meta.get(UNIT_META_KEY),
             };
             let asked = self

@@ -88,6 +88,11 @@ impl Validity {
         self.from().or_else(last)
     }
 
+    /// The moment at which to look at it: `now` if that lies in it, else [`Validity::moment`].
+    pub fn moment_near(self, now: ValidTime) -> ValidTime {
+        self.moment().filter(|_| !self.contains(now)).unwrap_or(now)
+    }
+
     /// Whether `moment` lies in it.
     pub fn contains(self, moment: ValidTime) -> bool {
         self.from().is_none_or(|from| from <= moment) && self.to().is_none_or(|to| moment < to)

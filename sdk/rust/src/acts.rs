@@ -68,7 +68,7 @@ impl NodeClient {
             self.submit_all(&records)?;
             receipt.effect = receipt.effect.then(drafts.effect);
             receipt.period = drafts.period.or(receipt.period);
-            if drafts.cursor.is_none() || act.kind.states() {
+            if drafts.cursor.is_none() {
                 return Ok(receipt);
             }
             if drafts.cursor == request.cursor && records == sent {

@@ -3,13 +3,14 @@
 use crate::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
     ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
-    DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage, HistoryPage,
-    HitPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPlan, StoredEnvelope,
-    SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
+    DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage,
+    HistoryPage, HitPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPlan,
+    StoredEnvelope, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
 use api_types::write_tokens::JoinedTokens;
+use model::acts::ClaimEffect;
 use model::record::{Source, Subject};
 use model::search::ClaimSearch;
 use model::{Question, RecordId, Stamp};
@@ -94,6 +95,14 @@ pub trait DatabaseReads: Send + Sync {
     /// Drafts the records of an act from the claims that there are. It stores nothing.
     fn draft(&self, _plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {
         Box::pin(async { Err(ReadError::Fault.into()) })
+    }
+
+    /// What a stored claim does; nothing if later claims have pushed it out of what is read.
+    fn claim_effect(
+        &self,
+        _plan: EffectPlan,
+    ) -> DatabaseFuture<'_, Result<Option<ClaimEffect>, ReadError>> {
+        Box::pin(async { Err(ReadError::Fault) })
     }
 
     /// Counts claims by name, in the order of the names' bytes.

@@ -1,8 +1,9 @@
 //! The answer of `POST /v1/acts`.
 
-use super::ShownActEffect;
+use super::{RequestedValue, ShownActEffect};
 use crate::answer::ShownPeriod;
 use crate::json::{envelope_json, parse_body, parse_envelope};
+use crate::time::valid_time_text;
 use model::acts::{Act, ActDraft, DraftedClaim, DraftedRetraction, OtherNames};
 use model::canonical::canonical_bytes;
 use model::{Assertion, InputRefusal, RecordBody, RecordKind, RefusalCode};
@@ -16,6 +17,9 @@ use utoipa::ToSchema;
 pub struct ActDrafts {
     /// The new claims.
     pub claims: Vec<ClaimDraft>,
+    /// With `adopt`, the values that hold and are stated before those of the act.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub adopted: Vec<RequestedValue>,
     /// The retractions.
     pub retractions: Vec<RetractionDraft>,
     /// The agent's signed claim from which the new ones inherit: the end of the list that they
@@ -33,6 +37,10 @@ pub struct ActDrafts {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
+    /// The `valid_at` of a query that shows the outcome; omitted if the period includes now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub valid_at: Option<String>,
     /// What these records will change.
     pub effect: ShownActEffect,
     /// If more is to be done: store these records, then ask again with this and their write token.
@@ -44,7 +52,7 @@ pub struct ActDrafts {
 /// A new claim.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ClaimDraft {
-    /// Which of the act's values it states, from 0.
+    /// Which value it states, from 0: of the adopted ones, and then the act's.
     pub value: usize,
     /// The claim, without `signatures`.
     #[schema(value_type = Object)]
@@ -70,6 +78,8 @@ impl ActDrafts {
             predicates,
         } = act.other_names(&draft);
         let effect = ShownActEffect::of(&draft);
+        let now = act.now.into();
+        let moment = draft.period.validity.moment_near(now);
         let claims = draft.claims.into_iter().map(|it| ClaimDraft {
             value: it.value,
             record: unsigned(it.claim),
@@ -80,6 +90,8 @@ impl ActDrafts {
         });
         Self {
             claims: claims.collect(),
+            adopted: draft.adopted.iter().map(RequestedValue::of).collect(),
+            valid_at: (moment != now).then(|| valid_time_text(moment)),
             retractions: retractions.collect(),
             follows: draft.follows.map(|signed| raw(&envelope_json(&signed))),
             subjects,
@@ -100,7 +112,10 @@ impl ActDrafts {
             .follows
             .as_ref()
             .map(|it| parse_envelope(it.get().as_bytes(), Some(RecordKind::Assertion)));
+        let adopted = self.adopted.iter().map(RequestedValue::checked);
         let mut draft = ActDraft {
+            adopted: adopted.collect::<Result<_, _>>()?,
+            is_cut: self.cursor.is_some(),
             follows: follows.transpose()?,
             ..ActDraft::default()
         };

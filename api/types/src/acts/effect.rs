@@ -18,6 +18,9 @@ pub struct ShownActEffect {
     pub void: bool,
     /// Whether the question could not be read, so that the effect is unknown.
     pub unread: bool,
+    /// Whether the question has too many claims, so that only the agent's newest were read: the
+    /// periods of others make no act ambiguous, and nothing is adopted from them.
+    pub abridged: bool,
     /// Whether a decision is the first claim on its question, which suggests a typing error.
     pub new_question: bool,
     /// The claims that stop counting.
@@ -72,6 +75,7 @@ impl ShownActEffect {
             decides: effect.decides,
             void: effect.is_void,
             unread: effect.is_unread,
+            abridged: effect.is_abridged,
             new_question: effect.is_new_question,
             ended: AffectedClaims::of(&effect.ended),
             kept: AffectedClaims::of(&effect.kept),
@@ -109,6 +113,9 @@ impl ShownActEffect {
             }),
             Some(ended),
             (restored > 0).then(|| format!("It restores {restored} of your earlier claims.")),
+            self.abridged.then(|| {
+                "The question has too many claims, so only your newest were read.".to_owned()
+            }),
         ];
         Vec::from_iter(sentences.into_iter().flatten()).join(" ")
     }

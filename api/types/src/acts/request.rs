@@ -48,6 +48,9 @@ pub struct ActRequest {
     /// Whether a single value is a list.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub list: bool,
+    /// Whether `add`, by an agent without a list, first states the values that hold.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub adopt: bool,
     /// `all`, a period such as `2020`, or the label of one. Beside bounds it only names them.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -204,6 +207,7 @@ impl RequestBody for ActRequest {
             "values",
             "1 to 10,000 typed values; to add, remove or forget, at most 1,000",
         ),
+        ("adopt", "true or false, and true only for `add`"),
         ("period", "the name of a period, or `all` without bounds"),
         ("valid_from", Validity::EXPECTED),
         ("valid_to", Validity::EXPECTED),
@@ -221,6 +225,9 @@ impl RequestBody for ActRequest {
         let kind = ActKind::from_word(&self.act).ok_or_else(|| wrong("act"))?;
         if self.predicate.is_none() && kind != ActKind::Forget {
             return Err(Self::refuse(RefusalCode::MissingField, "predicate"));
+        }
+        if self.adopt && kind != ActKind::Add {
+            return Err(wrong("adopt"));
         }
         let reason = self.reason.as_deref().filter(|text| !text.is_empty());
         if kind == ActKind::Decide && reason.is_none_or(|text| text.trim().is_empty()) {
@@ -246,6 +253,7 @@ impl RequestBody for ActRequest {
             },
             values: self.checked_values(kind)?,
             is_list: self.list,
+            adopts: self.adopt,
             period: self.checked_period()?,
             reason: optional("reason", reason, |text| Brief::new(text).ok())?,
             confidence: self.confidence.map(Confidence::new).transpose()?,
@@ -261,7 +269,14 @@ impl RequestBody for ActRequest {
 }
 
 impl RequestedValue {
-    fn checked(&self) -> Result<ActValue, InputRefusal> {
+    pub(super) fn of(value: &ActValue) -> Self {
+        Self {
+            object: (&value.object).into(),
+            unit: value.unit.clone(),
+        }
+    }
+
+    pub(super) fn checked(&self) -> Result<ActValue, InputRefusal> {
         let object = match &self.object {
             ClaimObject::Text(text) => Some(Object::Text(Text::new(text)?)),
             ClaimObject::Number(number) => FiniteNumber::new(number.0).map(Object::Number),
@@ -360,6 +375,7 @@ mod tests {
             ),
             (json!({"period": "all", "valid_to": 9}), "period"),
             (json!({"confidence": 2}), "confidence"),
+            (json!({"adopt": true}), "adopt"),
             (json!({"cursor": "after:b"}), "cursor"),
             (json!({"vector": [1]}), "vector"),
         ] {

@@ -76,6 +76,10 @@ impl TypedAct<'_> {
             Err(error @ ClientError::AmbiguousPeriod { .. }) => {
                 Err(CommandFailure::Refused(format!("{error}. Use --period")))
             }
+            Ok(done) if done.effect.abridged => {
+                terminal::console::warn(&done.effect.explanation);
+                Ok(done)
+            }
             done => Ok(done?),
         }
     }

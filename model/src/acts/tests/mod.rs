@@ -1,6 +1,7 @@
 //! Acts are carried out as a client does it, and the lens says what holds afterwards.
 
 mod cases;
+mod effects;
 mod forgeries;
 mod laws;
 
@@ -60,13 +61,14 @@ fn act(line: &str) -> Act {
         follows_aliases: true,
         values: Vec::new(),
         is_list: false,
+        adopts: line.contains("adopting"),
         period: ActPeriod::Unnamed,
         reason: (kind == ActKind::Decide).then(|| Brief::new("so").unwrap()),
         confidence: None,
         source_class: None,
         lifecycle: None,
     };
-    for word in words.filter(|word| *word != "by2") {
+    for word in words.filter(|word| !["by2", "adopting"].contains(word)) {
         match word.strip_prefix('@') {
             Some("all") => act.period = ActPeriod::Exact(NamedPeriod::default()),
             Some(name) => {
@@ -134,8 +136,12 @@ impl ActScene {
     }
 
     fn draft(&self, act: &Act) -> Result<ActDraft, ActRefusal> {
+        self.ask(|question| act.draft(question))
+    }
+
+    fn ask<T>(&self, ask: impl FnOnce(&ActQuestion<'_>) -> T) -> T {
         let (claims, archives) = self.claims();
-        act.draft(&ActQuestion {
+        ask(&ActQuestion {
             claims: &claims,
             archives: &archives,
             context: &self.context,
@@ -176,12 +182,10 @@ impl ActScene {
     }
 
     fn claims(&self) -> (Vec<StoredClaim<'_>>, Vec<&ArchivedStoredBody<Assertion>>) {
-        let claims = self.archives.iter().map(|(id, bytes)| {
+        let claims = self.archives.iter().zip(1..).map(|((id, bytes), number)| {
             let archive = rkyv::access::<ArchivedStoredBody<Assertion>, Error>(bytes).unwrap();
-            (
-                StoredClaim::of(*id, Stamp::end_of_ms(NOW_MS), archive),
-                archive,
-            )
+            let received_at = Stamp::from_bits(Stamp::end_of_ms(NOW_MS - 1).to_bits() + number);
+            (StoredClaim::of(*id, received_at, archive), archive)
         });
         claims.unzip()
     }

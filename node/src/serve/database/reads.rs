@@ -17,13 +17,14 @@ use crate::table_feed::follow_table;
 use api::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
     ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
-    DatabaseReads, DefinedPredicate, ExportPage, ExportPosition, Feed, FeedError, FeedPlan,
-    GoldPage, HistoryPage, HitPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPlan,
-    StoredEnvelope, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
+    DatabaseReads, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed, FeedError,
+    FeedPlan, GoldPage, HistoryPage, HitPage, QueryPlan, ReadError, RecordError, RecordTrace,
+    SearchPlan, StoredEnvelope, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
 use api_types::write_tokens::JoinedTokens;
+use model::acts::ClaimEffect;
 use model::record::{Source, Subject};
 use model::search::ClaimSearch;
 use model::{Question, RecordId, Stamp};
@@ -178,6 +179,13 @@ impl DatabaseReads for SharedDatabase {
     fn draft(&self, plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {
         self.0.state.note_request();
         Box::pin(async move { crate::acts::draft(self.gatherer().await?, plan).await })
+    }
+
+    fn claim_effect(
+        &self,
+        plan: EffectPlan,
+    ) -> DatabaseFuture<'_, Result<Option<ClaimEffect>, ReadError>> {
+        Box::pin(async move { crate::acts::claim_effect(self.gatherer().await?, plan).await })
     }
 
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {

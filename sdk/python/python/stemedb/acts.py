@@ -8,25 +8,29 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
 from stemedb import _model
-from stemedb.answers import Answer, Period, Receipt
+from stemedb.answers import Period, Receipt
 from stemedb.errors import StemeError, UnavailableError
 from stemedb.signing import refusing, sign
-from stemedb.values import Value, nfc, to_ms, to_object, to_values
+from stemedb.values import Value, from_object, nfc, to_ms, to_object, to_values
 from stemedb.writes import WriteQueue
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
     from stemedb.keys import AgentKey
     from stemedb.nodes import Nodes
 
 _TIMES = ("timestamp", "valid_from", "valid_to")
-_TERMS = ("period", "reason", "confidence", "source_class", "lifecycle", "aliases", *_TIMES)
+_TERMS = ("period", "reason", "confidence", "source_class", "lifecycle", "aliases", "adopt")
 _TURNS = 64
 
 
 class Act:
-    """What a caller asks for: the `request` to a node, and the `extras` of each value's claim."""
+    """What a caller asks for: the `request` to a node, and the `extras` of its claims."""
 
     request: dict[str, Any]
+    vector: Callable[[int, Value], Awaitable[list[float] | None]] | None = None
+    """Makes the vector of a value, by its place in the act. That of an adopted one is negative."""
 
     def __init__(self, kind: str, subject: str, predicate: str | None, **fields: Any) -> None:
         """Sort out `fields`: the `value`, the terms of the act, and further fields of claims."""
@@ -36,21 +40,22 @@ class Act:
         fields = {name: one for name, one in fields.items() if one is not None}
         fields |= {name: to_ms(name, fields[name]) for name in _TIMES if name in fields}
         unit = fields.pop("unit", fields.get("meta", {}).get("unit"))
-        terms = {name: fields.pop(name) for name in _TERMS if name in fields}
+        terms = {name: fields.pop(name) for name in (*_TERMS, *_TIMES) if name in fields}
         terms |= {"act": kind, "subject": subject} | ({"predicate": predicate} if predicate else {})
         self.request = {name: nfc(it) if isinstance(it, str) else it for name, it in terms.items()}
         if values:
             self.request["values"] = [_stated(one, unit) for one in values]
-        self.extras = [dict(fields) for _ in values]
+        self.extras = fields
 
-    def begin_with(self, answer: Answer) -> None:
-        """State the values that hold before the others. A set stays a set."""
-        held = answer.claims[: len(answer.values)]
-        self.request["values"][:0] = [_stated(claim.value, claim.unit) for claim in held]
-        fields = self.extras[0]
-        if len(held) > 1 and not answer.ordered:
-            fields["meta"] = {"order": "any"} | fields.get("meta", {})
-        self.extras = [dict(fields) for _ in self.request["values"]]
+    async def completed(self, draft: dict[str, Any], adopted: int) -> dict[str, Any]:
+        """Return a drafted claim with the caller's own fields."""
+        record = draft["record"]
+        body: dict[str, Any] = record | self.extras
+        stated = from_object(record["object"])
+        if self.vector and (vector := await self.vector(draft["value"] - adopted, stated)):
+            body["vector"] = vector
+        meta = record.get("meta", {}) | body.pop("meta", {})
+        return body | {"meta": meta} if meta else body
 
 
 @dataclass
@@ -114,7 +119,8 @@ class Actor:
         return await self._send(act, drafts, Outcome(), signed=signed)
 
     async def _send(self, act: Act, drafts: Any, done: Outcome, *, signed: bool) -> Outcome:
-        claims = [self._sign(one["record"], act.extras[one["value"]]) for one in drafts["claims"]]
+        adopted = len(drafts.get("adopted", ()))
+        claims = [sign(await act.completed(one, adopted), self._key) for one in drafts["claims"]]
         retractions = [sign(one["record"], self._key) for one in drafts["retractions"]]
         write = self._write_signed if signed else self.writes.write
         done.receipts += await asyncio.gather(*map(write, claims))
@@ -125,11 +131,6 @@ class Actor:
         done.ended += drafts["effect"]["ended"]["count"]
         done.drafts = done.drafts or drafts
         return done
-
-    def _sign(self, draft: dict[str, Any], extras: dict[str, Any]) -> str:
-        body = draft | extras
-        meta = draft.get("meta", {}) | body.pop("meta", {})
-        return sign(body | {"meta": meta} if meta else body, self._key)
 
     async def _write_signed(self, claim: str) -> Any:
         stored = await self._nodes.post(
