@@ -418,16 +418,12 @@ export class Memory {
    * @returns {Promise<Conflict[]>}
    */
   async contested(prefix = "", { limit = 20, ...terms } = {}) {
-    // Values that differ in less than substance may count as one, and are not contested.
-    const verdict = (terms.kind ?? "substance") === "substance" ? "contested" : undefined;
-    const asked = { prefix: prefix || undefined, verdict, valid_at: "each", ...terms };
+    const asked = { prefix: prefix || undefined, open: "questions", valid_at: "each", ...terms };
     /** @type {Conflict[]} */
     let hottest = [];
     for await (const { result } of this.#nodes.pages("/v1/skeptic", asked)) {
-      const open = result.answers.filter((/** @type {any} */ it) =>
-        it.decision?.challenged ?? true
-      );
-      hottest = worstFirst([...hottest, ...open.map(conflictOf)]).slice(0, Number(limit));
+      hottest = [...hottest, ...result.answers.map(conflictOf)]
+        .sort((one, other) => other.severity - one.severity).slice(0, Number(limit));
     }
     return hottest;
   }
@@ -507,18 +503,15 @@ export class Memory {
    * @param {string} act @param {Operands & { predicate: string }} operands @param {Fields} fields
    * @returns {Promise<Receipt>} */
   async #state(act, operands, fields) {
-    const { stored: sent, first: { effect, period } } = await this.#act(act, operands, fields);
+    const { stored: sent, first: { effect, valid_at } } = await this.#act(act, operands, fields);
     /** @type {Stored[]} */
     const stored = sent.length ? sent : effect.kept.claims;
     const ids = stored.map(({ id }) => id);
     const received_at = stored.map((one) => one.received_at).sort(byStamp)[stored.length - 1];
     // A list is in two zones only if each of its values is.
     const { ack } = stored.find((one) => one.ack !== "zones") ?? stored[0];
-    const [from, to] = endsOf(period ?? {});
-    const isOfNow = !fields.period && from <= Date.now() && Date.now() < to;
-    const terms = { valid_at: isOfNow ? undefined : period?.valid_at };
     // The write stands even if it cannot be read.
-    const answer = await this.ask(operands.subject, operands.predicate, terms).catch(() =>
+    const answer = await this.ask(operands.subject, operands.predicate, { valid_at }).catch(() =>
       undefined
     );
     const stances = new Map(claimsOf(answer).map(({ id, stance }) => [id, stance]));
@@ -535,7 +528,7 @@ export class Memory {
     const perform = async () => {
       const { request, extras } = requestOf(act, operands, fields);
       Object.assign(request, { agent: this.#key.id, now: this.#moment(question) });
-      if (act === "add") await this.#beginWithHeld(request, extras);
+      if (act === "add") request.adopt = true;
       return await this.#perform(request, extras);
     };
     const turn = Promise.resolve(this.#turns.get(question)).then(perform, perform);
@@ -543,18 +536,6 @@ export class Memory {
     return await turn.finally(() =>
       this.#turns.get(question) === turn && this.#turns.delete(question)
     );
-  }
-
-  /** Has an agent without a list state the values that hold. A set stays a set.
-   * @param {any} add @param {Fields} extras */
-  async #beginWithHeld(add, extras) {
-    const { effect, period } = await this.#nodes.request("/v1/acts", canonical(add));
-    if (effect.kept.count) return;
-    const answer = await this.ask(add.subject, add.predicate, { valid_at: period?.valid_at });
-    const held = heldIn(answer);
-    add.values.unshift(...held.map(({ object, unit }) => ({ object, unit })));
-    if (Array.isArray(extras.meaning)) extras.meaning = [...Array(held.length), ...extras.meaning];
-    if (answer?.beside?.length && !answer.ordered) extras.meta = { order: "any", ...extras.meta };
   }
 
   /** Has a node draft the records, and checks, signs and sends them. A large act takes rounds.
@@ -571,7 +552,9 @@ export class Memory {
       const progress = JSON.stringify([drafts.cursor, retractions[0]]);
       if (progress === before) throw new StemeError("the node drafts the same retractions again");
       const claims = [];
-      for (const draft of drafts.claims) claims.push(await this.#completed(draft, extras));
+      for (const { record, value } of drafts.claims) {
+        claims.push(await this.#completed(record, value - (drafts.adopted?.length ?? 0), extras));
+      }
       done.stored.push(...await this.#sendAll("/v1/assert", claims));
       await this.#sendAll("/v1/retract", retractions);
       for (const { target } of drafts.retractions) {
@@ -584,8 +567,9 @@ export class Memory {
     return done;
   }
 
-  /** A drafted claim with the caller's own fields. @param {any} draft @param {Fields} extras */
-  async #completed({ record, value }, { meaning, meta, ...more }) {
+  /** A drafted claim with the caller's own fields.
+   * @param {any} record @param {number} value negative if adopted @param {Fields} extras */
+  async #completed(record, value, { meaning, meta, ...more }) {
     const meant = Array.isArray(meaning) ? meaning[value] : meaning;
     const text = meant ?? `${record.subject} ${record.predicate} ${record.object.value}`;
     const vector = this.#embed && text && !more.vector ? await this.#vector(text) : undefined;
@@ -719,9 +703,11 @@ function requestOf(act, { subject, predicate, value }, { unit, ...fields }) {
 }
 
 /** Throws unless the drafts say what was asked, and nothing else.
- * @param {any} request @param {any} drafts */
-async function checkDrafts(request, drafts) {
-  const { act, agent, values = [], reason = "", timestamp = request.now } = request;
+ * @param {any} sent @param {any} drafts */
+async function checkDrafts(sent, drafts) {
+  const adopted = sent.adopt && !drafts.follows && drafts.adopted || [];
+  const request = { ...sent, adopted, values: [...adopted, ...sent.values ?? []] };
+  const { act, agent, values, reason = "", timestamp = request.now } = request;
   const { claims, retractions, follows } = drafts;
   /** @param {unknown} holds @param {string} field */
   const check = (holds, field) => must(holds, "unasked_draft", field, "what the act asked for");
@@ -741,7 +727,7 @@ async function checkDrafts(request, drafts) {
   check(period, "period");
   const [from, to] = endsOf(period);
   const places = claims.map((/** @type {any} */ { value }) => value);
-  const count = act === "remove" || act === "forget" ? 0 : values.length;
+  const count = act === "remove" || act === "forget" || drafts.cursor ? 0 : values.length;
   check(ascends(places) && (act === "add" || places.length === count), "claims");
   for (const { record, value } of claims) {
     check(Number.isInteger(value) && values[value], "claims");
@@ -772,7 +758,7 @@ function askedClaim(request, follows, draft, at) {
     position: notes.position?.match(/^\d+$/)?.[0],
     added: notes.added?.match(/^\d+$/)?.[0],
     unit: request.values[at].unit ?? implied,
-    order: among(notes.order, undefined, list?.meta?.order),
+    order: among(notes.order, undefined, request.adopted.length ? "any" : list?.meta?.order),
     period: among(notes.period, undefined, request.period, follows?.meta?.period),
     decision,
   };
@@ -1079,17 +1065,6 @@ function historyOf({ result }) {
 function conflictOf({ conflict: { score, kind, severity, values }, ...answer }) {
   const positions = values.map((/** @type {any} */ one) => ({ ...one, value: valueOf(one) }));
   return { ...answer, score: score ?? 0, kind, severity, positions };
-}
-
-/** One conflict for each question: its most severe, and of equal periods the latest.
- * @param {Conflict[]} conflicts */
-function worstFirst(conflicts) {
-  const worst = new Map();
-  for (const one of conflicts) {
-    const question = canonical([one.subject, one.predicate]);
-    if (one.severity >= (worst.get(question)?.severity ?? 0)) worst.set(question, one);
-  }
-  return [...worst.values()].sort((one, other) => other.severity - one.severity);
 }
 
 /** The flag is not enumerable, so the hits stay a plain list to whatever compares or walks them.

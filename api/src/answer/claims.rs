@@ -204,16 +204,16 @@ impl<'a> NumberedClaims<'a> {
     /// The conflict among all candidates, which has a kind.
     pub(super) fn whole_conflict(&self, conflict: &lens::LensConflict) -> Conflict {
         let shown = self.conflict(conflict);
-        let kind = self
-            .summary
-            .and_then(|summary| summary.kind)
-            .filter(|_| self.tells_statements);
-        let score = shown.score.map_or(0.0, Decimal::get);
         Conflict {
             kind: self.conflict_kind(),
-            severity: kind.map(|kind| conflict_weight(kind, score, shown.spread())),
+            severity: self.severity(&shown).filter(|_| self.tells_statements),
             ..shown
         }
+    }
+
+    pub(super) fn severity(&self, shown: &Conflict) -> Option<u64> {
+        let score = shown.score.map_or(0.0, Decimal::get);
+        Some(conflict_weight(self.summary?.kind?, score, shown.spread()))
     }
 
     pub(super) fn conflict(&self, conflict: &lens::LensConflict) -> Conflict {

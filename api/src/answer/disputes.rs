@@ -14,6 +14,15 @@ impl ResolvedQuestion {
     pub fn shown_conflict(&self, conflict: &LensConflict) -> Conflict {
         NumberedClaims::of(self, AnswerDetail::Brief).conflict(conflict)
     }
+
+    /// The `severity` of the skeptic's answer; 0 if no claims differ.
+    pub fn severity(&self) -> u64 {
+        let LensOutcome::Conflict(conflict) = &self.resolution.outcome else {
+            return 0;
+        };
+        let claims = NumberedClaims::of(self, AnswerDetail::Brief);
+        claims.severity(&claims.conflict(conflict)).unwrap_or(0)
+    }
 }
 
 /// The values of an answer with their support, best first; none unless its lens picks a winner.

@@ -271,6 +271,7 @@ fn answer(
             excluded,
         ))),
         LensOutcome::Conflict(conflict) => Answer::Conflict(Box::new(Contested {
+            other_periods: Some(answer.other_periods).filter(|count| *count > 0),
             subject,
             predicate,
             period: shown_period(answer),

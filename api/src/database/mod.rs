@@ -19,13 +19,13 @@ mod timeline;
 mod trace;
 mod write;
 
-pub use acts::{ActError, ActPlan, ActRound};
+pub use acts::{ActError, ActPlan, ActRound, EffectPlan};
 pub use aliases::{AliasPlan, AliasedNames, CountingAlias};
 pub use audit::{
     AskedQuestion, AuditPage, AuditPlan, AuditPosition, DigestedResult, ResultDigest, ServedRequest,
 };
 pub use change::{ChangeError, LoginError};
-pub use conflicts::{ConflictFilter, has_verdict};
+pub use conflicts::{ConflictFilter, OpenConflicts, has_verdict, is_settled, needs_no_verdict};
 pub use disputes::*;
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
 pub use read::{

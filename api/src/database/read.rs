@@ -332,13 +332,15 @@ impl AnswerPage {
     /// Whether a question of the page may have no claim that counts.
     pub fn may_lack_candidates(&self) -> bool {
         // In a text of a claim, each quotation mark has a backslash.
-        self.relayed
-            .iter()
-            .any(|it| !it.text.get().contains("\"winner\":{"))
-            || self
-                .answers
-                .iter()
-                .any(|it| it.claims.len() == it.resolution.excluded.len())
+        let lacks_a_claim =
+            |text: &str| !text.contains("\"winner\":{") || text.contains("\"gold_standard\"");
+        let is_gold = |answer: &ResolvedQuestion| {
+            let mut decisions = answer.resolution.summary.iter().flat_map(|it| &it.decision);
+            decisions.any(|decision| decision.is_gold)
+        };
+        self.relayed.iter().any(|it| lacks_a_claim(it.text.get()))
+            || (self.answers.iter())
+                .any(|it| it.claims.len() == it.resolution.excluded.len() || is_gold(it))
     }
 
     /// Whether the value of a claim in it is a reference.
@@ -403,6 +405,8 @@ pub struct ResolvedQuestion {
     pub question: Question,
     /// The period of its timeline that it is about, if the plan left that to the question.
     pub period: Option<Validity>,
+    /// How many other periods it stands for, as the most contested one.
+    pub other_periods: usize,
     /// Every claim that the lens saw.
     pub claims: Vec<ClaimView>,
     /// What it made of them.

@@ -34,6 +34,7 @@ pub(crate) const RANGE_END: &str =
     "a number, with a unit or without, an RFC 3339 time, or a day as in 2026-07-14";
 pub(crate) const VERDICTS: &str = "one of `contested`, `agreed`, `unanimous`, `silent`";
 pub(crate) const KINDS: &str = "one of `spelling`, `near_numbers`, `substance`";
+pub(crate) const OPEN: &str = "`questions` or `periods`";
 pub(crate) const COMPARE: &str = "`natural` or `exact`";
 pub(crate) const TOLERANCE: &str = "a positive number, a percentage as in `0.5%`, or `none`";
 pub(crate) const COUNTED: &str = "one of `subject`, `prefix`, `predicate`, `agent`, `source`";
@@ -74,7 +75,7 @@ parameters_of! {
     SkepticQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash"
         "bits" "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "verdict" "as_of"
         "valid_at" "half_life" "consistency" "detail" "claims" "claims_from" "names" "limit"
-        "cursor" "compare" "tolerance" "kind" "dated" "max_staleness" "statements";
+        "cursor" "compare" "tolerance" "kind" "dated" "open" "max_staleness" "statements";
     /// The parameters of reads whose path names the lens.
     LensedQuery: "subject" "predicate" "prefix" "aliases" "vector" "similarity" "visual_hash" "bits"
         "agent" "source_class" "lifecycle" "epoch" "source" "quarantined" "as_of" "valid_at"
@@ -409,6 +410,14 @@ const PARAMETERS: &[Described] = &[
         takes: Takes::Words(TRUTH),
         what: "With `true`, `verdict` and `kind` also let through every question on which a claim \
                has a validity period, since its conflict depends on `valid_at`.",
+    },
+    Described {
+        name: "open",
+        takes: Takes::Words(OPEN),
+        what: "Only conflicts that wait for a curator: contested ones, or with a `kind` other than \
+               `substance` all of that kind that are not decided. With `valid_at=each`, \
+               `questions` keeps the most contested period of each question, and of equal ones \
+               the latest.",
     },
     Described {
         name: "compare",

@@ -38,7 +38,7 @@ pub use table::relayed_table;
 pub(crate) use table::{TableRequest, table};
 
 use crate::database::{
-    AnswerDetail, ClaimFilter, ClaimWindow, ConflictFilter, Consistency, QueryPlan,
+    AnswerDetail, ClaimFilter, ClaimWindow, ConflictFilter, Consistency, OpenConflicts, QueryPlan,
     QuestionSelection, ValidAt,
 };
 use crate::problem::RequestFault;
@@ -118,8 +118,10 @@ pub(crate) fn request(
         verdict,
         kind,
         or_dated: parameters.is_wanted("dated")?,
+        open: parameters.get("open", RefusalCode::UnknownValue, describe::OPEN, open)?,
     };
-    plan.selection.conflicts = (verdict.is_some() || kind.is_some()).then_some(conflicts);
+    let is_filtered = verdict.is_some() || kind.is_some() || conflicts.open.is_some();
+    plan.selection.conflicts = is_filtered.then_some(conflicts);
     if plan.valid_at == ValidAt::Each && (plan.selection.is_ranked() || plan.selection.quarantined)
     {
         let expected = "no `each` together with `quarantined`, or in a list by similarity";
@@ -263,6 +265,14 @@ fn plan(
 fn place(text: &str) -> Option<usize> {
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit());
     text.parse().ok().filter(|_| is_plain)
+}
+
+fn open(word: &str) -> Option<OpenConflicts> {
+    match word {
+        "periods" => Some(OpenConflicts::Periods),
+        "questions" => Some(OpenConflicts::Questions),
+        _ => None,
+    }
 }
 
 fn valid_at(text: &str) -> Option<ValidAt> {

@@ -209,6 +209,7 @@ fn page() -> api::database::AnswerPage {
             resolution,
             retraction_reasons: BTreeMap::new(),
             winning_source: None,
+            other_periods: 0,
             printed: PrintedAnswer::default(),
         })],
         next: Some(question),

@@ -1,7 +1,9 @@
 //! The worst conflict on a question. Claims disagree only if they are valid at the same time, so
 //! each period is judged by itself.
 
-use api::database::{QueryPlan, ResolvedQuestion, ValidAt, WorstConflict};
+use api::database::{
+    QueryPlan, ResolvedQuestion, ValidAt, WorstConflict, is_settled, needs_no_verdict,
+};
 use api_types::answer::conflict_weight;
 use model::comparison::ConflictKind;
 use model::lens::{ConflictVerdict, Lens, LensOutcome};
@@ -36,7 +38,7 @@ fn conflict_in(answer: &ResolvedQuestion, moment: Option<ValidTime>) -> Option<W
     Some(WorstConflict {
         kind,
         verdict: conflict.verdict,
-        is_settled: summary.decision.iter().any(|it| !it.is_challenged),
+        is_settled: is_settled(&answer.resolution),
         score,
         spread,
         weight: conflict_weight(kind, score, spread),
@@ -59,14 +61,10 @@ fn is_contested(conflict: &WorstConflict) -> bool {
     conflict.verdict == ConflictVerdict::Contested && !conflict.is_settled
 }
 
-/// Whether it waits for a curator, among the conflicts of a kind or among all. Values that
-/// differ in less than substance may count as one, and are listed only under their kind.
+/// Whether it waits for a curator, among the conflicts of a kind or among all.
 pub(crate) fn is_listed(conflict: &WorstConflict, kind: Option<ConflictKind>) -> bool {
-    match kind {
-        None => is_contested(conflict),
-        Some(ConflictKind::Substance) => is_contested(conflict) && kind == Some(conflict.kind),
-        Some(kind) => kind == conflict.kind && !conflict.is_settled,
-    }
+    kind.is_none_or(|kind| kind == conflict.kind)
+        && (is_contested(conflict) || needs_no_verdict(kind) && !conflict.is_settled)
 }
 
 /// One question under all its names, at a moment or else now.

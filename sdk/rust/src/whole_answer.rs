@@ -22,7 +22,7 @@ const IN_PARTS: [&str; 7] = [
 /// What each part has alike, and holds such lists.
 const AROUND_LISTS: [&str; 5] = ["conflict", "cross_tier", "statements", "tiers", "values"];
 /// The parameters that choose questions, or a part of their lists.
-const CHOOSING: [&str; 10] = [
+const CHOOSING: [&str; 11] = [
     "subject",
     "predicate",
     "prefix",
@@ -31,6 +31,7 @@ const CHOOSING: [&str; 10] = [
     "verdict",
     "kind",
     "dated",
+    "open",
     "as_of",
     "claims_from",
 ];

@@ -363,6 +363,10 @@ pub struct Contested {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
+    /// With `open=questions`, in how many other periods the question has such a conflict.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub other_periods: Option<usize>,
     /// The conflict.
     pub conflict: Conflict,
     /// The curators' decision.

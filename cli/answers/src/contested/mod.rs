@@ -118,7 +118,7 @@ struct ContestedQuestion {
 }
 
 impl ContestedQuestion {
-    /// Nothing if all say the same, or if a decision stands.
+    /// Nothing if all say the same.
     fn of((answer, json): SurveyedAnswer) -> Option<Self> {
         let period = answer
             .period()
@@ -127,9 +127,6 @@ impl ContestedQuestion {
             return None;
         };
         let conflict = &answer.conflict;
-        if is_challenged(&answer) == Some(false) {
-            return None;
-        }
         let kind = kind(conflict)?;
         let score = conflict.score.map_or(0.0, Decimal::get);
         let spread = conflict.spread();
@@ -140,7 +137,7 @@ impl ContestedQuestion {
             spread,
             rank: (weight, answer.subject.clone(), answer.predicate.clone()),
             period,
-            other_periods: 0,
+            other_periods: answer.other_periods.unwrap_or(0),
             answer: *answer,
             json,
         })
@@ -219,13 +216,14 @@ impl ContestedCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let names = KeyFolder::new(keys, true).names();
-        let mut survey = self.survey(client);
         if self.csv || self.out.is_some() {
+            let mut survey = self.survey(client, "periods");
             return self.export(&mut survey, ShowOptions::new(console, names));
         }
+        let mut survey = self.survey(client, "questions");
         let ContestedPage { top, count, cursor } = match self.sorted_by_node(client)? {
-            Some(sorted) => self.page_of(sorted, &mut survey, &names)?,
-            None => self.page(&mut survey, &names)?,
+            Some(sorted) => Self::page_of(sorted, &mut survey)?,
+            None => self.page(client, &mut survey, &names)?,
         };
         let may_be_incomplete = std::mem::take(&mut survey.may_be_incomplete);
         survey.warnings().iter().for_each(tell);
@@ -316,22 +314,13 @@ impl ContestedCommand {
         }
     }
 
-    /// Whether only questions with the verdict `contested` are listed. Values that differ in less
-    /// than substance may count as one, and are not contested.
-    fn needs_verdict(&self) -> bool {
-        self.kind.is_none_or(|kind| kind == ConflictKind::Substance)
-    }
-
     fn moment(&self) -> Option<&str> {
         self.valid_at.as_deref().filter(|time| *time != "any")
     }
 
-    fn survey<'a>(&self, client: &'a NodeClient) -> QuestionSurvey<'a> {
+    fn survey<'a>(&self, client: &'a NodeClient, open: &str) -> QuestionSurvey<'a> {
         let terms = [
-            (
-                "verdict",
-                self.needs_verdict().then(|| "contested".to_owned()),
-            ),
+            ("open", Some(open.to_owned())),
             ("kind", self.kind.map(|kind| kind.as_str().to_owned())),
             ("prefix", self.prefix.as_deref().map(composed)),
             ("predicate", self.predicate.as_deref().map(composed)),
@@ -360,37 +349,29 @@ impl ContestedCommand {
             .collect()
     }
 
-    /// Goes to the end of a survey, and hands over each question in its most contested period; of
-    /// equal ones, in the latest.
-    fn each_worst(
+    /// Whether the question is listed: with `--mine`, for a claim in any of its open periods.
+    fn lists(
         &self,
-        survey: &mut QuestionSurvey<'_>,
+        client: &NodeClient,
+        worst: &ContestedQuestion,
         names: &BTreeMap<String, String>,
-        mut take: impl FnMut(ContestedQuestion),
-    ) -> Result<(), CommandFailure> {
-        let mut worst = None::<ContestedQuestion>;
-        while let Some(answers) = survey.page()? {
-            for next in self.conflicts(answers, names) {
-                worst
-                    .take_if(|it| (&it.rank.1, &it.rank.2) != (&next.rank.1, &next.rank.2))
-                    .into_iter()
-                    .for_each(&mut take);
-                let other_periods = worst.as_ref().map_or(0, |it| it.other_periods + 1);
-                let worse = worst.filter(|it| it.rank < next.rank).unwrap_or(next);
-                worst = Some(ContestedQuestion {
-                    other_periods,
-                    ..worse
-                });
+    ) -> Result<bool, CommandFailure> {
+        let mut is_listed = !self.mine || worst.has_any(names);
+        if !is_listed && worst.other_periods > 0 {
+            let mut periods = self.survey(client, "periods");
+            periods.turn_to(&worst.answer.subject, &worst.answer.predicate);
+            while !is_listed && let Some(answers) = periods.page()? {
+                is_listed = !self.conflicts(answers, names).is_empty();
             }
         }
-        worst.into_iter().for_each(take);
-        Ok(())
+        Ok(is_listed)
     }
 
     /// Goes over all questions, and keeps the most contested behind the cursor, each in its worst
     /// period.
     fn page(
         &self,
+        client: &NodeClient,
         survey: &mut QuestionSurvey<'_>,
         names: &BTreeMap<String, String>,
     ) -> Result<ContestedPage, CommandFailure> {
@@ -398,17 +379,18 @@ impl ContestedCommand {
         let mut kept = ContestedPage::default();
         let mut top = BTreeMap::new();
         let mut has_more = false;
-        self.each_worst(survey, names, |worst| {
-            kept.count += 1;
-            if self
-                .cursor
-                .as_ref()
-                .is_none_or(|after| worst.rank > after.last)
-            {
-                top.insert(worst.rank.clone(), worst);
-                has_more |= top.len() > limit && top.pop_last().is_some();
+        while let Some(answers) = survey.page()? {
+            for worst in answers.into_iter().filter_map(ContestedQuestion::of) {
+                if !self.lists(client, &worst, names)? {
+                    continue;
+                }
+                kept.count += 1;
+                if (self.cursor.as_ref()).is_none_or(|after| worst.rank > after.last) {
+                    top.insert(worst.rank.clone(), worst);
+                    has_more |= top.len() > limit && top.pop_last().is_some();
+                }
             }
-        })?;
+        }
         kept.top = top.into_values().collect();
         let last = kept.top.last().filter(|_| has_more);
         kept.cursor = last.map(|last| last.cursor(survey.as_of.clone()));

@@ -1,10 +1,10 @@
 //! The first page from the node's own list, which spares reading all questions.
 
-use super::{ContestedCommand, ContestedPage, LIMIT_DEFAULT};
+use super::{ContestedCommand, ContestedPage, ContestedQuestion, LIMIT_DEFAULT};
 use crate::survey::QuestionSurvey;
 use api_types::answer::{ContestedList, ContestedResult};
 use host::text_input::composed;
-use std::collections::BTreeMap;
+use model::comparison::ConflictKind;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
@@ -22,7 +22,7 @@ impl ContestedCommand {
         client: &NodeClient,
     ) -> Result<Option<ContestedResult>, CommandFailure> {
         let limit = self.limit.unwrap_or(LIMIT_DEFAULT);
-        let is_plain = self.needs_verdict()
+        let is_plain = self.kind.is_none_or(|kind| kind == ConflictKind::Substance)
             && !(self.mine || self.cursor.is_some() || self.moment().is_some())
             && self.comparison.parameters().next().is_none()
             && self.aliases.parameter().is_some()
@@ -61,15 +61,15 @@ impl ContestedCommand {
 
     /// The questions of the node's list, judged as those of any other page.
     pub(super) fn page_of(
-        &self,
         sorted: ContestedResult,
         survey: &mut QuestionSurvey<'_>,
-        names: &BTreeMap<String, String>,
     ) -> Result<ContestedPage, CommandFailure> {
         let mut top = Vec::new();
         for listed in &sorted.questions {
             survey.turn_to(&listed.subject, &listed.predicate);
-            self.each_worst(survey, names, |worst| top.push(worst))?;
+            while let Some(answers) = survey.page()? {
+                top.extend(answers.into_iter().filter_map(ContestedQuestion::of));
+            }
         }
         top.sort_by(|one, other| one.rank.cmp(&other.rank));
         let has_more = sorted.total > sorted.questions.len() as u64;

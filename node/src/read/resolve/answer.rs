@@ -6,7 +6,8 @@ use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
 use crate::read::scan::ReadCaches;
 use api::database::{
-    AbridgedQuestion, AnswerPage, DamagedQuestion, QueryPlan, ReadError, ResolvedQuestion, ValidAt,
+    AbridgedQuestion, AnswerPage, ConflictFilter, DamagedQuestion, OpenConflicts, QueryPlan,
+    ReadError, ResolvedQuestion, ValidAt,
 };
 use model::lens::ExclusionReason;
 use model::record::Validity;
@@ -16,6 +17,9 @@ use storage::store::StoreReader;
 /// A page ends once its periods have so many claims together. A claim counts in each of its
 /// periods.
 const PERIOD_CLAIMS_MAX: usize = 20_000;
+
+/// How many claims the periods of a question may have together, where only its worst is shown.
+const SIFTED_CLAIMS_MAX: usize = 1_000_000;
 
 /// The answers to gathered questions.
 pub(crate) fn resolve_page(
@@ -79,7 +83,12 @@ impl FillingPage<'_> {
     fn add(&mut self, mut loaded: LoadedQuestion<'_>, sources: &ClaimContext<'_>) {
         let is_dated = loaded.is_dated();
         if self.plan.valid_at == ValidAt::Each && is_dated {
-            self.page.next_period = self.add_periods(&loaded, sources);
+            match self.plan.selection.conflicts {
+                Some(wanted) if wanted.open == Some(OpenConflicts::Questions) => {
+                    self.add_worst_period(&loaded, wanted, sources);
+                }
+                Some(_) | None => self.page.next_period = self.add_periods(&loaded, sources),
+            }
             return;
         }
         let mut period = None;
@@ -114,6 +123,42 @@ impl FillingPage<'_> {
             self.push(loaded.answer_in(&timeline, &period, sources));
         }
         None
+    }
+
+    fn add_worst_period(
+        &mut self,
+        loaded: &LoadedQuestion<'_>,
+        wanted: ConflictFilter,
+        sources: &ClaimContext<'_>,
+    ) {
+        let timeline = loaded.timeline();
+        let mut periods = timeline.periods();
+        let (mut sifted, mut matching) = (0, 0);
+        let mut last_end = None;
+        let answers = std::iter::from_fn(|| {
+            let period = (sifted < SIFTED_CLAIMS_MAX).then(|| periods.next())??;
+            sifted += period.claims.len();
+            last_end = period.validity.to();
+            Some(loaded.answer_in(&timeline, &period, sources))
+        });
+        let worst = (answers.filter(|answer| wanted.matches(answer)))
+            .inspect(|_| matching += 1)
+            .max_by_key(ResolvedQuestion::severity);
+        self.period_claims += sifted;
+        if periods.next().is_some() {
+            let is_left_out = |end: Option<_>| end.is_none_or(|end| Some(end) > last_end);
+            let left_out = (loaded.claims.iter()).filter(|it| is_left_out(it.validity.to()));
+            self.page.abridged.push(AbridgedQuestion {
+                question: loaded.question().clone(),
+                claims_left_out: left_out.count() as u64,
+            });
+        }
+        if let Some(worst) = worst {
+            self.push(ResolvedQuestion {
+                other_periods: matching - 1,
+                ..worst
+            });
+        }
     }
 
     fn push(&mut self, answer: ResolvedQuestion) {

@@ -14,7 +14,7 @@ use model::lens::{
 };
 use model::near::SimilarityQuery;
 use model::timeline::{QuestionTimeline, TimelinePeriod, TimelineTerms};
-use model::{RecordBody, RecordId};
+use model::{Question, RecordBody, RecordId};
 use proto::VoteForm;
 use std::collections::{BTreeMap, BTreeSet};
 use storage::stored::StoredRecord;
@@ -82,6 +82,10 @@ impl<'a> LoadedQuestion<'a> {
             records,
             chosen: Box::new(chosen),
         }))
+    }
+
+    pub(crate) fn question(&self) -> &Question {
+        &self.found.question
     }
 
     /// Whether a claim has a validity.
@@ -170,6 +174,7 @@ impl<'a> LoadedQuestion<'a> {
         ResolvedQuestion {
             question: self.found.question.clone(),
             period: None,
+            other_periods: 0,
             claims,
             retraction_reasons: retraction_reasons(&resolution, self.found),
             resolution,

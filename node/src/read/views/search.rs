@@ -123,7 +123,7 @@ pub(crate) async fn must_have_length(
         },
         limit: NonZeroUsize::MIN,
         weights: None,
-        waits: false,
+        waits: true,
         aliases: None,
     };
     match search(gatherer, plan).await {

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from bisect import insort
 from contextlib import nullcontext, suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Self
@@ -14,7 +15,7 @@ from stemedb.errors import StemeError
 from stemedb.feed import cluster_time, follow_claims
 from stemedb.keys import AgentKey, LocalNames, find_key
 from stemedb.nodes import Nodes, default_access_key, default_nodes, forget_closed
-from stemedb.reads import PAGE_MAX, Reads
+from stemedb.reads import Reads
 from stemedb.searches import find_by_meaning, find_by_words
 from stemedb.signing import ClaimClock, verify_receipt, verify_record
 from stemedb.tables import Table, count_groups, count_rows
@@ -117,7 +118,7 @@ class AsyncMemory:
 
         An agent without a list of its own starts from the values that hold, and states them too.
         """
-        return await self._state("add", subject, predicate, value, fields)
+        return await self._state("add", subject, predicate, value, fields | {"adopt": True})
 
     async def remove(self, subject: str, predicate: str, value: Values, **terms: Any) -> int:
         """Take values out of this agent's list. Return how many were in it."""
@@ -206,18 +207,13 @@ class AsyncMemory:
 
         `terms` are others of `GET /v1/skeptic`, such as `kind="spelling"` and `tolerance`.
         """
-        terms = {"prefix": prefix or None, "valid_at": "each"} | terms
-        # Values that differ in less than substance may count as one, and are not contested.
-        if terms.get("kind", "substance") == "substance":
-            terms["verdict"] = "contested"
-        worst: list[tuple[float, Conflict]] = []
+        terms = {"prefix": prefix or None, "valid_at": "each", "open": "questions"} | terms
+        worst: list[tuple[int, Conflict]] = []
         async for reader, answer in self._reads.pages("/v1/skeptic", **terms):
-            conflict = reader.conflict(answer)
-            if not conflict.decision or conflict.decision.challenged:
-                worst.append((answer["conflict"]["severity"], conflict))
-            if len(worst) >= PAGE_MAX + limit:
-                worst = _worst(worst, limit)
-        return Answers(conflict for _, conflict in _worst(worst, limit))
+            entry = (-answer["conflict"]["severity"], reader.conflict(answer))
+            insort(worst, entry, key=lambda one: one[0])
+            del worst[limit:]
+        return Answers(conflict for _, conflict in worst)
 
     async def forget(
         self,
@@ -290,29 +286,21 @@ class AsyncMemory:
         is_unread = kind == "say" and not check and fields.get("period") == "all"
         async with nullcontext() if is_unread else actor.turn(subject, predicate):
             act = self._act(kind, subject, predicate, value=values, **fields)
-            if kind == "add" and (held := await self._list_of_others(act)):
-                values = [*held.values, *values]
-                act.begin_with(held)
             act.request |= {"list": True} if _is_list(value) else {}
+            shared = meaning if isinstance(meaning, str) else None
             meanings = [meaning] * len(values) if isinstance(meaning, str | None) else meaning
-            for one, meant, extras in zip(values, meanings, act.extras, strict=True):
+            texts = list(zip(values, meanings, strict=True))
+
+            async def vector(at: int, stated: Value) -> list[float] | None:
+                one, meant = texts[at] if at >= 0 else (stated, shared)
                 text = f"{subject} {predicate} {one}" if meant is None else meant
-                if self.embed and text and "vector" not in extras:
-                    extras["vector"] = await self._vector(text)
+                return await self._vector(text) if text else None
+
+            act.vector = vector if self.embed and "vector" not in act.extras else None
             done = await (actor.say_unread if is_unread else actor.perform)(act, signed=signed)
-        period, now = done.drafts.get("period", {}), act.request["now"]
-        is_of_now = period.get("valid_from", now) <= now < period.get("valid_to", now + 1)
-        valid_at = None if is_of_now and not fields.get("period") else period.get("valid_at")
+        valid_at = done.drafts.get("valid_at")
         question = {"subject": subject, "predicate": predicate, "valid_at": valid_at}
         return await self._checked(done.receipt(), question) if check else done.receipt()
-
-    async def _list_of_others(self, add: Act) -> Answer | None:
-        """Return what holds, if this agent has no list to add to."""
-        drafts = await self._nodes.post("/v1/acts", add.request)
-        if drafts["effect"]["kept"]["count"]:
-            return None
-        question = add.request["subject"], add.request["predicate"]
-        return await self.ask(*question, valid_at=drafts.get("period", {}).get("valid_at"))
 
     async def _checked(self, receipt: Receipt, question: dict[str, Any]) -> Receipt:
         """Add whether the claims hold. The write stands even if they cannot be read."""
@@ -344,11 +332,3 @@ class AsyncMemory:
 
 def _is_list(value: object) -> bool:
     return not isinstance(value, Value) and getattr(value, "ndim", 1) > 0
-
-
-def _worst(conflicts: list[tuple[float, Conflict]], limit: int) -> list[tuple[float, Conflict]]:
-    """Return the most severe conflicts, one for each question: of equal periods the latest."""
-    ascending = sorted(conflicts, key=lambda one: one[0])
-    by_question = {(one[1].subject, one[1].predicate): one for one in ascending}
-    ranked = sorted(by_question, key=lambda question: (-by_question[question][0], question))
-    return [by_question[question] for question in ranked[:limit]]
