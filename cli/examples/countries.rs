@@ -72,6 +72,7 @@ fn ask(url: &str, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), C
         schemes: SchemeChoice::default(),
         add: false,
         prune: None,
+        whole: false,
         dry_run: false,
         is_newest: false,
         table: TableOptions::default(),

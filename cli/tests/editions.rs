@@ -1,7 +1,11 @@
-//! New editions of a file, on a real node: what they no longer have, and what they replace.
+//! New editions of a file, on real nodes: what they replace, confirm, and no longer have.
 
+use crate::aliased_reads::get;
+use crate::support::TestRng;
+use crate::support::cluster::ProcessCluster;
 use crate::support::folder::NodeFolder;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
 /// Both outputs of an import, which may fail.
 fn import(node: &NodeFolder, table: &str, flags: &str) -> String {
@@ -117,4 +121,170 @@ fn a_file_replaces_only_the_periods_that_it_has() {
     // A value that was replaced counts again if a later file has it.
     import(&[(2019, 11)], "");
     assert_eq!([2018, 2019, 2020, 2021].map(in_year), [10, 11, 13, 14]);
+}
+
+const DAY_MS: u64 = 86_400_000;
+
+fn winning_claim(node: &NodeFolder, question: &str) -> Value {
+    node.json(&format!("query {question}"))["result"]["answers"][0]["winner"].clone()
+}
+
+/// The day of the winning claim, counted from 1970.
+fn day(node: &NodeFolder, question: &str) -> u64 {
+    winning_claim(node, question)["timestamp"].as_u64().unwrap() / DAY_MS
+}
+
+fn summary(told: &str) -> Value {
+    serde_json::from_str(told.lines().next().unwrap()).unwrap()
+}
+
+#[test]
+fn an_edition_with_a_new_date_signs_what_changed_and_confirms_the_rest() {
+    let office = NodeFolder::start();
+    import(&office, FIRST, "--date 1970-01-11");
+    office.write("rival.csv", "Town,People\nAsh,7\nCove,7\n");
+    office.run("import rival.csv --subject t://{Town} --source Rival --date 1970-01-21");
+    assert_eq!(winner(&office, "t://Ash people"), 7);
+
+    let planned = import(&office, SECOND, "--date 1970-01-31 --dry-run");
+    assert!(planned.contains("4 would be confirmed"), "{planned}");
+    let done = summary(&import(&office, SECOND, "--date 1970-01-31 --json"));
+    let counts = ["created", "existing", "confirmed"].map(|name| &done[name]);
+    assert_eq!(counts, [1, 4, 4]);
+    // Bay has another value, and the tie on Ash goes the other way.
+    assert_eq!(done["answers"]["changed"], 2, "{done}");
+    assert_eq!(office.json("import --history")["imports"][0]["records"], 2);
+    assert_eq!(winner(&office, "t://Ash people"), 1);
+    let claim = winning_claim(&office, "t://Ash area");
+    assert_eq!(claim["timestamp"], 30 * DAY_MS);
+    assert_eq!(claim["confirmed"]["timestamp"], 10 * DAY_MS);
+    // What the edition lacks keeps its date.
+    assert_eq!(winner(&office, "t://Cove people"), 7);
+    assert_eq!(day(&office, "t://Bay area"), 10);
+    let before = done["answers"]["from"].as_str().unwrap();
+    assert_eq!(day(&office, &format!("t://Ash area --as-of {before}")), 10);
+    let history = get(
+        &stemedb_client::NodeClient::new(&office.node.url).unwrap(),
+        "/v1/history",
+        "subject=t://Ash&predicate=people",
+    );
+    assert_eq!(history["result"]["steps"][0]["cause"], "other", "{history}");
+
+    let again = import(&office, SECOND, "--date 1970-01-31");
+    assert!(
+        again.starts_with("0 created, 5 existing, 0 refused  "),
+        "{again}"
+    );
+    assert!(again.contains("no answer changed"), "{again}");
+    let history = office.json("import --history");
+    let second = history["imports"][0]["import"].as_str().unwrap();
+    office.run(&format!("import --undo {second}"));
+    assert_eq!(day(&office, "t://Ash area"), 10);
+    assert_eq!(winner(&office, "t://Ash people"), 7);
+
+    let whole = summary(&import(&office, FIRST, "--date 1970-02-10 --whole --json"));
+    assert_eq!([&whole["created"], &whole["confirmed"]], [8, 0]);
+}
+
+#[test]
+fn confirmed_claims_rest_on_the_source_of_their_edition() {
+    let atlas = NodeFolder::start();
+    let editions = [("Old", "1970-01-11"), ("New", "1970-01-31")];
+    let sources = editions
+        .map(|(title, date)| format!("[{title}]\nauthor = \"Atlas\"\ntimestamp = {date}\n"));
+    atlas.write("sources.toml", &sources.concat());
+    atlas.write("towns.csv", FIRST);
+    let [old, new] = editions.map(|(title, _)| {
+        atlas.run(&format!(
+            "import towns.csv --subject t://{{Town}} --source {title} --sources sources.toml"
+        ));
+        winning_claim(&atlas, "t://Ash area")["source_hash"].clone()
+    });
+    let claim = winning_claim(&atlas, "t://Ash area");
+    assert_eq!(claim["confirmed"]["source_hash"], old);
+    assert!(atlas.prints("show table --sources").contains("New"));
+    let client = stemedb_client::NodeClient::new(&atlas.node.url).unwrap();
+    let resting = get(
+        &client,
+        "/v1/query",
+        &format!("source={}", new.as_str().unwrap()),
+    );
+    assert_eq!(resting["result"]["answers"].as_array().unwrap().len(), 8);
+
+    atlas.add_curator();
+    let withdraw =
+        |source: &Value| atlas.run(&format!("retract {} --key cat", source.as_str().unwrap()));
+    withdraw(&new);
+    assert_eq!(winning_claim(&atlas, "t://Ash area")["source_hash"], old);
+    assert_eq!(day(&atlas, "t://Ash area"), 10);
+}
+
+/// A table that changes by chance: the values of each subject, predicate and year (0 for none).
+#[derive(Default)]
+struct DriftingTable(BTreeMap<(usize, usize, usize), Vec<usize>>);
+
+impl DriftingTable {
+    fn drift(&mut self, chance: &mut TestRng, cells: usize) {
+        for _ in 0..cells {
+            let predicate = chance.below(3);
+            let year = [0, 2000 + chance.below(3), chance.below(2) * 2000][predicate];
+            let values = Vec::from_iter((0..chance.below(3)).map(|_| chance.below(3)));
+            self.0.insert((chance.below(6), predicate, year), values);
+        }
+    }
+
+    fn lines(&self, prefix: &str, source: &str, day: u64) -> String {
+        let mut lines = String::new();
+        for ((subject, predicate, year), values) in &self.0 {
+            for (position, value) in values.iter().enumerate() {
+                let mut line = json!({
+                    "subject": format!("{prefix}{subject}"),
+                    "predicate": format!("p{predicate}"),
+                    "object": {"type": "Number", "value": value},
+                    "source": format!("{source} {prefix}"),
+                    "timestamp": (20_000 + day) * DAY_MS,
+                    "meta": {"position": position.to_string()},
+                });
+                if *year > 0 {
+                    line["valid_from"] = format!("{year}-01-01T00:00:00Z").into();
+                    line["valid_to"] = format!("{}-01-01T00:00:00Z", year + 1).into();
+                    line["meta"]["period"] = year.to_string().into();
+                }
+                lines += &format!("{line}\n");
+            }
+        }
+        lines
+    }
+}
+
+#[test]
+fn editions_give_the_answers_of_whole_files_at_every_node() {
+    let cluster = ProcessCluster::start(3);
+    let file = cluster.folder().join("edition.ndjson");
+    let keys = cluster.folder().join("keys");
+    let [file, keys] = [&file, &keys].map(|path| path.to_str().unwrap());
+    let mut chance = TestRng(66);
+    let mut tables = [DriftingTable::default(), DriftingTable::default()];
+    let mut confirmed = 0;
+    for day in 0..16 {
+        let source = usize::try_from(day % 2).unwrap();
+        tables[source].drift(&mut chance, if day < 2 { 40 } else { 5 });
+        let prune = (chance.below(3) == 0).then_some("--prune");
+        let node = chance.below(3);
+        let [by_edition, whole] =
+            [("a://", None), ("b://", Some("--whole"))].map(|(prefix, flag)| {
+                let lines = tables[source].lines(prefix, &source.to_string(), day);
+                std::fs::write(file, lines).unwrap();
+                let mut arguments = vec!["import", file, "--key-dir", keys, "--json"];
+                arguments.extend(prune.into_iter().chain(flag));
+                let done = summary(&cluster.done(node, &arguments));
+                confirmed += done["confirmed"].as_u64().unwrap();
+                let terms = format!("prefix={prefix}&lens=recency&consistency=all&limit=1000");
+                let rows =
+                    get(&cluster.clients[(node + 1) % 3], "/v1/table", &terms)["result"].take();
+                rows.to_string().replace(prefix, "")
+            });
+        assert_eq!(by_edition, whole, "day {day}");
+    }
+    assert!(confirmed > 100, "{confirmed}");
 }

@@ -22,6 +22,9 @@ fn the_views_of_a_timeline_agree_with_queries() {
     a_large_question_has_the_cardinality_of_its_alias(&cluster);
     a_range_with_a_unit_finds_other_units(&cluster);
     a_filter_does_not_hide_the_latest_period(&cluster);
+    a_gold_standard_does_not_hide_the_latest_period(&cluster);
+    a_question_is_listed_with_its_worst_open_period(&cluster);
+    an_effect_covers_the_period_and_the_aliases(&cluster);
     a_dispute_is_found_and_judged_under_all_names(&cluster);
     a_step_counts_the_claims_that_it_leaves_out(&cluster);
 }
@@ -189,14 +192,16 @@ fn a_vector_of_another_length_is_refused(cluster: &AliasCluster) {
     cluster.store(&[acceptance::sign(RecordBody::Assertion(claim), &[key(1)]).unwrap()]);
     for client in cluster.clients_with(&["read note://"]) {
         for (path, subject) in [
-            ("/v1/search", None),
+            // Before a search has brought the index up to date.
             ("/v1/query", None),
+            ("/v1/search", None),
             ("/v1/query", Some("note://a")),
         ] {
             let mut terms = vec![("vector", "1,0".to_owned())];
             terms.extend(subject.map(|subject| ("subject", subject.to_owned())));
             until("the vector is refused", || {
                 let reply = client.get(path, &terms).unwrap();
+                assert!(path == "/v1/search" || !reply.is_success(), "{terms:?}");
                 let body = String::from_utf8(reply.body).unwrap();
                 let is_refused = body.contains("3 numbers like the stored vectors, not 2");
                 is_refused.then_some(()).ok_or(body)
@@ -282,6 +287,66 @@ fn a_filter_does_not_hide_the_latest_period(cluster: &AliasCluster) {
         let page = get(&cluster.0.clients[0], "/v1/query", &terms);
         assert_eq!(rows(&page["result"]["answers"], winner), ["past"]);
     }
+}
+
+fn a_gold_standard_does_not_hide_the_latest_period(cluster: &AliasCluster) {
+    let past = in_year(30, 1, later(1, "truth://a", "past", 1));
+    cluster.store(&[past, gold("truth://a", "is", "past")]);
+    for client in &cluster.0.clients {
+        for selection in ["subject=truth://a&predicate=is", "prefix=truth://"] {
+            let terms = format!("{selection}&valid_at=latest&lens=evidence");
+            let page = get(client, "/v1/query", &terms);
+            let period = &page["result"]["answers"][0]["period"];
+            assert_eq!(period["valid_at"], "1999-12-25T00:00:00Z", "{page}");
+        }
+    }
+}
+
+fn a_question_is_listed_with_its_worst_open_period(cluster: &AliasCluster) {
+    let years = [
+        (10, "aab"),
+        (11, "abc"),
+        (12, "abc"),
+        (13, "aab"),
+        (14, "aaa"),
+    ];
+    let claims = years.into_iter().flat_map(|(year, values)| {
+        let said = move |(author, value): (u8, char)| {
+            in_year(
+                year,
+                author,
+                later(author, "feud://a", &value.to_string(), 1),
+            )
+        };
+        (1..).zip(values.chars()).map(said)
+    });
+    cluster.store(&Vec::from_iter(claims));
+    let open = |which: &str| {
+        let terms = format!("prefix=feud://&valid_at=each&open={which}");
+        let page = get(&cluster.0.clients[1], "/v1/skeptic", &terms);
+        page["result"]["answers"].as_array().unwrap().clone()
+    };
+    let periods = open("periods");
+    let [worst] = open("questions").try_into().unwrap();
+    assert_eq!(worst["period"]["valid_at"], "1981-12-29T00:00:00Z");
+    assert_eq!(worst["other_periods"], periods.len() - 1);
+    assert!((2..5).contains(&periods.len()), "{periods:?}");
+}
+
+fn an_effect_covers_the_period_and_the_aliases(cluster: &AliasCluster) {
+    cluster.store(&[
+        in_year(10, 1, later(1, "firm://old", "a", 1)),
+        in_year(11, 1, later(1, "firm://new", "b", 2)),
+        same("firm://old", "firm://new"),
+    ]);
+    let always = later(1, "firm://new", "c", 3);
+    let effect = cluster.0.clients[2]
+        .submit(&always)
+        .unwrap()
+        .effect
+        .unwrap();
+    let replaced = Vec::from_iter(effect.replaces.iter().map(|it| it.value.as_str()));
+    assert_eq!(replaced, ["“a” (text)", "“b” (text)"]);
 }
 
 fn a_dispute_is_found_and_judged_under_all_names(cluster: &AliasCluster) {

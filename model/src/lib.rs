@@ -10,6 +10,7 @@ pub mod acts;
 pub mod canonical;
 pub mod clock;
 pub mod comparison;
+pub mod editions;
 pub mod hex;
 pub mod home;
 pub mod id;

@@ -137,9 +137,12 @@ impl RoundDrafter<'_> {
     }
 
     fn draft(&mut self, found: &ScannedQuestion, room_bytes: usize) -> Result<ActDraft, ActError> {
-        let (claims, archives) = claims_on(found)?;
+        let (mut claims, archives) = claims_on(found, self.as_of)?;
         let act = &self.plan.order.act;
-        let mut context = self.context.of(&claims, found).map_err(ReadError::from)?;
+        let mut context = self
+            .context
+            .of(&mut claims, found)
+            .map_err(ReadError::from)?;
         if act.adopts {
             (self.context)
                 .add_gold_and_learning(&mut context, &found.question)
@@ -180,10 +183,10 @@ pub(crate) async fn claim_effect(
                 return Ok(None);
             };
             let as_of = gathered.page.as_of;
-            let (claims, archives) = claims_on(found)?;
+            let (mut claims, archives) = claims_on(found, as_of)?;
             let context = ClaimContext::new((reader, caches), gathered.standing, as_of)
                 .following(&gathered.aliases)
-                .of(&claims, found)?;
+                .of(&mut claims, found)?;
             let question = ActQuestion {
                 claims: &claims,
                 archives: &archives,
@@ -206,12 +209,13 @@ type ClaimArchives<'a> = Vec<&'a ArchivedStoredBody<Assertion>>;
 /// The claims on a question, and the archive of each.
 fn claims_on(
     found: &ScannedQuestion,
+    as_of: Stamp,
 ) -> Result<(Vec<StoredClaim<'_>>, ClaimArchives<'_>), ReadError> {
     if let Some(position) = found.damaged.clone() {
         return Err(ContextError::Damaged(position).into());
     }
     let stored = found.claims.iter().filter_map(|held| {
-        let archive = held.record.assertion()?;
+        let archive = (held.record.assertion()).filter(|_| held.record.stamp() <= as_of)?;
         let claim = StoredClaim::of(held.record.id(), held.record.stamp(), archive);
         Some((claim, archive))
     });

@@ -256,6 +256,7 @@ export interface Cell {
   /** Of each value, if they differ. */
   units?: string[];
   reference?: boolean;
+  undated?: boolean;
   tie?: boolean;
   contested?: boolean;
   sources?: string[];

@@ -895,7 +895,8 @@ class Nodes {
     meta.absent = absent?.filter((name) => meta.absent?.includes(name)) ?? meta.absent ?? [];
     for (const text of warningsOf(meta)) this.#warn(text);
     for (const { explanation, count } of meta.gaps ?? []) this.#warn(`${explanation}: ${count}`);
-    for (const name of meta.cursor ? [] : meta.absent) this.#warn(`no value holds for ${name}`);
+    const absentInAll = meta.cursor && !meta.read_all ? [] : meta.absent;
+    for (const name of absentInAll) this.#warn(`no value holds for ${name}`);
     return { result, meta };
   }
 
@@ -1199,6 +1200,14 @@ const KINDS = {
     "aggregate?": word("median"),
   },
   predicate_alias: { from: PREDICATE, to: PREDICATE },
+  edition: {
+    date: COUNT,
+    "prefix?": SUBJECT,
+    "source_hash?": ID,
+    predicates: list(PREDICATE, Infinity),
+    periods: list(() => {}, Infinity),
+    "except?": list(() => {}, 4096),
+  },
   learned_part: { data: checkModelData },
   learned_run: {
     method: BRIEF,

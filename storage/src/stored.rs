@@ -303,7 +303,7 @@ impl StoredRecord {
     }
 
     /// Its canonical bytes, if it is opaque.
-    pub(crate) fn opaque_bytes(&self) -> Option<&[u8]> {
+    pub fn opaque_bytes(&self) -> Option<&[u8]> {
         if self.kind != ArchiveKind::Opaque {
             return None;
         }

@@ -421,7 +421,11 @@ impl<'a> NumberedClaims<'a> {
                 .map(ToString::to_string)
                 .collect(),
             timestamp: assertion.timestamp.ms(),
-            timestamp_counted: Some(clamped(assertion.timestamp, view.received_at).ms()),
+            confirmed: view.confirmed.as_deref().cloned(),
+            timestamp_counted: Some(match view.confirmed {
+                Some(_) => assertion.timestamp.ms(),
+                None => clamped(assertion.timestamp, view.received_at).ms(),
+            }),
             received_at: Some(view.received_at.to_string()),
             valid_from: assertion.validity.signed()[0],
             valid_to: assertion.validity.signed()[1],

@@ -37,7 +37,7 @@ pub use read::{
 pub use roles::*;
 pub use search::{AnsweredMatch, CountPage, CountPlan, HitPage, SearchPage, SearchPlan};
 pub use status::{HttpObservation, NodeIdentity};
-pub use table::{TableFeedPlan, TableGap, TablePage, TablePlan, TableReading};
+pub use table::{TableFeedPlan, TableGap, TablePage, TablePlan, TableProduct, TableReading};
 pub use timeline::{
     AnswerChange, ChangesPage, ChangesPlan, HistoryPage, PastAnswer, hold_the_same,
 };

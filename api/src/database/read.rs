@@ -2,6 +2,7 @@
 
 use super::{ConflictFilter, ResultDigest};
 use api_types::access::SubjectScope;
+use api_types::answer::ShownConfirmation;
 use model::lens::{
     HalfLife, Lens, LensSettings, LensTerms, Millionths, RequestedComparison, Resolution, Rule,
 };
@@ -501,8 +502,10 @@ pub struct ClaimView {
     pub received_at: Stamp,
     /// How like it is to what was searched for, in millionths.
     pub likeness: Option<Millionths>,
-    /// What it says.
+    /// What it says, with the date and the source of the edition that confirms it.
     pub assertion: Assertion,
+    /// That edition.
+    pub confirmed: Option<Box<ShownConfirmation>>,
 }
 
 /// A predicate as a curator defined it.

@@ -2,9 +2,10 @@
 
 use super::{AnswerPage, FeedStart, QueryPlan};
 use api_types::access::ClientNetwork;
-use api_types::answer::{CountedGap, ResolvedRow, TableMeta};
+use api_types::answer::{ChangeCounts, CountedGap, ListedStatement, ResolvedRow, TableMeta};
 use model::record::Predicate;
 use model::table::{ColumnCondition, ColumnOrder, TableColumn};
+use model::{AgentId, Stamp};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use tabular::CellDetails;
@@ -14,6 +15,8 @@ use tabular::CellDetails;
 pub struct TablePlan {
     /// The subjects, how their questions are resolved, and the most rows or groups.
     pub terms: QueryPlan,
+    /// What is made of their claims.
+    pub product: TableProduct,
     /// The columns that are shown; empty for all.
     pub columns: Vec<TableColumn>,
     /// A row must meet all of these.
@@ -28,6 +31,22 @@ pub struct TablePlan {
     pub after: Option<Vec<u8>>,
     /// The parameters that it was read from, for the owners.
     pub query: String,
+}
+
+/// What owners make of the claims that they scan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TableProduct {
+    /// The values that hold.
+    Rows,
+    /// What this author says last in each cell, or what each does.
+    Statements(Option<AgentId>),
+    /// How many answers differ from those of an earlier time.
+    ChangeCounts {
+        /// That time.
+        from: Stamp,
+        /// Whether only the questions are compared that got a claim since.
+        only_claimed: bool,
+    },
 }
 
 /// The table whose changes a subscriber wants.
@@ -45,11 +64,15 @@ pub struct TableFeedPlan {
     pub client: Option<ClientNetwork>,
 }
 
-/// Consecutive rows.
+/// The [`TableProduct`] of consecutive subjects.
 #[derive(Debug)]
 pub struct TablePage {
     /// In the order of the plan.
     pub rows: Vec<ResolvedRow>,
+    /// By subject.
+    pub statements: Vec<ListedStatement>,
+    /// Of all these subjects.
+    pub changes: ChangeCounts,
     /// The place at which they end, if more may follow. Only a node can read it.
     pub next: Option<Vec<u8>>,
     /// How they were read.

@@ -115,6 +115,10 @@ parameters_of! {
     /// The parameters of `GET /v1/table/count`.
     RowCountQuery: "prefix" "subject" "columns" "where" "group" "aliases" "lens" "as_of" "valid_at"
         "compare" "tolerance" "consistency" "limit";
+    /// The parameters of `GET /v1/statements`.
+    StatementsQuery: "prefix" "agent" "as_of" "cursor";
+    /// The parameters of `GET /v1/changes/count`.
+    ChangeCountQuery: "from" "as_of" "only" "prefix" "subject" "aliases" "lens" "cursor";
     /// The parameters of `GET /v1/constraints`.
     ConstraintsQuery: "context" "aliases" "as_of" "valid_at" "half_life" "consistency"
         "max_staleness";

@@ -22,9 +22,9 @@ pub(crate) use audit::{AuditQuery, AuditedRequestsQuery, asked_again, audit, aud
 pub(crate) use constraints::{Binding, CONSTRAINTS_LENS, ConstraintsRequest, constraints};
 pub(crate) use cursor::{QueryCursor, QueryDigest, RankedCursor, SearchCursor};
 pub(crate) use describe::{
-    AccessQuery, AuthorQuery, AuthorsQuery, ChangesQuery, ConstraintsQuery, ContestedQuery,
-    CountQuery, HistoryQuery, LensedQuery, Query, QueryBody, RowCountQuery, SearchBody,
-    SearchQuery, SkepticQuery, TableFileQuery, TableQuery,
+    AccessQuery, AuthorQuery, AuthorsQuery, ChangeCountQuery, ChangesQuery, ConstraintsQuery,
+    ContestedQuery, CountQuery, HistoryQuery, LensedQuery, Query, QueryBody, RowCountQuery,
+    SearchBody, SearchQuery, SkepticQuery, StatementsQuery, TableFileQuery, TableQuery,
 };
 pub(crate) use disputes::{authors, contested, named_agent};
 pub(crate) use feed::{FeedQuery, TableFeedQuery, feed, table_feed};
@@ -35,7 +35,7 @@ pub(crate) use redaction::{named_prefix, without_cursor};
 pub use redaction::{named_subjects, without_words};
 pub(crate) use search::{SearchRequest, count, search};
 pub use table::relayed_table;
-pub(crate) use table::{TableRequest, table};
+pub(crate) use table::{TableRequest, change_counts, statements, table};
 
 use crate::database::{
     AnswerDetail, ClaimFilter, ClaimWindow, ConflictFilter, Consistency, OpenConflicts, QueryPlan,

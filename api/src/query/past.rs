@@ -58,13 +58,7 @@ pub(crate) fn changes(query: Option<&str>) -> Result<ChangesRequest, RequestFaul
     let from = parameters.time("from", describe::AS_OF, time::as_of)?;
     let to = parameters.time("to", describe::AS_OF, time::as_of)?;
     let source = filter(parameters)?.source;
-    let is_claimed = |word: &str| (word == "claimed").then_some(());
-    let only = parameters.get(
-        "only",
-        RefusalCode::UnknownValue,
-        describe::ONLY,
-        is_claimed,
-    )?;
+    let only_claimed = only_claimed(parameters)? || source.is_some();
     if from.is_none() && source.is_none() {
         let expected = "the earlier of two times, or the `source` of an import";
         return Err(refuse(RefusalCode::MissingField, "from", expected));
@@ -77,8 +71,19 @@ pub(crate) fn changes(query: Option<&str>) -> Result<ChangesRequest, RequestFaul
         common,
         from,
         source,
-        only_claimed: only.is_some() || source.is_some(),
+        only_claimed,
     })
+}
+
+pub(super) fn only_claimed(parameters: &QueryParameters) -> Result<bool, RequestFault> {
+    let is_claimed = |word: &str| (word == "claimed").then_some(());
+    let only = parameters.get(
+        "only",
+        RefusalCode::UnknownValue,
+        describe::ONLY,
+        is_claimed,
+    )?;
+    Ok(only.is_some())
 }
 
 fn common(parameters: QueryParameters, limit: usize) -> Result<PastRequest, RequestFault> {

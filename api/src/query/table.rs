@@ -1,17 +1,23 @@
 //! The parameters of the resolved table.
 
 use super::cursor::{TABLE_VERSION, parsed, printed};
+use super::past::only_claimed;
 use super::{
-    QueryDigest, QueryParameters, RowCountQuery, TableFileQuery, TableQuery, limit_within,
-    named_lens, plan, refuse, selection,
+    ChangeCountQuery, QueryDigest, QueryParameters, RowCountQuery, StatementsQuery, TableFileQuery,
+    TableQuery, describe, filter, limit_within, named_lens, plan, refuse, selection,
 };
-use crate::database::{TablePlan, ValidAt};
+use crate::database::{TablePlan, TableProduct, ValidAt};
 use crate::problem::RequestFault;
+use api_types::time;
+use model::lens::Rule;
 use model::table::{parse_columns, parse_conditions, parse_order};
 use model::{RefusalCode, Stamp};
 use tabular::CellDetails;
 
 const ROWS_DEFAULT: usize = 100;
+/// What [`TablePlan::query`] begins with, unless it asks for rows.
+const STATEMENTS: &str = "statements?";
+const CHANGE_COUNTS: &str = "changes?";
 
 /// A plan, and the parameters that it was read from.
 #[derive(Debug)]
@@ -66,6 +72,7 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
     }
     let plan = TablePlan {
         terms,
+        product: TableProduct::Rows,
         columns: columns("columns")?,
         conditions: parameters
             .field("where", parse_conditions)?
@@ -82,8 +89,45 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
     Ok(TableRequest { plan, parameters })
 }
 
+/// Reads the query string of `GET /v1/statements`.
+pub(crate) fn statements(query: Option<String>) -> Result<TableRequest, RequestFault> {
+    let mut request = table(query, StatementsQuery::NAMES)?;
+    let plan = &mut request.plan;
+    plan.product = TableProduct::Statements(filter(&request.parameters)?.agent);
+    plan.terms.lens = Some(Rule::None.into());
+    plan.terms.selection.follow_aliases = false;
+    plan.query.insert_str(0, STATEMENTS);
+    Ok(request)
+}
+
+/// Reads the query string of `GET /v1/changes/count`.
+pub(crate) fn change_counts(query: Option<String>) -> Result<TableRequest, RequestFault> {
+    let mut request = table(query, ChangeCountQuery::NAMES)?;
+    let parameters = &request.parameters;
+    let missing = || {
+        refuse(
+            RefusalCode::MissingField,
+            "from",
+            "the earlier of two times",
+        )
+    };
+    let from = parameters.time("from", describe::AS_OF, time::as_of)?;
+    request.plan.product = TableProduct::ChangeCounts {
+        from: from.ok_or_else(missing)?,
+        only_claimed: only_claimed(parameters)?,
+    };
+    request.plan.query.insert_str(0, CHANGE_COUNTS);
+    Ok(request)
+}
+
 /// Reads [`TablePlan::query`] at an owner; `None` if it is of a later release.
 pub fn relayed_table(query: String) -> Option<TablePlan> {
+    if let Some(query) = query.strip_prefix(STATEMENTS) {
+        return Some(statements(Some(query.to_owned())).ok()?.plan);
+    }
+    if let Some(query) = query.strip_prefix(CHANGE_COUNTS) {
+        return Some(change_counts(Some(query.to_owned())).ok()?.plan);
+    }
     let names = [
         TableQuery::NAMES,
         TableFileQuery::NAMES,

@@ -66,6 +66,14 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         RecordBody::Epoch(epoch) if epoch.succession.is_none() => {
             Some(WriteEffect::of(true, "Claims can belong to it."))
         }
+        RecordBody::Opaque(_)
+            if envelope.body().kind_word() == Some(RecordKind::Edition.as_str()) =>
+        {
+            Some(WriteEffect::of(
+                true,
+                "It confirms your claims that it covers.",
+            ))
+        }
         RecordBody::Alias(_)
         | RecordBody::Epoch(_)
         | RecordBody::GoldStandard(_)

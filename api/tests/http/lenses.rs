@@ -32,6 +32,7 @@ fn claim(
     class: SourceClass,
 ) -> ClaimView {
     ClaimView {
+        confirmed: None,
         likeness: None,
         id: RecordId([id; 32]),
         received_at: Stamp::new(AS_OF_MS, 0).unwrap(),

@@ -155,6 +155,7 @@ fn page() -> api::database::AnswerPage {
         .filter_map(|text| {
             let envelope = api_types::json::parse_envelope(text.as_bytes(), None).unwrap();
             Some(ClaimView {
+                confirmed: None,
                 likeness: None,
                 id: canonical::id_of(&canonical::canonical_bytes(envelope.body())),
                 received_at: Stamp::new(1_785_000_000_000, 1).unwrap(),

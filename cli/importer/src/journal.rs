@@ -25,7 +25,8 @@ const NUMBER_MAX: u32 = 100_000;
 pub(super) struct OwnRecord {
     pub agent: AgentId,
     pub id: RecordId,
-    pub subject: Subject,
+    /// None for an edition.
+    pub subject: Option<Subject>,
 }
 
 /// The journal of an import that runs.
@@ -110,7 +111,8 @@ impl ImportJournal {
             if self.agent.replace(*agent) != Some(*agent) {
                 lines += &format!("agent {agent}\n");
             }
-            lines += &format!("record {id} {}\n", Value::from(subject.as_str()));
+            let subject = Value::from(subject.as_ref().map(Subject::as_str));
+            lines += &format!("record {id} {subject}\n");
         }
         match &mut self.begun {
             Some((file, _)) => file.write_all(lines.as_bytes()).map_err(failed),
@@ -161,7 +163,7 @@ enum JournalLine {
     Node(String),
     At(Timestamp),
     Agent(AgentId),
-    Record(RecordId, Subject),
+    Record(RecordId, Option<Subject>),
     Undo(Timestamp),
     Undone,
 }
@@ -177,10 +179,10 @@ impl JournalLine {
             "agent" => AgentId::from_hex(rest).map(Self::Agent),
             "record" => {
                 let (id, subject) = rest.split_once(' ')?;
-                let subject: String = serde_json::from_str(subject).ok()?;
+                let subject: Option<String> = serde_json::from_str(subject).ok()?;
                 Some(Self::Record(
                     RecordId::from_hex(id)?,
-                    Subject::new(subject).ok()?,
+                    subject.map(Subject::new).transpose().ok()?,
                 ))
             }
             "undo" => time().map(Self::Undo),
@@ -327,7 +329,7 @@ mod tests {
         OwnRecord {
             agent: AgentId([agent; 32]),
             id: RecordId([id; 32]),
-            subject: Subject::new("a thing://x").unwrap(),
+            subject: Subject::new("a thing://x").ok().filter(|_| id != 2),
         }
     }
 

@@ -3,6 +3,7 @@
 use api_types::answer::{Answer, Claim, QueryAnswer};
 use host::text_input::composed;
 use intake::PERIOD_META_KEY;
+use model::lens::POSITION_META_KEY;
 use model::{AgentId, RecordId, Timestamp};
 use std::collections::BTreeMap;
 use stemedb_client::NodeClient;
@@ -20,6 +21,8 @@ pub(crate) struct KnownClaim {
     pub value: String,
     /// Whether it holds for a part of all time only.
     pub has_validity: bool,
+    /// Whether it has a place in a list.
+    pub has_position: bool,
     /// The period of a table that it is about, like `2019`.
     pub period: Option<String>,
     /// Whether it counts.
@@ -75,7 +78,7 @@ fn known_claims(page: &QueryAnswer) -> Vec<KnownClaim> {
 }
 
 /// The claims in an answer of the lens `none` at any time, each with its only author.
-pub(crate) fn claims_by_author(answer: &Answer) -> Vec<(AgentId, KnownClaim)> {
+fn claims_by_author(answer: &Answer) -> Vec<(AgentId, KnownClaim)> {
     let counting = answer.candidates().iter();
     let counting = counting.filter_map(|claim| known_claim(claim, ClaimState::Counts));
     let excluded = answer.excluded().iter().filter_map(|excluded| {
@@ -121,9 +124,15 @@ fn known_claim(claim: &Claim, state: ClaimState) -> Option<(AgentId, KnownClaim)
     let has_validity = claim.valid_from.or(claim.valid_to).is_some();
     let known = KnownClaim {
         id: RecordId::from_hex(&claim.id)?,
-        timestamp: Timestamp::from_ms(claim.timestamp)?,
+        timestamp: Timestamp::from_ms(
+            claim
+                .confirmed
+                .as_ref()
+                .map_or(claim.timestamp, |it| it.timestamp),
+        )?,
         value: claim.object.to_string(),
         has_validity,
+        has_position: claim.meta.contains_key(POSITION_META_KEY),
         period: claim
             .meta
             .get(PERIOD_META_KEY)

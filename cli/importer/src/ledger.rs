@@ -5,11 +5,11 @@
 //! not synced counts as never written: entries are synced before the claims they date are sent, so
 //! a claim that a node has is always in the ledger.
 
-use super::ledger_index::LedgerIndex;
+use super::ledger_index::{LedgerIndex, parse_line};
 use model::{AgentId, Timestamp, hex};
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
+use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use terminal::failure::CommandFailure;
@@ -27,6 +27,8 @@ pub struct ImportLedger {
     index: Option<LedgerIndex>,
     /// The times of older entries, by what their lines say.
     carried: BTreeMap<[u8; 32], Timestamp>,
+    /// What it had of some entries, which were looked up without the index.
+    looked_up: BTreeMap<[u8; 32], Option<Timestamp>>,
     is_loaded: bool,
     unsynced: Vec<u8>,
     /// Nothing in a dry run.
@@ -55,6 +57,7 @@ impl ImportLedger {
         Ok(Self {
             index: None,
             carried: BTreeMap::new(),
+            looked_up: BTreeMap::new(),
             is_loaded: false,
             unsynced: Vec::new(),
             file,
@@ -78,6 +81,53 @@ impl ImportLedger {
         }
         self.index = self.indexed().map_err(|error| self.unreadable(&error))?;
         Ok(())
+    }
+
+    /// Finds some entries in one pass, which is much faster than bringing the index up to date.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Failed`] if it cannot be read.
+    pub fn look_up(&mut self, keys: Vec<[u8; 32]>) -> Result<(), CommandFailure> {
+        self.looked_up = self
+            .scanned(keys)
+            .map_err(|error| self.unreadable(&error))?;
+        Ok(())
+    }
+
+    /// Whether the last [`ImportLedger::look_up`] was asked for this.
+    pub fn has_looked_up(&self, key: &[u8; 32]) -> bool {
+        self.looked_up.contains_key(key)
+    }
+
+    fn scanned(&self, keys: Vec<[u8; 32]>) -> io::Result<BTreeMap<[u8; 32], Option<Timestamp>>> {
+        // Most lines are passed over by their first digits.
+        let mut is_sought = vec![false; 1 << 16];
+        for [high, low, ..] in &keys {
+            let beginning = usize::from(u16::from_be_bytes([*high, *low]));
+            is_sought
+                .get_mut(beginning)
+                .into_iter()
+                .for_each(|it| *it = true);
+        }
+        let mut found = BTreeMap::from_iter(keys.into_iter().map(|key| (key, None)));
+        let mut ledger = match File::open(&self.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(found),
+            opened => BufReader::with_capacity(1 << 18, opened?),
+        };
+        let mut line = Vec::new();
+        while !found.is_empty() && ledger.read_until(b'\n', &mut line)? > 0 {
+            let digits = line.get(..4).and_then(|it| str::from_utf8(it).ok());
+            let beginning = digits.and_then(|it| usize::from_str_radix(it, 16).ok());
+            if beginning.and_then(|it| is_sought.get(it)) == Some(&true)
+                && let Some((key, time)) = parse_line(&line)
+                && let Some(known) = found.get_mut(&key)
+            {
+                *known = Some(time);
+            }
+            line.clear();
+        }
+        Ok(found)
     }
 
     /// Nothing if there is no ledger. A dry run makes an index of its own if it needs a newer one.
@@ -123,13 +173,14 @@ impl ImportLedger {
     ///
     /// [`CommandFailure::Failed`] if the ledger or its index cannot be read.
     pub fn known_time(&self, saying: &[u8; 32]) -> Result<Option<Timestamp>, CommandFailure> {
-        match (self.carried.get(saying), &self.index) {
+        let carried = self.carried.get(saying).map(|time| Some(*time));
+        match (carried.or(self.looked_up.get(saying).copied()), &self.index) {
             (None, Some(index)) => index.get(saying).map_err(|error| self.unreadable(&error)),
-            (carried, _) => Ok(carried.copied()),
+            (known, _) => Ok(known.flatten()),
         }
     }
 
-    /// When `agent` first said that in `line`: what the ledger says, or `now`, which is the same
+    /// When that was first said, in a line of this [`line_key`]: what the ledger says, or `now`, which is the same
     /// for all of an import and is kept from then on.
     ///
     /// # Errors
@@ -138,15 +189,13 @@ impl ImportLedger {
     pub fn time_of(
         &mut self,
         saying: [u8; 32],
-        (agent, line): (AgentId, &[u8]),
+        line_key: &[u8; 32],
         now: Timestamp,
     ) -> Result<Timestamp, CommandFailure> {
         if let Some(known) = self.known_time(&saying)? {
             return Ok(known);
         }
-        let mut hasher = blake3::Hasher::new();
-        hasher.update(agent.as_ref()).update(line);
-        match self.known_time(hasher.finalize().as_bytes())? {
+        match self.known_time(line_key)? {
             Some(time) => {
                 if self.carried.len() == CARRIED_MAX {
                     self.carried.clear();
@@ -187,6 +236,16 @@ impl ImportLedger {
                 CommandFailure::of(format!("cannot write {}", self.path.display()), &error)
             })
     }
+}
+
+/// What an older ledger calls a line of an agent.
+pub fn line_key(agent: AgentId, line: &[u8]) -> [u8; 32] {
+    let mut hasher = blake3::Hasher::new();
+    *hasher
+        .update(agent.as_ref())
+        .update(line)
+        .finalize()
+        .as_bytes()
 }
 
 fn is_read_only(error: &io::Error) -> bool {
@@ -256,15 +315,30 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let keys = folder.path().join("keys");
         let mut first = loaded(&keys, false).unwrap();
-        assert_eq!(first.time_of(ONE, (A, b"line"), at(5)).unwrap(), at(5));
-        assert_eq!(first.time_of(ONE, (A, b"the same"), at(5)).unwrap(), at(5));
+        assert_eq!(
+            first.time_of(ONE, &line_key(A, b"line"), at(5)).unwrap(),
+            at(5)
+        );
+        assert_eq!(
+            first
+                .time_of(ONE, &line_key(A, b"the same"), at(5))
+                .unwrap(),
+            at(5)
+        );
         first.sync().unwrap();
-        first.time_of(TWO, (A, b"never synced"), at(6)).unwrap();
+        first
+            .time_of(TWO, &line_key(A, b"never synced"), at(6))
+            .unwrap();
         drop(first);
         let mut again = loaded(&keys, false).unwrap();
-        assert_eq!(again.time_of(ONE, (A, b"line"), at(7)).unwrap(), at(5));
         assert_eq!(
-            again.time_of(TWO, (A, b"never synced"), at(7)).unwrap(),
+            again.time_of(ONE, &line_key(A, b"line"), at(7)).unwrap(),
+            at(5)
+        );
+        assert_eq!(
+            again
+                .time_of(TWO, &line_key(A, b"never synced"), at(7))
+                .unwrap(),
             at(7)
         );
         again.set_time(&ONE, at(8));
@@ -276,6 +350,10 @@ mod tests {
             Some(at(8)),
             "the last time counts"
         );
+        let mut unindexed = ImportLedger::open(&keys, true).unwrap();
+        unindexed.look_up(vec![ONE, [3; 32]]).unwrap();
+        let times = [ONE, [3; 32]].map(|key| unindexed.known_time(&key).unwrap());
+        assert_eq!(times, [Some(at(8)), None]);
     }
 
     #[test]
@@ -289,14 +367,22 @@ mod tests {
             .to_hex();
         fs::write(folder.path().join(FILE), format!("{key} 5\n")).unwrap();
         let mut ledger = loaded(folder.path(), false).unwrap();
-        assert_eq!(ledger.time_of(ONE, (A, b"line"), at(7)).unwrap(), at(5));
+        assert_eq!(
+            ledger.time_of(ONE, &line_key(A, b"line"), at(7)).unwrap(),
+            at(5)
+        );
         assert_eq!(
             ledger
-                .time_of(ONE, (A, b"line saved again"), at(7))
+                .time_of(ONE, &line_key(A, b"line saved again"), at(7))
                 .unwrap(),
             at(5)
         );
-        assert_eq!(ledger.time_of(TWO, (A, b"another"), at(7)).unwrap(), at(7));
+        assert_eq!(
+            ledger
+                .time_of(TWO, &line_key(A, b"another"), at(7))
+                .unwrap(),
+            at(7)
+        );
     }
 
     #[test]
@@ -314,12 +400,12 @@ mod tests {
             fs::write(&path, &whole[..cut]).unwrap();
             let mut ledger = loaded(folder.path(), false).unwrap();
             assert_eq!(
-                ledger.time_of(ONE, (A, b"1"), at(9)).unwrap(),
+                ledger.time_of(ONE, &line_key(A, b"1"), at(9)).unwrap(),
                 at(1),
                 "cut at {cut}"
             );
             assert_eq!(
-                ledger.time_of(TWO, (A, b"2"), at(9)).unwrap(),
+                ledger.time_of(TWO, &line_key(A, b"2"), at(9)).unwrap(),
                 at(9),
                 "cut at {cut}"
             );

@@ -170,7 +170,7 @@ fn read_number(file: &File, position: u64) -> io::Result<u64> {
 }
 
 /// Reads the line at the beginning of `bytes`, if it has an end.
-fn parse_line(bytes: &[u8]) -> Option<(LedgerKey, Timestamp)> {
+pub(super) fn parse_line(bytes: &[u8]) -> Option<(LedgerKey, Timestamp)> {
     let end = bytes.iter().position(|byte| *byte == b'\n')?;
     let (key, ms) = str::from_utf8(bytes.get(..end)?).ok()?.split_once(' ')?;
     Some((hex::parse(key)?, Timestamp::from_ms(ms.parse().ok()?)?))

@@ -7,6 +7,7 @@
 mod action;
 pub mod bulk;
 mod cell_summary;
+mod changed_answers;
 pub mod claim;
 mod counts;
 mod download;
@@ -34,9 +35,10 @@ mod undo;
 pub mod units;
 
 pub use action::ImportAction;
+use changed_answers::{ChangedAnswers, ImportedSubjects, cluster_time};
 use counts::{RefusalKinds, SharedQuestions, SourceCounts};
-use edition::DroppedSummary;
 pub use edition::PruneScope;
+use edition::{DroppedSummary, FileEdition};
 use host::stop::StopRequest;
 use input::ImportInput;
 use journal::ImportJournal;
@@ -94,6 +96,9 @@ pub struct ImportCommand {
     )]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "cells")]
     pub prune: Option<PruneScope>,
+    /// Signs every claim of a new edition, also those that did not change
+    #[arg(long)]
+    pub whole: bool,
     /// Shows what would change; stores nothing and creates no key
     #[arg(long)]
     pub dry_run: bool,
@@ -112,6 +117,14 @@ struct ImportInputs<'a> {
     others: &'a [ImportFile],
     fingerprint: Option<String>,
     stop: Arc<StopRequest>,
+}
+
+/// What an import tells at its end.
+struct ImportOutcome {
+    summary: ImportSummary,
+    dropped: DroppedSummary,
+    rate: String,
+    answers: Option<ChangedAnswers>,
 }
 
 impl ImportCommand {
@@ -189,6 +202,8 @@ impl ImportCommand {
             sources_met: BTreeMap::new(),
             source_counts: SourceCounts::default(),
             shared_questions: SharedQuestions::default(),
+            subjects: ImportedSubjects::default(),
+            edition: (!self.add).then(FileEdition::default),
             without_value: 0,
             unread: BTreeSet::new(),
             ledger,
@@ -211,7 +226,13 @@ impl ImportCommand {
     ) -> Result<ImportSummary, CommandFailure> {
         let stop = inputs.stop;
         let progress = ImportProgress::new(console.progress);
-        let signer = self.signer(client, keys, inputs.fingerprint, console.now)?;
+        let mut signer = self.signer(client, keys, inputs.fingerprint, console.now)?;
+        if let Some(edition) = &mut signer.edition {
+            // A stream may have no end, so its claims are sent as they come.
+            edition.holds_back = !self.whole && inputs.first.1.bytes_total().is_some();
+        }
+        let counts_answers = !self.dry_run && !self.is_newest;
+        let cluster_began = counts_answers.then(|| cluster_time(client)).flatten();
         let keeps_notes = signer.ledger.is_kept();
         let is_one_file = inputs.others.is_empty();
         let name = if is_one_file {
@@ -243,6 +264,8 @@ impl ImportCommand {
             lines: 0,
             kinds: RefusalKinds::default(),
             dropped: DroppedSummary::default(),
+            add: self.add,
+            began: cluster_began.as_deref(),
             console,
         };
         let result = stop.on_interrupt(|| {
@@ -253,7 +276,7 @@ impl ImportCommand {
                     run.send(input, Some(&file.name))?;
                 }
             }
-            run.settle(self.add, self.prune)
+            run.finish(self.prune)
         });
         progress.finish();
         run.print_refused()?;
@@ -274,8 +297,15 @@ impl ImportCommand {
             ..lock(&report).summary
         };
         let dropped = std::mem::take(&mut run.dropped);
-        let units = run.signer.units;
-        self.print_summary((summary, &dropped), &units, &progress, console)?;
+        let (units, subjects) = (run.signer.units, run.signer.subjects);
+        let since = cluster_began.filter(|_| result.is_ok() && !stop.is_asked());
+        let outcome = ImportOutcome {
+            summary,
+            dropped,
+            rate: progress.rate(summary),
+            answers: since.and_then(|it| subjects.count_changes(client, it, || progress.elapsed())),
+        };
+        self.print_summary(&outcome, &units, console)?;
         if let Some(name) = lock(&journal).name().filter(|_| !console.is_json) {
             // Scripts take the name from behind these words.
             tell(format_args!("to undo it: stemedb imports undo {name}"));
@@ -303,17 +333,25 @@ impl ImportCommand {
 
     fn print_summary(
         &self,
-        (summary, dropped): (ImportSummary, &DroppedSummary),
+        outcome: &ImportOutcome,
         units: &UnitConverter,
-        progress: &ImportProgress,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
+        let ImportOutcome {
+            summary,
+            dropped,
+            rate,
+            answers,
+        } = outcome;
         if console.is_json {
             let summary = cell_summary::added(summary.json(), &self.table.cell_counts());
             let mut output = units.add_to(summary);
             if let Some(fields) = output.as_object_mut().filter(|_| dropped.claims > 0) {
                 let is_retracted = self.prune.is_some() && !self.dry_run;
                 fields.insert("dropped".to_owned(), dropped.json(is_retracted));
+            }
+            if let Some((fields, answers)) = output.as_object_mut().zip(answers.as_ref()) {
+                fields.insert("answers".to_owned(), answers.json());
             }
             return Ok(console.json(&output)?);
         }
@@ -334,7 +372,7 @@ impl ImportCommand {
             TextTone::Dim
         };
         let refused = console.paint(tone, &format!("{} refused", grouped(summary.refused)));
-        let rate = console.paint(TextTone::Dim, &format!("({})", progress.rate(summary)));
+        let rate = console.paint(TextTone::Dim, &format!("({rate})"));
         let replaced = match (summary.replaced, self.dry_run) {
             (0, _) => String::new(),
             (count, false) => format!(", {} replaced", grouped(count)),
@@ -351,12 +389,19 @@ impl ImportCommand {
             0 => String::new(),
             count => format!(", {} left out without a value", grouped(count)),
         };
-        Ok(console.line(format_args!(
-            "{} {created}, {} existing, {refused}{replaced}{pruned}{overruled}{without_value}  \
-             {rate}",
+        let confirmed = match (summary.confirmed, self.dry_run) {
+            (0, _) => String::new(),
+            (count, false) => format!(", {} confirmed at the new date", grouped(count)),
+            (count, true) => format!(", {} would be confirmed at the new date", grouped(count)),
+        };
+        console.line(format_args!(
+            "{} {created}, {} existing, {refused}{replaced}{pruned}{confirmed}{overruled}\
+             {without_value}  {rate}",
             grouped(summary.created),
             grouped(summary.existing),
-        ))?)
+        ))?;
+        answers.iter().map(ChangedAnswers::note).for_each(tell);
+        Ok(())
     }
 }
 

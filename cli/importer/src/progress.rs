@@ -20,6 +20,11 @@ impl ImportProgress {
         Self(ProgressBar::with_draw_target(None, target))
     }
 
+    /// The time since the import began.
+    pub(super) fn elapsed(&self) -> std::time::Duration {
+        self.0.elapsed()
+    }
+
     /// Begins the bar anew, for the next file.
     pub(super) fn begin(&self, bytes_total: Option<u64>) {
         let template = match bytes_total {

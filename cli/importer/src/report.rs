@@ -141,6 +141,8 @@ pub struct ImportSummary {
     pub created: u64,
     /// Known to the node before.
     pub existing: u64,
+    /// Those of the existing ones to which an edition gave a new date.
+    pub confirmed: u64,
     /// Refused, here or by the node.
     pub refused: u64,
     /// Earlier claims of the same sources that no longer count.
@@ -162,6 +164,7 @@ impl ImportSummary {
         json!({
             "created": self.created,
             "existing": self.existing,
+            "confirmed": self.confirmed,
             "refused": self.refused,
             "replaced": self.replaced,
             "overruled": self.overruled,

@@ -1,18 +1,22 @@
 //! An import under way: one thread reads lines, and others sign and send them in batches.
 
 use super::counts::RefusalKinds;
-use super::edition::{DroppedSummary, EditionComparison, PruneScope};
+use super::edition::{
+    ClaimFate, ComparedFile, DroppedSummary, HeldClaim, HeldClaims, ListingEnd, PruneScope,
+};
 use super::input::{self, ImportInput, InputLine};
 use super::progress::ImportProgress;
 use super::report::RefusedLine;
 use super::send::{BatchSender, SendItem, refused};
 use super::settle::FileSettler;
 use super::sign::{LineSigner, UnsentReason};
+use super::stated_questions::no_temporary_file;
 use super::{BATCH_LINES_MAX, lock};
-use model::{InputRefusal, RefusalCode};
+use model::{AgentId, InputRefusal, RefusalCode};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::{grouped, harmless};
@@ -21,6 +25,8 @@ use terminal::text::{grouped, harmless};
 const BATCH_BYTES_MAX: usize = 1024 * 1024;
 /// How many batches are signed and sent at a time.
 const SENDERS: usize = 2;
+/// Up to so many held claims are looked up in one pass over the ledger, and more in its index.
+const LOOKED_UP_MAX: u64 = 100_000;
 
 /// What all files of an import share.
 pub(super) struct ImportRun<'a, 'c> {
@@ -34,11 +40,15 @@ pub(super) struct ImportRun<'a, 'c> {
     pub(super) kinds: RefusalKinds,
     /// What the file no longer has, if it is a new edition.
     pub(super) dropped: DroppedSummary,
+    /// Whether the sources' earlier claims stay beside the file.
+    pub(super) add: bool,
+    /// The time of the cluster before anything was sent.
+    pub(super) began: Option<&'a str>,
     pub(super) console: &'a mut CommandConsole<'c>,
 }
 
 impl ImportRun<'_, '_> {
-    /// Reads on this thread, signs and sends on others; the first failure of either ends both.
+    /// Reads a file, and sends the claims that are not held back.
     pub(super) fn send(
         &mut self,
         mut input: ImportInput,
@@ -47,6 +57,14 @@ impl ImportRun<'_, '_> {
         self.file = file.map(|file| harmless(&file.to_string_lossy()));
         super::renamed::tell_of_former_names(self.sender.client, input.renamed());
         self.progress.begin(input.bytes_total());
+        self.send_batches(|run, queue| run.read_all(&mut input, queue))
+    }
+
+    /// Makes batches on this thread, signs and sends on others; the first failure ends both.
+    fn send_batches(
+        &mut self,
+        fill: impl FnOnce(&mut Self, &SyncSender<Vec<SendItem>>) -> Result<(), CommandFailure>,
+    ) -> Result<(), CommandFailure> {
         let (queue, batches) = sync_channel::<Vec<SendItem>>(SENDERS);
         let batches = Mutex::new(batches);
         let failed = Mutex::new(None);
@@ -55,7 +73,7 @@ impl ImportRun<'_, '_> {
             for _ in 0..SENDERS {
                 scope.spawn(|| send_all(sender, &batches, &failed));
             }
-            let read = self.read_all(&mut input, &queue);
+            let read = fill(self, &queue);
             drop(queue);
             read
         });
@@ -64,46 +82,145 @@ impl ImportRun<'_, '_> {
         self.print_refused()
     }
 
-    /// Has the file's word count against what its sources said before.
-    pub(super) fn settle(
+    /// Sends what differs from what the file's sources said before, and has its word count.
+    pub(super) fn finish(&mut self, prune: Option<PruneScope>) -> Result<(), CommandFailure> {
+        let BatchSender { client, stop, .. } = *self.sender;
+        let Some(edition) = self.signer.edition.take().filter(|_| !stop.is_asked()) else {
+            return self.settle();
+        };
+        let mut compared = edition.compare(client, self.began, prune, stop)?;
+        let refused_before = {
+            let summary = &mut lock(self.sender.report).summary;
+            summary.existing += compared.held.count(ClaimFate::Existing);
+            summary.refused
+        };
+        self.send_held(&mut compared.held, ClaimFate::Changed, |_| true)?;
+        self.settle()?;
+        let were_all_taken = lock(self.sender.report).summary.refused == refused_before;
+        self.confirm(&mut compared, were_all_taken)?;
+        // The claims of a refused row would look as if the file no longer had them.
+        let is_whole = lock(self.sender.report).summary.refused == 0;
+        if !is_whole && prune.is_some() {
+            tell("nothing is pruned, since lines were refused");
+        }
+        if !is_whole || stop.is_asked() || !compared.is_new_edition() {
+            return Ok(());
+        }
+        match compared.end {
+            ListingEnd::Left => {}
+            ListingEnd::TooLong => tell(
+                "the file was not compared with all earlier claims of its sources; `--prune \
+                 --dry-run` shows what it no longer has",
+            ),
+            ListingEnd::Whole => {
+                if prune.is_some() && !self.sender.dry_run {
+                    self.signer.subjects.reach_further |= compared.summary.claims > 0;
+                    self.settler().prune(compared.dropped)?;
+                }
+                self.dropped = compared.summary;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends each source's edition; where there can be none, the claims that it would confirm.
+    fn confirm(
         &mut self,
-        add: bool,
-        prune: Option<PruneScope>,
+        compared: &mut ComparedFile,
+        were_all_taken: bool,
     ) -> Result<(), CommandFailure> {
+        let mut unconfirmed = BTreeSet::new();
+        for (agent, claims, edition) in compared.editions(self.signer.now, were_all_taken) {
+            let edition = edition.filter(|_| !self.sender.stop.is_asked());
+            let sent = edition.map(|edition| self.settler().confirm(agent, edition));
+            if sent.transpose()? == Some(true) {
+                let summary = &mut lock(self.sender.report).summary;
+                summary.existing += claims;
+                summary.confirmed += claims;
+                self.signer.subjects.reach_further = true;
+            } else {
+                unconfirmed.insert(agent);
+            }
+        }
+        if !unconfirmed.is_empty() {
+            let is_meant = |agent| unconfirmed.contains(&agent);
+            self.send_held(&mut compared.held, ClaimFate::Confirmable, is_meant)?;
+            self.settle()?;
+        }
+        Ok(())
+    }
+
+    /// Sends the held claims of some sources that have a fate.
+    fn send_held(
+        &mut self,
+        held: &mut HeldClaims,
+        fate: ClaimFate,
+        is_meant: impl Fn(AgentId) -> bool,
+    ) -> Result<(), CommandFailure> {
+        let count = held.count(fate);
+        if count == 0 {
+            return Ok(());
+        }
+        if count <= LOOKED_UP_MAX {
+            let mut sought = Vec::new();
+            for claim in held.read(fate).map_err(no_temporary_file)? {
+                let read = claim.map_err(no_temporary_file)?.read;
+                sought.extend([read.saying(), read.line_key]);
+            }
+            self.signer.ledger.look_up(sought)?;
+        }
+        self.progress.begin(Some(count));
+        let keys = self.signer.keys.by_agent();
+        let claims = held.read(fate).map_err(no_temporary_file)?;
+        self.send_batches(|run, queue| {
+            let (mut batch, mut bytes) = (Vec::new(), 0);
+            let stop = run.sender.stop;
+            for (claim, done) in claims.zip(1..).take_while(|_| !stop.is_asked()) {
+                let HeldClaim {
+                    line,
+                    read,
+                    bytes: length,
+                } = claim.map_err(no_temporary_file)?;
+                let author = read.assertion.authors.as_slice().first().copied();
+                if let Some(key) = author
+                    .filter(|it| is_meant(*it))
+                    .and_then(|it| keys.get(&it))
+                {
+                    bytes += length;
+                    let payload = run.signer.dated(read, Arc::clone(key))?;
+                    batch.push(SendItem { line, payload });
+                }
+                if batch.len() >= BATCH_LINES_MAX || bytes >= BATCH_BYTES_MAX {
+                    run.hand_over(queue, std::mem::take(&mut batch))?;
+                    run.progress.show(done, lock(run.sender.report).summary);
+                    bytes = 0;
+                }
+            }
+            run.hand_over(queue, batch)
+        })
+    }
+
+    /// Has the claims that were sent count against what their sources said before.
+    fn settle(&mut self) -> Result<(), CommandFailure> {
         // The node would take the retractions of earlier claims, and not the claims that replace
         // them. The same import settles them once there is room.
         if lock(self.sender.report).is_out_of_storage {
             return Ok(());
         }
         let questions = std::mem::take(&mut *lock(self.sender.stated));
-        let mut settler = FileSettler {
+        let has_only_retracted = self.settler().settle(questions)?;
+        self.signer.subjects.reach_further |= has_only_retracted;
+        Ok(())
+    }
+
+    fn settler(&mut self) -> FileSettler<'_> {
+        FileSettler {
             sender: self.sender,
             keys: self.signer.keys.by_agent(),
             ledger: &mut self.signer.ledger,
-            add,
+            add: self.add,
             now: self.signer.now,
-        };
-        let edition = settler.settle(questions)?;
-        // The claims of a refused row would look as if the file no longer had them.
-        let is_whole = lock(self.sender.report).summary.refused == 0;
-        if !is_whole && prune.is_some() {
-            tell("nothing is pruned, since lines were refused");
         }
-        if !is_whole || self.sender.stop.is_asked() {
-            return Ok(());
-        }
-        match edition.compare(self.sender.client, prune)? {
-            EditionComparison::NoEdition => {}
-            EditionComparison::TooLong => tell(
-                "the file was not compared with all earlier claims of its sources; `--prune \
-                 --dry-run` shows what it no longer has",
-            ),
-            EditionComparison::Compared(mut dropped) => {
-                settler.drop_claims(&mut dropped, prune.is_some() && !self.sender.dry_run)?;
-                self.dropped = dropped.summary;
-            }
-        }
-        Ok(())
     }
 
     fn read_all(
@@ -144,10 +261,10 @@ impl ImportRun<'_, '_> {
         self.lines += 1;
         let mut bytes = Vec::new();
         let prepared = match content {
-            InputLine::Bytes(line) => {
-                let length = line.len();
-                bytes = line;
-                let payloads = self.signer.prepare(&mut bytes);
+            InputLine::Bytes(text) => {
+                let length = text.len();
+                bytes = text;
+                let payloads = self.signer.prepare(line, &mut bytes);
                 payloads.map(|payloads| (payloads, length))
             }
             InputLine::Refused(refusal) => {

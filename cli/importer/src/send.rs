@@ -180,7 +180,7 @@ impl BatchSender<'_> {
             SendPayload::Claim(claim) => {
                 let ImportedClaim { claim, key, stated } = *claim;
                 let agent = key.agent_id();
-                let subject = claim.subject.clone();
+                let subject = Some(claim.subject.clone());
                 match signed_line(RecordBody::Assertion(claim), &key) {
                     Ok((id, bytes)) => Some(SignedLine {
                         line: item.line,

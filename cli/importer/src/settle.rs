@@ -2,7 +2,7 @@
 //! and sends the corrections that [`StatedAnswer`] computes.
 
 use super::BATCH_LINES_MAX;
-use super::edition::{DroppedClaims, FileEdition};
+use super::edition::DroppedCells;
 use super::journal::OwnRecord;
 use super::ledger::ImportLedger;
 use super::report::{ImportReport, ReplacedClaim};
@@ -11,7 +11,7 @@ use super::stated::{Settlement, SourceQuestion, StatedAnswer};
 use super::stated_questions::StatedQuestions;
 use crate::known_claims::{AgentQuestion, ClaimState, KnownClaim};
 use api_types::json::parse_envelope;
-use model::record::{Brief, Subject};
+use model::record::{Brief, Edition, OpaqueKind as _, Subject};
 use model::{AgentId, Assertion, RecordBody, RecordId, Timestamp};
 use signing::key_folder::NamedKey;
 use signing::{refused, signed_line, signed_retraction};
@@ -48,16 +48,14 @@ struct OpenQuestion {
 }
 
 impl FileSettler<'_> {
-    /// Settles all questions; in a dry run says what would be replaced. Returns the file's cells.
+    /// Settles all questions; in a dry run says what would be replaced. Returns whether a question
+    /// lost a claim and got none.
     ///
     /// # Errors
     ///
     /// [`CommandFailure`] if the node refuses, keeps failing or does not answer.
-    pub(super) fn settle(
-        &mut self,
-        questions: StatedQuestions,
-    ) -> Result<FileEdition, CommandFailure> {
-        let mut edition = FileEdition::default();
+    pub(super) fn settle(&mut self, questions: StatedQuestions) -> Result<bool, CommandFailure> {
+        let mut has_only_retracted = false;
         let mut questions = questions.sorted()?;
         while !self.sender.stop.is_asked() {
             let part = questions.take(QUESTIONS_AT_ONCE)?;
@@ -73,14 +71,11 @@ impl FileSettler<'_> {
                     known: Vec::new(),
                 })
                 .collect();
-            for round in 0..ROUNDS_MAX {
+            for _ in 0..ROUNDS_MAX {
                 ask_all(self.sender.client, &mut open)?;
                 for question in open.iter().filter(|_| !self.add) {
                     let stated = &question.stated;
                     let known = &question.known;
-                    if round == 0 {
-                        edition.note(&question.question, stated, known)?;
-                    }
                     if self.sender.dry_run {
                         self.report_replaced(question, stated.would_replace(known));
                     } else if stated.claims.iter().any(|claim| claim.is_new) {
@@ -90,33 +85,65 @@ impl FileSettler<'_> {
                 if self.sender.dry_run {
                     break;
                 }
-                self.change_all(&mut open)?;
+                has_only_retracted |= self.change_all(&mut open)?;
                 if open.is_empty() {
                     break;
                 }
             }
         }
-        Ok(edition)
+        Ok(has_only_retracted)
     }
 
-    /// Counts the claims that the file no longer has, and retracts them if `prunes`.
-    pub(super) fn drop_claims(
-        &self,
-        dropped: &mut DroppedClaims,
-        prunes: bool,
-    ) -> Result<(), CommandFailure> {
-        let mut lines = Vec::new();
-        while !self.sender.stop.is_asked()
-            && let Some((question, id)) = dropped.next()?
-        {
-            if let Some(key) = self.keys.get(&question.agent).filter(|_| prunes) {
-                lines.push(self.retraction(&question, id, key)?);
+    /// Retracts the claims in the cells that the file no longer has.
+    pub(super) fn prune(&self, dropped: DroppedCells) -> Result<(), CommandFailure> {
+        let mut cells = dropped.sorted()?;
+        while !self.sender.stop.is_asked() {
+            let mut periods = BTreeMap::<_, BTreeSet<_>>::new();
+            for cell in cells.by_ref().take(QUESTIONS_AT_ONCE) {
+                let (question, period) = cell?;
+                periods.entry(question).or_default().insert(period);
             }
-            if lines.len() == BATCH_LINES_MAX {
-                self.send(std::mem::take(&mut lines))?;
+            if periods.is_empty() {
+                break;
             }
+            let mut open = Vec::from_iter(periods.keys().map(|question| OpenQuestion {
+                question: question.clone(),
+                stated: StatedAnswer::default(),
+                known: Vec::new(),
+            }));
+            ask_all(self.sender.client, &mut open)?;
+            let mut lines = Vec::new();
+            for (open, periods) in open.iter().zip(periods.values()) {
+                let key = self.keys.get(&open.question.agent);
+                for claim in &open.known {
+                    // An outdated claim would count again once the newer one is gone.
+                    let stands =
+                        matches!(claim.state, ClaimState::Counts | ClaimState::Outdated(_));
+                    let is_dropped = periods.contains(claim.period.as_deref().unwrap_or_default());
+                    if let Some(key) = key.filter(|_| stands && is_dropped) {
+                        lines.push(self.retraction(&open.question, claim.id, key)?);
+                    }
+                }
+            }
+            self.send(lines)?;
         }
-        self.send(lines)
+        Ok(())
+    }
+
+    /// Signs and sends an edition. Returns whether the node took it.
+    pub(super) fn confirm(&self, agent: AgentId, edition: Edition) -> Result<bool, CommandFailure> {
+        let body = RecordBody::Opaque(Box::new(edition.into_opaque()));
+        // It is too large to be signed, if it has very many names.
+        let Some(Ok((id, line))) = self.keys.get(&agent).map(|key| signed_line(body, key)) else {
+            return Ok(false);
+        };
+        let own = OwnRecord {
+            agent,
+            id,
+            subject: None,
+        };
+        let report = self.deliver(vec![SendPayload::Own(own, line)])?;
+        Ok(report.summary.created + report.summary.existing == 1)
     }
 
     /// Notes which claims on a question the file replaces; each counts once.
@@ -149,7 +176,9 @@ impl FileSettler<'_> {
     }
 
     /// Does what is to be done on these questions, and leaves those that are to be looked at again.
-    fn change_all(&mut self, open: &mut Vec<OpenQuestion>) -> Result<(), CommandFailure> {
+    /// Returns whether one lost a claim and got none.
+    fn change_all(&mut self, open: &mut Vec<OpenQuestion>) -> Result<bool, CommandFailure> {
+        let mut has_only_retracted = false;
         let mut lines = Vec::new();
         let mut again = Vec::new();
         for mut question in std::mem::take(open) {
@@ -168,6 +197,8 @@ impl FileSettler<'_> {
             let Some(key) = self.keys.get(&question.question.agent).cloned() else {
                 continue;
             };
+            let has_new_claim = stated.claims.iter().any(|claim| claim.is_new);
+            has_only_retracted |= !taken_back.is_empty() && !has_new_claim;
             for target in &taken_back {
                 lines.push(self.retraction(&question.question, *target, &key)?);
             }
@@ -185,7 +216,7 @@ impl FileSettler<'_> {
         self.ledger.sync()?;
         self.send(lines)?;
         *open = again;
-        Ok(())
+        Ok(has_only_retracted)
     }
 
     /// The claims of the file that their own source took back: the file says them again. A claim
@@ -248,7 +279,14 @@ impl FileSettler<'_> {
         let reason = Brief::new(REASON);
         let (id, line) = signed_retraction(key, self.now, (target, &question.subject), reason)?;
         let subject = Subject::new(&*question.subject).map_err(|refusal| refused(&refusal))?;
-        Ok(SendPayload::Own(OwnRecord { agent, id, subject }, line))
+        Ok(SendPayload::Own(
+            OwnRecord {
+                agent,
+                id,
+                subject: Some(subject),
+            },
+            line,
+        ))
     }
 
     /// The claim of that id with another time; nothing if it is gone.
@@ -266,7 +304,7 @@ impl FileSettler<'_> {
             ..*claim
         };
         let agent = key.agent_id();
-        let subject = anew.subject.clone();
+        let subject = Some(anew.subject.clone());
         let signed = signed_line(RecordBody::Assertion(Box::new(anew)), key);
         let (new, line) = signed.map_err(|refusal| refused(&refusal))?;
         if let Some(saying) = question.stated.replace(id, new, at) {
@@ -281,20 +319,22 @@ impl FileSettler<'_> {
     }
 
     /// Sends records beside the file: its lines are not counted again.
-    fn send(&self, payloads: Vec<SendPayload>) -> Result<(), CommandFailure> {
+    fn deliver(&self, payloads: Vec<SendPayload>) -> Result<ImportReport, CommandFailure> {
         let report = Mutex::new(ImportReport::default());
         let sender = BatchSender {
             report: &report,
             ..*self.sender
         };
-        let items = payloads
-            .into_iter()
-            .map(|payload| SendItem { line: 0, payload });
-        sender.deliver(items.collect())?;
-        let refusals = report
-            .into_inner()
-            .unwrap_or_else(PoisonError::into_inner)
-            .take_refused();
+        let mut items = (payloads.into_iter()).map(|payload| SendItem { line: 0, payload });
+        while items.len() > 0 {
+            sender.deliver(items.by_ref().take(BATCH_LINES_MAX).collect())?;
+        }
+        Ok(report.into_inner().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// The same, where a refusal ends the import.
+    fn send(&self, payloads: Vec<SendPayload>) -> Result<(), CommandFailure> {
+        let refusals = self.deliver(payloads)?.take_refused();
         match refusals.first() {
             Some(refused) => Err(CommandFailure::Refused(format!(
                 "the claims that the file replaces could not be retracted: {}",

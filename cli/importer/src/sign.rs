@@ -1,20 +1,24 @@
 //! Turns a line into the claim to send, and fills in the time, class and key that the line leaves
 //! open.
 
+use super::changed_answers::ImportedSubjects;
 use super::claim::{self, ImportLine};
 use super::counts::{SharedQuestions, SourceCounts};
-use super::ledger::ImportLedger;
+use super::edition::FileEdition;
+use super::ledger::{ImportLedger, line_key};
 use super::send::{ImportedClaim, SendPayload};
 use super::sources::KnownSources;
-use super::stated::{Saying, SourceQuestion, StatedClaim};
+use super::stated::{Saying, SourceQuestion, StatedClaim, value_key};
 use super::units::UnitConverter;
 use intake::PERIOD_META_KEY;
+use model::lens::POSITION_META_KEY;
 use model::record::{Object, SourceClass, Validity};
 use model::{AgentId, Assertion, InputRefusal, RecordBody, RecordId, Timestamp, canonical};
 use signing::key_folder::{KeyFolder, NamedKey};
 use signing::schemes::SchemeChoice;
 use signing::{not_ahead, signed_line};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use terminal::failure::CommandFailure;
 
 /// How much of a text is kept to tell what replaces it.
@@ -46,8 +50,21 @@ pub(super) struct LineSigner {
     /// Whose claims the file has.
     pub(super) source_counts: SourceCounts,
     pub(super) shared_questions: SharedQuestions,
+    pub(super) subjects: ImportedSubjects,
+    /// The claims of known sources, unless they are only added to what these said before.
+    pub(super) edition: Option<FileEdition>,
     /// What the claims of each agent rest on, by the title and the class of that source.
     pub(super) sources_met: BTreeMap<(AgentId, String, SourceClass), Option<RecordId>>,
+}
+
+/// The claim of a line, before the ledger has dated it.
+#[derive(Debug)]
+pub(super) struct ReadClaim {
+    /// Its timestamp is the file's date, if there is one.
+    pub assertion: Assertion,
+    pub is_dated: bool,
+    /// What an older ledger calls its line.
+    pub line_key: Saying,
 }
 
 /// Why a line is not sent.
@@ -57,8 +74,13 @@ pub(super) enum UnsentReason {
 }
 
 impl LineSigner {
-    /// What is sent for a line, the claim last. A line that is sent as it stands is taken out.
-    pub(super) fn prepare(&mut self, line: &mut Vec<u8>) -> Result<Vec<SendPayload>, UnsentReason> {
+    /// What is sent for a line, the claim last unless it is held back. A line that is sent as it
+    /// stands is taken out.
+    pub(super) fn prepare(
+        &mut self,
+        number: u64,
+        line: &mut Vec<u8>,
+    ) -> Result<Vec<SendPayload>, UnsentReason> {
         let mut claim = match claim::parse(line).map_err(UnsentReason::Refused)? {
             ImportLine::Envelope => return Ok(vec![SendPayload::Envelope(std::mem::take(line))]),
             ImportLine::Fed(envelope) => return Ok(vec![SendPayload::Envelope(envelope)]),
@@ -112,26 +134,52 @@ impl LineSigner {
             assertion.subject.as_str(),
             assertion.predicate.as_str(),
         );
-        let saying = saying(&assertion, date.is_some());
-        let is_resumed = self.resumed.is_some() && key.source_since == self.resumed;
-        let is_newest = self.is_newest && date.is_some();
-        let is_new = is_resumed || is_newest || self.keys.is_new(agent);
-        if !is_new {
-            self.ledger.load().map_err(UnsentReason::Failed)?;
-        }
-        let now = self.resumed.filter(|_| is_new).unwrap_or(self.now);
-        let time = match date {
-            Some(date) => self
-                .ledger
-                .known_time(&saying)
-                .map(|known| known.unwrap_or(date)),
-            None => self.ledger.time_of(saying, (agent, line), now),
+        self.subjects.note(assertion.subject.as_str());
+        let read = ReadClaim {
+            assertion,
+            is_dated: date.is_some(),
+            line_key: line_key(agent, line),
         };
-        assertion.timestamp = time.map_err(UnsentReason::Failed)?;
-        let stated = (!is_new).then(|| stated(&assertion, (agent, date, saying)));
-        let claim = Box::new(assertion);
-        let claim = SendPayload::Claim(Box::new(ImportedClaim { claim, key, stated }));
+        let is_new = self.is_new(&key, &read);
+        if let Some(edition) = self.edition.as_mut().filter(|_| !is_new) {
+            (edition.note(number, agent, &read)).map_err(UnsentReason::Failed)?;
+            if edition.holds_back {
+                return Ok(Vec::from_iter(source));
+            }
+        }
+        let claim = self.dated(read, key).map_err(UnsentReason::Failed)?;
         Ok(source.into_iter().chain([claim]).collect())
+    }
+
+    /// What is sent for a claim of this key.
+    pub(super) fn dated(
+        &mut self,
+        read: ReadClaim,
+        key: Arc<NamedKey>,
+    ) -> Result<SendPayload, CommandFailure> {
+        let (saying, is_new) = (read.saying(), self.is_new(&key, &read));
+        if !is_new && !self.ledger.has_looked_up(&saying) {
+            self.ledger.load()?;
+        }
+        let mut claim = Box::new(read.assertion);
+        let date = read.is_dated.then_some(claim.timestamp);
+        let now = self.resumed.filter(|_| is_new).unwrap_or(self.now);
+        claim.timestamp = match date {
+            Some(date) => self.ledger.known_time(&saying)?.unwrap_or(date),
+            None => self.ledger.time_of(saying, &read.line_key, now)?,
+        };
+        let stated = (!is_new).then(|| stated(&claim, (key.agent_id(), date, saying)));
+        Ok(SendPayload::Claim(Box::new(ImportedClaim {
+            claim,
+            key,
+            stated,
+        })))
+    }
+
+    /// Whether the source of a claim has said nothing that it would have to be compared with.
+    fn is_new(&self, key: &NamedKey, read: &ReadClaim) -> bool {
+        let is_resumed = self.resumed.is_some() && key.source_since == self.resumed;
+        is_resumed || (self.is_newest && read.is_dated) || self.keys.is_new(key.agent_id())
     }
 
     /// The source of that title on which claims of a key rest, and its record when it is first met.
@@ -183,26 +231,29 @@ fn stated(
         date,
         saying,
         is_new: true,
-        value,
+        listed_value: (claim.meta.get(POSITION_META_KEY)).map(|_| value_key(&value)),
+        value: value.chars().take(VALUE_LETTERS).collect(),
         period: period.map(|(_, period)| period.to_owned()),
     };
     (question, claim)
 }
 
-/// What a claim says, whenever it is said; its date is part of it where the file gives one.
-fn saying(claim: &Assertion, is_dated: bool) -> Saying {
-    let mut hasher = blake3::Hasher::new_derive_key("stemedb import: what is said");
-    let body = RecordBody::Assertion(Box::new(claim.clone()));
-    hasher.update(&[u8::from(is_dated)]);
-    *hasher
-        .update(&canonical::canonical_bytes(&body))
-        .finalize()
-        .as_bytes()
+impl ReadClaim {
+    /// What it says, whenever it is said; its date is part of it where the file gives one.
+    pub(super) fn saying(&self) -> Saying {
+        let mut hasher = blake3::Hasher::new_derive_key("stemedb import: what is said");
+        let body = RecordBody::Assertion(Box::new(self.assertion.clone()));
+        hasher.update(&[u8::from(self.is_dated)]);
+        *hasher
+            .update(&canonical::canonical_bytes(&body))
+            .finalize()
+            .as_bytes()
+    }
 }
 
 fn value_text(object: &Object) -> String {
     match object {
-        Object::Text(text) => text.as_str().chars().take(VALUE_LETTERS).collect(),
+        Object::Text(text) => text.as_str().to_owned(),
         Object::Number(number) => number.get().to_string(),
         Object::Boolean(value) => value.to_string(),
         Object::Reference(subject) => subject.as_str().to_owned(),

@@ -10,7 +10,7 @@ use model::{AgentId, RecordId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Claims of one date that were said anew have times up to that much after it.
-const SAME_DATE_MS: u64 = 1000;
+pub(super) const SAME_DATE_MS: u64 = 1000;
 
 /// What a claim says, whenever it is said.
 pub(super) type Saying = [u8; 32];
@@ -35,6 +35,8 @@ pub(super) struct StatedClaim {
     pub is_new: bool,
     /// The beginning of its value, for people.
     pub value: String,
+    /// The [`value_key`] of its value, if it has a place in a list.
+    pub listed_value: Option<[u8; 16]>,
     /// The period of a table that it is about.
     pub period: Option<String>,
 }
@@ -55,6 +57,12 @@ pub(super) struct Settlement {
     pub said_anew: Vec<(RecordId, Timestamp)>,
     /// Claims to be taken back.
     pub taken_back: Vec<RecordId>,
+}
+
+/// What stands for a value as people read it.
+pub(super) fn value_key(value: &str) -> [u8; 16] {
+    let hash = blake3::hash(value.as_bytes());
+    hash.as_bytes().first_chunk().copied().unwrap_or_default()
 }
 
 impl StatedAnswer {
@@ -88,10 +96,22 @@ impl StatedAnswer {
         retracted: &BTreeSet<RecordId>,
         now: Timestamp,
     ) -> Settlement {
+        // A value that was imported without its place in a list is not repeated beside that list.
+        let listed = (self.claims.iter()).filter_map(|it| Some((it.listed_value?, &it.period)));
+        let listed = BTreeSet::from_iter(listed);
+        let has_got_a_place = |claim: &&KnownClaim| {
+            !claim.has_position && listed.contains(&(value_key(&claim.value), &claim.period))
+        };
         let mut said_anew = self.said_anew(known, retracted, now);
+        let mut taken_back = Vec::new();
         if said_anew.is_empty() {
             let newest = self.claims.iter().map(|claim| claim.timestamp).max();
-            let replaced = self.replaced(known);
+            let counting = self
+                .others(known)
+                .filter(|it| it.state == ClaimState::Counts);
+            taken_back.extend(counting.filter(has_got_a_place).map(|claim| claim.id));
+            let mut replaced = self.replaced(known);
+            replaced.retain(|claim| !has_got_a_place(claim));
             said_anew.extend(
                 newest
                     .into_iter()
@@ -100,7 +120,7 @@ impl StatedAnswer {
         }
         Settlement {
             said_anew,
-            taken_back: Vec::new(),
+            taken_back,
         }
     }
 
@@ -146,13 +166,8 @@ impl StatedAnswer {
     }
 
     /// The periods of its claims.
-    pub(super) fn periods(&self) -> BTreeSet<&Option<String>> {
+    fn periods(&self) -> BTreeSet<&Option<String>> {
         self.claims.iter().map(|claim| &claim.period).collect()
-    }
-
-    /// Whether the source had answered the question before this import.
-    pub(super) fn had_claims_before(&self, known: &[KnownClaim]) -> bool {
-        self.claims.iter().any(|claim| !claim.is_new) || self.others(known).next().is_some()
     }
 
     fn ids(&self) -> BTreeSet<RecordId> {
@@ -247,6 +262,7 @@ mod tests {
             saying: [*name; 32],
             is_new: true,
             value: String::new(),
+            listed_value: None,
             period: None,
         };
         StatedAnswer {
@@ -261,6 +277,7 @@ mod tests {
             timestamp: at(time),
             value: name.to_string(),
             has_validity: false,
+            has_position: false,
             period: None,
             state,
         }
@@ -342,6 +359,23 @@ mod tests {
             by_a_curator,
             "it stays taken back"
         );
+    }
+
+    #[test]
+    fn a_list_that_was_imported_without_places_is_not_repeated_by_adding() {
+        use ClaimState::{Counts, Outdated};
+        let mut list = file(&[(7, NOW, false)]);
+        list.claims[0].listed_value = Some(value_key("1"));
+        let beside = |state| {
+            let said = [
+                known(1, 5000, state),
+                known(2, 5000, state),
+                known(7, NOW, Counts),
+            ];
+            list.settle_beside(&said, &BTreeSet::new(), at(NOW))
+        };
+        assert_eq!(beside(Outdated(id(7))).said_anew, [(id(2), at(NOW))]);
+        assert_eq!(beside(Counts).taken_back, [id(1)]);
     }
 
     #[test]

@@ -14,6 +14,7 @@ type PackedClaim = (
     Saying,
     bool,
     String,
+    Option<[u8; 16]>,
     Option<String>,
 );
 
@@ -112,6 +113,7 @@ fn pack(claim: StatedClaim) -> Vec<u8> {
         claim.saying,
         claim.is_new,
         claim.value,
+        claim.listed_value,
         claim.period,
     );
     postcard::to_allocvec(&packed)
@@ -119,7 +121,7 @@ fn pack(claim: StatedClaim) -> Vec<u8> {
 }
 
 fn unpack(bytes: &[u8]) -> Option<StatedClaim> {
-    let (id, timestamp, date, saying, is_new, value, period): PackedClaim =
+    let (id, timestamp, date, saying, is_new, value, listed_value, period): PackedClaim =
         postcard::from_bytes(bytes).ok()?;
     Some(StatedClaim {
         id: RecordId(id),
@@ -128,6 +130,7 @@ fn unpack(bytes: &[u8]) -> Option<StatedClaim> {
         saying,
         is_new,
         value,
+        listed_value,
         period,
     })
 }
@@ -146,6 +149,7 @@ fn claims_come_back_by_question_and_no_question_is_cut() {
         saying: [7; 32],
         is_new: true,
         value: "Sucre".to_owned(),
+        listed_value: Some([3; 16]),
         period: Some("2019".to_owned()),
     };
     let [first, second, third] = [question("a", "bc"), question("a", "c"), question("ab", "c")];

@@ -6,11 +6,11 @@ use super::send::{BatchSender, SendItem, SendPayload};
 use super::stated_questions::StatedQuestions;
 use super::{BATCH_LINES_MAX, lock};
 use host::stop::StopRequest;
-use model::record::Brief;
+use model::record::{Brief, Retraction};
 use model::{AgentId, Timestamp};
 use serde_json::json;
 use signing::key_folder::{KeyFolder, NamedKey};
-use signing::signed_retraction;
+use signing::{refused, signed_line, sole_author};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
@@ -190,8 +190,17 @@ impl Undoing {
                 "the key of {agent}, which signed the import, is no longer in the folder of keys"
             )));
         };
-        let reason = Brief::new(self.reason.as_str());
-        let (_, line) = signed_retraction(key, self.at, (*id, subject.as_str()), reason)?;
+        let signed = || {
+            let retraction = Retraction {
+                authors: sole_author(*agent)?,
+                timestamp: self.at,
+                target: *id,
+                scope: subject.clone().into(),
+                reason: Brief::new(self.reason.as_str())?,
+            };
+            signed_line(retraction.into(), key)
+        };
+        let (_, line) = signed().map_err(|refusal| refused(&refusal))?;
         let payload = SendPayload::Envelope(line);
         Ok(SendItem { line: 0, payload })
     }

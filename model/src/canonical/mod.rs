@@ -12,7 +12,7 @@ mod read;
 
 pub use bodies::CanonicalBody;
 pub(crate) use bodies::{hex_array, integer};
-pub(crate) use json::{JsonObject, string};
+pub(crate) use json::{JsonObject, array, string};
 pub use number::{number_literal, write_number};
 pub(crate) use read::CanonicalReader;
 

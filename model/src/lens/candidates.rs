@@ -90,6 +90,13 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
                 None => {}
             }
         }
+        if !self.context.confirmations.is_empty() {
+            for candidate in &mut candidates {
+                let confirmation = self.context.confirmations.get(&candidate.claim.id);
+                candidate.clamped = confirmation.map_or(candidate.clamped, |it| it.date);
+            }
+            candidates.sort_unstable_by(newest_first);
+        }
         excluded.sort_unstable_by_key(|(id, _)| *id);
         SiftedClaims {
             candidates,

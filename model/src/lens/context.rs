@@ -9,6 +9,7 @@ use super::{
     PredicatePolicy,
 };
 use crate::comparison::ValueComparison;
+use crate::editions::Confirmation;
 use crate::id::{AgentId, RecordId};
 use crate::learning::ReliabilityModel;
 use crate::prefix::SubjectPrefix;
@@ -41,6 +42,9 @@ pub struct LensContext {
     pub retractions: Vec<ClaimRetraction>,
     /// The sources that the claims rest on, as far as they are known.
     pub sources: BTreeMap<RecordId, KnownSource>,
+    /// The claims that an edition confirms. Their [`super::StoredClaim::source`] is then the
+    /// edition's, if it names one.
+    pub confirmations: BTreeMap<RecordId, Confirmation>,
     /// The claims that name a source which none of their authors signed.
     pub citations: BTreeSet<RecordId>,
     /// For subjects that claims refer to and that have aliases, a name that is equal for those of

@@ -20,7 +20,7 @@ pub(super) struct OrderedClaim<'c, 'a> {
     pub claim: &'c StoredClaim<'a>,
     /// What it counts for.
     pub appraisal: &'c ClaimAppraisal,
-    /// Its clamped timestamp.
+    /// Its clamped timestamp; of a candidate that an edition confirms, the date of that.
     pub clamped: Timestamp,
     /// The [key](crate::comparison::unit_key) of its number's unit; empty under version 4.
     pub unit: &'c str,

@@ -131,6 +131,12 @@ impl FiniteNumber {
     }
 }
 
+impl std::borrow::Borrow<str> for Predicate {
+    fn borrow(&self) -> &str {
+        self.as_str()
+    }
+}
+
 impl ArchivedFiniteNumber {
     /// The number, in place.
     pub fn get(&self) -> f64 {

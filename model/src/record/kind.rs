@@ -1,6 +1,8 @@
 //! The one list of the kinds of records.
 
-use super::{LearnedPart, LearnedRun, OpaqueKind as _, PredicateAlias, PredicateDefinition};
+use super::{
+    Edition, LearnedPart, LearnedRun, OpaqueKind as _, PredicateAlias, PredicateDefinition,
+};
 
 /// The kinds of records that this release knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +31,8 @@ pub enum RecordKind {
     LearnedRun,
     /// Two predicates that name one property.
     PredicateAlias,
+    /// A source still stands by its claims, at a new date.
+    Edition,
 }
 
 impl RecordKind {
@@ -59,6 +63,7 @@ impl RecordKind {
             Self::LearnedPart => LearnedPart::KIND,
             Self::LearnedRun => LearnedRun::KIND,
             Self::PredicateAlias => PredicateAlias::KIND,
+            Self::Edition => Edition::KIND,
         }
     }
 
@@ -71,6 +76,7 @@ impl RecordKind {
                 Self::LearnedPart,
                 Self::LearnedRun,
                 Self::PredicateAlias,
+                Self::Edition,
             ])
             .find(|kind| kind.as_str() == word)
     }

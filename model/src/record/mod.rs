@@ -11,6 +11,7 @@
 
 mod alias;
 mod assertion;
+mod edition;
 mod epoch;
 mod field;
 mod gold_standard;
@@ -29,6 +30,7 @@ mod word;
 
 pub use alias::{Alias, ArchivedAlias};
 pub use assertion::{ArchivedAssertion, ArchivedObject, Assertion, Lifecycle, Object, SourceClass};
+pub use edition::{CellKey, ClaimCell, Edition};
 pub use epoch::{ArchivedEpoch, Epoch, EpochSuccession, Supersession};
 pub use field::{
     ArchivedVector, Authors, Brief, Confidence, Content, FiniteNumber, Meta, Predicate, Subject,
@@ -65,6 +67,7 @@ const OPAQUE_KINDS: &[KnownKind] = &[
     KnownKind::of::<LearnedPart>(),
     KnownKind::of::<LearnedRun>(),
     KnownKind::of::<PredicateAlias>(),
+    KnownKind::of::<Edition>(),
 ];
 
 /// A body that this release knows, or one that it only keeps and forwards.

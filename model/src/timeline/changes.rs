@@ -1,6 +1,7 @@
 //! Compares the timelines of one question as of two times.
 
-use super::{HeldValues, QuestionTimeline};
+use super::{HeldValues, QuestionTimeline, TimelineTerms};
+use crate::lens::{LensContext, StoredClaim};
 use crate::record::Validity;
 
 /// A period in which other values hold than before.
@@ -73,19 +74,26 @@ impl PeriodChange {
 }
 
 impl QuestionTimeline<'_> {
-    fn held(&self, counting: &[usize]) -> HeldValues<'_> {
+    /// What holds if these claims count.
+    pub fn held(&self, counting: &[usize]) -> HeldValues<'_> {
         // Until its first claim a question has no answer, whatever a gold standard says.
         if self.claims.is_empty() {
             return HeldValues::default();
         }
-        HeldValues::of(
-            &self.resolve(counting),
-            &self.context.predicate,
-            |number| match counting.get(number) {
-                Some(at) => self.claims.get(*at).map(|claim| (claim.value, claim.unit)),
-                None => (self.context.gold.get(number - counting.len()))
-                    .map(|gold| ((&gold.standard.object).into(), "")),
-            },
-        )
+        let mut how = self.how;
+        how.terms.valid_at = None;
+        how.held(&self.picked(counting), &self.context)
+    }
+}
+
+impl TimelineTerms<'_> {
+    /// What holds at one moment, without a timeline.
+    pub fn held<'a>(&self, claims: &[StoredClaim<'a>], context: &'a LensContext) -> HeldValues<'a> {
+        let stated = |number: usize| match claims.get(number) {
+            Some(claim) => Some((claim.value, claim.unit)),
+            None => (context.gold.get(number - claims.len()))
+                .map(|gold| ((&gold.standard.object).into(), "")),
+        };
+        HeldValues::of(&self.resolve(claims, context), &context.predicate, stated)
     }
 }

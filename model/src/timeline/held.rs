@@ -72,6 +72,11 @@ impl<'a> HeldValues<'a> {
         }
     }
 
+    /// Whether nothing holds.
+    pub fn is_empty(&self) -> bool {
+        self.values.is_empty()
+    }
+
     /// Whether the same values hold in both. Another spelling is the same value if one of the
     /// answers has both, and two ordered lists are the same only in the same order.
     pub fn are_the_same(&self, other: &Self) -> bool {

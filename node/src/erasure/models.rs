@@ -6,19 +6,21 @@
 
 use crate::erasure::Erasures;
 use crate::erasure::records::not_ready;
+use crate::read::curation::editions::ALL_EDITIONS;
 use crate::read::curation::learned::ALL_RUNS;
 use crate::read::gather::lookup::find_record;
 use api::database::{ClaimView, EraseError, QueryPlan, ValidAt};
 use model::comparison::comparison_key;
 use model::learning::ReliabilityModel;
 use model::lens::Rule;
-use model::record::{LearnedPart, LearnedRun, Object, Predicate, Subject};
+use model::record::{Edition, LearnedPart, LearnedRun, Object, Predicate, Subject};
 use model::{RecordBody, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use storage::log::LogPosition;
 use storage::reference::ReferenceKind;
 use storage::store::{IdLookup, ReadError, StoreReader};
+use storage::stored::StoredRecord;
 
 /// How many questions are read at a time, in search of another claim.
 const QUESTIONS_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
@@ -94,8 +96,8 @@ impl Erasures {
         Ok(learned.len())
     }
 
-    /// The parts that hold one of these texts which only the erased claims have, and the runs whose
-    /// prefix is an erased subject.
+    /// The parts that hold one of these texts which only the erased claims have, and the runs and
+    /// editions whose prefix is an erased subject.
     pub(super) async fn learned_from(
         &self,
         texts: BTreeSet<ModelText>,
@@ -110,6 +112,7 @@ impl Erasures {
                     .filter(|(_, run)| is_named(run))
                     .map(|(id, _)| id),
             );
+            learned.extend(self.editions_naming(names.to_vec()).await?);
         }
         let held = self.read(move |reader| {
             let mut held = BTreeMap::<_, BTreeSet<_>>::new();
@@ -126,6 +129,24 @@ impl Erasures {
             }
         }
         Ok(learned)
+    }
+
+    async fn editions_naming(&self, names: Vec<Subject>) -> Result<Vec<RecordId>, EraseError> {
+        let found = self.read(move |reader| {
+            let mut found = Vec::new();
+            let mut take = |record: StoredRecord| {
+                let prefix = record.view::<Edition>().and_then(|edition| edition.prefix);
+                let is_named = |prefix: &Subject| {
+                    let bare = prefix.as_str().trim_end_matches(Edition::SEPARATORS);
+                    names.iter().any(|it| it == prefix || it.as_str() == bare)
+                };
+                found.extend(prefix.filter(is_named).map(|_| record.id()));
+            };
+            let (relation, from) = (ReferenceKind::Opaque, LogPosition::START);
+            reader.visit_referring(ALL_EDITIONS, relation, from, Stamp::MAX, &mut take)?;
+            Ok(found)
+        });
+        found.await
     }
 
     /// All runs, whether they count or not.

@@ -3,7 +3,7 @@
 use api_types::access::SubjectScope;
 use model::RecordBody;
 use model::lens::AuthorStanding;
-use model::record::Subject;
+use model::record::{Edition, OpaqueKind as _, Subject};
 
 /// The answers that must be read again after a record.
 #[derive(Clone, Copy, Debug)]
@@ -43,8 +43,20 @@ impl<'a> RecordReach<'a> {
             RecordBody::Source(_) => Self::Citations,
             RecordBody::Epoch(_) => Self::Everything,
             RecordBody::Alias(_) if scope.lists(body) && is_curators() => Self::Everything,
+            RecordBody::Opaque(_) if is_edition_in(body, scope) => Self::Everything,
             RecordBody::Outcome(_) | RecordBody::Opaque(_) if is_curators() => Self::Everything,
             RecordBody::Alias(_) | RecordBody::Outcome(_) | RecordBody::Opaque(_) => Self::Nothing,
         }
     }
+}
+
+/// Whether it is an edition that may have subjects of a scope.
+fn is_edition_in(body: &RecordBody, scope: &SubjectScope) -> bool {
+    let RecordBody::Opaque(opaque) = body else {
+        return false;
+    };
+    Edition::from_canonical(&opaque.canonical).is_some_and(|edition| {
+        let parts = scope.parts(edition.prefix.as_ref());
+        parts.is_none_or(|parts| !parts.is_empty())
+    })
 }

@@ -201,6 +201,7 @@ impl TablePages {
             rows,
             next,
             reading,
+            ..
         } = self.app.database()?.table(plan.clone()).await?;
         let left = NonZeroUsize::new(plan.terms.limit.get().saturating_sub(rows.len()));
         if let (Some(limit), Some(_)) = (left, &next) {

@@ -1,6 +1,7 @@
 //! The resolved table: pages of rows, and their count.
 
 mod file;
+mod imports;
 
 use super::audit::{AnswerFacts, AuditedQuestion, note};
 use super::describe::QueryProblems;
@@ -20,6 +21,8 @@ pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(table))
         .routes(routes!(count_rows))
+        .routes(routes!(imports::statements))
+        .routes(routes!(imports::count_changes))
 }
 
 pub(super) fn file_routes() -> DescribedRoutes {

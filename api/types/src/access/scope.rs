@@ -1,6 +1,6 @@
 //! The scopes of a key: its rights, and the subjects that they cover.
 
-use model::record::{KnownKind, Subject};
+use model::record::{Edition, KnownKind, OpaqueKind as _, Subject};
 use model::search::SubjectPart;
 use model::{AgentId, RecordBody, SubjectPrefix};
 use std::fmt;
@@ -205,6 +205,10 @@ impl SubjectScope {
 fn about(body: &RecordBody) -> AboutSubjects<'_> {
     if let RecordBody::Opaque(body) = body {
         return match KnownKind::read(&body.canonical) {
+            // It is about all subjects, and not about none.
+            Some((kind, topic)) if kind.word == Edition::KIND && topic.subject.is_none() => {
+                AboutSubjects::Unknown
+            }
             Some((_, topic)) => topic
                 .subject
                 .map_or(AboutSubjects::Global, AboutSubjects::One),

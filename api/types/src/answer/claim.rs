@@ -164,6 +164,10 @@ pub struct Claim {
     pub authors: Vec<String>,
     /// When its authors made the claim, by their own account, in milliseconds since the Unix epoch.
     pub timestamp: u64,
+    /// If an edition confirms it. `timestamp` and `source_hash` are then those of the edition.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub confirmed: Option<ShownConfirmation>,
     /// The timestamp that lenses use: never later than five minutes after `received_at`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
@@ -209,6 +213,19 @@ pub struct Claim {
     pub meta: BTreeMap<String, String>,
 }
 
+/// The edition that confirms a claim, and what the claim itself signs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ShownConfirmation {
+    /// The id of the edition.
+    pub edition: String,
+    /// The timestamp of the claim.
+    pub timestamp: u64,
+    /// The source that the claim names.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub source_hash: Option<String>,
+}
+
 impl Claim {
     /// Who says what, when, how sure, and how much it counts for.
     pub fn in_brief(self) -> Self {
@@ -248,6 +265,7 @@ impl Claim {
             lifecycle: None,
             authors,
             timestamp,
+            confirmed: None,
             timestamp_counted: None,
             received_at: None,
             valid_from: None,

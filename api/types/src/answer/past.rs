@@ -95,7 +95,7 @@ pub struct ChangesResult {
 }
 
 /// How many answers changed in each way.
-#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChangeCounts {
     /// Nothing held before.
     pub new: u64,
@@ -103,6 +103,23 @@ pub struct ChangeCounts {
     pub changed: u64,
     /// Nothing holds any more.
     pub gone: u64,
+}
+
+impl std::ops::AddAssign for ChangeCounts {
+    fn add_assign(&mut self, other: Self) {
+        self.new += other.new;
+        self.changed += other.changed;
+        self.gone += other.gone;
+    }
+}
+
+/// The answer of `GET /v1/changes/count`.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct CountedChanges {
+    /// The counts on the subjects of this page. Each period of a question counts.
+    pub result: ChangeCounts,
+    /// The later time, and where the next page begins.
+    pub meta: super::TableMeta,
 }
 
 /// An answer at two times.

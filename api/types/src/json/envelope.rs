@@ -5,6 +5,7 @@
 //! signature.
 
 use super::definition::DefinitionFields;
+use super::edition::EditionFields;
 use super::learned::LearnedFields;
 use super::path::JsonPath;
 use super::reader::JsonReader;
@@ -34,9 +35,10 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
         RecordKind::GoldStandard => "/v1/gold",
         RecordKind::Outcome => "/v1/outcomes",
         RecordKind::Predicate => "/v1/predicates",
-        RecordKind::LearnedPart | RecordKind::LearnedRun | RecordKind::PredicateAlias => {
-            "/v1/records"
-        }
+        RecordKind::LearnedPart
+        | RecordKind::LearnedRun
+        | RecordKind::PredicateAlias
+        | RecordKind::Edition => "/v1/records",
     }
 }
 
@@ -87,6 +89,7 @@ fn parse_record(
     }
     fields.all_belong_to(kind)?;
     fields.definition.all_belong_to(kind)?;
+    fields.edition.all_belong_to(kind)?;
     let has_timestamp = fields.timestamp.is_some();
     fields.learned.all_belong_to(kind, has_timestamp)?;
     let (authors, signatures) = signers(&mut fields)?;
@@ -112,6 +115,12 @@ fn parse_record(
         )),
         RecordKind::PredicateAlias => {
             RecordBody::Opaque(Box::new(fields.predicate_alias(authors)?.into_opaque()))
+        }
+        RecordKind::Edition => {
+            let timestamp = required(fields.timestamp, "timestamp", TIME)?;
+            let (prefix, source) = (fields.learned.prefix, fields.source_hash);
+            let edition = fields.edition.finish(authors, timestamp, prefix, source)?;
+            RecordBody::Opaque(Box::new(edition.into_opaque()))
         }
     };
     // A body has one spelling, so `v` is 2 only where 1 would mean something else.
@@ -164,6 +173,7 @@ struct EnvelopeFields {
     claim: Option<RecordId>,
     gold: Option<RecordId>,
     definition: DefinitionFields,
+    edition: EditionFields,
     learned: LearnedFields,
     /// The refusal of the first key that no kind has. Raised last, so that a kind not taken here is
     /// named as such.
@@ -246,6 +256,7 @@ impl EnvelopeFields {
             }),
             _ => {
                 let read = self.definition.read(reader, key);
+                let read = read.or_else(|| self.edition.read(reader, key));
                 if let Some(read) = read.or_else(|| self.learned.read(reader, key)) {
                     return read;
                 }
@@ -276,8 +287,8 @@ impl EnvelopeFields {
     /// Refuses a field of another kind.
     fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
         use RecordKind::{
-            Alias, Assertion, Epoch, GoldStandard, Outcome, Predicate, PredicateAlias, Retraction,
-            Source, Vote,
+            Alias, Assertion, Edition, Epoch, GoldStandard, Outcome, Predicate, PredicateAlias,
+            Retraction, Source, Vote,
         };
         let fields: [(&'static str, bool, &[RecordKind]); 30] = [
             ("target", self.target.is_some(), &[Vote, Retraction]),
@@ -314,7 +325,11 @@ impl EnvelopeFields {
                 &[Assertion, Source],
             ),
             ("lifecycle", self.lifecycle.is_some(), &[Assertion]),
-            ("source_hash", self.source_hash.is_some(), &[Assertion]),
+            (
+                "source_hash",
+                self.source_hash.is_some(),
+                &[Assertion, Edition],
+            ),
             ("parent_hash", self.parent_hash.is_some(), &[Assertion]),
             ("epoch", self.epoch.is_some(), &[Assertion]),
             ("visual_hash", self.visual_hash.is_some(), &[Assertion]),
@@ -477,7 +492,7 @@ impl EnvelopeFields {
 
 const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`, `epoch`, \
                      `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`, \
-                     `predicate_alias`";
+                     `predicate_alias`, `edition`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";

@@ -19,7 +19,8 @@ pub(super) struct LearnedFields {
     data: Option<Vec<u8>>,
     as_of: Option<Stamp>,
     method: Option<Brief>,
-    prefix: Option<Subject>,
+    /// An edition has one, too.
+    pub(super) prefix: Option<Subject>,
     parts: Option<Vec<RecordId>>,
     memory_bytes_max: Option<u64>,
     sampled_one_in: Option<u64>,
@@ -69,7 +70,11 @@ impl LearnedFields {
             ("data", self.data.is_some(), is_part),
             ("as_of", self.as_of.is_some(), is_run),
             ("method", self.method.is_some(), is_run),
-            ("prefix", self.prefix.is_some(), is_run),
+            (
+                "prefix",
+                self.prefix.is_some(),
+                is_run || kind == RecordKind::Edition,
+            ),
             ("parts", self.parts.is_some(), is_run),
             ("memory_bytes_max", self.memory_bytes_max.is_some(), is_run),
             ("sampled_one_in", self.sampled_one_in.is_some(), is_run),

@@ -4,6 +4,7 @@
 //! unknown keys, wrong types, other spellings of bytes. It does not verify signatures.
 
 mod definition;
+mod edition;
 mod envelope;
 mod learned;
 pub(crate) mod path;

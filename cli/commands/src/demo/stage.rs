@@ -193,6 +193,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
             schemes: SchemeChoice::default(),
             add: false,
             prune: None,
+            whole: false,
             dry_run: false,
             is_newest: true,
             table: TableOptions::default(),

@@ -5,11 +5,12 @@
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::aliases::set::PREDICATE_ALIASES;
 use crate::read::curation::curated::{said_by, whole};
+use crate::read::curation::editions::ALL_EDITIONS;
 use crate::read::curation::learned::ALL_RUNS;
 use crate::read::error::to_client_error;
 use api::database::ReadError;
 use model::lens::{AuthorStanding, ClaimValue, StoredClaim};
-use model::record::{PredicateAlias, Subject};
+use model::record::{Edition, PredicateAlias, Subject};
 use model::timeline::HistoryEvents;
 use model::{AgentId, Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,6 +78,7 @@ impl ContextPast<'_> {
             events
                 .reweighed
                 .extend(outcomes.iter().map(StoredRecord::stamp));
+            sifting.extend(self.edition_times(author, &names)?);
         }
         for value in BTreeSet::from_iter(claims.iter().map(|claim| claim.value)) {
             if let ClaimValue::Reference(name) = value
@@ -105,6 +107,25 @@ impl ContextPast<'_> {
             .filter(|(at, _)| *at == events.since)
             .map(|(_, id)| id);
         Ok(())
+    }
+
+    /// When an author's editions with one of these questions came, or went with their source.
+    fn edition_times(self, author: AgentId, names: &[Question]) -> Result<Vec<Stamp>, ReadError> {
+        let mut said = self.said(ALL_EDITIONS, ReferenceKind::Opaque, &[author])?;
+        let mut sources = BTreeSet::new();
+        said.retain(|record| {
+            let has_question = |edition: &Edition| {
+                let mut names = names.iter();
+                names.any(|it| edition.has_question(it.subject.as_str(), it.predicate.as_str()))
+            };
+            let edition = record.view::<Edition>().filter(has_question);
+            sources.extend(edition.as_ref().and_then(|it| it.source_hash));
+            edition.is_some()
+        });
+        for source in sources {
+            said.extend(self.record(source)?);
+        }
+        self.with_retractions(said)
     }
 
     fn subject_renamed_at(self, subject: &Subject) -> Result<Option<Stamp>, ReadError> {

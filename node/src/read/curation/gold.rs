@@ -59,6 +59,7 @@ fn intact(said: PostedRecords) -> Result<Vec<StoredRecord>, ContextError> {
 pub(crate) fn as_claim(gold: &KnownGold) -> Option<ClaimView> {
     let standard = gold.standard.clone();
     Some(ClaimView {
+        confirmed: None,
         id: gold.id,
         received_at: gold.received_at,
         likeness: None,

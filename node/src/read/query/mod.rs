@@ -15,6 +15,7 @@ use crate::read::gather::page::gather_page;
 use crate::read::plan::{WantedClaims, votes};
 use crate::read::resolve::answer::resolve_page;
 use crate::read::resolve::answer_cache::{AnswerCache, QuestionSize};
+use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::views::search::must_have_length;
 use crate::replica::LocalReplica;
 use ::cluster::Millis;
@@ -24,7 +25,7 @@ use api_types::access::SubjectScope;
 use api_types::write_tokens::JoinedTokens;
 use model::lens::Rule;
 use model::search::SubjectPart;
-use model::{Home, Stamp};
+use model::{Home, RecordId, Stamp};
 use own_store::{OwnAnswer, ReadBatcher};
 use proto::VoteForm;
 use std::num::NonZeroUsize;
@@ -252,11 +253,26 @@ impl QueryCoordinator {
         if plan.selection.conflicts.is_some() {
             plan.limit = limit.max(SIFTED_QUESTIONS);
         }
+        let source = plan.filter.source;
+        if let Some(source) = source
+            && Box::pin(self.has_confirmed_claims(source)).await?
+        {
+            plan.filter.source = None; // the index knows only the source that a claim names
+        }
         let gathered = gather_page(&self.gatherer, &plan, wanted).await?;
-        plan.limit = limit;
+        (plan.limit, plan.filter.source) = (limit, source);
         (self.gatherer)
             .read_store(move |reader, caches| resolve_page(gathered, &plan, reader, caches))
             .await
+    }
+
+    async fn has_confirmed_claims(&self, source: RecordId) -> Result<bool, ReadError> {
+        let standing = self.node.standing(Stamp::MAX);
+        let found = self.gatherer.read_store(move |reader, caches| {
+            let mut context = ClaimContext::new((reader, caches), standing, Stamp::MAX);
+            Ok(context.has_confirmed_claims(source)?)
+        });
+        found.await
     }
 
     /// Whether this node may answer for a home without asking anybody.

@@ -6,12 +6,14 @@
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::curated::{said_by, withdrawals};
+use crate::read::curation::editions::{EditionLookup, EditionView};
 use crate::read::curation::gold::gold_on;
 use crate::read::curation::judgements::under_their_targets;
 use crate::read::curation::learned::{LearnedLookup, LearnedView};
 use crate::read::curation::predicates::{PredicateRules, defined};
 use crate::read::error::ContextError;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
+use model::editions::{ConfirmableClaim, Confirmation, KnownEdition};
 use model::lens::{
     AuthorStanding, ClaimRetraction, DECISION_META_KEY, KnownSource, LensContext, LensVersion,
     Millionths, SourceIdentity, StoredClaim, VoteCount, VotePoll,
@@ -33,7 +35,7 @@ pub(crate) struct ClaimContext<'a> {
     ruled: Arc<AuthorStanding>,
     /// That on the subject of the last question. All that was looked up follows from its curators.
     standing: Arc<AuthorStanding>,
-    as_of: Stamp,
+    pub(crate) as_of: Stamp,
     sources: BTreeMap<RecordId, Option<KnownSource>>,
     epochs: BTreeMap<RecordId, Option<RecordId>>,
     /// The titles of the sources, which may be empty, with their authors.
@@ -43,6 +45,7 @@ pub(crate) struct ClaimContext<'a> {
     /// Of agents whose trust is not that of everybody at the start.
     trust: BTreeMap<AgentId, Option<Millionths>>,
     learned: LearnedLookup,
+    editions: EditionLookup,
     /// Whether the store is known to have no gold standard, and nobody watches for one.
     lacks_gold: bool,
     aliases: Option<&'a FollowedAliases>,
@@ -67,6 +70,7 @@ impl<'a> ClaimContext<'a> {
             definitions: BTreeMap::new(),
             trust: BTreeMap::new(),
             learned: LearnedLookup::default(),
+            editions: EditionLookup::default(),
             lacks_gold: !reader.is_watched()
                 && matches!(reader.has_none(ReferenceKind::GoldStandard), Ok(true)),
             aliases: None,
@@ -85,13 +89,20 @@ impl<'a> ClaimContext<'a> {
         self.trust.values().all(Option::is_none)
     }
 
-    /// What is known beside these claims, which were found with `found`.
+    /// What is known beside the claims of `found`: all up to this time, in their order there. Each
+    /// gets the source of the edition that confirms it.
     pub(crate) fn of(
         &mut self,
-        claims: &[StoredClaim<'_>],
+        claims: &mut [StoredClaim<'_>],
         found: &ScannedQuestion,
     ) -> Result<LensContext, ContextError> {
         self.turn_to(&found.question);
+        let confirmations = self.confirmations(claims, found)?;
+        for claim in claims.iter_mut() {
+            let confirmation = confirmations.get(&claim.id);
+            claim.source = confirmation.and_then(|it| it.source).or(claim.source);
+        }
+        let claims = &*claims;
         let records = found
             .claims
             .iter()
@@ -140,6 +151,7 @@ impl<'a> ClaimContext<'a> {
             standing,
             retractions,
             sources,
+            confirmations,
             citations: self.citations(claims),
             referents: referents.unwrap_or_default(),
             superseded_epochs,
@@ -185,6 +197,79 @@ impl<'a> ClaimContext<'a> {
         let (title, signers) = self.titles.get(&source?)?;
         (!title.is_empty() && authors.any(|author| signers.contains(&author)))
             .then(|| title.clone())
+    }
+
+    /// Whether an edition has made claims rest on a source that they do not name.
+    pub(crate) fn has_confirmed_claims(&mut self, source: RecordId) -> Result<bool, ContextError> {
+        let standing = Arc::clone(&self.standing);
+        let view = self.edition_view(&standing);
+        if !self.editions.are_there_any(view)? {
+            return Ok(false);
+        }
+        for author in self.global(source)?.iter().flat_map(StoredRecord::agents) {
+            let editions = self.editions.of(view, author)?;
+            let mut known = editions.until(self.as_of).iter();
+            if known.any(|it| it.edition.source_hash == Some(source)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn confirmations(
+        &mut self,
+        claims: &[StoredClaim<'_>],
+        found: &ScannedQuestion,
+    ) -> Result<BTreeMap<RecordId, Confirmation>, ContextError> {
+        let mut confirmations = BTreeMap::new();
+        let standing = Arc::clone(&self.standing);
+        let view = self.edition_view(&standing);
+        if !self.editions.are_there_any(view)? {
+            return Ok(confirmations);
+        }
+        let records = found.claims.iter().map(|held| &held.record);
+        let records = records.filter(|record| record.stamp() <= view.as_of);
+        let archives = records.filter_map(|record| Some(&record.assertion()?.body));
+        let mut alone = Vec::from_iter(claims.iter().zip(archives));
+        alone.retain(|(claim, _)| claim.authors.len() == 1);
+        alone.sort_unstable_by_key(|(claim, _)| claim.authors);
+        for own in alone.chunk_by(|(one, _), (next, _)| one.authors == next.authors) {
+            let Some(author) = own.first().and_then(|(claim, _)| claim.authors.first()) else {
+                continue;
+            };
+            let editions = self.editions.of(view, author.into())?;
+            let editions = editions.until(view.as_of);
+            if editions.is_empty() {
+                continue;
+            }
+            for claim in ConfirmableClaim::all(own.iter().copied()) {
+                for known in claim.confirming(editions) {
+                    if self.editions.counts(view, known)? && !self.lost_its_source(known)? {
+                        confirmations.insert(claim.id, known.confirmation());
+                        break;
+                    }
+                }
+            }
+        }
+        Ok(confirmations)
+    }
+
+    fn edition_view<'v>(&self, standing: &'v AuthorStanding) -> EditionView<'v>
+    where
+        'a: 'v,
+    {
+        EditionView {
+            reader: self.reader,
+            cache: &self.caches.editions,
+            standing,
+            as_of: self.as_of,
+        }
+    }
+
+    fn lost_its_source(&mut self, known: &KnownEdition) -> Result<bool, ContextError> {
+        let source = known.edition.source_hash.map(|id| self.source(id));
+        let source = source.transpose()?.flatten();
+        Ok(source.is_some_and(|source| source.withdrawn_by.is_some()))
     }
 
     /// The claims whose source, which was looked up, none of their authors is known to have signed.

@@ -9,6 +9,8 @@ use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::scan::ScannedQuestion;
 use crate::read::scan::selection::{alike, passes};
 use api::database::{ClaimFilter, ClaimView, PrintedAnswer, QueryPlan, ResolvedQuestion};
+use api_types::answer::ShownConfirmation;
+use model::editions::{CellStatement, cell_statements};
 use model::lens::{
     ExclusionReason, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim, VotePoll,
 };
@@ -58,10 +60,14 @@ impl<'a> LoadedQuestion<'a> {
         let chosen = move |claim: &StoredClaim<'_>| {
             passes(&plan.filter, claim) && alike.as_ref().is_none_or(|it| it.contains(&claim.id))
         };
-        if !claims.iter().any(&chosen) {
+        // The source of a claim is known with its context.
+        if claims.is_empty() || plan.filter.source.is_none() && !claims.iter().any(&chosen) {
             return Ok(None);
         }
-        let mut context = claim_context.of(&claims, found)?;
+        let mut context = claim_context.of(&mut claims, found)?;
+        if plan.filter.source.is_some() && !claims.iter().any(&chosen) {
+            return Ok(None);
+        }
         if plan.lens.is_none_or(|lens| lens.rule.heeds_decisions()) {
             claim_context.add_gold_and_learning(&mut context, &found.question)?;
         }
@@ -97,6 +103,13 @@ impl<'a> LoadedQuestion<'a> {
     pub(crate) fn meta(&self, at: usize, key: &str) -> Option<&'a str> {
         let mut pairs = self.records.get(at)?.assertion()?.body.meta.pairs();
         pairs.find_map(|(name, text)| (name == key).then_some(text))
+    }
+
+    /// What each author says last in each cell.
+    pub(crate) fn statements(&self) -> Vec<CellStatement<'a>> {
+        let archives = self.records.iter().copied();
+        let archives = archives.filter_map(|record| Some(&record.assertion()?.body));
+        cell_statements(&self.claims, archives, &self.context, self.terms.as_of)
     }
 
     /// Whether its default lens counts votes, which were not read.
@@ -142,6 +155,7 @@ impl<'a> LoadedQuestion<'a> {
         let near = self.plan.selection.near.as_ref();
         positions
             .filter_map(|at| view(self.records.get(at)?, near))
+            .map(|view| confirmed(view, &self.context))
             .collect()
     }
 
@@ -217,9 +231,25 @@ fn view(record: &StoredRecord, near: Option<&SimilarityQuery>) -> Option<ClaimVi
         return None;
     };
     Some(ClaimView {
+        confirmed: None,
         likeness: near.and_then(|near| near.likeness(&assertion)),
         id: record.id(),
         received_at: record.stamp(),
         assertion: *assertion,
     })
+}
+
+/// A claim with the date and the source of the edition that confirms it, if one does.
+fn confirmed(mut view: ClaimView, context: &LensContext) -> ClaimView {
+    if let Some(confirmation) = context.confirmations.get(&view.id) {
+        let claim = &mut view.assertion;
+        view.confirmed = Some(Box::new(ShownConfirmation {
+            edition: confirmation.edition.to_string(),
+            timestamp: claim.timestamp.ms(),
+            source_hash: claim.source_hash.map(|id| id.to_string()),
+        }));
+        claim.timestamp = confirmation.date;
+        claim.source_hash = confirmation.source.or(claim.source_hash);
+    }
+    view
 }

@@ -12,6 +12,7 @@ pub(crate) mod vote_counts;
 
 use crate::read::curation::aliases::set::AliasCache;
 use crate::read::curation::curated::{CuratedOutcomes, RETRACTIONS_MAX, said_by};
+use crate::read::curation::editions::EditionCache;
 use crate::read::curation::judgements::is_under;
 use crate::read::curation::learned::LearnedCache;
 use crate::read::curation::predicates::has_one_value;
@@ -101,6 +102,7 @@ pub(crate) struct ReadCaches {
     pub(crate) outcomes: CuratedOutcomes,
     pub(crate) learned: LearnedCache,
     pub(crate) aliases: AliasCache,
+    pub(crate) editions: EditionCache,
 }
 
 impl Default for ReadCaches {
@@ -112,6 +114,7 @@ impl Default for ReadCaches {
             outcomes: CuratedOutcomes::default(),
             learned: LearnedCache::default(),
             aliases: AliasCache::default(),
+            editions: EditionCache::default(),
         }
     }
 }

@@ -6,7 +6,7 @@ use super::{
 use model::lens::{AuthorStanding, StoredClaim};
 use model::record::Subject;
 use model::search::SubjectPart;
-use model::{Home, Question, QuestionSelector};
+use model::{AgentId, Home, Question, QuestionSelector};
 use proto::{ScanRequest, ScanSelector, VoteForm};
 use std::sync::atomic::{AtomicBool, Ordering};
 use storage::reference::ReferenceKind;
@@ -48,7 +48,8 @@ impl ClaimSweep<'_> {
             } else {
                 limit - scanned.found.len()
             };
-            let Some(listing) = self.list(scanned.looked_to.as_ref(), LISTED_CLAIMS, wanted)?
+            let Some(listing) =
+                self.list(scanned.looked_to.as_ref(), LISTED_CLAIMS, wanted, None)?
             else {
                 return Ok(None);
             };
@@ -96,6 +97,7 @@ impl ClaimSweep<'_> {
         after: Option<&Question>,
         entries: usize,
         questions_max: usize,
+        author: Option<AgentId>,
     ) -> Result<Option<ClaimListing>, store::ReadError> {
         let request = self.request;
         let part = match (&request.selector, request.agent) {
@@ -122,6 +124,7 @@ impl ClaimSweep<'_> {
         let terms = ListingTerms {
             part: part.as_ref(),
             after,
+            author,
             as_of: request.as_of,
             claims_max: self.caches.whole_claims_max,
             entries,

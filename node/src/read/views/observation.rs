@@ -182,7 +182,7 @@ fn show_one(
         return Err(ContextError::Damaged(position.clone()));
     }
     let records = found.claims.iter().map(|held| &held.record);
-    let claims: Vec<_> = records
+    let mut claims: Vec<_> = records
         .filter(|record| record.stamp() <= terms.as_of)
         .filter_map(|record| {
             let signed = record.assertion()?;
@@ -192,7 +192,7 @@ fn show_one(
     if claims.is_empty() {
         return Ok(());
     }
-    let mut context = claim_context.of(&claims, found)?;
+    let mut context = claim_context.of(&mut claims, found)?;
     claim_context.add_gold_and_learning(&mut context, &found.question)?;
     if context.standing.curators != teachers.curators {
         let gold = &mut context.gold;

@@ -153,5 +153,5 @@ def _warn_of_gaps(pages: list[dict[str, Any]]) -> None:
     for explanation, count in gaps.items():
         warnings.warn(f"{explanation}: {count}", stacklevel=3)
     for name, count in absent.items():
-        if count == len(pages) and not pages[-1]["cursor"]:
+        if count == len(pages) and (pages[-1].get("read_all") or not pages[-1]["cursor"]):
             warnings.warn(f"no value holds for {name}", stacklevel=3)

@@ -16,7 +16,7 @@ use crate::store::shared::state::IndexNeeds;
 use crate::stored::StoredRecord;
 use model::record::Subject;
 use model::search::SubjectPart;
-use model::{Question, Stamp};
+use model::{AgentId, Question, Stamp};
 use std::ops::ControlFlow;
 
 /// About so many bytes of claims are read at a time. A question with more is large.
@@ -29,6 +29,8 @@ pub struct ListingTerms<'a> {
     pub part: Option<&'a SubjectPart>,
     /// Only on questions after this one.
     pub after: Option<&'a Question>,
+    /// Only claims whose first author is this one, or begins alike. A large question has all.
+    pub author: Option<AgentId>,
     /// Only claims with a stamp at or before it.
     pub as_of: Stamp,
     /// A question with more claims is large.
@@ -58,6 +60,14 @@ pub struct ListedQuestion {
     /// None if it is large.
     postings: Option<Vec<Posting>>,
     bytes: u64,
+}
+
+impl ListedQuestion {
+    /// Whether it may have a listed claim that was accepted after a time.
+    pub fn may_have_claims_after(&self, time: Stamp) -> bool {
+        let postings = self.postings.as_ref();
+        postings.is_none_or(|all| all.iter().any(|it| it.stamp > time))
+    }
 }
 
 /// A question with its claims in log order; without them if [`StoreReader::claims`] must be asked.
@@ -201,7 +211,10 @@ impl ClaimLister<'_> {
             .filter(|_| self.is_listing)
         {
             let posting = Posting::decode_claim(tail, value)?;
-            if StatementKey::is_first(tail) && posting.stamp <= self.terms.as_of {
+            let author = StatementKey::of_tail(tail)?.author_bytes();
+            let is_wanted =
+                (self.terms.author).is_none_or(|it| StatementKey::author(&it) == author);
+            if is_wanted && StatementKey::is_first(tail) && posting.stamp <= self.terms.as_of {
                 listed.bytes += u64::from(posting.length);
                 listed.postings.as_mut()?.push(posting);
             }

@@ -296,6 +296,22 @@ impl StoreReader {
         Ok(first.full.is_some())
     }
 
+    /// Whether anybody refers to something in this relation, at any time. Watches are over all.
+    ///
+    /// # Errors
+    ///
+    /// As [`StoreReader::may_be_referred_to`].
+    pub fn is_referred_to(
+        &self,
+        to: ReferenceAnchor,
+        relation: ReferenceKind,
+    ) -> Result<bool, ReadError> {
+        if self.is_watched() {
+            self.note(&referring_to(&to, relation));
+        }
+        self.may_be_referred_to(to, relation, [])
+    }
+
     /// Whether no record is of the kind that has this relation, so that no look is needed.
     ///
     /// # Errors

@@ -9,11 +9,11 @@ use crate::read::gather::owners::older;
 use crate::read::plan::{behind, request};
 use crate::read::scan::sweep::ClaimSweep;
 use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
-use api::database::ReadError;
+use api::database::{ReadError, TableProduct};
 use api_types::access::SubjectScope;
 use futures_util::future::try_join_all;
 use model::record::Subject;
-use model::{InputRefusal, RefusalCode};
+use model::{InputRefusal, RefusalCode, Stamp};
 use proto::limits::ANSWER_BYTES_MAX;
 use proto::{HomeSet, RowsReply, RowsRequest, ScanRequest};
 use std::sync::Arc;
@@ -144,8 +144,15 @@ impl StretchShare {
             request: &request,
             standing: &task.standing,
         };
+        let (author, since) = match task.plan.product {
+            TableProduct::Rows => (None, None),
+            TableProduct::Statements(author) => (author, Some(Stamp::ZERO)),
+            TableProduct::ChangeCounts { from, only_claimed } => {
+                (None, only_claimed.then_some(from))
+            }
+        };
         let listing = sweep
-            .list(request.after.as_ref(), self.claims, QUESTIONS_MAX)?
+            .list(request.after.as_ref(), self.claims, QUESTIONS_MAX, author)?
             .ok_or(ReadError::Fault)?;
         if let Some(last) = listing.questions.get(QUESTIONS_MAX - 1) {
             return Err(too_large(&last.question.subject).into());
@@ -157,6 +164,7 @@ impl StretchShare {
             .questions
             .into_iter()
             .filter(|it| task.reads(&it.question.predicate))
+            .filter(|it| since.is_none_or(|time| it.may_have_claims_after(time)))
         {
             match subjects.last_mut() {
                 Some((subject, questions)) if *subject == listed.question.subject => {

@@ -6,8 +6,8 @@
 use super::stretch::row_bytes;
 use super::walk::TableWalk;
 use crate::read::gather::ClaimGatherer;
-use api::database::{ReadError, TablePage, TablePlan};
-use api_types::answer::ResolvedRow;
+use api::database::{ReadError, TablePage, TablePlan, TableProduct};
+use api_types::answer::{ChangeCounts, ResolvedRow};
 use model::comparison::Quantity;
 use model::lens::ClaimValue;
 use model::record::Subject;
@@ -19,6 +19,8 @@ use std::time::Duration;
 /// A page in the order of subjects takes no further stretch after so long, or so many bytes.
 const PAGE_TIME_MAX: Duration = Duration::from_secs(1);
 const PAGE_BYTES_FULL: usize = 1 << 20;
+/// The most stretches of a page without rows.
+const PAGE_STRETCHES_MAX: usize = 4;
 /// The most rows and bytes of a sorted page. Each costs a pass over the table.
 const SORTED_ROWS_MAX: usize = 50_000;
 const SORTED_BYTES_MAX: usize = 16 << 20;
@@ -35,6 +37,9 @@ pub(crate) async fn table_page(
 ) -> Result<TablePage, ReadError> {
     let mut walk = TableWalk::begin(gatherer, plan).await?;
     let task = Arc::clone(&walk.task);
+    if task.plan.product != TableProduct::Rows {
+        return without_rows(gatherer, walk).await;
+    }
     let (mut rows, next) = match task.plan.order.is_empty() {
         true => by_subject(gatherer, &mut walk, &task.plan).await?,
         false => {
@@ -45,7 +50,39 @@ pub(crate) async fn table_page(
     task.keep_shown_columns(&mut rows);
     Ok(TablePage {
         rows,
+        statements: Vec::new(),
+        changes: ChangeCounts::default(),
         next,
+        reading: walk.end(),
+    })
+}
+
+/// A page of statements, or of counted changes.
+async fn without_rows(
+    gatherer: &ClaimGatherer,
+    mut walk: TableWalk<'_>,
+) -> Result<TablePage, ReadError> {
+    let deadline = gatherer.node.clock.monotonic() + PAGE_TIME_MAX;
+    let after = walk.task.plan.after.as_deref().and_then(read_place);
+    walk.after = after.map(|(subject, _)| subject);
+    let (mut statements, mut changes) = (Vec::new(), ChangeCounts::default());
+    for _ in 0..PAGE_STRETCHES_MAX {
+        let Some(stretch) = walk.next().await? else {
+            break;
+        };
+        walk.note(&stretch);
+        statements.extend(stretch.statements);
+        (stretch.changes.into_iter()).for_each(|(_, counts)| changes += counts);
+        if gatherer.node.clock.monotonic() >= deadline {
+            break;
+        }
+    }
+    let last = walk.after.as_ref().map_or("", Subject::as_str);
+    Ok(TablePage {
+        rows: Vec::new(),
+        statements,
+        changes,
+        next: (!walk.is_over()).then(|| place(Vec::new(), last, LAST_ROW)),
         reading: walk.end(),
     })
 }

@@ -1,13 +1,16 @@
 //! Makes the rows of a stretch, subject by subject, and keeps those that meet the conditions.
 
 use super::cells::{CellResolver, PeriodAnswer};
+use super::comparison::count_changes;
+use super::statements::{SubjectStatements, statement_bytes};
 use super::stretch::{TableStretch, TableTask, row_bytes};
 use crate::read::error::{ContextError, to_client_error};
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
 use crate::read::scan::{ReadCaches, ScannedQuestion};
-use api::database::{ReadError, TableGap, ValidAt};
-use api_types::answer::{ResolvedRow, ShownPeriod};
+use api::database::{ReadError, TableGap, TableProduct, ValidAt};
+use api_types::answer::{ChangeCounts, ResolvedRow, ShownPeriod};
+use model::AgentId;
 use model::record::{Subject, Validity};
 use model::table::{ColumnCondition, TableColumn};
 use model::timeline::{TableRow, rows_at_one_moment, table_rows};
@@ -30,6 +33,8 @@ pub(super) enum StretchError {
 pub(super) struct RowMaker<'a> {
     task: &'a TableTask,
     context: ClaimContext<'a>,
+    /// That of the time with which answers are compared.
+    earlier: Option<ClaimContext<'a>>,
     pub(super) stretch: TableStretch,
     /// About the length of its rows.
     pub(super) bytes: usize,
@@ -48,8 +53,13 @@ impl<'a> RowMaker<'a> {
         caches: &'a ReadCaches,
     ) -> Self {
         let context = ClaimContext::new((reader, caches), Arc::clone(&task.standing), task.as_of);
+        let earlier = task.earlier.as_ref().map(|(from, standing)| {
+            ClaimContext::new((reader, caches), Arc::clone(standing), *from)
+                .following(&task.aliases)
+        });
         Self {
             task,
+            earlier,
             context: context.following(&task.aliases),
             stretch: TableStretch::default(),
             bytes: 0,
@@ -63,7 +73,35 @@ impl<'a> RowMaker<'a> {
         found: &[ScannedQuestion],
     ) -> Result<(), StretchError> {
         let mut gaps = Vec::new();
-        for row in self.rows(subject, found, &mut gaps)? {
+        match self.task.plan.product {
+            TableProduct::Rows => self.add_rows(subject, found, &mut gaps)?,
+            TableProduct::Statements(author) => self.add_statements(author, found, &mut gaps)?,
+            TableProduct::ChangeCounts { from, only_claimed } => {
+                let is_new = |it: &&ScannedQuestion| {
+                    let mut records = it.claims.iter().map(|held| &held.record);
+                    !only_claimed || records.any(|record| record.stamp() > from)
+                };
+                let counts = self.changes(found.iter().filter(is_new), &mut gaps)?;
+                if counts != ChangeCounts::default() {
+                    self.bytes += subject.as_str().len() + 2 * size_of::<ChangeCounts>();
+                    self.stretch.changes.push((subject.to_string(), counts));
+                }
+            }
+        }
+        self.bytes += gaps.len() * (subject.as_str().len() + size_of::<String>());
+        self.stretch
+            .gaps
+            .extend(gaps.into_iter().map(|gap| (subject.to_string(), gap)));
+        Ok(())
+    }
+
+    fn add_rows(
+        &mut self,
+        subject: &Subject,
+        found: &[ScannedQuestion],
+        gaps: &mut Vec<TableGap>,
+    ) -> Result<(), StretchError> {
+        for row in self.rows(subject, found, gaps)? {
             match meets(&row, self.task.plan.conditions.iter()) {
                 Some(true) => {
                     self.bytes += row_bytes(&row);
@@ -73,11 +111,41 @@ impl<'a> RowMaker<'a> {
                 None => gaps.push(TableGap::Incomparable),
             }
         }
-        self.bytes += gaps.len() * (subject.as_str().len() + size_of::<String>());
-        self.stretch
-            .gaps
-            .extend(gaps.into_iter().map(|gap| (subject.to_string(), gap)));
         Ok(())
+    }
+
+    fn add_statements(
+        &mut self,
+        author: Option<AgentId>,
+        found: &[ScannedQuestion],
+        gaps: &mut Vec<TableGap>,
+    ) -> Result<(), StretchError> {
+        let mut statements = SubjectStatements::default();
+        for found in found {
+            if let Some(question) = self.task.load(found, &mut self.context, gaps)? {
+                statements.add(&question, author, found.left_out > 0);
+            }
+        }
+        let listed = statements.listed();
+        self.bytes += listed.iter().map(statement_bytes).sum::<usize>();
+        self.stretch.statements.extend(listed);
+        Ok(())
+    }
+
+    fn changes<'f>(
+        &mut self,
+        found: impl Iterator<Item = &'f ScannedQuestion>,
+        gaps: &mut Vec<TableGap>,
+    ) -> Result<ChangeCounts, StretchError> {
+        let mut counts = ChangeCounts::default();
+        for found in found {
+            let later = self.task.load(found, &mut self.context, gaps)?;
+            if let (Some(later), Some(earlier)) = (later, &mut self.earlier) {
+                let earlier = self.task.load(found, earlier, &mut Vec::new())?;
+                counts += count_changes(earlier.as_ref(), &later);
+            }
+        }
+        Ok(counts)
     }
 
     /// Whether the questions that conditions name show that no row of a subject meets them. Where
@@ -114,25 +182,10 @@ impl<'a> RowMaker<'a> {
             names,
             ..
         } = self.task;
-        let terms = plan.terms.terms(self.task.as_of);
         let mut questions = Vec::with_capacity(found.len());
         for found in found {
-            match LoadedQuestion::load(&plan.terms, terms, found, &mut self.context) {
-                Ok(Some(question)) if question.lacks_votes() => {
-                    return Err(StretchError::LacksVotes);
-                }
-                Ok(Some(question)) => questions.push((&found.question.predicate, question)),
-                Ok(None) => {}
-                Err(ContextError::Damaged(_)) => gaps.push(TableGap::Damaged),
-                Err(ContextError::Read(error)) => return Err(error.into()),
-            }
-            gaps.extend((found.left_out > 0).then_some(TableGap::Abridged));
-            gaps.extend(
-                aliases
-                    .unfollowed(&found.question)
-                    .next()
-                    .map(|_| TableGap::TooManyNames),
-            );
+            let loaded = self.task.load(found, &mut self.context, gaps)?;
+            questions.extend(loaded.map(|question| (&found.question.predicate, question)));
         }
         self.note_expiry(questions.iter().map(|(_, question)| question));
         let mut columns = Vec::with_capacity(questions.len());
@@ -202,6 +255,30 @@ impl<'a> RowMaker<'a> {
             .filter(|ms| *ms > now_ms);
         let fading = (!self.context.lasts()).then_some(now_ms);
         self.stretch.expires_ms = coming.chain(fading).chain(self.stretch.expires_ms).min();
+    }
+}
+
+impl TableTask {
+    /// A question as of the time of a context, if it has claims. Notes what it lacks.
+    fn load<'q>(
+        &'q self,
+        found: &'q ScannedQuestion,
+        context: &mut ClaimContext<'_>,
+        gaps: &mut Vec<TableGap>,
+    ) -> Result<Option<LoadedQuestion<'q>>, StretchError> {
+        gaps.extend((found.left_out > 0).then_some(TableGap::Abridged));
+        let unfollowed = self.aliases.unfollowed(&found.question).next();
+        gaps.extend(unfollowed.map(|_| TableGap::TooManyNames));
+        let plan = &self.plan.terms;
+        match LoadedQuestion::load(plan, plan.terms(context.as_of), found, context) {
+            Ok(Some(question)) if question.lacks_votes() => Err(StretchError::LacksVotes),
+            Ok(loaded) => Ok(loaded),
+            Err(ContextError::Damaged(_)) => {
+                gaps.push(TableGap::Damaged);
+                Ok(None)
+            }
+            Err(ContextError::Read(error)) => Err(error.into()),
+        }
     }
 }
 

@@ -2,8 +2,8 @@
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
-use api::database::{QueryPlan, ReadError, TableGap, TablePlan, ValidAt};
-use api_types::answer::{ResolvedCell, ResolvedRow};
+use api::database::{QueryPlan, ReadError, TableGap, TablePlan, TableProduct, ValidAt};
+use api_types::answer::{ChangeCounts, ListedStatement, ResolvedCell, ResolvedRow};
 use model::Stamp;
 use model::lens::{AuthorStanding, ClaimValue};
 use model::record::Predicate;
@@ -21,6 +21,8 @@ pub(super) struct TableTask {
     pub(super) plan: TablePlan,
     pub(super) as_of: Stamp,
     pub(super) standing: Arc<AuthorStanding>,
+    /// The time with which answers are compared, if they are, and the standing then.
+    pub(super) earlier: Option<(Stamp, Arc<AuthorStanding>)>,
     pub(super) aliases: FollowedAliases,
     /// The names by which the plan calls each predicate, by its preferred one.
     pub(super) names: BTreeMap<Predicate, BTreeSet<Predicate>>,
@@ -37,6 +39,10 @@ pub(super) struct TableTask {
 pub(super) struct TableStretch {
     /// Those that meet the conditions, by subject and period.
     pub(super) rows: Vec<ResolvedRow>,
+    /// By subject.
+    pub(super) statements: Vec<ListedStatement>,
+    /// The subjects whose answers changed.
+    pub(super) changes: Vec<(String, ChangeCounts)>,
     /// Each with its subject.
     pub(super) gaps: Vec<(String, TableGap)>,
     /// The predicates of the plan for which a value was met.
@@ -86,7 +92,12 @@ impl TableTask {
             .filter(|name| !(shows_all || chosen.contains(name)))
             .cloned()
             .collect();
+        let earlier = match plan.product {
+            TableProduct::ChangeCounts { from, .. } => Some(from.min(as_of)),
+            TableProduct::Rows | TableProduct::Statements(_) => None,
+        };
         Ok(Self {
+            earlier: earlier.map(|from| (from, gatherer.node.standing(from))),
             only_sorting,
             shows_all,
             reads_all: shows_all || wants_empty_cells,
@@ -138,6 +149,8 @@ impl TableStretch {
         let mut all = Self::default();
         for part in parts {
             all.rows.extend(part.rows);
+            all.statements.extend(part.statements);
+            all.changes.extend(part.changes);
             all.gaps.extend(part.gaps);
             all.present.extend(part.present);
             all.expires_ms = all.expires_ms.into_iter().chain(part.expires_ms).min();
@@ -145,6 +158,7 @@ impl TableStretch {
         }
         all.rows
             .sort_by(|one, other| one.subject.cmp(&other.subject));
+        (all.statements).sort_by(|one, other| one.subject.cmp(&other.subject));
         if let Some(end) = all.end.clone() {
             all.end_with(end);
         }
@@ -155,6 +169,8 @@ impl TableStretch {
     pub(super) fn end_with(&mut self, end: String) {
         self.rows
             .truncate(self.rows.partition_point(|row| row.subject <= end));
+        self.statements.retain(|it| it.subject <= end);
+        self.changes.retain(|(subject, _)| *subject <= end);
         self.gaps.retain(|(subject, _)| *subject <= end);
         self.end = Some(end);
     }

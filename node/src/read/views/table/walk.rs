@@ -16,7 +16,7 @@ use crate::replica::stable_time::CUTOFF_BACK_MS;
 use ::cluster::NodeId;
 use ::cluster::placement::homes;
 use ::cluster::replication::read::cover;
-use api::database::{Consistency, ReadError, TableGap, TablePlan, TableReading};
+use api::database::{Consistency, ReadError, TableGap, TablePlan, TableProduct, TableReading};
 use futures_util::future::join_all;
 use model::record::Subject;
 use model::search::SubjectPart;
@@ -89,7 +89,9 @@ impl<'a> TableWalk<'a> {
             gatherer,
             parts,
             after: None,
-            claims: if plan.terms.limit.get() < FIRST_CLAIMS as usize {
+            claims: if plan.product == TableProduct::Rows
+                && plan.terms.limit.get() < FIRST_CLAIMS as usize
+            {
                 FIRST_CLAIMS
             } else {
                 CLAIMS_MAX
@@ -124,6 +126,8 @@ impl<'a> TableWalk<'a> {
             .iter()
             .chain(stretch.rows.last().map(|row| &row.subject));
         let last = last
+            .chain(stretch.statements.last().map(|it| &it.subject))
+            .chain(stretch.changes.iter().map(|(subject, _)| subject))
             .chain(stretch.gaps.iter().map(|(subject, _)| subject))
             .max();
         if let Some(last) = last {

@@ -1,0 +1,109 @@
+//! The fields that only an edition has.
+
+use super::envelope::{TIME, check_count, hex, once, refuse_foreign, required, time};
+use super::path::JsonPath;
+use super::reader::JsonReader;
+use model::record::{Authors, CellKey, Edition, Predicate, Subject};
+use model::{InputRefusal, RecordId, RecordKind, RefusalCode, Timestamp};
+use std::collections::BTreeSet;
+
+const NAMES: &str = "at least one string, each once, in the order of their bytes";
+const EXCEPT: &str = "1 to 4,096 keys of cells, each once, ascending";
+const PREFIX: &str = "a prefix that ends with `/`, `:` or `#`";
+
+/// Those that were met.
+#[derive(Default)]
+pub(super) struct EditionFields {
+    date: Option<Timestamp>,
+    predicates: Option<BTreeSet<Predicate>>,
+    periods: Option<BTreeSet<String>>,
+    except: Option<BTreeSet<CellKey>>,
+}
+
+impl EditionFields {
+    /// Reads the member `key`; `None` if it is none of these, and then nothing was read.
+    pub(super) fn read(
+        &mut self,
+        reader: &mut JsonReader<'_>,
+        key: &str,
+    ) -> Option<Result<(), InputRefusal>> {
+        let path = JsonPath::Field(key);
+        Some(match key {
+            "date" => once(&mut self.date, path, || time(reader, path)),
+            "predicates" => once(&mut self.predicates, path, || {
+                ascending(reader, path, NAMES, |reader, path, _| {
+                    Predicate::new(reader.string(path)?).map_err(|it| path.relocate(it))
+                })
+            }),
+            "periods" => once(&mut self.periods, path, || {
+                ascending(reader, path, NAMES, |reader, path, _| {
+                    Ok(reader.string(path)?.into())
+                })
+            }),
+            "except" => once(&mut self.except, path, || {
+                ascending(reader, path, EXCEPT, |reader, element, position| {
+                    check_count(position, Edition::EXCEPTIONS_MAX, path, EXCEPT)?;
+                    let expected = "16 lower-case hex digits";
+                    hex(reader, element, CellKey::from_hex, expected)
+                })
+            }),
+            _ => return None,
+        })
+    }
+
+    /// Refuses a field of another kind.
+    pub(super) fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
+        let is_edition = kind == RecordKind::Edition;
+        refuse_foreign([
+            ("date", self.date.is_some(), is_edition),
+            ("predicates", self.predicates.is_some(), is_edition),
+            ("periods", self.periods.is_some(), is_edition),
+            ("except", self.except.is_some(), is_edition),
+        ])
+    }
+
+    pub(super) fn finish(
+        self,
+        authors: Authors,
+        timestamp: Timestamp,
+        prefix: Option<Subject>,
+        source_hash: Option<RecordId>,
+    ) -> Result<Edition, InputRefusal> {
+        let edition = Edition {
+            authors,
+            timestamp,
+            date: required(self.date, "date", TIME)?,
+            source_hash,
+            prefix,
+            predicates: required(self.predicates, "predicates", NAMES)?,
+            periods: required(self.periods, "periods", NAMES)?,
+            except: self.except.unwrap_or_default(),
+        };
+        match edition.is_well_formed() {
+            true => Ok(edition),
+            false => Err(JsonPath::Field("prefix").refuse(RefusalCode::UnknownValue, PREFIX)),
+        }
+    }
+}
+
+/// A set that is not empty. It is signed as it is written, so it must be in order.
+fn ascending<T: Ord>(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+    expected: &'static str,
+    read: impl Fn(&mut JsonReader<'_>, JsonPath<'_>, usize) -> Result<T, InputRefusal>,
+) -> Result<BTreeSet<T>, InputRefusal> {
+    let mut set = BTreeSet::new();
+    reader.array(path, |reader, position| {
+        let item = read(reader, JsonPath::Element(&path, position), position)?;
+        if set.last().is_some_and(|last| *last >= item) {
+            return Err(path.refuse(RefusalCode::UnknownValue, expected));
+        }
+        set.insert(item);
+        Ok(())
+    })?;
+    match set.is_empty() {
+        true => Err(path.refuse(RefusalCode::Empty, expected)),
+        false => Ok(set),
+    }
+}

@@ -1,0 +1,426 @@
+//! Walks the sorted claims of a file beside the statements that a node lists, subject by subject.
+
+use super::dropped::{DroppedCells, DroppedSummary};
+use super::held::{ClaimFate, HeldClaims};
+use super::{ClaimOrigin, FileEdition, FileEntry, PruneScope, SourceExtent, until_zero};
+use crate::stated::SAME_DATE_MS;
+use crate::stated_questions::no_temporary_file;
+use api_types::answer::{ListedCell, ListedStatement, StatementList};
+use host::stop::StopRequest;
+use model::editions::ContentDigest;
+use model::record::{CellKey, ClaimCell, Edition, Subject};
+use model::{AgentId, RecordId, Timestamp};
+use signing::sole_author;
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::sync::mpsc::{SyncSender, sync_channel};
+use stemedb_client::{ClientError, NodeClient};
+use terminal::failure::CommandFailure;
+use terminal::sorter::SortedEntries;
+
+/// Without `--prune`, the comparison reads so many pages, and one more for so many claims of the
+/// file. A page costs about as much as sending those.
+const SPARE_PAGES: u64 = 5;
+const CLAIMS_FOR_A_PAGE: u64 = 1_000;
+
+/// A file, after its comparison.
+#[derive(Debug)]
+pub(crate) struct ComparedFile {
+    pub(crate) held: HeldClaims,
+    pub(crate) end: ListingEnd,
+    pub(crate) dropped: DroppedCells,
+    pub(crate) summary: DroppedSummary,
+    prune: Option<PruneScope>,
+    prefix: Option<Subject>,
+    sources: BTreeMap<AgentId, ComparedSource>,
+    takes_editions: bool,
+    /// The cells of the file on questions that their source had answered before.
+    repeated_cells: u64,
+    dropped_cells: u64,
+}
+
+/// How far the node's list was read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ListingEnd {
+    Whole,
+    /// The node has too much else under the file's prefix.
+    TooLong,
+    /// The rest does not matter, or the node does not list it.
+    Left,
+}
+
+#[derive(Debug)]
+struct ComparedSource {
+    extent: SourceExtent,
+    /// How many of its claims are [`ClaimFate::Confirmable`].
+    confirmable: u64,
+    /// Whether one of these names another source than the file gives it.
+    changes_source: bool,
+    /// The cells of its extent that the file lacks, and those that it changes. Each list ends one
+    /// beyond what an edition can except.
+    lacking: Vec<CellKey>,
+    changed: Vec<CellKey>,
+}
+
+/// A cell as the node lists it.
+#[derive(Clone, Copy)]
+struct KnownCell<'a> {
+    statement: &'a ListedStatement,
+    cell: &'a ListedCell,
+    source: Option<RecordId>,
+}
+
+/// The cells of a subject that the file has not met yet, by author, predicate and period.
+type KnownCells<'a> = BTreeMap<(AgentId, &'a str, &'a str), KnownCell<'a>>;
+
+impl FileEdition {
+    /// Compares the file with what the node lists under its prefix. Claims that were not held back
+    /// are stored by now, so those are compared as of `began`.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if the node refuses or does not answer.
+    pub(crate) fn compare(
+        self,
+        client: &NodeClient,
+        began: Option<&str>,
+        prune: Option<PruneScope>,
+        stop: &StopRequest,
+    ) -> Result<ComparedFile, CommandFailure> {
+        let prefix = self.prefix.and_then(|prefix| Subject::new(prefix).ok());
+        let only = (self.sources.keys().next()).filter(|_| self.sources.len() == 1);
+        let terms = [
+            ("prefix", prefix.as_ref().map(ToString::to_string)),
+            ("agent", only.map(ToString::to_string)),
+            (
+                "as_of",
+                began.filter(|_| !self.holds_back).map(str::to_owned),
+            ),
+        ];
+        let terms = Vec::from_iter(terms.into_iter().filter_map(|(name, it)| Some((name, it?))));
+        let sources = self.sources.into_iter();
+        let mut compared = ComparedFile {
+            held: self.held,
+            end: ListingEnd::Left,
+            dropped: DroppedCells::default(),
+            summary: DroppedSummary::default(),
+            prune,
+            prefix,
+            sources: (sources.map(|(agent, it)| (agent, ComparedSource::of(it)))).collect(),
+            takes_editions: true,
+            repeated_cells: 0,
+            dropped_cells: 0,
+        };
+        if self.claims > 0 {
+            let pages_max = SPARE_PAGES + self.claims / CLAIMS_FOR_A_PAGE;
+            compared.end = std::thread::scope(|scope| {
+                let (queue, pages) = sync_channel(2);
+                scope.spawn(move || list_pages(client, terms, &queue));
+                let entries = self.entries.sorted().map_err(no_temporary_file)?;
+                let pages = pages.into_iter().take_while(|_| !stop.is_asked());
+                compared.walk(entries, pages, pages_max)
+            })?;
+        }
+        Ok(compared)
+    }
+}
+
+/// Fetches pages until there are no more, or nobody takes them.
+fn list_pages(
+    client: &NodeClient,
+    mut terms: Vec<(&str, String)>,
+    queue: &SyncSender<Result<StatementList, ClientError>>,
+) {
+    loop {
+        let page = client.get_in_turn("/v1/statements", &terms);
+        let page = page.and_then(|reply| reply.parsed::<StatementList>());
+        let cursor = page.as_ref().ok().and_then(|it| it.meta.cursor.clone());
+        let (Ok(()), Some(cursor)) = (queue.send(page), cursor) else {
+            return;
+        };
+        terms.retain(|(name, _)| *name != "cursor");
+        terms.push(("cursor", cursor));
+    }
+}
+
+impl ComparedFile {
+    /// Whether the file repeats enough of what its sources said to be a new edition of that.
+    pub(crate) fn is_new_edition(&self) -> bool {
+        self.prune.is_some()
+            || (self.repeated_cells > 0 && self.dropped_cells <= self.repeated_cells)
+    }
+
+    /// Each source with confirmable claims, their number, and the edition that confirms them if
+    /// there can be one. `were_all_taken`: whether the node took the changed claims.
+    pub(crate) fn editions(
+        &self,
+        now: Timestamp,
+        were_all_taken: bool,
+    ) -> impl Iterator<Item = (AgentId, u64, Option<Edition>)> {
+        let edition = move |agent: AgentId, source: &ComparedSource| {
+            let origin = source.extent.origin?;
+            let changed = source.changed.iter().filter(|_| !were_all_taken);
+            let edition = Edition {
+                authors: sole_author(agent).ok()?,
+                timestamp: now,
+                date: origin.date?,
+                source_hash: origin.source.filter(|_| source.changes_source),
+                prefix: self.prefix.clone(),
+                predicates: source.extent.predicates.clone(),
+                periods: source.extent.periods.clone(),
+                except: source.lacking.iter().chain(changed).copied().collect(),
+            };
+            let is_known = self.takes_editions && self.end == ListingEnd::Whole;
+            (is_known && edition.is_well_formed()).then_some(edition)
+        };
+        let confirming = self.sources.iter().filter(|(_, it)| it.confirmable > 0);
+        confirming.map(move |(agent, it)| (*agent, it.confirmable, edition(*agent, it)))
+    }
+
+    fn walk(
+        &mut self,
+        mut entries: SortedEntries,
+        pages: impl Iterator<Item = Result<StatementList, ClientError>>,
+        pages_max: u64,
+    ) -> Result<ListingEnd, CommandFailure> {
+        for (page, count) in pages.zip(1..) {
+            let StatementList { result, meta } = match page {
+                // A key that only writes, or a node of an earlier release.
+                Err(ClientError::Problem {
+                    status: 403 | 404, ..
+                }) if self.prune.is_none() => break,
+                page => page?,
+            };
+            let is_sure = !meta.may_be_incomplete && meta.gaps.is_empty();
+            self.takes_editions &= result.takes_editions && is_sure;
+            let statements = &result.statements;
+            for listed in statements.chunk_by(|one, next| one.subject == next.subject) {
+                self.compare_subject(&mut entries, listed)?;
+            }
+            if meta.cursor.is_none() {
+                return Ok(ListingEnd::Whole);
+            }
+            let confirms = self.sources.values().any(|it| it.confirmable > 0);
+            if entries.peek().is_none() && !self.is_new_edition() && !confirms {
+                break;
+            }
+            if self.prune.is_none() && count >= pages_max {
+                return Ok(ListingEnd::TooLong);
+            }
+        }
+        Ok(ListingEnd::Left)
+    }
+
+    /// Passes the file's claims up to the subject of these statements, and compares those on it.
+    fn compare_subject(
+        &mut self,
+        entries: &mut SortedEntries,
+        listed: &[ListedStatement],
+    ) -> Result<(), CommandFailure> {
+        let subject = listed.first().map_or("", |it| it.subject.as_str());
+        let mut packed = Vec::new();
+        while let Some((next, _)) = entries.peek().and_then(until_zero)
+            && next <= subject
+        {
+            let is_on_it = next == subject;
+            let entry = entries.pop().map_err(no_temporary_file)?;
+            packed.extend(entry.filter(|_| is_on_it));
+        }
+        let claims: Option<Vec<_>> = packed.iter().map(|it| FileEntry::parse(it)).collect();
+        let claims = claims.ok_or_else(|| no_temporary_file(io::ErrorKind::InvalidData.into()))?;
+        let mut known = self.known_cells(listed);
+        let is_one_question = |one: &FileEntry<'_>, next: &FileEntry<'_>| {
+            (one.agent, one.predicate) == (next.agent, next.predicate)
+        };
+        for question in claims.chunk_by(is_one_question) {
+            self.compare_question(question, &mut known);
+        }
+        // Those whose loss of the whole subject is counted.
+        let mut counted = BTreeSet::new();
+        for ((agent, predicate, period), known) in known {
+            let cell = ClaimCell {
+                subject,
+                predicate,
+                period,
+            };
+            if !self.drop_cell(agent, cell, known.cell.claims)? {
+                continue;
+            }
+            if claims.binary_search_by_key(&agent, |it| it.agent).is_ok() {
+                let name = format!("{subject} {predicate} {period}");
+                self.summary.cells.add(name.trim_end());
+            } else if counted.insert(agent) {
+                self.summary.subjects.add(subject);
+            }
+        }
+        Ok(())
+    }
+
+    fn known_cells<'a>(&self, listed: &'a [ListedStatement]) -> KnownCells<'a> {
+        let mut known = KnownCells::new();
+        for statement in listed {
+            let agent = AgentId::from_hex(&statement.author);
+            let Some(agent) = agent.filter(|it| self.sources.contains_key(it)) else {
+                continue;
+            };
+            let source = statement
+                .source_hash
+                .as_deref()
+                .and_then(RecordId::from_hex);
+            known.extend(statement.cells.iter().map(|cell| {
+                let known = KnownCell {
+                    statement,
+                    cell,
+                    source,
+                };
+                (
+                    (agent, cell.predicate.as_str(), cell.period.as_str()),
+                    known,
+                )
+            }));
+        }
+        known
+    }
+
+    /// Settles the fates of one source's claims on a question, and takes its cells out of `known`.
+    fn compare_question<'a>(&mut self, claims: &[FileEntry<'a>], known: &mut KnownCells<'a>) {
+        let Some(&FileEntry {
+            subject,
+            agent,
+            predicate,
+            ..
+        }) = claims.first()
+        else {
+            return;
+        };
+        let Some(source) = self.sources.get_mut(&agent) else {
+            return;
+        };
+        let first_known = known.range((agent, predicate, "")..).next();
+        let was_answered = first_known.is_some_and(|(key, _)| (key.0, key.1) == (agent, predicate));
+        let cells = claims.chunk_by(|one, next| one.period == next.period);
+        let cells = Vec::from_iter(cells.filter_map(|cell| {
+            let period = cell.first()?.period;
+            let known = known.remove(&(agent, predicate, period));
+            let fate = known.map_or(ClaimFate::Changed, |known| fate_of(cell, known));
+            Some((cell, period, known, fate))
+        }));
+        self.repeated_cells += if was_answered { cells.len() as u64 } else { 0 };
+        // Any claim of the file replaces those that name no period.
+        let is_replaced = known.remove(&(agent, predicate, "")).is_some();
+        let least = match is_replaced {
+            true => Some(ClaimFate::Changed),
+            false if cells.len() > 1 && are_tied(claims) => cells.iter().map(|it| it.3).max(),
+            false => None,
+        };
+        for (cell, period, known, fate) in cells {
+            let fate = least.map_or(fate, |least| least.max(fate));
+            cell.iter()
+                .for_each(|it| self.held.set_fate(it.number, fate));
+            let Some(known) = known else { continue };
+            if fate == ClaimFate::Changed {
+                let cell = ClaimCell {
+                    subject,
+                    predicate,
+                    period,
+                };
+                push_key(&mut source.changed, cell);
+                continue;
+            }
+            if fate == ClaimFate::Confirmable && self.held.len() > 0 {
+                source.confirmable += cell.len() as u64;
+            }
+            source.changes_source |= known.statement.names_other_source
+                || cell.iter().any(|it| it.origin.source != known.source);
+        }
+    }
+
+    /// Notes a cell that the file lacks. Returns whether it counts as dropped.
+    fn drop_cell(
+        &mut self,
+        agent: AgentId,
+        cell: ClaimCell<'_>,
+        claims: u64,
+    ) -> Result<bool, CommandFailure> {
+        let Some(source) = self.sources.get_mut(&agent) else {
+            return Ok(false);
+        };
+        let has_predicate = source.extent.predicates.contains(cell.predicate);
+        let is_in_extent = has_predicate && source.extent.periods.contains(cell.period);
+        if is_in_extent {
+            push_key(&mut source.lacking, cell);
+        }
+        if claims == 0 {
+            return Ok(false);
+        }
+        if !is_in_extent && self.prune != Some(PruneScope::All) {
+            let lacked = if has_predicate {
+                cell.period
+            } else {
+                cell.predicate
+            };
+            self.summary.leave_untouched(lacked);
+            return Ok(false);
+        }
+        self.dropped_cells += 1;
+        self.summary.claims += claims;
+        if self.prune.is_some() {
+            self.dropped.push(agent, cell)?;
+        }
+        Ok(true)
+    }
+}
+
+impl ComparedSource {
+    fn of(extent: SourceExtent) -> Self {
+        Self {
+            extent,
+            confirmable: 0,
+            changes_source: false,
+            lacking: Vec::new(),
+            changed: Vec::new(),
+        }
+    }
+}
+
+fn push_key(keys: &mut Vec<CellKey>, cell: ClaimCell<'_>) {
+    if keys.len() <= Edition::EXCEPTIONS_MAX {
+        keys.push(cell.key());
+    }
+}
+
+/// The fate of the claims of one cell, by themselves.
+fn fate_of(claims: &[FileEntry<'_>], known: KnownCell<'_>) -> ClaimFate {
+    let origin = claims.first().map(|it| it.origin);
+    let origin = origin.filter(|first| claims.iter().all(|it| it.origin == *first));
+    let digest = ContentDigest::of_set(&mut Vec::from_iter(claims.iter().map(|it| it.digest)));
+    let listed = known
+        .cell
+        .digest
+        .as_deref()
+        .and_then(ContentDigest::from_hex);
+    let Some(ClaimOrigin { date, source }) = origin.filter(|_| listed == Some(digest)) else {
+        return ClaimFate::Changed;
+    };
+    let date = date.map(Timestamp::ms);
+    let has_date = date.is_none_or(|ms| (ms..ms + SAME_DATE_MS).contains(&known.statement.date));
+    // An edition can name another source, but cannot take one away.
+    let can_follow = source.is_some() || known.source.is_none();
+    if has_date && source == known.source {
+        ClaimFate::Existing
+    } else if can_follow && date.is_some_and(|ms| known.statement.timestamp <= ms) {
+        ClaimFate::Confirmable
+    } else {
+        ClaimFate::Changed
+    }
+}
+
+/// Whether a new claim in one of the cells of a question would replace claims in another. Then all
+/// are sent, or none.
+fn are_tied(claims: &[FileEntry<'_>]) -> bool {
+    let mut spans = Vec::from_iter(claims.iter().map(|it| (it.from_ms, it.to_ms, it.period)));
+    spans.sort_unstable();
+    spans.dedup();
+    let overlap = |[(_, end, _), (begin, ..)]: &[(i64, i64, &str); 2]| end > begin;
+    claims.iter().any(|it| it.period.is_empty()) || spans.array_windows().any(overlap)
+}

@@ -1,0 +1,93 @@
+//! What claims say, apart from their question, author, date and source, in 16 bytes.
+
+use crate::lens::ClaimValue;
+use crate::record::{ArchivedAssertion, Confidence, Lifecycle, SourceClass, Validity};
+use crate::{Assertion, hex};
+use rkyv::rancor::{Failure, Panic, ResultExt as _};
+use rkyv::util::AlignedVec;
+use std::fmt;
+
+/// The digest of one claim, or the sum of those of several.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ContentDigest(pub [u8; 16]);
+
+/// A claim in the form that nodes store, so that a client makes the same digest of it.
+#[derive(Debug)]
+pub struct ClaimArchive(AlignedVec);
+
+impl ContentDigest {
+    /// That of a claim.
+    pub fn of(claim: &ArchivedAssertion) -> Self {
+        let mut content = Vec::with_capacity(256);
+        let mut field = |bytes: &[u8]| {
+            content.extend((bytes.len() as u64).to_le_bytes());
+            content.extend(bytes);
+        };
+        let (kind, number, text) = ClaimValue::from(&claim.object).key();
+        let class = SourceClass::from(&claim.source_class);
+        field(&[kind, class as u8, Lifecycle::from(&claim.lifecycle) as u8]);
+        field(&number.to_le_bytes());
+        field(text.as_bytes());
+        field(&Confidence::from(&claim.confidence).get().to_le_bytes());
+        field(claim.parent_hash.as_ref().map_or(&[], AsRef::as_ref));
+        field(claim.epoch.as_ref().map_or(&[], AsRef::as_ref));
+        field(claim.visual_hash.as_ref().map_or(&[], AsRef::as_ref));
+        let validity: Validity = (&claim.validity).into();
+        for end in validity.signed() {
+            field(end.map(i64::to_le_bytes).as_ref().map_or(&[], |it| it));
+        }
+        let vector = claim.vector.elements().flat_map(f32::to_le_bytes);
+        field(&Vec::from_iter(vector));
+        for (key, text) in claim.meta.pairs() {
+            field(key.as_bytes());
+            field(text.as_bytes());
+        }
+        let hash = blake3::hash(&content);
+        Self(hash.as_bytes().first_chunk().copied().unwrap_or_default())
+    }
+
+    /// That of a set of claims. Equal ones count once.
+    pub fn of_set(digests: &mut [Self]) -> Self {
+        digests.sort_unstable();
+        let distinct = digests.chunk_by(PartialEq::eq).flat_map(<[Self]>::first);
+        let sum = distinct.fold(0_u128, |sum, it| {
+            sum.wrapping_add(u128::from_le_bytes(it.0))
+        });
+        Self(sum.to_le_bytes())
+    }
+
+    /// Parses 32 lower-case hex digits.
+    pub fn from_hex(text: &str) -> Option<Self> {
+        hex::parse(text).map(Self)
+    }
+}
+
+impl fmt::Display for ContentDigest {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        hex::write(&self.0, f)
+    }
+}
+
+impl ClaimArchive {
+    /// That of a claim.
+    pub fn of(claim: &Assertion) -> Self {
+        Self(rkyv::to_bytes::<Panic>(claim).always_ok())
+    }
+
+    /// The claim of [`ClaimArchive::bytes`].
+    pub fn decode(bytes: &[u8]) -> Option<Assertion> {
+        let mut aligned = AlignedVec::<16>::with_capacity(bytes.len());
+        aligned.extend_from_slice(bytes);
+        rkyv::from_bytes::<Assertion, Failure>(&aligned).ok()
+    }
+
+    /// The claim, in place.
+    pub fn claim(&self) -> &ArchivedAssertion {
+        rkyv::access::<ArchivedAssertion, Panic>(&self.0).always_ok()
+    }
+
+    /// Its bytes.
+    pub fn bytes(&self) -> &[u8] {
+        &self.0
+    }
+}

@@ -1,0 +1,213 @@
+//! A source's statement that it still stands by its earlier claims, at a new date.
+//!
+//! It is stored and sent as an [`OpaqueBody`] of the global home. [`crate::editions`] has its
+//! effect.
+
+use super::field::{Authors, Predicate, Subject};
+use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
+use crate::canonical::{CanonicalReader, JsonObject, array, hex_array, integer, string};
+use crate::home::Home;
+use crate::id::{AgentId, RecordId};
+use crate::legacy::TYPED_SINCE;
+use crate::time::Timestamp;
+use std::collections::BTreeSet;
+
+/// An edition of a source's table. Not signed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Edition {
+    /// Who publishes it. It confirms the claims that one of them signed alone.
+    pub authors: Authors,
+    /// When they signed it.
+    pub timestamp: Timestamp,
+    /// The date that the confirmed claims get.
+    pub date: Timestamp,
+    /// The source that they rest on from then on, if that is another one.
+    pub source_hash: Option<RecordId>,
+    /// What its subjects begin with, up to one of [`Edition::SEPARATORS`]; none for all.
+    pub prefix: Option<Subject>,
+    /// Its predicates: at least one.
+    pub predicates: BTreeSet<Predicate>,
+    /// The names of its periods: at least one. The empty one stands for claims that name none.
+    pub periods: BTreeSet<String>,
+    /// The cells in that extent that it lacks: at most [`Edition::EXCEPTIONS_MAX`].
+    pub except: BTreeSet<CellKey>,
+}
+
+/// What one author says on a question for one named period, or for none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ClaimCell<'a> {
+    /// The subject, as it is signed.
+    pub subject: &'a str,
+    /// The predicate, as it is signed.
+    pub predicate: &'a str,
+    /// The name of the period; empty for claims that have no validity, or no name for it.
+    pub period: &'a str,
+}
+
+/// The first 8 bytes of the BLAKE3 of a cell's three texts, with a zero byte between them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct CellKey(pub [u8; 8]);
+
+impl ClaimCell<'_> {
+    /// What stands for it in an edition.
+    pub fn key(self) -> CellKey {
+        let texts = [self.subject, self.predicate, self.period].join("\0");
+        let mut key = [0; 8];
+        let mut hasher = blake3::Hasher::new();
+        hasher
+            .update(texts.as_bytes())
+            .finalize_xof()
+            .fill(&mut key);
+        CellKey(key)
+    }
+}
+
+impl CellKey {
+    /// Parses 16 lower-case hex digits.
+    pub fn from_hex(text: &str) -> Option<Self> {
+        crate::hex::parse(text).map(Self)
+    }
+}
+
+impl Edition {
+    /// The most cells that an edition excepts.
+    pub const EXCEPTIONS_MAX: usize = 4096;
+    /// What a prefix ends with.
+    pub const SEPARATORS: [char; 3] = ['/', ':', '#'];
+
+    /// Whether a question is in its extent.
+    pub fn has_question(&self, subject: &str, predicate: &str) -> bool {
+        subject.starts_with(self.prefix.as_ref().map_or("", Subject::as_str))
+            && self.predicates.contains(predicate)
+    }
+
+    /// Whether it stands by a cell.
+    pub fn has_cell(&self, cell: ClaimCell<'_>) -> bool {
+        self.has_question(cell.subject, cell.predicate)
+            && self.periods.contains(cell.period)
+            && (self.except.is_empty() || !self.except.contains(&cell.key()))
+    }
+
+    /// Whether it keeps the rules of its fields.
+    pub fn is_well_formed(&self) -> bool {
+        let is_separated = |prefix: &Subject| prefix.as_str().ends_with(Self::SEPARATORS);
+        !self.predicates.is_empty()
+            && !self.periods.is_empty()
+            && self.except.len() <= Self::EXCEPTIONS_MAX
+            && self.prefix.as_ref().is_none_or(is_separated)
+    }
+
+    fn canonical(&self) -> Vec<u8> {
+        let mut out = Vec::with_capacity(512);
+        let mut body = JsonObject::open(&mut out);
+        hex_array(self.authors.as_slice(), body.key("authors"));
+        integer(self.date.ms(), body.key("date"));
+        if !self.except.is_empty() {
+            let keys = Vec::from_iter(self.except.iter().map(|key| key.0));
+            hex_array(&keys, body.key("except"));
+        }
+        string(Self::KIND, body.key("kind"));
+        let periods = self.periods.iter().map(String::as_str);
+        array(periods, body.key("periods"), string);
+        let predicates = self.predicates.iter().map(Predicate::as_str);
+        array(predicates, body.key("predicates"), string);
+        if let Some(prefix) = &self.prefix {
+            string(prefix.as_str(), body.key("prefix"));
+        }
+        if let Some(source) = self.source_hash {
+            string(&source.to_string(), body.key("source_hash"));
+        }
+        integer(self.timestamp.ms(), body.key("timestamp"));
+        integer(BODY_VERSION, body.key("v"));
+        body.close();
+        out
+    }
+}
+
+impl OpaqueKind for Edition {
+    const KIND: &str = "edition";
+    const SINCE: u16 = TYPED_SINCE;
+    const LIST: Option<u8> = Some(6);
+
+    fn into_opaque(self) -> OpaqueBody {
+        OpaqueBody {
+            home: Home::GLOBAL,
+            canonical: self.canonical(),
+            authors: self.authors,
+        }
+    }
+
+    fn from_canonical(canonical: &[u8]) -> Option<Self> {
+        let mut reader = CanonicalReader::new(canonical);
+        let authors = reader.strings("authors")?;
+        let authors = authors.iter().map(|author| AgentId::from_hex(author));
+        let authors = Authors::new(authors.collect::<Option<_>>()?).ok()?;
+        let date = Timestamp::from_ms(reader.integer("date")?)?;
+        let except = reader.strings("except").unwrap_or_default();
+        let except = except.iter().map(|key| CellKey::from_hex(key));
+        let except = except.collect::<Option<_>>()?;
+        if reader.string("kind")? != Self::KIND {
+            return None;
+        }
+        let periods = reader.strings("periods")?.into_iter().collect();
+        let predicates = reader.strings("predicates")?.into_iter();
+        let predicates = predicates.map(|name| Predicate::new(name).ok());
+        let edition = Self {
+            authors,
+            date,
+            except,
+            periods,
+            predicates: predicates.collect::<Option<_>>()?,
+            prefix: (reader.optional_string("prefix")?.map(Subject::new))
+                .transpose()
+                .ok()?,
+            source_hash: (reader.optional_string("source_hash")?)
+                .and_then(|hex| RecordId::from_hex(&hex)),
+            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
+        };
+        // There is one spelling, so bytes that encode back differently are not ours.
+        (edition.is_well_formed() && edition.canonical() == canonical).then_some(edition)
+    }
+
+    /// Its prefix: a key must have all its subjects.
+    fn topic(self) -> OpaqueTopic {
+        OpaqueTopic {
+            subject: self.prefix,
+            predicate: None,
+        }
+    }
+}
+
+#[test]
+fn an_edition_reads_back_from_its_one_spelling() {
+    let cell = |subject| ClaimCell {
+        subject,
+        predicate: "size",
+        period: "",
+    };
+    let edition = Edition {
+        authors: Authors::new(vec![AgentId([10; 32])]).unwrap(),
+        timestamp: Timestamp::from_ms(17).unwrap(),
+        date: Timestamp::from_ms(9).unwrap(),
+        source_hash: Some(RecordId([11; 32])),
+        prefix: Subject::new("town://").ok(),
+        predicates: ["size", "na\"mé"]
+            .map(|it| Predicate::new(it).unwrap())
+            .into(),
+        periods: ["", "2019"].map(str::to_owned).into(),
+        except: [cell("town://Gone").key()].into(),
+    };
+    assert!(edition.has_cell(cell("town://Ulm")));
+    assert!(!edition.has_cell(cell("town://Gone")) && !edition.has_cell(cell("lake://Ulm")));
+    let canonical = edition.canonical();
+    let json: serde_json::Value = serde_json::from_slice(&canonical).unwrap();
+    assert_eq!(serde_jcs::to_vec(&json).unwrap(), canonical);
+    assert_eq!(Edition::from_canonical(&canonical), Some(edition));
+    let text = String::from_utf8(canonical).unwrap();
+    for (part, wrong) in [("town://", "town"), (r#""","2019""#, r#""2019","""#)] {
+        assert_eq!(
+            Edition::from_canonical(text.replace(part, wrong).as_bytes()),
+            None
+        );
+    }
+}

@@ -1,0 +1,37 @@
+//! Counts the answers to a question that differ between two times.
+
+use crate::read::resolve::question::LoadedQuestion;
+use api_types::answer::ChangeCounts;
+use model::timeline::{HeldValues, QuestionTimeline, changed_periods};
+
+/// Without an earlier one, the question had no claims.
+pub(super) fn count_changes(
+    earlier: Option<&LoadedQuestion<'_>>,
+    later: &LoadedQuestion<'_>,
+) -> ChangeCounts {
+    let mut counts = ChangeCounts::default();
+    let mut count = |before: &HeldValues<'_>, after: &HeldValues<'_>| match (
+        before.is_empty(),
+        after.is_empty(),
+    ) {
+        (true, _) => counts.new += 1,
+        (false, true) => counts.gone += 1,
+        (false, false) => counts.changed += 1,
+    };
+    if later.is_dated() {
+        let no_claims = || QuestionTimeline::new(&[], &later.context, later.how());
+        let one = earlier.map_or_else(no_claims, LoadedQuestion::timeline);
+        let other = later.timeline();
+        for change in changed_periods(&one, &other, None) {
+            count(&one.held(&change.before), &other.held(&change.after));
+        }
+    } else {
+        let before = earlier.map(|it| it.how().held(&it.claims, &it.context));
+        let before = before.unwrap_or_default();
+        let after = later.how().held(&later.claims, &later.context);
+        if !before.are_the_same(&after) {
+            count(&before, &after);
+        }
+    }
+    counts
+}
