@@ -2,6 +2,7 @@
 
 use rkyv::{Archive, Deserialize, Serialize};
 use std::fmt;
+use std::io::Write as _;
 use std::num::NonZeroU64;
 use std::str::FromStr;
 
@@ -185,7 +186,13 @@ impl Stamp {
 
 impl fmt::Display for Stamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.ms(), self.counter())
+        // In one piece, so that a string that takes it grows once.
+        let mut text = [0; "281474976710655.65535".len()];
+        let mut rest = text.as_mut_slice();
+        write!(rest, "{}.{}", self.ms(), self.counter()).or(Err(fmt::Error))?;
+        let unused = rest.len();
+        let written = text.get(..text.len() - unused).unwrap_or_default();
+        f.write_str(str::from_utf8(written).unwrap_or_default())
     }
 }
 

@@ -5,6 +5,7 @@
 //! their parts `373.15` and `ann@example.org`.
 
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
+use std::str::Lines;
 use tantivy::tokenizer::{AsciiFoldingFilter, TextAnalyzer, Token, TokenStream, Tokenizer};
 use unicode_segmentation::UnicodeSegmentation as _;
 
@@ -23,12 +24,12 @@ const JOINERS: [char; 4] = ['.', '-', '_', '@'];
 
 /// Splits the text of a claim into words.
 pub(crate) fn analyzer() -> TextAnalyzer {
-    analyzer_of(WordSplitter { is_claim: true })
+    analyzer_of(WordSplitter::new(true))
 }
 
 /// The words of a search, in their order.
 pub(crate) fn words(text: &str) -> Vec<String> {
-    tokens(analyzer_of(WordSplitter { is_claim: false }), text)
+    tokens(analyzer_of(WordSplitter::new(false)), text)
 }
 
 /// A word without the sign before or behind it.
@@ -50,82 +51,106 @@ fn tokens(mut analyzer: TextAnalyzer, text: &str) -> Vec<String> {
     words
 }
 
-#[derive(Clone, Copy, Debug)]
+/// Its buffers serve one text after the other.
+#[derive(Clone, Debug)]
 struct WordSplitter {
     /// In a claim each Chinese character is a word too, so that it is found alone.
     is_claim: bool,
-}
-
-/// The words of one text.
-struct WordStream {
-    words: std::vec::IntoIter<String>,
+    /// The words of the present text, one a line. No word has a line break in it.
+    words: String,
     token: Token,
 }
 
-impl Tokenizer for WordSplitter {
-    type TokenStream<'a> = WordStream;
+/// The words of one text.
+struct WordStream<'a> {
+    words: Lines<'a>,
+    token: &'a mut Token,
+}
 
-    fn token_stream<'a>(&'a mut self, text: &'a str) -> WordStream {
+impl Tokenizer for WordSplitter {
+    type TokenStream<'a> = WordStream<'a>;
+
+    fn token_stream<'a>(&'a mut self, text: &'a str) -> WordStream<'a> {
+        self.split(text);
+        self.token.reset();
         WordStream {
-            words: self.split(text).into_iter(),
-            token: Token::default(),
+            words: self.words.lines(),
+            token: &mut self.token,
         }
     }
 }
 
-impl TokenStream for WordStream {
+impl TokenStream for WordStream<'_> {
     fn advance(&mut self) -> bool {
-        let Some(mut word) = self.words.next() else {
+        let Some(word) = self.words.next() else {
             return false;
         };
+        let text = &mut self.token.text;
+        word.clone_into(text);
         if word.len() > BYTES_MAX {
             let hash = blake3::hash(word.as_bytes()).to_hex();
-            word.truncate(word.floor_char_boundary(BEGINNING_BYTES));
-            word.extend(hash.chars().take(BEGINNING_BYTES / 2));
+            text.truncate(word.floor_char_boundary(BEGINNING_BYTES));
+            text.extend(hash.chars().take(BEGINNING_BYTES / 2));
         }
-        self.token.text = word;
         self.token.position = self.token.position.wrapping_add(1);
         true
     }
 
     fn token(&self) -> &Token {
-        &self.token
+        self.token
     }
 
     fn token_mut(&mut self) -> &mut Token {
-        &mut self.token
+        self.token
     }
 }
 
 impl WordSplitter {
-    fn split(self, text: &str) -> Vec<String> {
-        let mut words = Vec::new();
-        if text.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-            words.extend((!text.is_empty()).then(|| text.to_ascii_lowercase()));
-            return words;
+    fn new(is_claim: bool) -> Self {
+        Self {
+            is_claim,
+            words: String::new(),
+            token: Token::default(),
         }
+    }
+
+    /// Replaces the words by those of `text`.
+    fn split(&mut self, text: &str) {
+        let words = &mut self.words;
+        words.clear();
         if text.is_ascii() {
-            split_spaced(&text.to_ascii_lowercase(), &mut words);
-            return words;
+            match text.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+                true => words.push_str(text),
+                false => split_spaced(text, words),
+            }
+            words.make_ascii_lowercase();
+            return;
         }
         let text = folded(text);
         let pieces: Vec<_> = text.graphemes(true).collect();
         let is_unspaced = |piece: &&str| piece.starts_with(is_unspaced);
         for run in pieces.chunk_by(|one, next| is_unspaced(one) == is_unspaced(next)) {
             if !run.iter().all(is_unspaced) {
-                split_spaced(&run.concat(), &mut words);
+                split_spaced(&run.concat(), words);
                 continue;
             }
             let is_word =
                 |piece: &&&str| run.len() == 1 || self.is_claim && piece.starts_with(is_ideograph);
-            words.extend(run.iter().filter(is_word).map(|piece| (*piece).to_owned()));
-            words.extend(run.windows(2).map(<[&str]>::concat));
+            for piece in run.iter().filter(is_word) {
+                push_word(&[*piece], words);
+            }
+            run.windows(2).for_each(|pair| push_word(pair, words));
         }
-        words
     }
 }
 
-fn split_spaced(text: &str, words: &mut Vec<String>) {
+/// Adds the word that these pieces make.
+fn push_word(pieces: &[&str], words: &mut String) {
+    words.extend(pieces.iter().copied());
+    words.push('\n');
+}
+
+fn split_spaced(text: &str, words: &mut String) {
     let is_kept = |letter| is_letter(letter) || JOINERS.contains(&letter) || "+#,".contains(letter);
     for chunk in text.split(|letter| !is_kept(letter)) {
         let chunk = chunk.trim_end_matches(['.', ',']);
@@ -148,7 +173,7 @@ fn is_grouped_number(text: &str) -> bool {
 }
 
 /// Adds the words of a text that has only letters, digits, signs and joiners.
-fn split_chunk(chunk: &str, words: &mut Vec<String>) {
+fn split_chunk(chunk: &str, words: &mut String) {
     let rest = chunk.trim_start_matches(|letter| !is_letter(letter));
     let body = rest.trim_end_matches(|letter| !is_letter(letter));
     let (before, behind) = (chunk.strip_suffix(rest), rest.strip_prefix(body));
@@ -163,10 +188,12 @@ fn split_chunk(chunk: &str, words: &mut Vec<String>) {
         || !suffix.is_empty()
         || body.contains(|letter: char| letter.is_ascii_digit() || letter == '@');
     if is_joined {
-        words.extend(parts.filter(|part| !part.is_empty()).map(str::to_owned));
+        for part in parts.filter(|part| !part.is_empty()) {
+            push_word(&[part], words);
+        }
     }
     if is_whole && !body.is_empty() {
-        words.push([sign, body, suffix].concat());
+        push_word(&[sign, body, suffix], words);
     }
 }
 

@@ -271,6 +271,11 @@ impl StoredRecord {
         })
     }
 
+    /// The assertion, decoded without its signatures, if it is one.
+    pub fn to_assertion(&self) -> Option<Assertion> {
+        rkyv::deserialize::<Assertion, Error>(&self.assertion()?.body).ok()
+    }
+
     /// The signatures, in the order of the authors; read in place.
     pub fn signatures(&self) -> Vec<Signature> {
         let signatures = by_kind!(self.kind,

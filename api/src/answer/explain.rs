@@ -266,7 +266,7 @@ fn evidence(
     } else {
         "."
     };
-    format!("{sentence}{end}{}", beside(decision, claims))
+    [sentence.as_str(), end, beside(decision, claims).as_str()].concat()
 }
 
 /// Why the winner won where counting does not tell: an opposing value has as many voices, or more.
@@ -515,8 +515,8 @@ fn quoted(ranked: &RankedClaim, claims: NumberedClaims<'_>) -> String {
 fn quoted_claim(claim: usize, claims: NumberedClaims<'_>) -> String {
     let view = claims.get(claim).map(|(view, _)| view);
     let text = match view.map(|view| &view.assertion.object) {
-        Some(Object::Text(text)) => text.as_str().to_owned(),
-        Some(Object::Reference(subject)) => subject.as_str().to_owned(),
+        Some(Object::Text(text)) => text.as_str(),
+        Some(Object::Reference(subject)) => subject.as_str(),
         Some(Object::Number(number)) => {
             return match view.and_then(|view| claims.unit(view)) {
                 Some(unit) => format!("{} {}", number.get(), unit_text(unit, claims.version)),
@@ -526,7 +526,7 @@ fn quoted_claim(claim: usize, claims: NumberedClaims<'_>) -> String {
         Some(Object::Boolean(boolean)) => return boolean.to_string(),
         None => return "It".into(),
     };
-    format!("“{}”", shortened(&text))
+    ["“", shortened(text).as_str(), "”"].concat()
 }
 
 /// A unit is its author's text. From version 6 on it is quoted unless it is a symbol, so that it
@@ -540,9 +540,10 @@ fn unit_text(unit: &str, version: LensVersion) -> String {
 }
 
 fn shortened(text: &str) -> String {
-    let short: String = text.chars().take(QUOTED_CHARS_MAX).collect();
-    let dots = if short.len() < text.len() { "…" } else { "" };
-    format!("{short}{dots}")
+    match text.char_indices().nth(QUOTED_CHARS_MAX) {
+        Some((end, _)) => [text.get(..end).unwrap_or_default(), "…"].concat(),
+        None => text.to_owned(),
+    }
 }
 
 /// A time as people write it; its milliseconds where the calendar ends.

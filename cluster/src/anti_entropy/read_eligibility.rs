@@ -120,6 +120,12 @@ impl ReadEligibility {
         table.reads(me, home) && (self.last_in_sync(home).is_some() || alone)
     }
 
+    /// Whether this node may serve reads for `home` whoever is reachable: it was in sync, or is the
+    /// only reader.
+    pub fn is_surely_eligible(&self, home: Home, table: &PlacementTable, me: NodeId) -> bool {
+        table.reads(me, home) && (self.last_in_sync(home).is_some() || table.readers(home).eq([me]))
+    }
+
     /// Whether this node may answer from its copy of [`Home::GLOBAL`], as an owner or not. It may
     /// not if it was away for long and has not been in sync with an owner since, although one is
     /// reachable. A stall does not matter: the copy is then behind by no more than the length of

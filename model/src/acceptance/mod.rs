@@ -31,6 +31,9 @@ use crate::refusal::{InputRefusal, RefusalCode};
 use batch::verdicts;
 use signature::SignatureVerdict;
 
+/// Room for the canonical bytes of an ordinary claim.
+const CANONICAL_BYTES: usize = 1 << 10;
+
 /// Accepts an envelope as a record.
 ///
 /// Cost: about 43 us a signature; [`accept_batch`] is two to four times as fast from a few hundred
@@ -43,7 +46,7 @@ use signature::SignatureVerdict;
 /// [`RefusalCode::BadSignature`] on `authors` for a body of unknown kind that does not name the
 /// authors it came with.
 pub fn accept(envelope: Envelope) -> Result<Record, InputRefusal> {
-    let id = name(&envelope, &mut Vec::new())?;
+    let id = name(&envelope, &mut Vec::with_capacity(CANONICAL_BYTES))?;
     let message = canonical::signing_message(id);
     judge(id, envelope, |agent, signature| {
         signature::verdict(agent, &message, signature)
@@ -66,7 +69,7 @@ pub fn accept_batch_with(
     envelopes: Vec<Envelope>,
     keys: &mut KeyCache,
 ) -> Vec<Result<Record, InputRefusal>> {
-    let mut canonical = Vec::new();
+    let mut canonical = Vec::with_capacity(CANONICAL_BYTES);
     let names: Vec<_> = envelopes
         .iter()
         .map(|envelope| name(envelope, &mut canonical))

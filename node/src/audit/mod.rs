@@ -66,6 +66,8 @@ const COUNTED_RECORDS_MAX: usize = 16_384;
 const ENTRY_RECORDS_MAX: usize = 256;
 /// What an id takes in a file, in bytes.
 const PRINTED_ID_BYTES: u64 = 67;
+/// Room for an ordinary entry.
+const LINE_BYTES: usize = 1 << 10;
 
 /// What happened, and when.
 #[derive(Debug)]
@@ -407,6 +409,7 @@ impl AuditWriter {
 }
 
 fn push_line(lines: &mut Vec<u8>, entry: &impl serde::Serialize) {
+    lines.reserve(LINE_BYTES);
     // Plain values can always be serialised.
     if serde_json::to_writer(&mut *lines, entry).is_ok() {
         lines.push(b'\n');

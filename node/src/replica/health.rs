@@ -328,7 +328,19 @@ impl LocalReplica {
             let not_in_sync = self.health.lock().not_in_sync.get(&node).copied();
             return not_in_sync.is_none_or(|at| (self.node.now() - at).0 > NOT_IN_SYNC_MS_MAX);
         }
-        !self.eligible_homes([home]).is_empty()
+        self.is_surely_eligible(home) || !self.eligible_homes([home]).is_empty()
+    }
+
+    /// The usual case, for which it does not matter who is reachable.
+    fn is_surely_eligible(&self, home: Home) -> bool {
+        self.note_index();
+        self.note_room();
+        let state = self.node.control_state();
+        let Some(table) = state.table().filter(|_| !self.node.is_passed_by()) else {
+            return false;
+        };
+        let account = self.health.lock();
+        (account.read_eligibility).is_surely_eligible(home, table, self.node.id)
     }
 
     /// Why this node's answers may be wrong: it may lack some of the sources, rulings and aliases

@@ -57,7 +57,8 @@ impl LocalStore {
         Arc::clone(&self.queued)
             .acquire_many_owned(weight)
             .await
-            .or(Err(stopping()))
+            .ok()
+            .ok_or_else(stopping)
     }
 
     /// Verifies, stamps and stores envelopes on this node alone.
@@ -70,7 +71,7 @@ impl LocalStore {
         let (reply, verdicts) = oneshot::channel();
         self.pass(envelopes, Continuation::Write { terms, reply })
             .await?;
-        verdicts.await.or(Err(stopping()))
+        verdicts.await.ok().ok_or_else(stopping)
     }
 
     /// Verifies envelopes and stores nothing.
@@ -84,7 +85,7 @@ impl LocalStore {
         };
         let (reply, passed) = oneshot::channel();
         self.pass(envelopes, Continuation::Return(reply)).await?;
-        passed.await.or(Err(stopping()))
+        passed.await.ok().ok_or_else(stopping)
     }
 
     /// Stores records under the stamps that they have. One answer each, in their order, once all
@@ -95,14 +96,14 @@ impl LocalStore {
     ) -> Result<Vec<MergeOutcome>, SubmitError> {
         let (reply, merged) = oneshot::channel();
         self.send(WriterJob::Merge { incoming, reply }).await?;
-        merged.await.or(Err(stopping()))?
+        merged.await.ok().ok_or_else(stopping)?
     }
 
     /// Erases a record on this node alone.
     pub(crate) async fn erase(&self, id: RecordId) -> Result<ErasureReceipt, EraseError> {
         let (reply, done) = oneshot::channel();
         self.send(WriterJob::Erase { id, reply }).await?;
-        done.await.or(Err(stopping()))?
+        done.await.ok().ok_or_else(stopping)?
     }
 
     /// Takes over what is left of records that were erased elsewhere, if this node has nothing of
@@ -114,7 +115,7 @@ impl LocalStore {
         let (reply, done) = oneshot::channel();
         self.send(WriterJob::TakeErasures { erasures, reply })
             .await?;
-        done.await.or(Err(stopping()))?
+        done.await.ok().ok_or_else(stopping)?
     }
 
     /// Carries out erasures that were ordered for the whole cluster; each with whether this node
@@ -126,14 +127,14 @@ impl LocalStore {
         let (reply, done) = oneshot::channel();
         self.send(WriterJob::CarryOutErasures { orders, reply })
             .await?;
-        done.await.or(Err(stopping()))?
+        done.await.ok().ok_or_else(stopping)?
     }
 
     /// Forgets hints, durably.
     pub(crate) async fn discharge(&self, hints: Vec<(Home, RecordId)>) -> Result<(), SubmitError> {
         let (reply, done) = oneshot::channel();
         self.send(WriterJob::Discharge { hints, reply }).await?;
-        done.await.or(Err(stopping()))?
+        done.await.ok().ok_or_else(stopping)?
     }
 
     /// Durably gives up the records that this node holds of a home as an owner. The condition is
@@ -155,7 +156,7 @@ impl LocalStore {
             reply,
         })
         .await?;
-        done.await.or(Err(stopping()))?
+        done.await.ok().ok_or_else(stopping)?
     }
 
     /// Lets [`StoreReader::close`] go up to `until`. If this fails, the caller will ask again.
@@ -175,7 +176,7 @@ impl LocalStore {
         let (reply, done) = oneshot::channel();
         self.send(WriterJob::RaiseVersion { version, reply })
             .await?;
-        done.await.or(Err(stopping()))?
+        done.await.ok().ok_or_else(stopping)?
     }
 
     /// As many stamps as asked for, ascending.
@@ -203,7 +204,7 @@ impl LocalStore {
                 Err(StampError::NeedsCeiling) => {
                     let (reply, done) = oneshot::channel();
                     self.send(WriterJob::Reserve { reply }).await?;
-                    done.await.or(Err(stopping()))??;
+                    done.await.ok().ok_or_else(stopping)??;
                 }
                 Err(StampError::Clock(error)) => {
                     return Err(SubmitError::NotReady {
@@ -354,11 +355,12 @@ impl LocalStore {
         self.verifier
             .send(Submission { envelopes, then })
             .await
-            .or(Err(stopping()))
+            .ok()
+            .ok_or_else(stopping)
     }
 
     async fn send(&self, job: WriterJob) -> Result<(), SubmitError> {
-        self.writer.send(job).await.or(Err(stopping()))
+        self.writer.send(job).await.ok().ok_or_else(stopping)
     }
 }
 

@@ -34,6 +34,8 @@ pub(super) struct SharedSegment {
     end: AtomicU32,
     /// Where a compacted segment keeps its frames; loaded by the first read.
     offsets: OnceLock<SegmentOffsets>,
+    /// The path of its file; made by the first batch that is written.
+    pub(super) path: OnceLock<PathBuf>,
     /// Where its last batch begins, if it is sealed: there a compacted one keeps its table.
     pub(super) last_at: u32,
 }
@@ -53,6 +55,7 @@ impl SharedSegment {
             file,
             end: AtomicU32::new(end),
             offsets: OnceLock::new(),
+            path: OnceLock::new(),
             last_at,
         }
     }

@@ -465,8 +465,9 @@ impl LogWriter {
         }
         let synced = make_durable(segment.file.as_ref());
         self.or_stop_hard(synced)?;
-        let name = file_name(segment.number(), segment.generation);
-        let found = must_be_at(segment.file.as_ref(), &self.shared.dir.join(name));
+        let name = || file_name(segment.number(), segment.generation);
+        let path = segment.path.get_or_init(|| self.shared.dir.join(name()));
+        let found = must_be_at(segment.file.as_ref(), path);
         self.or_stop_hard(found)?;
         let end = frames_at + header.length;
         segment.set_end(end);

@@ -2,12 +2,15 @@
 
 use model::RecordId;
 use serde::{Deserialize, Serialize};
-use serde_json::value::{RawValue, to_raw_value};
+use serde_json::value::RawValue;
+use std::fmt::Write as _;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
 /// How many ids of an answer are kept; of more only the number.
 pub const AUDITED_IDS_MAX: usize = 64;
+/// What an id takes in a list: its digits, two quotes, and a comma or the closing bracket.
+const PRINTED_ID_BYTES: usize = 67;
 
 /// Ids of records, kept as the JSON that they are printed as: a list of hex.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -16,9 +19,15 @@ pub struct PrintedIds(Arc<RawValue>);
 impl PrintedIds {
     /// These.
     pub fn of(ids: &[RecordId]) -> Self {
-        let hex: Vec<_> = ids.iter().map(ToString::to_string).collect();
+        let mut list = String::with_capacity(1 + ids.len() * PRINTED_ID_BYTES);
+        list.push('[');
+        for (position, id) in ids.iter().enumerate() {
+            let comma = if position == 0 { "" } else { "," };
+            write!(list, "{comma}\"{id}\"").unwrap_or_default(); // a string takes any text
+        }
+        list.push(']');
         Self(
-            to_raw_value(&hex)
+            RawValue::from_string(list)
                 .unwrap_or_else(|error| unreachable!("a list of words is JSON: {error}"))
                 .into(),
         )

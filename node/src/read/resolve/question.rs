@@ -16,7 +16,7 @@ use model::lens::{
 };
 use model::near::SimilarityQuery;
 use model::timeline::{QuestionTimeline, TimelinePeriod, TimelineTerms};
-use model::{Question, RecordBody, RecordId};
+use model::{Question, RecordId};
 use proto::VoteForm;
 use std::collections::{BTreeMap, BTreeSet};
 use storage::stored::StoredRecord;
@@ -227,15 +227,13 @@ fn retraction_reasons(
 }
 
 fn view(record: &StoredRecord, near: Option<&SimilarityQuery>) -> Option<ClaimView> {
-    let (RecordBody::Assertion(assertion), _) = record.to_envelope()?.into_parts() else {
-        return None;
-    };
+    let assertion = record.to_assertion()?;
     Some(ClaimView {
         confirmed: None,
         likeness: near.and_then(|near| near.likeness(&assertion)),
         id: record.id(),
         received_at: record.stamp(),
-        assertion: *assertion,
+        assertion,
     })
 }
 

@@ -262,11 +262,18 @@ impl Posting {
         (statement, is_first): (&StatementKey, bool),
         position: LogPosition,
     ) -> Vec<u8> {
-        let mut key = claims_on(question);
-        key.extend(statement.0);
-        key.push(u8::from(!is_first));
-        key.extend(position_bytes(position));
-        key
+        joined(
+            IndexTable::Question,
+            &[
+                question.subject.as_str().as_bytes(),
+                &[END],
+                question.predicate.as_str().as_bytes(),
+                &[END],
+                &statement.0,
+                &[u8::from(!is_first)],
+                &position_bytes(position),
+            ],
+        )
     }
 
     /// The key of the entry for a record that refers to `anchor`.

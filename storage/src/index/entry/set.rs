@@ -34,9 +34,7 @@ impl ElementEntry {
 
     /// The value.
     pub fn encode(&self) -> Vec<u8> {
-        let mut value = self.leaf.0.to_vec();
-        value.push(u8::from(self.erased));
-        value
+        [self.leaf.0.as_slice(), &[u8::from(self.erased)]].concat()
     }
 
     /// The inverse of [`ElementEntry::encode`]; `None` for anything else.
@@ -82,7 +80,8 @@ pub struct SumEntry {
 impl SumEntry {
     /// The value.
     pub fn encode(&self) -> Vec<u8> {
-        let mut value = self.total.to_bytes().to_vec();
+        let mut value = Vec::with_capacity(2 * SetSum::LENGTH + size_of::<u32>());
+        value.extend(self.total.to_bytes());
         value.extend(hour_number(self.hour).to_le_bytes());
         value.extend(self.newest.to_bytes());
         value

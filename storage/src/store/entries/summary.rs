@@ -281,9 +281,7 @@ pub(crate) fn superseded_position(key: &[u8]) -> Option<LogPosition> {
 
 /// The key, or the beginning of keys, of that name.
 pub(crate) fn meta_key(name: &[u8]) -> Vec<u8> {
-    let mut key = IndexTable::Meta.prefix();
-    key.extend_from_slice(name);
-    key
+    [[IndexTable::Meta.byte()].as_slice(), name].concat()
 }
 
 #[test]

@@ -428,7 +428,9 @@ impl SetSums {
             .homes
             .iter()
             .map(|(home, sums)| (*home, sums.hours.total()));
-        totals.filter(|(_, total)| *total != SetSum::ZERO).collect()
+        let mut totals: Vec<_> = totals.collect();
+        totals.retain(|(_, total)| *total != SetSum::ZERO);
+        totals
     }
 
     /// The sum of the elements of `home` with stamps at or before `cutoff`, as far as memory tells.

@@ -100,7 +100,7 @@ impl StoreBatcher {
                 let StoreReply {
                     verdicts,
                     takes_next,
-                } = answer.await.or(Err(ended()))??;
+                } = answer.await.ok().ok_or_else(ended)??;
                 stored.verdicts.extend(verdicts);
                 stored.takes_next = takes_next;
             }
@@ -124,7 +124,8 @@ impl StoreBatcher {
         let room = Arc::clone(&self.room)
             .acquire_many_owned(units)
             .await
-            .or(Err(ended()))?;
+            .ok()
+            .ok_or_else(ended)?;
         let (answer, answered) = oneshot::channel();
         let pending = PendingStore {
             epoch,
@@ -135,7 +136,7 @@ impl StoreBatcher {
             answer,
             _room: room,
         };
-        self.waiting.send(pending).await.or(Err(ended()))?;
+        self.waiting.send(pending).await.ok().ok_or_else(ended)?;
         Ok(answered)
     }
 }
