@@ -219,6 +219,47 @@ fn confirmed_claims_rest_on_the_source_of_their_edition() {
     assert_eq!(day(&atlas, "t://Ash area"), 10);
 }
 
+#[test]
+fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
+    let office = NodeFolder::start();
+    office.add_curator();
+    let on = |day: u8, table: &str| {
+        summary(&import(
+            &office,
+            table,
+            &format!("--date 1970-01-{day} --json"),
+        ))
+    };
+    on(11, FIRST);
+    on(12, "Town,People\nAsh-on-Sea,9\n");
+    office.run("alias add t://Ash-on-Sea t://Ash --key cat");
+    let again = on(13, FIRST);
+    assert_eq!([&again["created"], &again["confirmed"]], [2, 6]);
+    assert_eq!(winner(&office, "t://Ash people"), 1);
+
+    // The same file does not bring back what a curator took out of it. A later one does.
+    let claim = winning_claim(&office, "t://Bay people");
+    office.run(&format!(
+        "retract {} --key cat",
+        claim["id"].as_str().unwrap()
+    ));
+    let repeated = on(13, FIRST);
+    assert_eq!([&repeated["created"], &repeated["overruled"]], [0, 1]);
+    assert_eq!(winner(&office, "t://Bay people"), Value::Null);
+    on(14, FIRST);
+    assert_eq!(winner(&office, "t://Bay people"), 2);
+
+    let elsewhere = NodeFolder::start();
+    elsewhere.write(
+        "part.ndjson",
+        &office.prints("record export --prefix t://C"),
+    );
+    elsewhere.run("import part.ndjson");
+    assert_eq!(day(&elsewhere, "t://Cove area"), 13);
+    let told = office.warns("import --undo towns-1");
+    assert!(told.contains("import towns.csv again"), "{told}");
+}
+
 /// A table that changes by chance: the values of each subject, predicate and year (0 for none).
 #[derive(Default)]
 struct DriftingTable(BTreeMap<(usize, usize, usize), Vec<usize>>);
@@ -280,8 +321,14 @@ fn editions_give_the_answers_of_whole_files_at_every_node() {
                 let done = summary(&cluster.done(node, &arguments));
                 confirmed += done["confirmed"].as_u64().unwrap();
                 let terms = format!("prefix={prefix}&lens=recency&consistency=all&limit=1000");
-                let rows =
+                let mut rows =
                     get(&cluster.clients[(node + 1) % 3], "/v1/table", &terms)["result"].take();
+                // Where a source has two lists for one time, ids order their values.
+                for row in rows["rows"].as_array_mut().unwrap() {
+                    if let Some(Value::Array(values)) = row.pointer_mut("/cells/p2/value") {
+                        values.sort_by_key(Value::as_u64);
+                    }
+                }
                 rows.to_string().replace(prefix, "")
             });
         assert_eq!(by_edition, whole, "day {day}");

@@ -180,8 +180,8 @@ impl ImportLedger {
         }
     }
 
-    /// When that was first said, in a line of this [`line_key`]: what the ledger says, or `now`, which is the same
-    /// for all of an import and is kept from then on.
+    /// When that was first said, in a line of this [`line_key`]: what the ledger says, or `now`,
+    /// which is the same for all of an import and is kept from then on.
     ///
     /// # Errors
     ///

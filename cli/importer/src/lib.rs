@@ -264,6 +264,7 @@ impl ImportCommand {
             lines: 0,
             kinds: RefusalKinds::default(),
             dropped: DroppedSummary::default(),
+            signed_editions: Vec::new(),
             add: self.add,
             began: cluster_began.as_deref(),
             console,

@@ -7,7 +7,7 @@ use super::edition::{
 use super::input::{self, ImportInput, InputLine};
 use super::progress::ImportProgress;
 use super::report::RefusedLine;
-use super::send::{BatchSender, SendItem, refused};
+use super::send::{BatchSender, SendItem, SendPayload, refused};
 use super::settle::FileSettler;
 use super::sign::{LineSigner, UnsentReason};
 use super::stated_questions::no_temporary_file;
@@ -27,6 +27,8 @@ const BATCH_BYTES_MAX: usize = 1024 * 1024;
 const SENDERS: usize = 2;
 /// Up to so many held claims are looked up in one pass over the ledger, and more in its index.
 const LOOKED_UP_MAX: u64 = 100_000;
+/// The most signed editions that wait for the end of the input.
+const EDITIONS_MAX: usize = 10_000;
 
 /// What all files of an import share.
 pub(super) struct ImportRun<'a, 'c> {
@@ -40,6 +42,8 @@ pub(super) struct ImportRun<'a, 'c> {
     pub(super) kinds: RefusalKinds,
     /// What the file no longer has, if it is a new edition.
     pub(super) dropped: DroppedSummary,
+    /// The signed editions of an export. They confirm only claims that came before them.
+    pub(super) signed_editions: Vec<SendItem>,
     /// Whether the sources' earlier claims stay beside the file.
     pub(super) add: bool,
     /// The time of the cluster before anything was sent.
@@ -85,6 +89,13 @@ impl ImportRun<'_, '_> {
     /// Sends what differs from what the file's sources said before, and has its word count.
     pub(super) fn finish(&mut self, prune: Option<PruneScope>) -> Result<(), CommandFailure> {
         let BatchSender { client, stop, .. } = *self.sender;
+        for edition in self
+            .signed_editions
+            .drain(..)
+            .take_while(|_| !stop.is_asked())
+        {
+            self.sender.deliver(vec![edition])?;
+        }
         let Some(edition) = self.signer.edition.take().filter(|_| !stop.is_asked()) else {
             return self.settle();
         };
@@ -92,6 +103,7 @@ impl ImportRun<'_, '_> {
         let refused_before = {
             let summary = &mut lock(self.sender.report).summary;
             summary.existing += compared.held.count(ClaimFate::Existing);
+            summary.overruled += compared.overruled;
             summary.refused
         };
         self.send_held(&mut compared.held, ClaimFate::Changed, |_| true)?;
@@ -170,6 +182,7 @@ impl ImportRun<'_, '_> {
             self.signer.ledger.look_up(sought)?;
         }
         self.progress.begin(Some(count));
+        self.file = None; // they may be of any
         let keys = self.signer.keys.by_agent();
         let claims = held.read(fate).map_err(no_temporary_file)?;
         self.send_batches(|run, queue| {
@@ -285,8 +298,16 @@ impl ImportRun<'_, '_> {
         };
         match prepared {
             Ok((payloads, length)) => {
-                let items = payloads.into_iter();
-                batch.extend(items.map(|payload| SendItem { line, payload }));
+                for payload in payloads {
+                    let waits =
+                        is_signed_edition(&payload) && self.signed_editions.len() < EDITIONS_MAX;
+                    let items = if waits {
+                        &mut self.signed_editions
+                    } else {
+                        &mut *batch
+                    };
+                    items.push(SendItem { line, payload });
+                }
                 Ok(length)
             }
             Err(UnsentReason::Refused(refusal)) => {
@@ -371,6 +392,13 @@ impl ImportRun<'_, '_> {
             Ok(())
         })
     }
+}
+
+fn is_signed_edition(payload: &SendPayload) -> bool {
+    let SendPayload::Envelope(line) = payload else {
+        return false;
+    };
+    str::from_utf8(line).is_ok_and(|line| line.contains(r#""kind":"edition""#))
 }
 
 fn send_all(

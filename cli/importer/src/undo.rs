@@ -11,12 +11,12 @@ use model::{AgentId, Timestamp};
 use serde_json::json;
 use signing::key_folder::{KeyFolder, NamedKey};
 use signing::{refused, signed_line, sole_author};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
-use terminal::console::CommandConsole;
+use terminal::console::{CommandConsole, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{ago, grouped, harmless};
 
@@ -58,7 +58,16 @@ impl ImportsCommand {
         };
         must_be_known(&import, client)?;
         super::resume::forget(keys)?;
+        let confirming = confirming(&import, keys).map_err(|error| unreadable(&error))?;
         let retracted = undo(import, client, keys, console.now)?;
+        if let Some(later) = confirming {
+            warn(&format!(
+                "the later import {} confirmed claims of the same source, and those of {name} are \
+                 gone: import {} again",
+                later.name,
+                harmless(&later.file)
+            ));
+        }
         if console.is_json {
             return Ok(console.json(&json!({"import": name, "retracted": retracted}))?);
         }
@@ -85,6 +94,21 @@ fn must_be_known(import: &PastImport, client: &NodeClient) -> Result<(), Command
         )));
     }
     Ok(())
+}
+
+/// The last import after this one that has an edition by one of its sources.
+fn confirming(import: &PastImport, keys: &Path) -> io::Result<Option<PastImport>> {
+    let agents = import.own_records()?.map(|record| Ok(record?.agent));
+    let agents = agents.collect::<io::Result<BTreeSet<_>>>()?;
+    let mut later = PastImport::all(keys)?;
+    later.retain(|it| it.at > import.at && it.undo.is_none());
+    for later in later {
+        let is_edition = |it: OwnRecord| it.subject.is_none() && agents.contains(&it.agent);
+        if later.own_records()?.flatten().any(is_edition) {
+            return Ok(Some(later));
+        }
+    }
+    Ok(None)
 }
 
 fn unreadable(error: &io::Error) -> CommandFailure {

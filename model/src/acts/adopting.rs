@@ -5,6 +5,10 @@ use super::question::AgentView;
 use super::{Act, ActValue};
 use crate::lens::{self, LensTerms};
 use crate::record::Validity;
+use crate::{InputRefusal, RefusalCode};
+
+/// The most values that are adopted.
+const VALUES_MAX: usize = 1_000;
 
 /// The answer of the default lens, as values of an act.
 #[derive(Default)]
@@ -16,7 +20,11 @@ pub(super) struct AdoptedList {
 
 impl AdoptedList {
     /// What holds in a period.
-    pub(super) fn of(act: &Act, view: &AgentView<'_>, period: Validity) -> Self {
+    pub(super) fn of(
+        act: &Act,
+        view: &AgentView<'_>,
+        period: Validity,
+    ) -> Result<Self, InputRefusal> {
         let question = view.question;
         let terms = LensTerms {
             valid_at: Some(period.moment_near(act.now.into())),
@@ -41,11 +49,16 @@ impl AdoptedList {
                 })
             }
         };
-        let values = Vec::from_iter(answer.held().into_iter().filter_map(value));
-        Self {
+        let held = answer.held();
+        if held.len() > VALUES_MAX {
+            let expected = "at most 1,000 values that hold, to adopt them";
+            return Err(InputRefusal::new(RefusalCode::TooLarge, "adopt", expected));
+        }
+        let values = Vec::from_iter(held.into_iter().filter_map(value));
+        Ok(Self {
             is_set: values.len() > 1 && !answer.is_ordered(),
             values,
-        }
+        })
     }
 }
 

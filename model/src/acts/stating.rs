@@ -57,7 +57,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
         must_be_one_list(view, &before, joined)?;
     }
     let adopted = match act.adopts && before.is_empty() {
-        true => AdoptedList::of(act, view, period.validity),
+        true => AdoptedList::of(act, view, period.validity)?,
         false => AdoptedList::default(),
     };
     let act = &act.after_adopting(&adopted.values);

@@ -53,14 +53,16 @@ pub struct ConfirmableClaim<'a> {
     cell: ClaimCell<'a>,
     timestamp: Timestamp,
     received_at: Stamp,
-    /// When the first claim with a later timestamp came to its cell.
+    /// When the first claim with a later timestamp came to its cell, or its author retracted it.
     replaced_at: Option<Stamp>,
 }
 
 impl<'a> ConfirmableClaim<'a> {
     /// Of all claims that one author signed alone on a question, whatever became of them.
+    /// `taken_back` tells when the author first retracted one.
     pub fn all<'c>(
         claims: impl Iterator<Item = (&'c StoredClaim<'c>, &'a ArchivedAssertion)>,
+        taken_back: impl Fn(RecordId) -> Option<Stamp>,
     ) -> Vec<Self> {
         let mut all = Vec::from_iter(claims.map(|(claim, archive)| Self {
             id: claim.id,
@@ -73,7 +75,9 @@ impl<'a> ConfirmableClaim<'a> {
         for cell in all.chunk_by_mut(|one, next| one.cell == next.cell) {
             let mut first_later = None;
             for statement in cell.chunk_by_mut(|one, next| one.timestamp == next.timestamp) {
-                (statement.iter_mut()).for_each(|it| it.replaced_at = first_later);
+                for claim in statement.iter_mut() {
+                    claim.replaced_at = taken_back(claim.id).into_iter().chain(first_later).min();
+                }
                 let accepted = statement.iter().map(|it| it.received_at);
                 first_later = accepted.chain(first_later).min();
             }

@@ -1,10 +1,14 @@
 //! What each author says last in each cell of a question.
+//!
+//! Invariant: a cell has a digest only if signing its latest statement again, with a later date,
+//! would replace no claim and revive none of the author's own.
 
 use super::{ContentDigest, cell_of};
 use crate::lens::{self, Cardinality, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
 use crate::record::{ArchivedAssertion, ClaimCell, Lifecycle};
-use crate::{AgentId, RecordId, Stamp, Timestamp};
+use crate::{AgentId, RecordId, Stamp, Timestamp, ValidTime};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 /// An author's latest statement in a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -15,7 +19,10 @@ pub struct CellStatement<'a> {
     pub cell: ClaimCell<'a>,
     /// How many of the author's claims there count, or would without its later ones.
     pub claims: usize,
-    /// That of its claims, if they and no others count there, and have one date and one source.
+    /// How many claims of the statement a curator has retracted or quarantined.
+    pub overruled: usize,
+    /// That of its claims, if they are all that the author says for their time, and have one date
+    /// and one source.
     pub digest: Option<ContentDigest>,
     /// The timestamp that it signs.
     pub timestamp: Timestamp,
@@ -34,10 +41,12 @@ struct CellClaim<'a, 'c> {
     archive: &'a ArchivedAssertion,
     /// What takes it out, whatever else its author says.
     exclusion: Option<ExclusionReason>,
+    /// Whether its author ever retracted it. No later edition confirms it then.
+    was_taken_back: bool,
 }
 
-/// The statements on a question, from its claims and the archive of each. A cell whose claims are
-/// all retracted has none.
+/// The statements on a question, from its claims and the archive of each. A cell whose claims their
+/// author has all retracted has none.
 pub fn cell_statements<'a>(
     claims: &[StoredClaim<'_>],
     archives: impl Iterator<Item = &'a ArchivedAssertion>,
@@ -51,59 +60,125 @@ pub fn cell_statements<'a>(
             *exclusion = Some(excluded.reason).filter(|it| !it.depends_on_period());
         }
     }
-    let alone = (claims.iter().zip(archives).zip(exclusions)).filter_map(|(stored, exclusion)| {
-        let (claim, archive) = stored;
-        let [author] = claim.authors else { return None };
-        Some(CellClaim {
+    let retractions = context.retractions.iter();
+    let taken_back =
+        retractions.flat_map(|it| it.signers.iter().map(|signer| (it.target, *signer)));
+    let taken_back = BTreeSet::from_iter(taken_back);
+    let mut co_authors = BTreeSet::new();
+    let mut alone = Vec::with_capacity(claims.len());
+    for ((claim, archive), exclusion) in claims.iter().zip(archives).zip(exclusions) {
+        let [author] = claim.authors else {
+            co_authors.extend(claim.authors.iter().map(AgentId::from));
+            continue;
+        };
+        alone.push(CellClaim {
             author: author.into(),
             cell: cell_of(archive),
             claim,
             archive,
             exclusion,
-        })
-    });
-    let mut alone = Vec::from_iter(alone);
+            was_taken_back: taken_back.contains(&(claim.id, author.into())),
+        });
+    }
     alone.sort_unstable_by_key(|it| (it.author, it.cell, Reverse(it.claim.timestamp)));
-    let cells = alone.chunk_by(|one, next| (one.author, one.cell) == (next.author, next.cell));
-    cells.filter_map(|cell| statement(cell, context)).collect()
+    let mut statements = Vec::new();
+    for own in alone.chunk_by(|one, next| one.author == next.author) {
+        let overlapping = overlapping_cells(own);
+        let cells = own.chunk_by(|one, next| one.cell == next.cell);
+        statements.extend(cells.filter_map(|cell| {
+            let mut found = statement(cell, context)?;
+            let is_apart =
+                !overlapping.contains(&found.cell) && !co_authors.contains(&found.author);
+            found.digest = found.digest.filter(|_| is_apart);
+            Some(found)
+        }));
+    }
+    statements
+}
+
+/// Of one author's cells, those that share a time with another, or are linked to one by a third.
+fn overlapping_cells<'a>(own: &[CellClaim<'a, '_>]) -> BTreeSet<ClaimCell<'a>> {
+    let mut overlapping = BTreeSet::new();
+    if own.first().map(|it| it.cell) == own.last().map(|it| it.cell) {
+        return overlapping;
+    }
+    let mut spans = Vec::from_iter(own.iter().filter(|it| !it.is_gone()).map(|it| {
+        let validity = it.claim.validity;
+        let from = validity.from().map_or(i64::MIN, ValidTime::ms);
+        (from, validity.to().map_or(i64::MAX, ValidTime::ms), it.cell)
+    }));
+    spans.sort_unstable();
+    let mut last = None::<(i64, ClaimCell<'a>)>;
+    for (from, to, cell) in spans {
+        let open = last.filter(|(end, _)| *end > from);
+        if let Some((_, other)) = open.filter(|(_, other)| *other != cell) {
+            overlapping.extend([other, cell]);
+        }
+        last = open.filter(|(end, _)| *end > to).or(Some((to, cell)));
+    }
+    overlapping
 }
 
 /// Of the claims of one author in a cell, the latest first.
 fn statement<'a>(cell: &[CellClaim<'a, '_>], context: &LensContext) -> Option<CellStatement<'a>> {
-    let timestamp = cell.first()?.claim.timestamp;
-    let upheld = || cell.iter().filter(|it| it.exclusion.is_none());
-    let latest = || upheld().filter(|it| it.claim.timestamp == timestamp);
-    let is_retracted =
-        |it: &CellClaim<'_, '_>| matches!(it.exclusion, Some(ExclusionReason::Retracted(_)));
-    let first = (upheld().next()).or_else(|| cell.iter().find(|it| !is_retracted(it)))?;
+    let kept = || cell.iter().filter(|it| !it.is_gone());
+    let first = kept().next()?;
+    let timestamp = first.claim.timestamp;
+    let latest = || kept().filter(|it| it.claim.timestamp == timestamp);
     let origin = |it: &CellClaim<'_, '_>| {
         let confirmation = context.confirmations.get(&it.claim.id);
         let date = confirmation.map_or(it.claim.timestamp, |it| it.date);
         let signed_source = it.archive.source_hash.as_ref().map(RecordId::from);
         (date, it.claim.source, signed_source)
     };
-    let replaces = |it: &CellClaim<'_, '_>| {
-        context.cardinality == Cardinality::One
-            && it.claim.validity == first.claim.validity
-            && !matches!(
-                it.claim.lifecycle,
-                Lifecycle::Deprecated | Lifecycle::Rejected
-            )
+    let mut digests = Vec::from_iter(latest().map(|it| ContentDigest::of(it.archive)));
+    let digest = ContentDigest::of_set(&mut digests);
+    let is_active = |it: &CellClaim<'_, '_>| {
+        !matches!(
+            it.claim.lifecycle,
+            Lifecycle::Deprecated | Lifecycle::Rejected
+        )
     };
-    let is_all_that_counts = latest().count() == upheld().count() || upheld().all(replaces);
-    let is_whole = latest().next().is_some()
-        && is_all_that_counts
-        && latest().all(|it| origin(it) == origin(first));
-    let digests = || Vec::from_iter(latest().map(|it| ContentDigest::of(it.archive)));
+    let replaces_all = context.cardinality == Cardinality::One
+        && latest().all(|it| is_active(it) && it.claim.validity == first.claim.validity);
+    let is_replaced = |it: &CellClaim<'_, '_>| {
+        replaces_all && it.claim.validity == first.claim.validity
+            || digests
+                .binary_search(&ContentDigest::of(it.archive))
+                .is_ok()
+    };
+    let is_barred = |it: &CellClaim<'_, '_>| {
+        matches!(
+            it.exclusion,
+            Some(ExclusionReason::Blocked | ExclusionReason::NotAdmitted)
+        )
+    };
+    let is_whole = cell.first()?.claim.timestamp == timestamp
+        && latest().all(|it| origin(it) == origin(first) && !it.was_taken_back && !is_barred(it))
+        && kept().all(|it| it.claim.timestamp == timestamp || is_replaced(it));
     let (date, source, signed_source) = origin(first);
     Some(CellStatement {
         author: first.author,
         cell: first.cell,
-        claims: upheld().count(),
-        digest: is_whole.then(|| ContentDigest::of_set(&mut digests())),
-        timestamp: first.claim.timestamp,
+        claims: kept().filter(|it| it.exclusion.is_none()).count(),
+        overruled: latest().filter(|it| it.is_retracted()).count(),
+        digest: is_whole.then_some(digest),
+        timestamp,
         signed_source,
         date,
         source,
     })
+}
+
+impl CellClaim<'_, '_> {
+    fn is_retracted(&self) -> bool {
+        matches!(
+            self.exclusion,
+            Some(ExclusionReason::Retracted(_) | ExclusionReason::Quarantined(_))
+        )
+    }
+
+    fn is_gone(&self) -> bool {
+        self.was_taken_back && self.is_retracted()
+    }
 }

@@ -80,9 +80,18 @@ fn digest(claim: &Assertion) -> ContentDigest {
 fn an_edition_confirms_what_was_the_last_word_when_it_came() {
     let archives = archives(&[claim(1, "Ann", 10), claim(1, "Bob", 30)]);
     let (claims, bodies) = stored(&archives);
-    let editions = [(15, 50), (20, 150), (5, 160), (40, 250), (35, 260)];
+    let editions = [
+        (15, 50),
+        (20, 150),
+        (5, 160),
+        (40, 250),
+        (35, 260),
+        (50, 270),
+    ];
     let editions = editions.map(|(date, accepted_ms)| edition(date, accepted_ms));
-    let mut all = ConfirmableClaim::all(claims.iter().zip(bodies));
+    let mut all = ConfirmableClaim::all(claims.iter().zip(bodies), |id| {
+        (id == claims[1].id).then(|| Stamp::end_of_ms(265))
+    });
     all.sort_by_key(|it| it.id);
     let dates = |claim: &ConfirmableClaim<'_>| {
         Vec::from_iter(claim.confirming(&editions).map(|it| it.edition.date.ms()))
@@ -164,4 +173,30 @@ fn a_cell_has_a_digest_only_if_its_latest_statement_is_all_that_counts() {
     assert_eq!(cell(&[1, 2], one), Some((1, None)));
     assert_eq!(cell(&[], many), Some((3, None)));
     assert_eq!(cell(&[0, 1, 2], one), None);
+}
+
+#[test]
+fn cells_whose_periods_overlap_have_no_digest() {
+    let during = |from, to, name: &str| Assertion {
+        validity: Validity::new(
+            crate::ValidTime::from_ms(from),
+            crate::ValidTime::from_ms(to),
+        )
+        .unwrap(),
+        meta: Meta::new(vec![("period".to_owned(), name.to_owned())]).unwrap(),
+        ..claim(1, "Ann", 10)
+    };
+    let said = [
+        (0, 9, "a"),
+        (1, 2, "b"),
+        (5, 6, "c"),
+        (9, 12, "d"),
+        (12, 13, "e"),
+    ];
+    let archives = archives(&said.map(|(from, to, name)| during(from, to, name)));
+    let (claims, bodies) = stored(&archives);
+    let as_of = Stamp::end_of_ms(999);
+    let found = cell_statements(&claims, bodies.into_iter(), &LensContext::default(), as_of);
+    let whole = found.iter().filter(|it| it.digest.is_some());
+    assert_eq!(Vec::from_iter(whole.map(|it| it.cell.period)), ["d", "e"]);
 }

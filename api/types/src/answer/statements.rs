@@ -51,6 +51,8 @@ pub struct ListedCell {
     pub period: String,
     /// How many of the author's claims there count, or would without its later ones.
     pub claims: u64,
-    /// A digest of what the last ones say; null unless just these count.
+    /// How many of its last ones a curator has retracted or quarantined.
+    pub overruled: u64,
+    /// A digest of what its last ones say; null unless they are all that it says for their time.
     pub digest: Option<String>,
 }

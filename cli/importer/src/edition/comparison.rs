@@ -30,10 +30,14 @@ pub(crate) struct ComparedFile {
     pub(crate) end: ListingEnd,
     pub(crate) dropped: DroppedCells,
     pub(crate) summary: DroppedSummary,
+    /// How many of the existing claims a curator has taken back.
+    pub(crate) overruled: u64,
     prune: Option<PruneScope>,
     prefix: Option<Subject>,
     sources: BTreeMap<AgentId, ComparedSource>,
     takes_editions: bool,
+    /// Whether the last page of the list had all that the cluster has.
+    is_current: bool,
     /// The cells of the file on questions that their source had answered before.
     repeated_cells: u64,
     dropped_cells: u64,
@@ -108,6 +112,8 @@ impl FileEdition {
             prefix,
             sources: (sources.map(|(agent, it)| (agent, ComparedSource::of(it)))).collect(),
             takes_editions: true,
+            is_current: true,
+            overruled: 0,
             repeated_cells: 0,
             dropped_cells: 0,
         };
@@ -191,8 +197,8 @@ impl ComparedFile {
                 }) if self.prune.is_none() => break,
                 page => page?,
             };
-            let is_sure = !meta.may_be_incomplete && meta.gaps.is_empty();
-            self.takes_editions &= result.takes_editions && is_sure;
+            self.is_current = !meta.may_be_incomplete && !meta.stale && meta.freshness_ms.is_some();
+            self.takes_editions &= result.takes_editions && self.is_current && meta.gaps.is_empty();
             let statements = &result.statements;
             for listed in statements.chunk_by(|one, next| one.subject == next.subject) {
                 self.compare_subject(&mut entries, listed)?;
@@ -302,17 +308,13 @@ impl ComparedFile {
         let cells = Vec::from_iter(cells.filter_map(|cell| {
             let period = cell.first()?.period;
             let known = known.remove(&(agent, predicate, period));
-            let fate = known.map_or(ClaimFate::Changed, |known| fate_of(cell, known));
+            let fate = (known.filter(|_| self.is_current))
+                .map_or(ClaimFate::Changed, |known| fate_of(cell, known));
             Some((cell, period, known, fate))
         }));
         self.repeated_cells += if was_answered { cells.len() as u64 } else { 0 };
-        // Any claim of the file replaces those that name no period.
-        let is_replaced = known.remove(&(agent, predicate, "")).is_some();
-        let least = match is_replaced {
-            true => Some(ClaimFate::Changed),
-            false if cells.len() > 1 && are_tied(claims) => cells.iter().map(|it| it.3).max(),
-            false => None,
-        };
+        let least = cells.iter().map(|it| it.3).max();
+        let least = least.filter(|_| cells.len() > 1 && are_tied(claims));
         for (cell, period, known, fate) in cells {
             let fate = least.map_or(fate, |least| least.max(fate));
             cell.iter()
@@ -327,8 +329,9 @@ impl ComparedFile {
                 push_key(&mut source.changed, cell);
                 continue;
             }
-            if fate == ClaimFate::Confirmable && self.held.len() > 0 {
-                source.confirmable += cell.len() as u64;
+            if self.held.len() > 0 {
+                source.confirmable += u64::from(fate == ClaimFate::Confirmable) * cell.len() as u64;
+                self.overruled += known.cell.overruled;
             }
             source.changes_source |= known.statement.names_other_source
                 || cell.iter().any(|it| it.origin.source != known.source);
@@ -404,8 +407,8 @@ fn fate_of(claims: &[FileEntry<'_>], known: KnownCell<'_>) -> ClaimFate {
     };
     let date = date.map(Timestamp::ms);
     let has_date = date.is_none_or(|ms| (ms..ms + SAME_DATE_MS).contains(&known.statement.date));
-    // An edition can name another source, but cannot take one away.
-    let can_follow = source.is_some() || known.source.is_none();
+    // An edition cannot take a source away. What a curator took back counts again at a new date.
+    let can_follow = (source.is_some() || known.source.is_none()) && known.cell.overruled == 0;
     if has_date && source == known.source {
         ClaimFate::Existing
     } else if can_follow && date.is_some_and(|ms| known.statement.timestamp <= ms) {

@@ -229,6 +229,15 @@ impl<'a> ClaimContext<'a> {
         }
         let records = found.claims.iter().map(|held| &held.record);
         let records = records.filter(|record| record.stamp() <= view.as_of);
+        let mut retracted_at = BTreeMap::new();
+        for (record, it) in records.clone().filter_map(|it| Some((it, retracted(it)?))) {
+            for signer in it.signers {
+                let first = retracted_at
+                    .entry((it.target, signer))
+                    .or_insert(Stamp::MAX);
+                *first = record.stamp().min(*first);
+            }
+        }
         let archives = records.filter_map(|record| Some(&record.assertion()?.body));
         let mut alone = Vec::from_iter(claims.iter().zip(archives));
         alone.retain(|(claim, _)| claim.authors.len() == 1);
@@ -242,7 +251,8 @@ impl<'a> ClaimContext<'a> {
             if editions.is_empty() {
                 continue;
             }
-            for claim in ConfirmableClaim::all(own.iter().copied()) {
+            let taken_back = |id| retracted_at.get(&(id, author.into())).copied();
+            for claim in ConfirmableClaim::all(own.iter().copied(), taken_back) {
                 for known in claim.confirming(editions) {
                     if self.editions.counts(view, known)? && !self.lost_its_source(known)? {
                         confirmations.insert(claim.id, known.confirmation());

@@ -29,7 +29,7 @@ pub struct ListingTerms<'a> {
     pub part: Option<&'a SubjectPart>,
     /// Only on questions after this one.
     pub after: Option<&'a Question>,
-    /// Only claims whose first author is this one, or begins alike. A large question has all.
+    /// Only claims with this author, or one whose key begins alike. A large question has all.
     pub author: Option<AgentId>,
     /// Only claims with a stamp at or before it.
     pub as_of: Stamp,
@@ -211,10 +211,13 @@ impl ClaimLister<'_> {
             .filter(|_| self.is_listing)
         {
             let posting = Posting::decode_claim(tail, value)?;
-            let author = StatementKey::of_tail(tail)?.author_bytes();
-            let is_wanted =
-                (self.terms.author).is_none_or(|it| StatementKey::author(&it) == author);
-            if is_wanted && StatementKey::is_first(tail) && posting.stamp <= self.terms.as_of {
+            let is_wanted = match &self.terms.author {
+                Some(author) => {
+                    StatementKey::of_tail(tail)?.author_bytes() == StatementKey::author(author)
+                }
+                None => StatementKey::is_first(tail),
+            };
+            if is_wanted && posting.stamp <= self.terms.as_of {
                 listed.bytes += u64::from(posting.length);
                 listed.postings.as_mut()?.push(posting);
             }

@@ -4,16 +4,16 @@ use super::BROKEN_OFF;
 use answers::record_name::{RecordName, whole_id};
 use api_types::json::parse_envelope;
 use host::text_input::composed;
-use model::RecordId;
 use model::canonical::{canonical_bytes, id_of};
+use model::{RecordId, RecordKind};
 use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::io::{BufRead as _, BufReader, Read, Write};
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 
-/// A part of all records. Sources and epochs of its claims come with it, and so do retractions and
-/// votes.
+/// A part of all records. Sources, epochs and editions of its claims come with it, and so do
+/// retractions and votes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
 pub(crate) struct ExportPart {
     /// Only records on subjects with this prefix
@@ -38,6 +38,8 @@ fn id(text: &str) -> Result<String, String> {
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct ExportedRecord {
+    kind: String,
+    prefix: String,
     subject: Option<String>,
     predicate: Option<String>,
     authors: Vec<String>,
@@ -52,8 +54,8 @@ impl ExportPart {
         *self == Self::default()
     }
 
-    /// Writes the part, and returns how many records it has. It reads `envelopes` twice, since a
-    /// retraction may stand before its target.
+    /// Writes the part, and returns how many records it has. It reads `envelopes` three times,
+    /// since an edition or a retraction may stand before its claims.
     pub(crate) fn copy<R: Read>(
         &self,
         client: &NodeClient,
@@ -63,10 +65,19 @@ impl ExportPart {
         let part = self.as_signed(client)?;
         let mut written = BTreeSet::new();
         let mut bases = BTreeSet::new();
+        let mut authors = BTreeSet::new();
         for record in records(envelopes()?) {
             let (line, record) = record?;
             if part.has(&record) {
                 bases.extend(record.source_hash.into_iter().chain(record.epoch));
+                authors.extend(record.authors);
+                write_once(line.as_bytes(), &mut written, out)?;
+            }
+        }
+        for record in records(envelopes()?) {
+            let (line, record) = record?;
+            if part.has_edition(&record) && record.authors.iter().any(|it| authors.contains(it)) {
+                bases.extend(record.source_hash);
                 write_once(line.as_bytes(), &mut written, out)?;
             }
         }
@@ -101,6 +112,13 @@ impl ExportPart {
             source: whole("source", &self.source)?,
             agent: whole("agent", &self.agent)?,
         })
+    }
+
+    /// Whether a record is an edition that may confirm claims on its subjects.
+    fn has_edition(&self, record: &ExportedRecord) -> bool {
+        let prefix = self.prefix.as_deref().unwrap_or_default();
+        record.kind == RecordKind::Edition.as_str()
+            && (prefix.starts_with(&record.prefix) || record.prefix.starts_with(prefix))
     }
 
     fn has(&self, record: &ExportedRecord) -> bool {

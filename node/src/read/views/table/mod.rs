@@ -6,7 +6,7 @@
 //! |---|---|
 //! | `cells` | what holds on one question, period by period |
 //! | `rows` | the rows of a subject, and whether they meet the conditions |
-//! | `statements`, `comparison` | in place of rows: what authors say last; how many answers changed |
+//! | `statements`, `comparison` | in place of rows: what authors say last; changes, counted |
 //! | `own_store` | a stretch of some homes, resolved by their owner on all cores |
 //! | `walk` | the stretches of all homes, in the order of their subjects |
 //! | `pages`, `counts`, `slices` | what a client gets of them |

@@ -3,6 +3,7 @@
 //! The **place** of a row is its sort key, its subject, a zero byte, and its number among the rows
 //! of that subject in four bytes. Rows stand in the order of their places.
 
+use super::statements::mind_aliases;
 use super::stretch::row_bytes;
 use super::walk::TableWalk;
 use crate::read::gather::ClaimGatherer;
@@ -59,7 +60,7 @@ pub(crate) async fn table_page(
 
 /// A page of statements, or of counted changes.
 async fn without_rows(
-    gatherer: &ClaimGatherer,
+    gatherer: &Arc<ClaimGatherer>,
     mut walk: TableWalk<'_>,
 ) -> Result<TablePage, ReadError> {
     let deadline = gatherer.node.clock.monotonic() + PAGE_TIME_MAX;
@@ -77,6 +78,14 @@ async fn without_rows(
             break;
         }
     }
+    let within = &walk.task.plan.terms.selection.within;
+    Box::pin(mind_aliases(
+        gatherer,
+        within,
+        walk.task.as_of,
+        &mut statements,
+    ))
+    .await?;
     let last = walk.after.as_ref().map_or("", Subject::as_str);
     Ok(TablePage {
         rows: Vec::new(),

@@ -1,9 +1,21 @@
 //! What authors say last on a subject, for an importer to compare with its file.
 
+use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::question::LoadedQuestion;
+use crate::read::views::search::count_claims;
+use api::database::{CountPlan, ReadError};
+use api_types::access::SubjectScope;
 use api_types::answer::{ListedCell, ListedStatement};
-use model::AgentId;
 use model::editions::CellStatement;
+use model::record::{Predicate, Subject};
+use model::search::{ClaimSearch, CountedField, SubjectPart};
+use model::{AgentId, Stamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+/// How many other names of subjects are looked up at once.
+const NAMES_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
 
 /// The statements of one author, or of all, on the questions of a subject.
 #[derive(Default)]
@@ -42,6 +54,7 @@ impl<'a> SubjectStatements<'a> {
                 predicate: it.cell.predicate.to_owned(),
                 period: it.cell.period.to_owned(),
                 claims: it.claims as u64,
+                overruled: it.overruled as u64,
                 digest: it.digest.map(|digest| digest.to_string()),
             };
             Some(ListedStatement {
@@ -61,6 +74,99 @@ impl<'a> SubjectStatements<'a> {
 
 /// About its length as JSON.
 pub(super) fn statement_bytes(statement: &ListedStatement) -> usize {
-    let cell = |it: &ListedCell| 96 + it.predicate.len() + it.period.len();
+    let cell = |it: &ListedCell| 112 + it.predicate.len() + it.period.len();
     256 + statement.subject.len() + statement.cells.iter().map(cell).sum::<usize>()
+}
+
+/// Takes the digests from the cells whose author also speaks under another name of their subject or
+/// predicate. A new claim there would replace that one, and an edition does not.
+pub(super) async fn mind_aliases(
+    gatherer: &Arc<ClaimGatherer>,
+    within: &SubjectScope,
+    as_of: Stamp,
+    statements: &mut [ListedStatement],
+) -> Result<(), ReadError> {
+    let aliases = gatherer.aliases_within(within, as_of).await?;
+    let mut other_names = BTreeMap::<_, BTreeMap<_, Vec<_>>>::new();
+    for (at, it) in statements
+        .iter()
+        .enumerate()
+        .filter(|_| !aliases.is_empty())
+    {
+        let (Ok(subject), Some(author)) =
+            (Subject::new(&it.subject), AgentId::from_hex(&it.author))
+        else {
+            continue;
+        };
+        for name in aliases
+            .subjects(&subject)
+            .into_iter()
+            .filter(|it| *it != subject)
+        {
+            let names = other_names.entry(author).or_default();
+            names.entry(name).or_default().push(at);
+        }
+    }
+    for (author, names) in other_names {
+        for name in with_claims(gatherer, author, Vec::from_iter(names.keys().cloned())).await? {
+            for at in names.get(&name).into_iter().flatten() {
+                let cells = statements
+                    .get_mut(*at)
+                    .into_iter()
+                    .flat_map(|it| &mut it.cells);
+                cells.for_each(|cell| cell.digest = None);
+            }
+        }
+    }
+    if aliases.aliased_predicates().next().is_none() {
+        return Ok(());
+    }
+    let is_one_voice = |one: &ListedStatement, next: &ListedStatement| {
+        (&one.subject, &one.author) == (&next.subject, &next.author)
+    };
+    for own in statements.chunk_by_mut(is_one_voice) {
+        let cells = own.iter().flat_map(|it| &it.cells);
+        let said = BTreeSet::from_iter(cells.filter_map(|it| Predicate::new(&it.predicate).ok()));
+        for cell in own.iter_mut().flat_map(|it| &mut it.cells) {
+            let names = said
+                .get(cell.predicate.as_str())
+                .map(|it| aliases.predicates(it));
+            let used = names.into_iter().flatten().filter(|it| said.contains(*it));
+            cell.digest.take_if(|_| used.count() > 1);
+        }
+    }
+    Ok(())
+}
+
+/// Those of some subjects on which an author may have claims.
+async fn with_claims(
+    gatherer: &Arc<ClaimGatherer>,
+    author: AgentId,
+    subjects: Vec<Subject>,
+) -> Result<Vec<Subject>, ReadError> {
+    let mut found = Vec::new();
+    for some in subjects.chunks(NAMES_AT_ONCE.get()) {
+        let plan = CountPlan {
+            search: ClaimSearch {
+                subjects: some.iter().cloned().map(SubjectPart::One).collect(),
+                agent: Some(author),
+                ..ClaimSearch::default()
+            },
+            field: CountedField::Subject,
+            after: String::new(),
+            limit: NAMES_AT_ONCE,
+            waits: true,
+        };
+        let counted = count_claims(gatherer, plan).await?;
+        match counted.is_behind {
+            true => found.extend_from_slice(some),
+            false => found.extend(
+                counted
+                    .names
+                    .iter()
+                    .flat_map(|(name, _)| Subject::new(name)),
+            ),
+        }
+    }
+    Ok(found)
 }
