@@ -238,9 +238,10 @@ fn replace(
     let earlier = &unreplaced(act, view) - &stated;
     if !earlier.is_disjoint(&after) {
         let retracted = view.those(&earlier, |claim| covers(period, claim.validity));
+        let in_the_way = &retracted & &after;
         after = view.after(period, &drafts, &retracted);
         must_lie_in(period, view, &(&earlier & &after))?;
-        let in_this_round = retract(act, view, &retracted, draft)?;
+        let in_this_round = retract(act, view, &retracted, &in_the_way, draft)?;
         if draft.is_cut {
             draft.claims.clear();
             draft.effect = view.effect(before, &view.after(period, &[], &in_this_round));
@@ -260,19 +261,22 @@ fn replace(
     }
 }
 
-/// Drafts as many retractions as a round has room for, and returns their targets. Decisions go
-/// last: the final round has to see that it corrects one.
+/// Drafts as many retractions as a round has room for, and returns their targets. The final round
+/// keeps a decision and a claim that is `in_the_way`, so that it drafts as the first one did.
 fn retract(
     act: &Act,
     view: &AgentView<'_>,
     targets: &ClaimSet,
+    in_the_way: &ClaimSet,
     draft: &mut ActDraft,
 ) -> Result<ClaimSet, ActRefusal> {
-    let decided = decisions(view, targets);
-    let ordered = [targets - &decided, decided].map(|claims| view.in_order(&claims));
+    let kept = [&decisions(view, targets), in_the_way].map(|claims| view.in_order(claims).pop());
+    let last = ClaimSet::from_iter(kept.into_iter().flatten());
+    let ordered = [&(targets - &last), &last].map(|claims| view.in_order(claims));
     let mut retracted = ClaimSet::new();
     for at in ordered.concat() {
-        draft.is_cut = draft.used_bytes > view.question.room_bytes;
+        let is_divisible = retracted.len() + last.len() <= targets.len();
+        draft.is_cut = is_divisible && draft.used_bytes > view.question.room_bytes;
         let Some(target) = view.decoded(at).filter(|_| !draft.is_cut) else {
             break;
         };
