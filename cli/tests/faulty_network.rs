@@ -144,7 +144,8 @@ fn live_through(cluster: &ProcessCluster, trouble: impl FnOnce()) -> DemoHistory
         history.attempts,
         history.failed_attempts.len()
     );
-    assert!(meanwhile > 50, "a client that reaches two nodes goes on");
+    // Each writer waits for its last claim, so a slow link leaves it about two a second.
+    assert!(meanwhile > 30, "a client that reaches two nodes goes on");
     assert_eq!(
         history.copies_min,
         Some(2),
