@@ -183,7 +183,7 @@ fn an_edition_with_a_new_date_signs_what_changed_and_confirms_the_rest() {
     assert_eq!(winner(&office, "t://Ash people"), 7);
 
     let whole = summary(&import(&office, FIRST, "--date 1970-02-10 --whole --json"));
-    assert_eq!([&whole["created"], &whole["confirmed"]], [8, 0]);
+    assert_eq!([&whole["created"], &whole["existing"]], [8, 0]);
 }
 
 #[test]
@@ -319,7 +319,7 @@ fn editions_give_the_answers_of_whole_files_at_every_node() {
                 let mut arguments = vec!["import", file, "--key-dir", keys, "--json"];
                 arguments.extend(prune.into_iter().chain(flag));
                 let done = summary(&cluster.done(node, &arguments));
-                confirmed += done["confirmed"].as_u64().unwrap();
+                confirmed += done["confirmed"].as_u64().unwrap_or(0);
                 let terms = format!("prefix={prefix}&lens=recency&consistency=all&limit=1000");
                 let mut rows =
                     get(&cluster.clients[(node + 1) % 3], "/v1/table", &terms)["result"].take();

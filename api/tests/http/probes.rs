@@ -76,6 +76,7 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
         get /v1/authors: 200 400 401 403 422 429 500 503
         get /v1/authors/{id}: 200 400 401 403 404 410 429 500 503
         get /v1/changes: 200 400 401 403 422 429 500 503
+        get /v1/changes/count: 200 400 401 403 422 429 500 503
         get /v1/cluster: 200 401 403 500 503
         get /v1/constraints: 200 400 401 403 422 429 500 503
         get /v1/contested: 200 400 401 403 422 429 500 503
@@ -105,6 +106,7 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
         get /v1/skeptic: 200 400 401 403 422 429 500 503
         post /v1/sources: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
         get /v1/sources/{id}/impact: 200 400 401 403 422 429 500 503
+        get /v1/statements: 200 400 401 403 422 429 500 503
         get /v1/table: 200 400 401 403 422 429 500 503
         get /v1/table.csv: 200 400 401 403 422 429 500 503
         get /v1/table.parquet: 200 400 401 403 422 429 500 503

@@ -96,7 +96,7 @@ pub struct ImportCommand {
     )]
     #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "cells")]
     pub prune: Option<PruneScope>,
-    /// Signs every claim of a new edition, also those that did not change
+    /// Signs all claims of a new edition, also the unchanged ones
     #[arg(long)]
     pub whole: bool,
     /// Shows what would change; stores nothing and creates no key

@@ -161,15 +161,18 @@ impl ImportSummary {
 
     /// For a program.
     pub fn json(self) -> Value {
-        json!({
+        let mut counts = json!({
             "created": self.created,
             "existing": self.existing,
-            "confirmed": self.confirmed,
             "refused": self.refused,
             "replaced": self.replaced,
             "overruled": self.overruled,
             "without_value": self.without_value,
-        })
+        });
+        if let Some(counts) = counts.as_object_mut().filter(|_| self.confirmed > 0) {
+            counts.insert("confirmed".to_owned(), self.confirmed.into());
+        }
+        counts
     }
 }
 

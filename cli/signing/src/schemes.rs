@@ -9,7 +9,7 @@ use model::record::SourceClass;
 /// The user's own word on it.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct SchemeChoice {
-    /// The tier by subject scheme, like rfc=regulatory
+    /// A scheme's tier: rfc=regulatory
     #[arg(long, value_name = "SCHEME=CLASS", value_parser = scheme_class, value_delimiter = ',')]
     #[arg(env = "STEMEDB_SCHEME_CLASSES", hide_env_values = true)]
     pub scheme_class: Vec<(String, SourceClass)>,

@@ -176,6 +176,8 @@ def read_the_table(generated: GeneratedClient, subject: str) -> None:
     assert subject in told("table_csv", subject=subject)
     assert told("table_parquet", subject=subject).payload.read().startswith(b"PAR1")
     assert subject in told("table_changes", subject=subject, follow=False)
+    assert told("statements", prefix=subject)["result"]["statements"][0]["subject"] == subject
+    assert told("count_changes", subject=subject, from_="2020-01-01")["result"]["new"] > 0
 
 
 def log_in(generated: GeneratedClient) -> None:
