@@ -753,7 +753,8 @@ function askedClaim(request, follows, draft, at) {
   const reasons = follows?.meta?.decision ? [reason, follows.meta.decision] : [];
   const decision = act === "decide" ? reason : among(notes.decision, undefined, ...reasons);
   const isDecidedNumber = decision && request.values[at].object.type === "Number";
-  const implied = isDecidedNumber ? notes.unit : among(notes.unit, undefined, list?.meta?.unit);
+  const listed = at < request.adopted.length ? {} : list?.meta ?? request.adopted.at(-1);
+  const implied = isDecidedNumber ? notes.unit : among(notes.unit, undefined, listed?.unit);
   const meta = {
     position: notes.position?.match(/^\d+$/)?.[0],
     added: notes.added?.match(/^\d+$/)?.[0],

@@ -12,7 +12,7 @@ use api_types::answer::{ReplacedClaim, WriteEffect};
 use model::acts::ClaimEffect;
 use model::lens::{DECISION_META_KEY, ExclusionReason};
 use model::record::{Object, Retraction};
-use model::{AgentId, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Vote};
+use model::{AgentId, Assertion, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Vote};
 
 /// The most claims that are listed as replaced.
 const REPLACED_MAX: usize = 20;
@@ -41,7 +41,7 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
             let is_decision = claim.meta.get(DECISION_META_KEY).is_some();
             Some(WriteEffect {
                 by_curator: is_decision.then(|| is_curated(database, envelope.body())),
-                ..of_claim(&claim.object, found)
+                ..of_claim(claim, found)
             })
         }
         RecordBody::Vote(vote) => {
@@ -223,12 +223,16 @@ fn of_vote(vote: &Vote, target: Result<Envelope, RequestFault>) -> Option<WriteE
     })
 }
 
-/// The effect of a claim of this value, in words.
-fn of_claim(object: &Object, effect: Option<ClaimEffect>) -> WriteEffect {
+/// The effect of a claim, in words.
+fn of_claim(claim: &Assertion, effect: Option<ClaimEffect>) -> WriteEffect {
     let Some(effect) = effect else {
         return WriteEffect::none("your later claims on this question count");
     };
-    let value = printed(object);
+    let value = printed(&claim.object);
+    let when = match claim.validity.is_bounded() {
+        true => " in that period",
+        false => "",
+    };
     let replaced = effect.replaced.listed.iter().take(REPLACED_MAX);
     let replaces = Vec::from_iter(replaced.map(|it| ReplacedClaim {
         id: it.id.to_string(),
@@ -247,9 +251,9 @@ fn of_claim(object: &Object, effect: Option<ClaimEffect>) -> WriteEffect {
         (None, [one]) if one.value == value => {
             format!("You said {value} before; this claim counts now.")
         }
-        (None, [one]) => format!("You say {value}; it replaces your {}.", one.value),
+        (None, [one]) => format!("You say {value}; it replaces your {}{when}.", one.value),
         (None, _) => format!(
-            "You say {value}; it replaces {} of your claims.",
+            "You say {value}; it replaces {} of your claims{when}.",
             effect.replaced.count
         ),
     };

@@ -1,10 +1,10 @@
 //! The values that an agent adopts when it adds to a list that only others have stated. Its own
 //! statement would otherwise oppose theirs with the new value alone.
 
-use super::question::AgentView;
-use super::{Act, ActValue};
+use super::question::{AgentView, ClaimSet};
+use super::{Act, ActPeriod, ActRefusal, ActValue, NamedPeriod, PeriodChoices};
 use crate::lens::{self, LensTerms};
-use crate::record::Validity;
+use crate::record::{Object, Validity};
 use crate::{InputRefusal, RefusalCode};
 
 /// The most values that are adopted.
@@ -14,20 +14,30 @@ const VALUES_MAX: usize = 1_000;
 #[derive(Default)]
 pub(super) struct AdoptedList {
     pub values: Vec<ActValue>,
+    /// The claims that state them.
+    pub claims: ClaimSet,
     /// Whether there are several, in no order.
     pub is_set: bool,
 }
 
 impl AdoptedList {
-    /// What holds in a period.
+    /// What holds in a period. Unless the act insists on all time, it refuses a period in parts of
+    /// which other claims count: the new list would overrule those.
     pub(super) fn of(
         act: &Act,
         view: &AgentView<'_>,
         period: Validity,
-    ) -> Result<Self, InputRefusal> {
+    ) -> Result<Self, ActRefusal> {
         let question = view.question;
+        let moment = period.moment_near(act.now.into());
+        let counting = view.counting(period, &view.upheld, &[]);
+        let is_uniform = (view.each(&counting)).all(|(_, claim)| claim.validity.contains(moment));
+        if !is_uniform && act.period != ActPeriod::Exact(NamedPeriod::default()) {
+            let choices = PeriodChoices::of(view, &counting);
+            return Err(ActRefusal::AmbiguousPeriod(choices));
+        }
         let terms = LensTerms {
-            valid_at: Some(period.moment_near(act.now.into())),
+            valid_at: Some(moment),
             ..LensTerms::at(question.as_of)
         };
         let answer = lens::resolve_by_default(question.claims, &terms, question.context, &|_| true);
@@ -52,21 +62,31 @@ impl AdoptedList {
         let held = answer.held();
         if held.len() > VALUES_MAX {
             let expected = "at most 1,000 values that hold, to adopt them";
-            return Err(InputRefusal::new(RefusalCode::TooLarge, "adopt", expected));
+            return Err(InputRefusal::new(RefusalCode::TooLarge, "adopt", expected).into());
         }
-        let values = Vec::from_iter(held.into_iter().filter_map(value));
+        let values = Vec::from_iter(held.iter().copied().filter_map(value));
         Ok(Self {
             is_set: values.len() > 1 && !answer.is_ordered(),
             values,
+            claims: held.into_iter().collect(),
         })
     }
 }
 
 impl Act {
-    /// The act that names the adopted values before its own.
+    /// The act that names the adopted values before its own. Its bare numbers take the unit of the
+    /// last one, as those that join a list do.
     pub(super) fn after_adopting(&self, adopted: &[ActValue]) -> Self {
+        let unit = adopted.last().and_then(|last| last.unit.as_ref());
+        let own = self.values.iter().map(|value| {
+            let implied = unit.filter(|_| matches!(value.object, Object::Number(_)));
+            ActValue {
+                object: value.object.clone(),
+                unit: value.unit.as_ref().or(implied).cloned(),
+            }
+        });
         Self {
-            values: [adopted, &self.values].concat(),
+            values: adopted.iter().cloned().chain(own).collect(),
             adopts: false,
             ..self.clone()
         }

@@ -73,7 +73,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
             .flatten(),
     };
     let mut claims = Vec::new();
-    for (offset, (value, stated)) in (0..).zip(values(act, view, &followed)) {
+    for (offset, (value, stated)) in (0..).zip(values(act, view, &followed, &adopted)) {
         claims.push(DraftedClaim {
             value,
             claim: act.claim(stated, offset, &terms)?,
@@ -182,21 +182,28 @@ fn next_position(view: &AgentView<'_>, list: &ClaimSet) -> u64 {
         .fold(list.len() as u64, u64::max)
 }
 
-/// The values to state, with their numbers. Of an addition: those that its list lacks, each once.
-fn values<'a>(act: &'a Act, view: &AgentView<'_>, list: &ClaimSet) -> Vec<(usize, &'a ActValue)> {
+/// The values to state, with their numbers. Of an addition: the adopted ones, and those that its
+/// list lacks, each once.
+fn values<'a>(
+    act: &'a Act,
+    view: &AgentView<'_>,
+    list: &ClaimSet,
+    adopted: &AdoptedList,
+) -> Vec<(usize, &'a ActValue)> {
     let mut values: Vec<_> = act.values.iter().enumerate().collect();
     if act.kind == ActKind::Add {
-        let listed = ValueIndex::of(view, list);
+        let listed = ValueIndex::of(view, &(list | &adopted.claims));
         let is_exact = view.question.context.policy.comparison.exact;
         let mut seen = BTreeSet::new();
-        values.retain(|&(_, wanted)| {
+        values.retain(|&(at, wanted)| {
             let value = ClaimValue::from(&wanted.object);
             let key = (
                 comparison_key(value),
                 is_exact.then(|| value.typed()),
                 &wanted.unit,
             );
-            seen.insert(key) && listed.same(wanted).is_empty()
+            let is_new = seen.insert(key) && listed.same(wanted).is_empty();
+            is_new || at < adopted.values.len()
         });
     }
     values
