@@ -349,22 +349,28 @@ impl ContestedCommand {
             .collect()
     }
 
-    /// Whether the question is listed: with `--mine`, for a claim in any of its open periods.
-    fn lists(
+    /// The question as it is listed. With `--mine`, only periods with a claim of ours count.
+    fn listed(
         &self,
         client: &NodeClient,
-        worst: &ContestedQuestion,
+        worst: ContestedQuestion,
         names: &BTreeMap<String, String>,
-    ) -> Result<bool, CommandFailure> {
-        let mut is_listed = !self.mine || worst.has_any(names);
-        if !is_listed && worst.other_periods > 0 {
-            let mut periods = self.survey(client, "periods");
-            periods.turn_to(&worst.answer.subject, &worst.answer.predicate);
-            while !is_listed && let Some(answers) = periods.page()? {
-                is_listed = !self.conflicts(answers, names).is_empty();
-            }
+    ) -> Result<Option<ContestedQuestion>, CommandFailure> {
+        if !self.mine || worst.other_periods == 0 {
+            return Ok(Some(worst).filter(|it| !self.mine || it.has_any(names)));
         }
-        Ok(is_listed)
+        let mut periods = self.survey(client, "periods");
+        periods.turn_to(&worst.answer.subject, &worst.answer.predicate);
+        let mut own = Vec::new();
+        while let Some(answers) = periods.page()? {
+            own.extend(self.conflicts(answers, names));
+        }
+        let other_periods = own.len().saturating_sub(1);
+        let first = own.into_iter().rev().min_by_key(|it| it.rank.0);
+        Ok(first.map(|it| ContestedQuestion {
+            other_periods,
+            ..it
+        }))
     }
 
     /// Goes over all questions, and keeps the most contested behind the cursor, each in its worst
@@ -381,9 +387,9 @@ impl ContestedCommand {
         let mut has_more = false;
         while let Some(answers) = survey.page()? {
             for worst in answers.into_iter().filter_map(ContestedQuestion::of) {
-                if !self.lists(client, &worst, names)? {
+                let Some(worst) = self.listed(client, worst, names)? else {
                     continue;
-                }
+                };
                 kept.count += 1;
                 if (self.cursor.as_ref()).is_none_or(|after| worst.rank > after.last) {
                     top.insert(worst.rank.clone(), worst);
