@@ -398,6 +398,8 @@ const FIELDS: [&str; 12] = [
     "epoch",
     "vector",
 ];
+/// The other fields of a line. None of them is a misspelling.
+const USUAL: [&str; 5] = ["subject", "predicate", "object", "source", "meta"];
 /// Of shorter names a neighbour may be a word of its own, like `sector`.
 const LONG_NAME: usize = 9;
 
@@ -473,7 +475,7 @@ impl<'a> JsonFields<'a> {
         for (name, _) in self
             .0
             .iter()
-            .filter(|(name, _)| !FIELDS.contains(&name.as_ref()))
+            .filter(|(name, _)| !FIELDS.contains(&name.as_ref()) && !USUAL.contains(&name.as_ref()))
         {
             if let Some(meant) = FIELDS
                 .iter()
