@@ -1,5 +1,6 @@
 //! What curators know, on a real node: decisions, and gold standards from tables.
 
+use crate::support::cluster::until;
 use crate::support::{NodeServer, client, get, program};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -454,7 +455,10 @@ fn views_keep_the_periods_units_and_rules_of_their_claims() {
     );
     assert!(table("z:// --valid-at latest").contains("z,1961,,3"));
     assert!(table("y://").contains("blue; red"));
-    assert!(node.prints("search blue").contains(" and 1 more"));
+    until("the search index has the list", || {
+        let found = node.prints("search blue");
+        found.contains(" and 1 more").then_some(()).ok_or(found)
+    });
     assert!(node.prints("contested --prefix x://").contains("22.8 %"));
     node.says("decide x://a area 41 --reason survey");
     assert!(table("x://").contains("subject,area (km2)"));
