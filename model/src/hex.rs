@@ -52,10 +52,10 @@ pub fn parse<const N: usize>(text: &str) -> Option<[u8; N]> {
         return None;
     }
     let mut bytes = [0; N];
-    for (byte, [high, low]) in bytes.iter_mut().zip(pairs) {
-        *byte = digit(*high)? << 4 | digit(*low)?;
+    for (byte, pair) in bytes.iter_mut().zip(pairs) {
+        *byte = value(*pair);
     }
-    Some(bytes)
+    has_only_digits(text).then_some(bytes)
 }
 
 /// Parses any even number of lower-case hex digits.
@@ -63,16 +63,19 @@ pub fn parse_all(text: &str) -> Option<Vec<u8>> {
     let (pairs, []) = text.as_bytes().as_chunks::<2>() else {
         return None;
     };
-    let byte = |[high, low]: &[u8; 2]| Some(digit(*high)? << 4 | digit(*low)?);
-    pairs.iter().map(byte).collect()
+    has_only_digits(text).then(|| pairs.iter().copied().map(value).collect())
 }
 
-fn digit(ascii: u8) -> Option<u8> {
-    match ascii {
-        b'0'..=b'9' => Some(ascii - b'0'),
-        b'a'..=b'f' => Some(ascii - b'a' + 10),
-        _ => None,
-    }
+/// Neither this nor [`value`] branches: the digits of a hash cannot be predicted.
+fn has_only_digits(text: &str) -> bool {
+    let is_digit = |ascii: u8| ascii.is_ascii_digit() | (ascii.wrapping_sub(b'a') < 6);
+    text.bytes().fold(true, |all, ascii| all & is_digit(ascii))
+}
+
+/// The byte of two digits. A letter has bit 6, and ends in its value less nine.
+fn value(pair: [u8; 2]) -> u8 {
+    let [high, low] = pair.map(|ascii| (ascii & 15) + 9 * (ascii >> 6));
+    high << 4 | low
 }
 
 #[test]
@@ -80,6 +83,13 @@ fn hex_is_lower_case_and_of_fixed_length() {
     assert_eq!(parse::<2>("0aff"), Some([0x0a, 0xff]));
     for wrong in ["0AFF", "0af", "0aff0", "0ag0", "", "é0af"] {
         assert_eq!(parse::<2>(wrong), None, "{wrong}");
+    }
+    for ascii in 0..0x80 {
+        let digit = char::from(ascii)
+            .to_digit(16)
+            .filter(|_| !ascii.is_ascii_uppercase());
+        let parsed = parse::<1>(&format!("0{}", char::from(ascii)));
+        assert_eq!(parsed.map(|[byte]| u32::from(byte)), digit);
     }
     let mut out = Vec::new();
     push(&[0x0a, 0xff], &mut out);

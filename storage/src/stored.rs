@@ -14,7 +14,7 @@ use model::record::{
 use model::{AgentId, Envelope, Home, RecordBody, RecordId, Signature, Stamp};
 use rkyv::api::high::{HighSerializer, HighValidator};
 use rkyv::bytecheck::CheckBytes;
-use rkyv::rancor::Error;
+use rkyv::rancor::{Error, Failure};
 use rkyv::ser::allocator::ArenaHandle;
 use rkyv::{Archive, Serialize};
 use std::any::Any;
@@ -123,9 +123,9 @@ where
 /// The archive of a record with a body of type `B`, checked.
 fn access<B>(archive: &[u8]) -> Option<&ArchivedStoredBody<B>>
 where
-    B: Archive<Archived: for<'a> CheckBytes<HighValidator<'a, Error>>>,
+    B: Archive<Archived: for<'a> CheckBytes<HighValidator<'a, Failure>>>,
 {
-    rkyv::access::<ArchivedStoredBody<B>, Error>(archive).ok()
+    rkyv::access::<ArchivedStoredBody<B>, Failure>(archive).ok()
 }
 
 /// A record as it came from the log, with its stamp. Its archive is well-formed.
@@ -246,7 +246,7 @@ impl StoredRecord {
     /// The archive in place, if it has a body of type `B`. That of a claim is not checked again.
     fn in_place<B>(&self) -> Option<&ArchivedStoredBody<B>>
     where
-        B: Archive<Archived: for<'a> CheckBytes<HighValidator<'a, Error>>> + 'static,
+        B: Archive<Archived: for<'a> CheckBytes<HighValidator<'a, Failure>>> + 'static,
     {
         match self.assertion() {
             Some(claim) => <dyn Any>::downcast_ref(claim),

@@ -46,7 +46,7 @@ const CANONICAL_BYTES: usize = 1 << 10;
 /// [`RefusalCode::BadSignature`] on `authors` for a body of unknown kind that does not name the
 /// authors it came with.
 pub fn accept(envelope: Envelope) -> Result<Record, InputRefusal> {
-    let id = name(&envelope, &mut Vec::with_capacity(CANONICAL_BYTES))?;
+    let id = name(envelope.body(), &mut Vec::with_capacity(CANONICAL_BYTES))?;
     let message = canonical::signing_message(id);
     judge(id, envelope, |agent, signature| {
         signature::verdict(agent, &message, signature)
@@ -72,7 +72,7 @@ pub fn accept_batch_with(
     let mut canonical = Vec::with_capacity(CANONICAL_BYTES);
     let names: Vec<_> = envelopes
         .iter()
-        .map(|envelope| name(envelope, &mut canonical))
+        .map(|envelope| name(envelope.body(), &mut canonical))
         .collect();
     let messages: Vec<_> = names
         .iter()
@@ -106,12 +106,12 @@ pub fn accept_batch_with(
     judged.collect()
 }
 
-/// The id of an envelope whose body may be accepted. `canonical` is only a buffer.
-fn name(envelope: &Envelope, canonical: &mut Vec<u8>) -> Result<RecordId, InputRefusal> {
+/// The id of a body that may be accepted. `canonical` is only a buffer.
+fn name(body: &RecordBody, canonical: &mut Vec<u8>) -> Result<RecordId, InputRefusal> {
     canonical.clear();
-    canonical::write_body(envelope.body(), canonical);
-    canonical::check_size(envelope.body(), canonical)?;
-    if let RecordBody::Opaque(opaque) = envelope.body() {
+    canonical::write_body(body, canonical);
+    canonical::check_size(body, canonical)?;
+    if let RecordBody::Opaque(opaque) = body {
         opaque::check_authors(opaque)?;
     }
     Ok(canonical::id_of(canonical))

@@ -17,8 +17,7 @@ use ed25519_dalek::{Signer, SigningKey};
 /// [`RefusalCode::ExtraSignature`] if there are others, and those of [`super::accept`] that concern
 /// the body.
 pub fn sign(body: RecordBody, keys: &[SigningKey]) -> Result<Record, InputRefusal> {
-    let canonical = canonical::canonical_bytes(&body);
-    let id = canonical::id_of(&canonical);
+    let id = super::name(&body, &mut Vec::with_capacity(super::CANONICAL_BYTES))?;
     let message = canonical::signing_message(id);
     let authors = body.authors().as_slice();
     if keys.len() > authors.len() {
@@ -43,7 +42,5 @@ pub fn sign(body: RecordBody, keys: &[SigningKey]) -> Result<Record, InputRefusa
             "the key of every author",
         )
     })?;
-    let envelope = Envelope::new(body, signatures)?;
-    super::name(&envelope, &mut Vec::new())?;
-    Ok(Record::verified(id, envelope))
+    Ok(Record::verified(id, Envelope::new(body, signatures)?))
 }

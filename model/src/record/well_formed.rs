@@ -130,7 +130,9 @@ fn is_subject(text: &str) -> bool {
 }
 
 fn is_name(text: &str, bytes_max: usize) -> bool {
-    !text.is_empty() && text.len() <= bytes_max && !text.chars().any(char::is_control)
+    // Most names are printable ASCII, which shows for many bytes at once.
+    let is_printable = (text.bytes()).fold(true, |all, byte| all & matches!(byte, b' '..=b'~'));
+    (1..=bytes_max).contains(&text.len()) && (is_printable || !text.chars().any(char::is_control))
 }
 
 fn is_number(number: f64) -> bool {
