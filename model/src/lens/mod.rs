@@ -49,6 +49,7 @@ mod testimony;
 #[cfg(test)]
 mod tests;
 mod trust;
+mod unanimity;
 mod voices;
 
 pub use admission::AgentAdmission;
@@ -76,6 +77,8 @@ pub use summary::{
 };
 pub use terms::{HalfLife, LensTerms};
 pub use trust::{AgentFindings, StoredOutcome, TRUST_AT_START, trust};
+pub(crate) use unanimity::are_unjudged;
+pub use unanimity::unanimous_claim;
 
 use crate::learning::ObservedQuestion;
 use candidates::{QuestionClaims, SiftedClaims};

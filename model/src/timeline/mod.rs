@@ -60,6 +60,16 @@ impl TimelineTerms<'_> {
         }
     }
 
+    /// A claim that states the answer, if that shows [without a lens](lens::unanimous_claim).
+    pub fn unanimous_claim<'c, 'a>(
+        &self,
+        claims: &'c [StoredClaim<'a>],
+        context: &LensContext,
+    ) -> Option<&'c StoredClaim<'a>> {
+        let lens = self.lens_in(context);
+        lens::unanimous_claim(lens, claims, &self.terms, context, self.chosen)
+    }
+
     /// The lens that resolves a question on which no curator has decided.
     pub fn lens_in(&self, context: &LensContext) -> Lens {
         let named = self.lens.or(context.policy.lens);

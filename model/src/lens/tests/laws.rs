@@ -351,6 +351,69 @@ fn replaces(
         && (moves_on || other.value == owned.value)
 }
 
+/// Mostly without all that keeps a question from being unanimous, and now and then with some of it.
+fn nearly_unanimous_scene() -> impl Strategy<Value = LensScene> {
+    let kept = proptest::array::uniform8(proptest::bool::weighted(0.08));
+    (scene(), kept, any::<bool>()).prop_map(|(mut scene, kept, takes_median)| {
+        let [
+            values,
+            periods,
+            links,
+            lifecycles,
+            times,
+            retractions,
+            sources,
+            version,
+        ] = kept;
+        let first = scene.owned.first().cloned();
+        for (owned, first) in scene.owned.iter_mut().zip(first.iter().cycle()) {
+            owned.value = if values { &owned.value } else { &first.value }.clone();
+            owned.validity = if periods {
+                owned.validity
+            } else {
+                first.validity
+            };
+            owned.parent.take_if(|_| !links);
+            owned.epoch.take_if(|_| !links);
+            owned.lifecycle = if lifecycles {
+                owned.lifecycle
+            } else {
+                Lifecycle::Proposed
+            };
+            owned.received_at *= u64::from(times);
+        }
+        let context = &mut scene.context;
+        context.retractions.retain(|_| retractions);
+        context.superseded_epochs.retain(|_, _| links);
+        context
+            .sources
+            .retain(|_, it| sources || it.withdrawn_by.is_none());
+        context.policy.takes_median = takes_median;
+        if !version {
+            context.standing.lenses.version = LensVersion::V6;
+        }
+        scene
+    })
+}
+
+#[test]
+fn a_unanimous_claim_states_what_the_lens_finds() {
+    let unanimous = std::cell::Cell::new(0);
+    proptest!(|(scene in nearly_unanimous_scene(), terms in terms(), lens in lens())| {
+        let claims = Vec::from_iter(scene.owned.iter().map(OwnedClaim::claim));
+        if let Some(claim) = unanimous_claim(lens, &claims, &terms, &scene.context, &|_| true) {
+            unanimous.set(unanimous.get() + 1);
+            let resolution = scene.resolve(lens, &terms);
+            let stated = |at: usize| (claims[at].value, claims[at].validity);
+            let held = Vec::from_iter(resolution.held().into_iter().map(stated));
+            prop_assert_eq!(held, [(claim.value, claim.validity)]);
+            let summary = resolution.summary.unwrap();
+            prop_assert_eq!((summary.kind, summary.support.unwrap().is_tie), (None, false));
+        }
+    });
+    assert!(unanimous.get() > 20, "{unanimous:?}");
+}
+
 proptest! {
     #[test]
     fn the_order_of_arrival_does_not_matter(

@@ -99,6 +99,11 @@ impl<'a> LoadedQuestion<'a> {
         self.claims.iter().any(|claim| claim.validity.is_bounded())
     }
 
+    /// Its first claim, if all state the same and no lens is needed to tell that this holds.
+    pub(crate) fn unanimous_claim(&self) -> Option<&StoredClaim<'a>> {
+        self.how().unanimous_claim(&self.claims, &self.context)
+    }
+
     /// What the `meta` of the claim at a position has under a key.
     pub(crate) fn meta(&self, at: usize, key: &str) -> Option<&'a str> {
         let mut pairs = self.records.get(at)?.assertion()?.body.meta.pairs();

@@ -56,6 +56,9 @@ pub(super) struct CellResolver<'a, 'c> {
 impl<'a> CellResolver<'a, '_> {
     /// The answers in the periods that the plan asks for; `None` if the lens picks no winner.
     pub(super) fn periods(&self) -> Option<Vec<PeriodAnswer<'a>>> {
+        if let Some(answer) = self.unanimous_answer() {
+            return Some(vec![answer]);
+        }
         let LoadedQuestion {
             claims,
             context,
@@ -88,6 +91,38 @@ impl<'a> CellResolver<'a, '_> {
                 .collect(),
             false => timeline.periods().map(answer).collect(),
         }
+    }
+
+    /// The answer to a question without periods, if it needs no lens.
+    fn unanimous_answer(&self) -> Option<PeriodAnswer<'a>> {
+        let question = self.question;
+        let claim = question.unanimous_claim()?;
+        // The lens compares no units of texts, and a cell shows that of the winner.
+        let unit = question.meta(0, UNIT_META_KEY);
+        let has_one_unit = claim.value.is_number()
+            || (1..question.claims.len()).all(|at| question.meta(at, UNIT_META_KEY) == unit);
+        if self.plan.details.sources || claim.validity.is_bounded() || !has_one_unit {
+            return None;
+        }
+        let defined = claim.value.is_number().then_some(&*question.context.unit);
+        let unit = unit_in_force(unit.unwrap_or_default(), defined.unwrap_or_default());
+        Some(PeriodAnswer {
+            validity: Validity::default(),
+            label: None,
+            held: vec![HeldClaimValue {
+                id: claim.id,
+                validity: claim.validity,
+                label: None,
+                value: claim.value,
+                unit: unit.to_owned(),
+                has_position: false,
+            }],
+            has_many_values: question.context.cardinality == Cardinality::Many,
+            is_exact: question.context.comparison(&question.terms).exact,
+            is_tie: false,
+            is_contested: false,
+            sources: BTreeSet::new(),
+        })
     }
 
     /// From a resolution of the claims of a period, or else of all claims.

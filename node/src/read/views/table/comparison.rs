@@ -10,6 +10,16 @@ pub(super) fn count_changes(
     later: &LoadedQuestion<'_>,
 ) -> ChangeCounts {
     let mut counts = ChangeCounts::default();
+    // The earlier claims are among the later ones. So most of an import is counted without a lens.
+    if later.unanimous_claim().is_some() && !later.is_dated() {
+        let is_unchanged = |earlier: &LoadedQuestion<'_>| {
+            earlier.unanimous_claim().is_some() && earlier.context.unit == later.context.unit
+        };
+        if earlier.is_none_or(is_unchanged) {
+            counts.new = earlier.is_none().into();
+            return counts;
+        }
+    }
     let mut count = |before: &HeldValues<'_>, after: &HeldValues<'_>| match (
         before.is_empty(),
         after.is_empty(),
