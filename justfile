@@ -184,7 +184,7 @@ ship:
 release *args:
     @deploy/release/make.py "$@"
 
-# what nodes do most, for the compiler: before a release
+# what nodes do most, for the compiler: `just ship` and the image use it
 profile:
     deploy/profile/make.py
 

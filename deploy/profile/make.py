@@ -1,40 +1,42 @@
 #!/usr/bin/env python3
-"""Makes deploy/profile/stemedb.profdata. A step of a release.
+"""Makes deploy/profile/stemedb.profdata. `just release` runs it.
 
 The file has what nodes do most, by which the compiler lays out the code that ships.
 
-Builds a `stemedb` that counts which way its code goes, has nodes take claims and answer questions,
-and keeps what they counted. Takes as long as a release build, and a minute.
+Builds a `stemedb` that counts which way its code goes, has nodes take claims, answer questions and
+merge tables, and keeps what they counted. Takes as long as a release build, and a minute.
 
 The names of functions depend on the compiler, and on the versions and features of all that they are
 built on. So no profile is kept in the repository: an outdated one makes nodes slower,
 never wrong.
 
-Needs `rustup component add llvm-tools`. A program that counts and is built already can be named
-with STEMEDB.
+Needs `rustup component add llvm-tools`, or on the PATH an llvm-profdata of rustc's LLVM. A program
+that counts and is built already can be named with STEMEDB.
 """
 
 import argparse
 import os
+import shutil
 import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
 sys.path.append(str(Path(__file__).resolve().parents[2] / "trials"))
-from nodes import HOST, ROOT, Cluster, Processes, fail, make_envelopes, run, say
+from nodes import ROOT, Cluster, Processes, fail, make_envelopes, run, say, start_alone, url
 
 FOLDER = Path(__file__).resolve().parent
 PROFILE = FOLDER / "stemedb.profdata"
 # What three nodes are sent, how much of it a second, for how many seconds, and where they keep
 # their index.
 LOADS = (
-    ("write=1", 2_000, 8, "fjall"),
-    ("write=2,authority=2,skeptic=1,layered=1", 800, 6, "fjall"),
-    ("write=20,batch=1,recency=10", 300, 6, "sled"),
+    ("write=1", 2_000, 8, "sled"),
+    ("write=2,evidence=4,authority=1,skeptic=1,layered=1", 800, 6, "sled"),
+    ("write=20,batch=1,recency=10", 300, 6, "fjall"),
 )
 HOTTEST = 20  # functions whose names show whether the profile fits a build
 ALONE = 20_000  # claims that a node without others takes at once, and gives back
+TABLE_ROWS = 2_000  # of each of three files that are merged
 
 
 def main():
@@ -42,8 +44,9 @@ def main():
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     ).parse_args()
     library = Path(output("rustc", "--print", "target-libdir"))
-    merge = library.parent / "bin" / "llvm-profdata"
-    if not merge.exists():
+    merge = shutil.which("llvm-profdata", path=library.parent / "bin")
+    merge = merge or shutil.which("llvm-profdata")
+    if not merge:
         fail("there is no llvm-profdata: `rustup component add llvm-tools`")
     program = Path(
         os.environ.get("STEMEDB") or output(FOLDER / "build.sh", "--counting")
@@ -56,7 +59,7 @@ def main():
             with started(work, number) as processes:
                 cluster = Cluster(program, processes, 3, more={"STEMEDB_INDEX_ENGINE": engine})
                 cluster.found()
-                urls = [f"http://{HOST}:{ports['BIND']}" for ports in cluster.ports]
+                urls = [url(ports["BIND"]) for ports in cluster.ports]
                 load = (
                     "--mix",
                     mix,
@@ -73,6 +76,9 @@ def main():
         say(f"{ALONE} claims to a node alone")
         with started(work, "alone") as processes:
             make_envelopes(program, processes, "profile://claim", ALONE)
+        say("three tables and an edition")
+        with started(work, "tables") as processes:
+            merge_tables(program, processes)
         subprocess.run(
             [merge, "merge", "--sparse", "--output", PROFILE, *counted.glob("*.profraw")],
             check=True,
@@ -84,6 +90,23 @@ def main():
         output("rustc", "--version") + "\n" + output("sha256sum", "Cargo.lock") + "\n"
     )
     say(f"{PROFILE.relative_to(ROOT)}: {PROFILE.stat().st_size >> 10} KiB")
+
+
+def merge_tables(program: Path, processes: Processes) -> None:
+    """Imports files that mostly agree, and reads their table and their disputes."""
+    port = start_alone(program, processes, "node")["BIND"]
+    where = {"STEMEDB_URL": url(port), "STEMEDB_KEY_DIR": str(processes.work / "keys")}
+    table = processes.work / "table.csv"
+    for edition, source in enumerate(["first", "second", "third", "first"]):
+        rows = (
+            f"{row},town {row % 97},kind {row % 7},{row * 31},{row + (row % 10 == edition)}\n"
+            for row in range(TABLE_ROWS)
+        )
+        table.write_text("id,town,kind,price,stock\n" + "".join(rows))
+        flags = ("--subject", "item://{id}", "--source", source)
+        run(program, "import", table, *flags, settings=where)
+        run(program, "show", "table", "--prefix", "item://", settings=where)
+        run(program, "contested", "--csv", settings=where)
 
 
 def started(work, name):

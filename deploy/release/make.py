@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Builds the files of a release, with their checksums. docs/install.md describes them.
 
-Without PART it builds all. A program that is built already can be named with STEMEDB. That of an
-earlier release can be put into a tarball, deb, rpm or image, to try an upgrade.
+Without PART it builds all. The program is compiled twice: to record a profile, and guided by that.
+One that is built already can be named with STEMEDB. That of an earlier release can be put into a
+tarball, deb, rpm or image, to try an upgrade.
 """
 
 import argparse
@@ -73,9 +74,9 @@ def main() -> None:
         image.authorities()
     if output("git", "status", "--porcelain", "--untracked-files=no"):
         say("warning: the checkout has changes that are in no commit")
-    # As in the Dockerfile: the same commit gives the same program.
+    # As in the Dockerfile: the same commit and profile give the same program.
     os.environ["SOURCE_DATE_EPOCH"] = "0"
-    program = Path(os.environ.get("STEMEDB") or output(ROOT / "deploy/profile/build.sh"))
+    program = Path(os.environ.get("STEMEDB") or guided_build())
     os.umask(0o022)
     with tempfile.TemporaryDirectory(prefix="stemedb-release-") as work:
         release = Release.of(program, Path(work), options)
@@ -91,6 +92,12 @@ def main() -> None:
             write_checksums(folder)
     print((folder / CHECKSUMS).read_text(), file=sys.stderr, end="")
     print(folder.resolve())
+
+
+def guided_build() -> str:
+    """Records a profile of this checkout, and returns the path of the program that it guides."""
+    run(ROOT / "deploy/profile/make.py")
+    return output(ROOT / "deploy/profile/build.sh", "--guided")
 
 
 def parse() -> argparse.Namespace:
