@@ -90,7 +90,7 @@ def main() -> None:
     with (
         tempfile.TemporaryDirectory() as work,
         Processes(Path(work)) as processes,
-        start_postgres() as postgres,
+        start_postgres(has_standby=True) as postgres,
     ):
         postgres.client("psql", "-c", TABLE.format(rivals=RIVALS, claims=claims))
         nodes = Cluster(find_stemedb(), processes, 3)
@@ -151,11 +151,11 @@ def wrk(nodes: Cluster, requests: str) -> Lap:
 
 
 class Postgres:
-    """A primary and its standby, each in a folder of that name."""
+    """A primary, and its standby if it has one, each in a folder of that name."""
 
-    def __init__(self, work: Path) -> None:
+    def __init__(self, work: Path, has_standby: bool) -> None:
         self.work = work
-        self.ports = dict(zip(("primary", "standby"), free_ports(2)))
+        self.ports = dict(zip(("primary", "standby"), free_ports(2 if has_standby else 1)))
 
     def run(self, program: str, *words: str, stdin: str | None = None) -> str:
         user = "postgres" if os.geteuid() == 0 else None  # it refuses to run as root
@@ -170,8 +170,9 @@ class Postgres:
     def serving(self, name: str) -> Iterator[None]:
         settings = (
             f"-h {HOST} -p {self.ports[name]} -k '' -c shared_buffers=512MB -c max_wal_size=4GB"
-            " -c synchronous_standby_names=walreceiver"
         )
+        if "standby" in self.ports:
+            settings += " -c synchronous_standby_names=walreceiver"
         self.run("pg_ctl", "start", "-D", name, "-l", f"{name}.log", "-o", settings)
         try:
             yield
@@ -200,15 +201,17 @@ class Postgres:
 
 
 @contextlib.contextmanager
-def start_postgres() -> Iterator[Postgres]:
+def start_postgres(has_standby: bool) -> Iterator[Postgres]:
     with tempfile.TemporaryDirectory() as work:
         os.chmod(work, 0o777)
-        postgres = Postgres(Path(work))
-        postgres.run("initdb", "primary", "--username=postgres", "--auth=trust")
-        with postgres.serving("primary"):
-            postgres.client("pg_basebackup", "-R", "-D", "standby", "--checkpoint=fast")
-            with postgres.serving("standby"):
-                yield postgres
+        postgres = Postgres(Path(work), has_standby)
+        postgres.run("initdb", "primary", "--username=postgres", "--auth=trust", "--no-locale")
+        with contextlib.ExitStack() as servers:
+            servers.enter_context(postgres.serving("primary"))
+            if has_standby:
+                postgres.client("pg_basebackup", "-R", "-D", "standby", "--checkpoint=fast")
+                servers.enter_context(postgres.serving("standby"))
+            yield postgres
 
 
 def figure(pattern: str, said: str) -> float:
