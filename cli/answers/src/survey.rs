@@ -4,7 +4,9 @@ use super::reply;
 use api_types::answer::{Answer, Claim, Contested, Meta, NamedSource, QueryAnswer};
 use serde_json::Value;
 use std::collections::BTreeMap;
+use std::panic::resume_unwind;
 use std::sync::Arc;
+use std::thread::JoinHandle;
 use stemedb_client::typed::understood;
 use stemedb_client::whole_answer::whole;
 use stemedb_client::{NodeClient, NodeReply};
@@ -33,6 +35,9 @@ pub struct QuestionSurvey<'a> {
     is_over: bool,
     /// Whether the answers are conflicts whose JSON is not needed, and so are read much faster.
     pub(crate) has_bare_conflicts: bool,
+    /// Whether all pages will be read. Then the node makes the next one while this one is read.
+    pub(crate) reads_ahead: bool,
+    next_reply: Option<JoinHandle<Result<NodeReply, CommandFailure>>>,
     /// The time of the first page, and so of all answers.
     pub as_of: String,
     /// The sources that the answers so far have named, by id.
@@ -64,6 +69,8 @@ impl<'a> QuestionSurvey<'a> {
             cursor: None,
             is_over: false,
             has_bare_conflicts: false,
+            reads_ahead: false,
+            next_reply: None,
             as_of: String::new(),
             sources: BTreeMap::new(),
             agents: BTreeMap::new(),
@@ -77,10 +84,11 @@ impl<'a> QuestionSurvey<'a> {
     /// The next answers, with all their claims; nothing after the last page.
     pub fn page(&mut self) -> Result<Option<Vec<SurveyedAnswer>>, CommandFailure> {
         while !self.is_over {
-            let mut asked = self.terms.clone();
-            asked.push(("limit", self.limit.to_string()));
-            asked.extend(self.cursor.clone().map(|cursor| ("cursor", cursor)));
-            let reply = reply(self.client, self.path, &asked)?;
+            let asked = self.asked(self.cursor.clone());
+            let reply = match self.next_reply.take() {
+                Some(fetching) => fetching.join().unwrap_or_else(|panic| resume_unwind(panic)),
+                None => reply(self.client, self.path, &asked),
+            }?;
             // The node's `page_max` may be smaller.
             if reply.refuses("limit") && self.limit > 1 {
                 self.limit /= 2;
@@ -88,6 +96,7 @@ impl<'a> QuestionSurvey<'a> {
             }
             let fitting = self.limit * PAGE_BYTES / reply.body.len().max(1);
             self.limit = fitting.clamp(1, PAGE_ANSWERS.1.min(self.limit * 8));
+            self.next_reply = self.fetch_after(&reply);
             let (answers, mut meta) = self.read(&asked, reply)?;
             self.note(&mut meta);
             self.damaged += meta.damaged.len() as u64;
@@ -112,6 +121,24 @@ impl<'a> QuestionSurvey<'a> {
             .extend((!self.as_of.is_empty()).then(|| ("as_of", self.as_of.clone())));
         self.cursor = None;
         self.is_over = false;
+    }
+
+    fn asked(&self, cursor: Option<String>) -> Vec<(&'static str, String)> {
+        let mut asked = self.terms.clone();
+        asked.push(("limit", self.limit.to_string()));
+        asked.extend(cursor.map(|cursor| ("cursor", cursor)));
+        asked
+    }
+
+    fn fetch_after(
+        &self,
+        page: &NodeReply,
+    ) -> Option<JoinHandle<Result<NodeReply, CommandFailure>>> {
+        let cursor = self.reads_ahead.then(|| page.cursor())??;
+        let (client, path) = (self.client.clone(), self.path);
+        let asked = self.asked(Some(cursor));
+        let fetch = move || reply(&client, path, &asked);
+        std::thread::Builder::new().spawn(fetch).ok()
     }
 
     fn read(

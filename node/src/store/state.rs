@@ -16,6 +16,8 @@ use tokio::sync::{Notify, watch};
 
 /// How long after its last request a node counts as idle.
 const IDLE_AFTER: Duration = Duration::from_millis(500);
+/// How long after a single query or write the next one is expected.
+const NEXT_SINGLE_WITHIN: Duration = Duration::from_millis(100);
 
 /// What other nodes report on this node's wall clock: the node itself cannot notice that the clock
 /// was wrong before it started.
@@ -63,6 +65,8 @@ pub(crate) struct NodeState {
     leaves_cluster: AtomicBool,
     /// From when on the node is idle unless a request comes: milliseconds of monotonic time.
     idle_from_ms: AtomicU64,
+    /// Until when a single query or write is expected, likewise.
+    single_until_ms: AtomicU64,
     /// The position up to which the index reflects the log; signals when a record was stored.
     stored: watch::Sender<LogPosition>,
     fatal: watch::Sender<Option<String>>,
@@ -88,6 +92,7 @@ impl NodeState {
             leaving: AtomicBool::new(false),
             leaves_cluster: AtomicBool::new(false),
             idle_from_ms: AtomicU64::new(0),
+            single_until_ms: AtomicU64::new(0),
             stored: watch::channel(LogPosition::START).0,
             fatal,
         }
@@ -222,6 +227,17 @@ impl NodeState {
     pub(crate) fn note_request(&self) {
         let Millis(idle_from_ms) = Millis::from(self.clock.monotonic() + IDLE_AFTER);
         self.idle_from_ms.store(idle_from_ms, Ordering::Relaxed);
+    }
+
+    /// Notes a query on one question, or the write of one record: their clients notice each wait.
+    pub(crate) fn note_single_request(&self) {
+        let Millis(until_ms) = Millis::from(self.clock.monotonic() + NEXT_SINGLE_WITHIN);
+        self.single_until_ms.store(until_ms, Ordering::Relaxed);
+    }
+
+    /// Whether such requests are coming in.
+    pub(crate) fn expects_single_requests(&self) -> bool {
+        Millis::from(self.clock.monotonic()).0 < self.single_until_ms.load(Ordering::Relaxed)
     }
 
     /// Whether no request has come for a while, so that background work need not pause.

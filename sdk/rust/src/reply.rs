@@ -2,6 +2,7 @@
 
 use crate::ClientError;
 use crate::error::is_transient;
+use serde::Deserialize;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -54,6 +55,19 @@ impl NodeReply {
         serde_json::from_slice(self.accepted()?).map_err(ClientError::NotUnderstood)
     }
 
+    /// Where the next page begins, if there is one. This is faster than to parse the whole page.
+    pub fn cursor(&self) -> Option<String> {
+        #[derive(Deserialize)]
+        struct SkimmedPage {
+            meta: SkimmedMeta,
+        }
+        #[derive(Deserialize)]
+        struct SkimmedMeta {
+            cursor: Option<String>,
+        }
+        self.parsed::<SkimmedPage>().ok()?.meta.cursor
+    }
+
     /// The body of an answer that is no refusal.
     pub(crate) fn accepted(&self) -> Result<&[u8], ClientError> {
         self.is_success()
@@ -82,7 +96,7 @@ pub(crate) fn problem_error(status: u16, problem: &Value) -> ClientError {
     let mut description =
         describe(problem).unwrap_or_else(|| format!("the node answered with status {status}"));
     let code = problem.get("code").and_then(Value::as_str);
-    if let Some(Ok(periods)) = problem.get("periods").map(serde::Deserialize::deserialize) {
+    if let Some(Ok(periods)) = problem.get("periods").map(Deserialize::deserialize) {
         return ClientError::AmbiguousPeriod {
             periods,
             description,

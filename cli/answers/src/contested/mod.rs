@@ -416,6 +416,7 @@ impl ContestedCommand {
         let file = file.transpose()?;
         let mut rows = ContestedRows::default();
         survey.has_bare_conflicts = true;
+        survey.reads_ahead = true;
         while let Some(answers) = survey.page()? {
             let conflicts = self.conflicts(answers, &show.names);
             // Each page brings the names that its rows need.

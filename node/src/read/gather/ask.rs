@@ -5,9 +5,11 @@
 use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::deadline_factor;
+use crate::read::gather::shares::{is_long, joined, share_of};
 use crate::read::scan::{self, ScanError, ScanLimits, ScanResult, ScannedQuestion, ScannedRecord};
 use ::cluster::NodeId;
 use api::database::ReadError;
+use futures_util::future::try_join_all;
 use model::{RecordId, Stamp};
 use node_transport::rpc::{CallError, ScanItem as Next, encoding};
 use proto::{FetchRequest, FoundState, ScanEnd, ScanRequest, ScanSelector};
@@ -98,6 +100,9 @@ impl ClaimGatherer {
 
     /// Scans this node's own store.
     pub(crate) async fn scan_here(&self, request: ScanRequest) -> Result<ScanResult, ReadError> {
+        if is_long(&request) {
+            return Box::pin(self.scan_in_shares(request)).await;
+        }
         let again = matches!(request.selector, ScanSelector::Near(..)).then(|| request.clone());
         let mut scanned = self.scan_store(request).await?;
         if let (Err(ScanError::LoadingVectors), Some(request)) = (&scanned, again) {
@@ -106,6 +111,20 @@ impl ClaimGatherer {
             scanned = self.scan_store(request).await?;
         }
         scanned.map_err(|error| error.to_read_error())
+    }
+
+    async fn scan_in_shares(&self, request: ScanRequest) -> Result<ScanResult, ReadError> {
+        let cores = self.scan_cores();
+        let scans = cores.shares(request.homes).into_iter().map(|homes| {
+            let share = share_of(&request, homes);
+            async move {
+                let _turn = cores.turn().await;
+                let scanned = self.scan_store(share).await?;
+                scanned.map_err(|error| error.to_read_error())
+            }
+        });
+        let shares = try_join_all(Vec::from_iter(scans)).await?;
+        Ok(joined(&request, shares))
     }
 
     async fn scan_store(

@@ -11,6 +11,7 @@ pub(crate) mod merge;
 mod own_writes;
 pub(crate) mod owners;
 pub(crate) mod page;
+mod shares;
 
 use crate::membership::LocalNode;
 use crate::read::curation::aliases::FollowedAliases;
@@ -24,6 +25,7 @@ use model::Stamp;
 use model::lens::AuthorStanding;
 use model::record::Subject;
 use own_writes::OwnWrites;
+use shares::ScanCores;
 use std::sync::Arc;
 use storage::reference::ReferenceKind;
 use storage::store::StoreReader;
@@ -43,9 +45,8 @@ pub(crate) struct ClaimGatherer {
     pub(crate) caches: Arc<ReadCaches>,
     /// One similarity scan runs at a time.
     similarity_turn: Arc<tokio::sync::Mutex<()>>,
-    /// How many stretches of tables are resolved at a time, and a permit for each.
-    pub(crate) cores: usize,
-    pub(crate) stretch_turns: Arc<Semaphore>,
+    all_cores: ScanCores,
+    all_cores_but_one: ScanCores,
     /// One for each read that keeps rows or groups until it has seen a whole table.
     pub(crate) whole_table_turns: Arc<Semaphore>,
     pub(crate) table_feed_slots: Arc<Semaphore>,
@@ -64,8 +65,8 @@ impl ClaimGatherer {
         };
         let cores = node.store.blocking_pool.parallelism();
         Self {
-            cores,
-            stretch_turns: Arc::new(Semaphore::new(cores)),
+            all_cores: ScanCores::new(cores),
+            all_cores_but_one: ScanCores::new(cores - 1),
             whole_table_turns: Arc::new(Semaphore::new(WHOLE_TABLES_MAX)),
             table_feed_slots: Arc::new(Semaphore::new(TABLE_FEEDS_MAX)),
             node,
@@ -80,6 +81,15 @@ impl ClaimGatherer {
     /// The time of a read that names none.
     pub(crate) fn now(&self) -> Stamp {
         self.node.store.reader().now(self.node.clock.wall_ms())
+    }
+
+    /// The cores for the next part of a long scan. One stays free while single requests come in:
+    /// they would wait for the end of a time slice, which is longer than they take.
+    pub(crate) fn scan_cores(&self) -> &ScanCores {
+        match self.node.store.state.expects_single_requests() {
+            true => &self.all_cores_but_one,
+            false => &self.all_cores,
+        }
     }
 
     /// Does work on this node's store, on a thread that may block.

@@ -6,6 +6,7 @@ use crate::read::gather::ClaimGatherer;
 use crate::read::gather::all_owners::from_all;
 use crate::read::gather::ask::{AskError, ScanAnswer};
 use crate::read::gather::merge::{AnswerReach, NodeAnswer, UnitedAnswers, unite};
+use crate::read::gather::shares::share_of;
 use crate::read::plan::request;
 use crate::read::scan::ScannedQuestion;
 
@@ -243,10 +244,7 @@ impl ClaimGatherer {
                 .asks
                 .into_iter()
                 .map(|(node, homes)| {
-                    let request = ScanRequest {
-                        homes: homes.iter().copied().collect(),
-                        ..request.clone()
-                    };
+                    let request = share_of(&request, homes.iter().copied().collect());
                     let this = Arc::clone(self);
                     async move { (node, homes, this.scan_caught_up(node, request).await) }
                 })

@@ -105,6 +105,8 @@ impl QueryCoordinator {
         let mut page = self.by_any_way(plan).await?;
         for _ in 1..SIFTINGS_MAX {
             let left = NonZeroUsize::new(plan.limit.get().saturating_sub(page.answers.len()));
+            // To fill up a long page would gather many questions that the next one gathers again.
+            let left = left.filter(|_| page.answers.len() < SIFTED_QUESTIONS.get() / 2);
             let (Some(limit), Some(_), None) = (left, &page.next, page.next_period) else {
                 break;
             };

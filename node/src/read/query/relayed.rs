@@ -118,6 +118,7 @@ impl QueryCoordinator {
         AnswerRequest(questions): AnswerRequest,
     ) -> Result<AnswerReply, ReadError> {
         self.replica.must_answer()?;
+        self.node.store.state.note_single_request();
         let now = self.gatherer.now();
         let size = match questions.len() {
             1 => QuestionSize::Any,

@@ -45,6 +45,9 @@ impl DatabaseReads for SharedDatabase {
 
     fn query(&self, plan: QueryPlan) -> DatabaseFuture<'_, Result<AnswerPage, ReadError>> {
         self.0.state.note_request();
+        if plan.selection.is_one_question() {
+            self.0.state.note_single_request();
+        }
         Box::pin(async move { answer_page(self.queries().await?, plan).await })
     }
 

@@ -24,6 +24,9 @@ impl DatabaseWrites for SharedDatabase {
                     .collect();
             }
             let count = envelopes.len();
+            if count == 1 {
+                self.0.state.note_single_request();
+            }
             let begun = self.monotonic();
             // A write answers by its deadline; if it cannot, for example on a stuck disk, it times
             // out here.

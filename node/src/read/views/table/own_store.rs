@@ -19,8 +19,6 @@ use proto::{HomeSet, RowsReply, RowsRequest, ScanRequest};
 use std::sync::Arc;
 use storage::store::{ListedQuestion, StoreReader};
 
-/// The most cores for one stretch. Each passes over the same entries of the index.
-const SHARES_MAX: usize = 8;
 /// A stretch ends with the subject by which its rows exceed this, so that it fits a message.
 const STRETCH_BYTES_FULL: usize = ANSWER_BYTES_MAX * 3 / 4;
 /// The most questions in a stretch, and the most bytes of claims on one subject.
@@ -67,18 +65,19 @@ pub(super) async fn own_stretch(
     task: &Arc<TableTask>,
     request: &RowsRequest,
 ) -> Result<TableStretch, ReadError> {
-    let shares = gatherer.cores.min(SHARES_MAX);
-    let share = |number| {
+    let cores = gatherer.scan_cores();
+    let shares = cores.shares(request.homes);
+    let share = |homes: &HomeSet| {
         let share = StretchShare {
             prefix: request.prefix.clone(),
             after: request.after.clone(),
-            homes: request.homes.iter().skip(number).step_by(shares).collect(),
+            homes: *homes,
             claims: request.claims as usize,
-            bytes_full: STRETCH_BYTES_FULL / shares,
+            bytes_full: STRETCH_BYTES_FULL / shares.len(),
         };
         let task = Arc::clone(task);
         async move {
-            let turn = Arc::clone(&gatherer.stretch_turns).acquire_owned().await;
+            let turn = cores.turn().await;
             let resolved = gatherer.read_store(move |reader, caches| {
                 let _turn = turn; // until it is done, even if the caller no longer waits
                 let mut resolved = share.resolve(&task, reader, caches);
@@ -94,7 +93,7 @@ pub(super) async fn own_stretch(
         }
     };
     Ok(TableStretch::merged(
-        try_join_all(Vec::from_iter((0..shares).map(share))).await?,
+        try_join_all(Vec::from_iter(shares.iter().map(share))).await?,
     ))
 }
 
@@ -146,7 +145,7 @@ impl StretchShare {
         };
         let (author, since) = match task.plan.product {
             TableProduct::Rows => (None, None),
-            TableProduct::Statements(author) => (author, Some(Stamp::ZERO)),
+            TableProduct::Statements { author, .. } => (author, Some(Stamp::ZERO)),
             TableProduct::ChangeCounts { from, only_claimed } => {
                 (None, only_claimed.then_some(from))
             }

@@ -1,0 +1,85 @@
+//! Shares long scans out among owners, and among the cores of one.
+//!
+//! A search for disputes reads many claims and sends few. Each share ends at its own question, and
+//! all beyond the first of these is dropped. So each looks only for its part of the limit.
+
+use crate::read::scan::{ScanLimits, ScanResult};
+use proto::{HomeSet, ScanRequest};
+use std::sync::Arc;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// The most cores for one scan. Each passes over the same entries of the index.
+const CORES_MAX: usize = 8;
+/// No share looks for fewer questions than this, unless the whole scan does.
+const LIMIT_MIN: u32 = 100;
+
+/// Cores on which the shares of long scans take turns.
+#[derive(Clone, Debug)]
+pub(crate) struct ScanCores {
+    count: usize,
+    turns: Arc<Semaphore>,
+}
+
+impl ScanCores {
+    /// So many, and at least one.
+    pub(super) fn new(count: usize) -> Self {
+        let count = count.max(1);
+        Self {
+            count,
+            turns: Arc::new(Semaphore::new(count)),
+        }
+    }
+
+    /// Some of the homes for each core.
+    pub(crate) fn shares(&self, homes: HomeSet) -> Vec<HomeSet> {
+        let shares = self.count.min(CORES_MAX);
+        let share = |number| homes.iter().skip(number).step_by(shares).collect();
+        (0..shares).map(share).collect()
+    }
+
+    /// Waits for a free core.
+    pub(crate) async fn turn(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.turns).acquire_owned().await.ok()
+    }
+}
+
+/// The request for some of its homes.
+pub(super) fn share_of(request: &ScanRequest, homes: HomeSet) -> ScanRequest {
+    let [part, whole] = [homes, request.homes].map(|it| it.iter().count());
+    let share = (request.limit as usize * part).div_ceil(whole.max(1));
+    let share = u32::try_from(share).ok().filter(|_| request.only_differing);
+    ScanRequest {
+        homes,
+        limit: share.map_or(request.limit, |it| it.max(LIMIT_MIN).min(request.limit)),
+        ..request.clone()
+    }
+}
+
+/// Whether a scan is worth several cores.
+pub(super) fn is_long(request: &ScanRequest) -> bool {
+    request.only_differing && !request.hints && request.limit > LIMIT_MIN
+}
+
+/// What the shares found, as one scan within the limits of the request.
+pub(super) fn joined(request: &ScanRequest, shares: Vec<ScanResult>) -> ScanResult {
+    let mut all = ScanResult::default();
+    for share in shares {
+        all.found.extend(share.found);
+        all.looked_to = all.looked_to.into_iter().chain(share.looked_to).min();
+    }
+    let end = all.looked_to.as_ref();
+    (all.found).retain(|it| end.is_none_or(|end| it.question <= *end));
+    (all.found).sort_by(|one, other| one.question.cmp(&other.question));
+    let mut bytes = 0;
+    let fitting = all.found.iter().take(request.limit as usize);
+    let fitting = fitting.take_while(|it| {
+        bytes += it.bytes();
+        bytes <= ScanLimits::of(request).bytes
+    });
+    let kept = fitting.count().max(1);
+    if kept < all.found.len() {
+        all.found.truncate(kept);
+        all.looked_to = all.found.last().map(|last| last.question.clone());
+    }
+    all
+}
