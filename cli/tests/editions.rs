@@ -249,6 +249,14 @@ fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
     on(14, FIRST);
     assert_eq!(winner(&office, "t://Bay people"), 2);
 
+    // So it is with a claim that a curator has superseded.
+    let claim = winning_claim(&office, "t://Bay people");
+    let parent = claim["id"].as_str().unwrap();
+    office.run(&format!(
+        "assert t://Bay people 7 --parent {parent} --key cat"
+    ));
+    assert_eq!(on(15, FIRST)["created"], 1);
+
     let elsewhere = NodeFolder::start();
     elsewhere.write(
         "part.ndjson",
@@ -334,4 +342,34 @@ fn editions_give_the_answers_of_whole_files_at_every_node() {
         assert_eq!(by_edition, whole, "day {day}");
     }
     assert!(confirmed > 100, "{confirmed}");
+}
+
+#[test]
+fn long_files_are_compared_and_their_disputes_listed_across_pages_and_owners() {
+    let cluster = ProcessCluster::start(3);
+    let file = cluster.folder().join("long.csv");
+    let keys = cluster.folder().join("keys");
+    let [file, keys] = [&file, &keys].map(|path| path.to_str().unwrap());
+    let import = |source: &str, changed_one_in: usize, last_row: &str| {
+        let row = |row: usize| format!("a/{row:04},{}\n", row % changed_one_in > 0);
+        let rows = String::from_iter((0..2_400).map(row));
+        std::fs::write(file, format!("id,open\n{rows}{last_row}")).unwrap();
+        let words = format!("import {file} --subject l://{{id}} --source {source} --json");
+        let arguments = Vec::from_iter(words.split(' ').chain(["--key-dir", keys]));
+        let done = summary(&cluster.done(0, &arguments));
+        [&done["created"], &done["existing"]].map(|count| count.as_u64().unwrap())
+    };
+    assert_eq!(import("one", 2_400, "b/0,true\n"), [2_401, 0]);
+    // The last row shows that the first thousand had too long a prefix. Then nothing does.
+    assert_eq!(import("one", 1_200, "b/0,true\n"), [1, 2_400]);
+    assert_eq!(import("one", 800, ""), [3, 2_397]);
+
+    import("other", 2, "");
+    let disputed = (0..2_400).step_by(2).filter(|row| row % 800 > 0);
+    let disputed = Vec::from_iter(disputed.map(|row| format!("l://a/{row:04}")));
+    let table = cluster.done(0, &["contested", "--csv", "--key-dir", keys]);
+    let mut listed = Vec::from_iter(table.lines().skip(1).flat_map(|it| it.split(',').nth(1)));
+    listed.sort_unstable();
+    let once = Vec::from_iter(listed.chunks(2).map(|sides| sides[1]));
+    assert_eq!(once, disputed);
 }

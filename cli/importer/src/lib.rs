@@ -227,9 +227,10 @@ impl ImportCommand {
         let stop = inputs.stop;
         let progress = ImportProgress::new(console.progress);
         let mut signer = self.signer(client, keys, inputs.fingerprint, console.now)?;
-        if let Some(edition) = &mut signer.edition {
-            // A stream may have no end, so its claims are sent as they come.
-            edition.holds_back = !self.whole && inputs.first.1.bytes_total().is_some();
+        // A stream may have no end, so its claims are sent as they come.
+        let holds_back = !self.whole && inputs.first.1.bytes_total().is_some();
+        if let Some(edition) = signer.edition.as_mut().filter(|_| holds_back) {
+            edition.hold_back(client);
         }
         let counts_answers = !self.dry_run && !self.is_newest;
         let cluster_began = counts_answers.then(|| cluster_time(client)).flatten();

@@ -11,6 +11,7 @@ use super::stated::{SourceQuestion, StatedClaim};
 use super::stated_questions::StatedQuestions;
 use host::stop::StopRequest;
 use model::{Assertion, InputRefusal, RecordBody};
+use serde::Deserialize;
 use serde_json::Value;
 use signing::key_folder::NamedKey;
 use signing::signed_line;
@@ -293,12 +294,19 @@ pub(super) fn refused(line: u64, refusal: &InputRefusal) -> RefusedLine {
 /// A line of the node's answer: a receipt, or a problem that is final (`refused`) or passes
 /// (`failed`).
 fn read_outcome(line: &[u8]) -> LineOutcome {
+    #[derive(Deserialize)]
+    struct LineStatus<'a> {
+        status: &'a str,
+    }
+    match serde_json::from_slice(line).map(|it: LineStatus<'_>| it.status) {
+        Ok("created" | "would_create") => return LineOutcome::Created,
+        Ok("exists") => return LineOutcome::Exists,
+        Ok(_) | Err(_) => {}
+    }
     let answer: Value = serde_json::from_slice(line).unwrap_or_default();
     let member = |name| answer.get(name).and_then(Value::as_str);
     let code = member("code").unwrap_or_default();
     match member("status") {
-        Some("created" | "would_create") => LineOutcome::Created,
-        Some("exists") => LineOutcome::Exists,
         Some("refused") if !BROKEN_OFF.contains(&code) => LineOutcome::Refused {
             code: code.to_owned(),
             field: member("field").unwrap_or("body").to_owned(),

@@ -11,9 +11,10 @@ use super::sources::KnownSources;
 use super::stated::{Saying, SourceQuestion, StatedClaim, value_key};
 use super::units::UnitConverter;
 use intake::PERIOD_META_KEY;
+use model::canonical::CanonicalBody as _;
 use model::lens::POSITION_META_KEY;
 use model::record::{Object, SourceClass, Validity};
-use model::{AgentId, Assertion, InputRefusal, RecordBody, RecordId, Timestamp, canonical};
+use model::{AgentId, Assertion, InputRefusal, RecordId, Timestamp};
 use signing::key_folder::{KeyFolder, NamedKey};
 use signing::schemes::SchemeChoice;
 use signing::{not_ahead, signed_line};
@@ -25,6 +26,8 @@ use terminal::failure::CommandFailure;
 const VALUE_LETTERS: usize = 60;
 /// How many names of fields are remembered that say nothing to the database.
 const UNREAD_MAX: usize = 20;
+/// Room for the canonical bytes of an ordinary claim.
+const SAID_BYTES: usize = 512;
 /// The time of a claim without a date while it is looked up in the ledger.
 const UNDATED: Timestamp = Timestamp::EPOCH;
 
@@ -82,8 +85,8 @@ impl LineSigner {
         line: &mut Vec<u8>,
     ) -> Result<Vec<SendPayload>, UnsentReason> {
         let mut claim = match claim::parse(line).map_err(UnsentReason::Refused)? {
-            ImportLine::Envelope => return Ok(vec![SendPayload::Envelope(std::mem::take(line))]),
-            ImportLine::Fed(envelope) => return Ok(vec![SendPayload::Envelope(envelope)]),
+            ImportLine::Envelope => return Ok(self.as_it_stands(std::mem::take(line))),
+            ImportLine::Fed(envelope) => return Ok(self.as_it_stands(envelope)),
             ImportLine::Nothing => return Ok(Vec::new()),
             ImportLine::Unsigned(claim) if claim.has_no_value() => {
                 self.without_value += 1;
@@ -176,6 +179,11 @@ impl LineSigner {
         })))
     }
 
+    fn as_it_stands(&mut self, envelope: Vec<u8>) -> Vec<SendPayload> {
+        self.edition.iter_mut().for_each(FileEdition::note_envelope);
+        vec![SendPayload::Envelope(envelope)]
+    }
+
     /// Whether the source of a claim has said nothing that it would have to be compared with.
     fn is_new(&self, key: &NamedKey, read: &ReadClaim) -> bool {
         let is_resumed = self.resumed.is_some() && key.source_since == self.resumed;
@@ -241,13 +249,10 @@ fn stated(
 impl ReadClaim {
     /// What it says, whenever it is said; its date is part of it where the file gives one.
     pub(super) fn saying(&self) -> Saying {
-        let mut hasher = blake3::Hasher::new_derive_key("stemedb import: what is said");
-        let body = RecordBody::Assertion(Box::new(self.assertion.clone()));
-        hasher.update(&[u8::from(self.is_dated)]);
-        *hasher
-            .update(&canonical::canonical_bytes(&body))
-            .finalize()
-            .as_bytes()
+        let mut said = Vec::with_capacity(SAID_BYTES);
+        said.push(u8::from(self.is_dated));
+        self.assertion.write_canonical(&mut said);
+        blake3::derive_key("stemedb import: what is said", &said)
     }
 }
 

@@ -128,6 +128,9 @@ impl KnownSources {
     }
 
     fn find(&self, source: &str) -> Option<&ListedSource> {
+        if self.0.is_empty() {
+            return None;
+        }
         let exact = self.0.get(&composed(source));
         exact.or_else(|| self.0.get(&as_read(source)))
     }

@@ -40,6 +40,9 @@ pub fn read(path: &Path) -> io::Result<String> {
 /// `text` with its letters composed: Unicode's normalization form C, which never changes between
 /// versions of Unicode.
 pub fn composed(text: &str) -> String {
+    if text.is_ascii() {
+        return text.to_owned();
+    }
     ComposingNormalizerBorrowed::new_nfc()
         .normalize(text)
         .into_owned()

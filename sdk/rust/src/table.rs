@@ -1,7 +1,7 @@
 //! The resolved table.
 
 use crate::{ClientError, NodeClient, NodeReply};
-use api_types::answer::{RowCountAnswer, TableAnswer, TableMeta};
+use api_types::answer::{RowCountAnswer, StatementList, TableAnswer, TableMeta};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -50,6 +50,25 @@ impl NodeClient {
                 }
                 Ok(reply)
             }))
+        })
+    }
+
+    /// The pages of `GET /v1/statements`, as of one time. They end with the first error.
+    pub fn statements(
+        &self,
+        parameters: &[(&str, String)],
+    ) -> impl Iterator<Item = Result<StatementList, ClientError>> {
+        let mut next = Some(parameters.to_vec());
+        std::iter::from_fn(move || {
+            let mut asked = next.take()?;
+            let reply = self.get_in_turn("/v1/statements", &asked);
+            let page = reply.and_then(|reply| reply.parsed::<StatementList>());
+            if let Some(cursor) = page.as_ref().ok().and_then(|it| it.meta.cursor.clone()) {
+                asked.retain(|(name, _)| *name != "cursor");
+                asked.push(("cursor", cursor));
+                next = Some(asked);
+            }
+            Some(page)
         })
     }
 

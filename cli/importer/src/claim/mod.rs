@@ -135,7 +135,8 @@ pub fn parse(line: &[u8]) -> Result<ImportLine, InputRefusal> {
 
 /// What a line of `feed` holds, if it is one.
 fn fed(fields: &JsonFields<'_>) -> Option<ImportLine> {
-    let mut names: Vec<&str> = fields.0.iter().map(|(name, _)| name.as_ref()).collect();
+    let names = fields.0.iter().map(|(name, _)| name.as_ref());
+    let mut names: Vec<&str> = (names.len() <= 3).then(|| names.collect())?;
     names.sort_unstable();
     match names.as_slice() {
         ["id", "received_at", "record"] => {
@@ -222,7 +223,7 @@ fn published(raw: &RawValue) -> Result<Option<Timestamp>, InputRefusal> {
 fn object(raw: &RawValue) -> Result<Object, InputRefusal> {
     let expected = "{\"type\":\"Text\"|\"Number\"|\"Boolean\"|\"Reference\",\"value\":...}";
     let mut fields = nested("object", raw, expected)?;
-    let kind = fields.required("object.type", |raw| text("object.type", raw))?;
+    let kind = fields.required("object.type", |raw| string("object.type", raw))?;
     let value = fields.required("object.value", Ok)?;
     if let Some((name, _)) = fields.0.first() {
         return Err(InputRefusal::new(
@@ -231,7 +232,7 @@ fn object(raw: &RawValue) -> Result<Object, InputRefusal> {
             expected,
         ));
     }
-    match kind.as_str() {
+    match &*kind {
         "Text" => Text::new(text("object.value", value)?).map(Object::Text),
         "Number" => number("object.value", value).map(Object::Number),
         "Boolean" => match value.get() {
@@ -331,10 +332,18 @@ fn source(raw: &RawValue) -> Result<String, InputRefusal> {
         let expected = "the name of the claim's source";
         return Err(InputRefusal::new(RefusalCode::Empty, "source", expected));
     }
-    Ok(name)
+    Ok(name.into_owned())
 }
 
-fn string(field: &str, raw: &RawValue) -> Result<String, InputRefusal> {
+/// Without an escape, a string is what stands between its quotes.
+fn string<'a>(field: &str, raw: &'a RawValue) -> Result<Cow<'a, str>, InputRefusal> {
+    let quoted = raw
+        .get()
+        .strip_prefix('"')
+        .and_then(|it| it.strip_suffix('"'));
+    if let Some(plain) = quoted.filter(|it| !it.contains('\\')) {
+        return Ok(plain.into());
+    }
     serde_json::from_str(raw.get()).map_err(|_other_type| {
         InputRefusal::new(RefusalCode::WrongType, field.to_owned(), "a string")
     })
@@ -491,9 +500,9 @@ impl<'a> JsonFields<'a> {
         Ok(())
     }
 
-    /// Removes the field whose name is the last part of `path`.
+    /// Removes a field. Those of the object have its name before theirs.
     fn take(&mut self, path: &str) -> Option<&'a RawValue> {
-        let name = path.rsplit_once('.').map_or(path, |(_, name)| name);
+        let name = path.strip_prefix("object.").unwrap_or(path);
         let position = self.0.iter().position(|(known, _)| known == name)?;
         Some(self.0.remove(position).1)
     }

@@ -1,8 +1,11 @@
 //! Walks the sorted claims of a file beside the statements that a node lists, subject by subject.
 
 use super::dropped::{DroppedCells, DroppedSummary};
+use super::early_pages::{FetchedPages, ListTerms};
 use super::held::{ClaimFate, HeldClaims};
-use super::{ClaimOrigin, FileEdition, FileEntry, PruneScope, SourceExtent, until_zero};
+use super::{
+    CLAIMS_FOR_A_PAGE, ClaimOrigin, FileEdition, FileEntry, PruneScope, SourceExtent, until_zero,
+};
 use crate::stated::SAME_DATE_MS;
 use crate::stated_questions::no_temporary_file;
 use api_types::answer::{ListedCell, ListedStatement, StatementList};
@@ -18,10 +21,8 @@ use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 use terminal::sorter::SortedEntries;
 
-/// Without `--prune`, the comparison reads so many pages, and one more for so many claims of the
-/// file. A page costs about as much as sending those.
+/// Without `--prune`, the comparison reads so many pages beyond those that cost as much as the file.
 const SPARE_PAGES: u64 = 5;
-const CLAIMS_FOR_A_PAGE: u64 = 1_000;
 
 /// A file, after its comparison.
 #[derive(Debug)]
@@ -66,6 +67,12 @@ struct ComparedSource {
     changed: Vec<CellKey>,
 }
 
+/// Why a page of the list is missing.
+enum ListingFailure {
+    Node(ClientError),
+    File(io::Error),
+}
+
 /// A cell as the node lists it.
 #[derive(Clone, Copy)]
 struct KnownCell<'a> {
@@ -91,17 +98,14 @@ impl FileEdition {
         prune: Option<PruneScope>,
         stop: &StopRequest,
     ) -> Result<ComparedFile, CommandFailure> {
-        let prefix = self.prefix.and_then(|prefix| Subject::new(prefix).ok());
-        let only = (self.sources.keys().next()).filter(|_| self.sources.len() == 1);
-        let terms = [
-            ("prefix", prefix.as_ref().map(ToString::to_string)),
-            ("agent", only.map(ToString::to_string)),
-            (
-                "as_of",
-                began.filter(|_| !self.holds_back).map(str::to_owned),
-            ),
-        ];
-        let terms = Vec::from_iter(terms.into_iter().filter_map(|(name, it)| Some((name, it?))));
+        let prefix = self.subject_prefix();
+        let mut terms = self.list_terms();
+        terms.extend(
+            began
+                .filter(|_| !self.holds_back)
+                .map(|it| ("as_of", it.to_owned())),
+        );
+        let early = self.early.and_then(|early| early.end(&terms));
         let sources = self.sources.into_iter();
         let mut compared = ComparedFile {
             held: self.held,
@@ -121,7 +125,7 @@ impl FileEdition {
             let pages_max = SPARE_PAGES + self.claims / CLAIMS_FOR_A_PAGE;
             compared.end = std::thread::scope(|scope| {
                 let (queue, pages) = sync_channel(2);
-                scope.spawn(move || list_pages(client, terms, &queue));
+                scope.spawn(move || list_pages(client, terms, early, &queue));
                 let entries = self.entries.sorted().map_err(no_temporary_file)?;
                 let pages = pages.into_iter().take_while(|_| !stop.is_asked());
                 compared.walk(entries, pages, pages_max)
@@ -131,22 +135,27 @@ impl FileEdition {
     }
 }
 
-/// Fetches pages until there are no more, or nobody takes them.
+/// Passes on the early pages and fetches the rest, until nobody takes them.
 fn list_pages(
     client: &NodeClient,
-    mut terms: Vec<(&str, String)>,
-    queue: &SyncSender<Result<StatementList, ClientError>>,
+    mut terms: ListTerms,
+    early: Option<FetchedPages>,
+    queue: &SyncSender<Result<StatementList, ListingFailure>>,
 ) {
-    loop {
-        let page = client.get_in_turn("/v1/statements", &terms);
-        let page = page.and_then(|reply| reply.parsed::<StatementList>());
-        let cursor = page.as_ref().ok().and_then(|it| it.meta.cursor.clone());
-        let (Ok(()), Some(cursor)) = (queue.send(page), cursor) else {
-            return;
-        };
-        terms.retain(|(name, _)| *name != "cursor");
-        terms.push(("cursor", cursor));
-    }
+    let is_over = early.as_ref().is_some_and(|it| it.cursor.is_none());
+    terms.extend(
+        early
+            .iter()
+            .flat_map(|it| Some(("cursor", it.cursor.clone()?))),
+    );
+    let early = early.into_iter().flat_map(FetchedPages::read);
+    let rest = (!is_over).then(|| client.statements(&terms));
+    let rest = rest
+        .into_iter()
+        .flatten()
+        .map(|it| it.map_err(ListingFailure::Node));
+    let mut pages = early.map(|it| it.map_err(ListingFailure::File)).chain(rest);
+    pages.try_for_each(|page| queue.send(page).ok());
 }
 
 impl ComparedFile {
@@ -186,16 +195,18 @@ impl ComparedFile {
     fn walk(
         &mut self,
         mut entries: SortedEntries,
-        pages: impl Iterator<Item = Result<StatementList, ClientError>>,
+        pages: impl Iterator<Item = Result<StatementList, ListingFailure>>,
         pages_max: u64,
     ) -> Result<ListingEnd, CommandFailure> {
         for (page, count) in pages.zip(1..) {
             let StatementList { result, meta } = match page {
                 // A key that only writes, or a node of an earlier release.
-                Err(ClientError::Problem {
+                Err(ListingFailure::Node(ClientError::Problem {
                     status: 403 | 404, ..
-                }) if self.prune.is_none() => break,
-                page => page?,
+                })) if self.prune.is_none() => break,
+                Err(ListingFailure::Node(error)) => return Err(error.into()),
+                Err(ListingFailure::File(error)) => return Err(no_temporary_file(error)),
+                Ok(page) => page,
             };
             self.is_current = !meta.may_be_incomplete && !meta.stale && meta.freshness_ms.is_some();
             self.takes_editions &= result.takes_editions && self.is_current && meta.gaps.is_empty();

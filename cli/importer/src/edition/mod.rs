@@ -6,6 +6,7 @@
 
 mod comparison;
 mod dropped;
+mod early_pages;
 mod held;
 
 pub(super) use comparison::{ComparedFile, ListingEnd};
@@ -14,15 +15,19 @@ pub(super) use held::{ClaimFate, HeldClaim, HeldClaims};
 
 use super::sign::ReadClaim;
 use super::stated_questions::no_temporary_file;
+use early_pages::{EarlyPages, ListTerms};
 use model::editions::{ClaimArchive, ContentDigest, cell_of};
-use model::record::{Edition, Predicate};
+use model::record::{Edition, Predicate, Subject};
 use model::{AgentId, RecordId, Timestamp, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
+use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 use terminal::sorter::EntrySorter;
 
 /// How many predicates and periods of a source are remembered. Further ones are never pruned.
 const NAMES_MAX: usize = 100_000;
+/// A page of the node's list costs about as much as sending so many claims.
+const CLAIMS_FOR_A_PAGE: u64 = 1_000;
 
 /// Which earlier claims `--prune` retracts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -40,6 +45,9 @@ pub enum PruneScope {
 pub(super) struct FileEdition {
     /// Whether claims wait for the comparison. If not, they are sent as they come.
     pub(super) holds_back: bool,
+    /// Whom to ask for early pages, until that is done.
+    client: Option<NodeClient>,
+    early: Option<EarlyPages>,
     entries: EntrySorter,
     held: HeldClaims,
     sources: BTreeMap<AgentId, SourceExtent>,
@@ -84,6 +92,17 @@ struct FileEntry<'a> {
 type PackedEntry = (usize, [u8; 16], i64, i64, Option<u64>, Option<[u8; 32]>);
 
 impl FileEdition {
+    /// Has claims wait for the comparison with this node.
+    pub(super) fn hold_back(&mut self, client: &NodeClient) {
+        self.holds_back = true;
+        self.client = Some(client.clone());
+    }
+
+    /// Notes a signed record, which is sent at once: the list must be read after it.
+    pub(super) fn note_envelope(&mut self) {
+        (self.client, self.early) = (None, None);
+    }
+
     /// Notes the claim of a line, and keeps it if claims are held back.
     pub(super) fn note(
         &mut self,
@@ -131,7 +150,28 @@ impl FileEdition {
         if self.holds_back {
             (self.held.push(line, read, &archive)).map_err(no_temporary_file)?;
         }
+        if self.claims.is_multiple_of(CLAIMS_FOR_A_PAGE) {
+            match self.client.take() {
+                Some(client) => self.early = EarlyPages::begin(client, self.list_terms()),
+                None => self.early.iter().for_each(EarlyPages::permit_page),
+            }
+        }
         Ok(())
+    }
+
+    fn subject_prefix(&self) -> Option<Subject> {
+        Subject::new(self.prefix.as_ref()?).ok()
+    }
+
+    /// What the node is to list for the claims so far.
+    fn list_terms(&self) -> ListTerms {
+        let only = (self.sources.keys().next()).filter(|_| self.sources.len() == 1);
+        let prefix = self.subject_prefix().map(|it| ("prefix", it.to_string()));
+        Vec::from_iter(
+            prefix
+                .into_iter()
+                .chain(only.map(|it| ("agent", it.to_string()))),
+        )
     }
 }
 
