@@ -81,6 +81,16 @@ fn an_order_by_another_column_adds_no_rows() {
     );
     let missing = "prefix=o://&columns=name&where=name is missing&order=rank";
     assert_eq!(subjects(&client, missing), ["o://nameless"]);
+
+    // Both passes over a file call a column by the same name.
+    node.add_curator();
+    node.run("alias add place rank --predicate --key cat");
+    let terms = [
+        ("subject", "o://plain".to_owned()),
+        ("order", "place".to_owned()),
+    ];
+    let file = client.get("/v1/table.csv", &terms).unwrap();
+    assert_eq!(file.body, b"subject,name,place\no://plain,Plain,d\n");
 }
 
 #[test]

@@ -23,6 +23,8 @@ pub struct TablePlan {
     pub conditions: Vec<ColumnCondition>,
     /// Rows that these leave equal stand by subject and period.
     pub order: Vec<ColumnOrder>,
+    /// Whether all rows stand by subject. The order then only says which cells they have.
+    pub skips_sorting: bool,
     /// The column by whose values rows are counted.
     pub counted_by: Option<TableColumn>,
     /// What a cell tells beside its value.
@@ -38,8 +40,13 @@ pub struct TablePlan {
 pub enum TableProduct {
     /// The values that hold.
     Rows,
-    /// What this author says last in each cell, or what each does.
-    Statements(Option<AgentId>),
+    /// What authors say last in each cell.
+    Statements {
+        /// Only this one.
+        author: Option<AgentId>,
+        /// Whether cells have a value in place of their digest.
+        has_values: bool,
+    },
     /// How many answers differ from those of an earlier time.
     ChangeCounts {
         /// That time.

@@ -116,7 +116,7 @@ parameters_of! {
     RowCountQuery: "prefix" "subject" "columns" "where" "group" "aliases" "lens" "as_of" "valid_at"
         "compare" "tolerance" "consistency" "limit";
     /// The parameters of `GET /v1/statements`.
-    StatementsQuery: "prefix" "agent" "as_of" "cursor";
+    StatementsQuery: "prefix" "agent" "values" "as_of" "cursor";
     /// The parameters of `GET /v1/changes/count`.
     ChangeCountQuery: "from" "as_of" "only" "prefix" "subject" "aliases" "lens" "cursor";
     /// The parameters of `GET /v1/constraints`.
@@ -279,6 +279,11 @@ const PARAMETERS: &[Described] = &[
         name: "sources",
         takes: Takes::Words(TRUTH),
         what: "With `true`, each cell names those who support its value.",
+    },
+    Described {
+        name: "values",
+        takes: Takes::Words(TRUTH),
+        what: "With `true`, each cell has a value in place of its digest.",
     },
     Described {
         name: "raw",

@@ -78,6 +78,7 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
             .field("where", parse_conditions)?
             .unwrap_or_default(),
         order: parameters.field("order", parse_order)?.unwrap_or_default(),
+        skips_sorting: false,
         counted_by: group.pop(),
         details: CellDetails {
             marks: parameters.is_wanted("marks")?,
@@ -93,7 +94,10 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
 pub(crate) fn statements(query: Option<String>) -> Result<TableRequest, RequestFault> {
     let mut request = table(query, StatementsQuery::NAMES)?;
     let plan = &mut request.plan;
-    plan.product = TableProduct::Statements(filter(&request.parameters)?.agent);
+    plan.product = TableProduct::Statements {
+        author: filter(&request.parameters)?.agent,
+        has_values: request.parameters.is_wanted("values")?,
+    };
     plan.terms.lens = Some(Rule::None.into());
     plan.terms.selection.follow_aliases = false;
     plan.query.insert_str(0, STATEMENTS);

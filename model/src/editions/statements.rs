@@ -4,7 +4,9 @@
 //! would replace no claim and revive none of the author's own.
 
 use super::{ContentDigest, cell_of};
-use crate::lens::{self, Cardinality, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
+use crate::lens::{
+    self, Cardinality, ClaimValue, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim,
+};
 use crate::record::{ArchivedAssertion, ClaimCell, Lifecycle};
 use crate::{AgentId, RecordId, Stamp, Timestamp, ValidTime};
 use std::cmp::Reverse;
@@ -19,11 +21,13 @@ pub struct CellStatement<'a> {
     pub cell: ClaimCell<'a>,
     /// How many of the author's claims there count, or would without its later ones.
     pub claims: usize,
-    /// How many claims of the statement a curator has retracted or quarantined.
+    /// How many claims of the statement a curator has retracted, quarantined or superseded.
     pub overruled: usize,
     /// That of its claims, if they are all that the author says for their time, and have one date
     /// and one source.
     pub digest: Option<ContentDigest>,
+    /// That of the latest claim that counts; of a list, the first.
+    pub value: Option<ClaimValue<'a>>,
     /// The timestamp that it signs.
     pub timestamp: Timestamp,
     /// The source that it names.
@@ -54,8 +58,9 @@ pub fn cell_statements<'a>(
     as_of: Stamp,
 ) -> Vec<CellStatement<'a>> {
     let mut exclusions = vec![None; claims.len()];
-    let sifted = lens::resolve(Rule::None.into(), claims, &LensTerms::at(as_of), context);
-    for excluded in sifted.excluded {
+    let sift = || lens::resolve(Rule::None.into(), claims, &LensTerms::at(as_of), context);
+    let sifted = (!lens::are_unjudged(claims, context)).then(sift);
+    for excluded in sifted.into_iter().flat_map(|it| it.excluded) {
         if let Some(exclusion) = exclusions.get_mut(excluded.claim) {
             *exclusion = Some(excluded.reason).filter(|it| !it.depends_on_period());
         }
@@ -157,11 +162,15 @@ fn statement<'a>(cell: &[CellClaim<'a, '_>], context: &LensContext) -> Option<Ce
         && latest().all(|it| origin(it) == origin(first) && !it.was_taken_back && !is_barred(it))
         && kept().all(|it| it.claim.timestamp == timestamp || is_replaced(it));
     let (date, source, signed_source) = origin(first);
+    let counting = || kept().filter(|it| it.exclusion.is_none());
+    let shown = (counting().filter(|it| is_active(it)))
+        .min_by_key(|it| (Reverse(it.claim.timestamp), it.claim.position, it.claim.id));
     Some(CellStatement {
         author: first.author,
         cell: first.cell,
-        claims: kept().filter(|it| it.exclusion.is_none()).count(),
-        overruled: latest().filter(|it| it.is_retracted()).count(),
+        claims: counting().count(),
+        overruled: latest().filter(|it| it.is_overruled()).count(),
+        value: shown.map(|it| ClaimValue::from(&it.archive.object)),
         digest: is_whole.then_some(digest),
         timestamp,
         signed_source,
@@ -176,6 +185,10 @@ impl CellClaim<'_, '_> {
             self.exclusion,
             Some(ExclusionReason::Retracted(_) | ExclusionReason::Quarantined(_))
         )
+    }
+
+    fn is_overruled(&self) -> bool {
+        self.is_retracted() || matches!(self.exclusion, Some(ExclusionReason::Superseded(_)))
     }
 
     fn is_gone(&self) -> bool {

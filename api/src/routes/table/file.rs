@@ -91,18 +91,16 @@ async fn file(
         FileFormat::Parquet => ("/v1/table.parquet", "application/vnd.apache.parquet"),
     };
     let mut plan = request.plan.clone();
-    let mut unsorted = None;
-    if request.parameters.text("limit").is_none() {
+    let has_all_rows = request.parameters.text("limit").is_none();
+    if has_all_rows {
         plan.terms.limit = NonZeroUsize::MAX;
-        // All rows have the same columns in any order. Those of the order must still be read.
-        unsorted = plan.columns.is_empty().then(|| TablePlan {
-            order: Vec::new(),
-            ..plan.clone()
-        });
     }
     let mut pages = TablePages {
         app: app.clone(),
-        rest: unsorted.or_else(|| Some(plan.clone())),
+        rest: Some(TablePlan {
+            skips_sorting: has_all_rows, // they have the same columns in any order
+            ..plan.clone()
+        }),
     };
     let mut found = FoundColumns::default();
     let mut meta = TableMeta::default();

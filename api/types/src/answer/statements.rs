@@ -1,6 +1,6 @@
 //! The answer of `GET /v1/statements`.
 
-use super::TableMeta;
+use super::{CellValue, TableMeta};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -23,7 +23,7 @@ pub struct StatementsResult {
 }
 
 /// The cells of a subject in which one author's last claims have the same dates and sources.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ListedStatement {
     /// The subject.
     pub subject: String,
@@ -42,7 +42,7 @@ pub struct ListedStatement {
 }
 
 /// What an author says on one predicate, for one named period or for none.
-#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ListedCell {
     /// The predicate.
     pub predicate: String,
@@ -51,8 +51,13 @@ pub struct ListedCell {
     pub period: String,
     /// How many of the author's claims there count, or would without its later ones.
     pub claims: u64,
-    /// How many of its last ones a curator has retracted or quarantined.
+    /// How many of its last ones a curator has retracted, quarantined or superseded.
     pub overruled: u64,
     /// A digest of what its last ones say; null unless they are all that it says for their time.
     pub digest: Option<String>,
+    /// With `values=true`: the text, number or Boolean of its latest claim that counts; of a list,
+    /// the first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Value)]
+    pub value: Option<CellValue>,
 }

@@ -3,14 +3,13 @@
 use super::matcher::{self, NamedThing, ProposedAlias, StatedValue};
 use super::store::{AliasKind, NamePair, listed};
 use super::{table, writer};
-use api_types::answer::Answer;
+use api_types::answer::{CellValue, StatementList};
 use serde_json::json;
 use signing::options::SigningOptions;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
-use stemedb_client::whole_answer::whole_query;
-use terminal::console::{CommandConsole, TextTone};
+use terminal::console::{CommandConsole, TextTone, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
@@ -127,38 +126,31 @@ impl ProposeAliases {
         let mut things = BTreeMap::<String, NamedThing>::new();
         let mut sources = BTreeMap::new();
         let mut properties = BTreeMap::new();
-        let terms = [("lens", "none"), ("valid_at", "any"), ("limit", "1000")];
-        let mut parameters = terms.map(|(name, value)| (name, value.to_owned())).to_vec();
+        let mut parameters = vec![("values", "true".to_owned())];
         parameters.extend(self.prefix.clone().map(|prefix| ("prefix", prefix)));
-        loop {
-            let page = whole_query(client, &parameters)?;
-            for answer in page.result.answers {
-                let Answer::Candidates(answer) = answer else {
-                    continue;
-                };
-                let subject = preferred(AliasKind::Subject, &answer.subject);
-                let predicate = preferred(AliasKind::Predicate, &answer.predicate);
-                let (name, other) = match kind {
-                    AliasKind::Subject => (subject, predicate),
-                    AliasKind::Predicate => (predicate, subject),
-                };
-                for claim in answer.candidates {
-                    let thing = things.entry(name.clone()).or_default();
-                    let source = claim
-                        .source_hash
-                        .clone()
-                        .unwrap_or_else(|| claim.authors.concat());
-                    thing.sources.insert(numbered(&mut sources, source));
+        for page in client.statements(&parameters) {
+            let StatementList { result, meta } = page?;
+            for gap in meta.gaps {
+                tell(format_args!("{}: {}", gap.explanation, gap.count));
+            }
+            for statement in result.statements {
+                let subject = preferred(AliasKind::Subject, &statement.subject);
+                let source = statement.source_hash.unwrap_or(statement.author);
+                let source = numbered(&mut sources, source);
+                for cell in statement.cells {
+                    let Some(value) = cell.value.and_then(stated_value) else {
+                        continue;
+                    };
+                    let predicate = preferred(AliasKind::Predicate, &cell.predicate);
+                    let (name, other) = match kind {
+                        AliasKind::Subject => (subject.clone(), predicate),
+                        AliasKind::Predicate => (predicate, subject.clone()),
+                    };
+                    let thing = things.entry(name).or_default();
+                    thing.sources.insert(source);
                     if thing.values.len() < VALUES_MAX {
-                        let validity = answers::labels::validity(&claim);
-                        let property = (other.clone(), validity.from(), validity.to());
-                        let text =
-                            || StatedValue::Text(claim.object.value().to_string().to_lowercase());
-                        let value = claim.object.number().map_or_else(text, StatedValue::Number);
-                        thing
-                            .values
-                            .entry(numbered(&mut properties, property))
-                            .or_insert(value);
+                        let property = numbered(&mut properties, (other, cell.period));
+                        thing.values.entry(property).or_insert(value);
                     }
                 }
             }
@@ -166,16 +158,20 @@ impl ProposeAliases {
                 let why = format!("more than {NAMES_MAX} names: narrow them with --prefix");
                 return Err(CommandFailure::Refused(why));
             }
-            let Some(cursor) = page.meta.cursor else {
-                break;
-            };
-            parameters.retain(|(name, _)| *name != "cursor");
-            parameters.push(("cursor", cursor));
         }
         let named = things
             .into_iter()
             .map(|(name, thing)| NamedThing { name, ..thing });
         Ok(named.collect())
+    }
+}
+
+fn stated_value(value: CellValue) -> Option<StatedValue> {
+    match value {
+        CellValue::Text(text) => Some(StatedValue::Text(text.to_lowercase())),
+        CellValue::Number(number) => Some(StatedValue::Number(number.get())),
+        CellValue::Boolean(truth) => Some(StatedValue::Text(truth.to_string())),
+        CellValue::List(_) => None,
     }
 }
 

@@ -8,7 +8,7 @@ use super::stretch::row_bytes;
 use super::walk::TableWalk;
 use crate::read::gather::ClaimGatherer;
 use api::database::{ReadError, TablePage, TablePlan, TableProduct};
-use api_types::answer::{ChangeCounts, ResolvedRow};
+use api_types::answer::{ChangeCounts, ListedStatement, ResolvedRow};
 use model::comparison::Quantity;
 use model::lens::ClaimValue;
 use model::record::Subject;
@@ -41,7 +41,7 @@ pub(crate) async fn table_page(
     if task.plan.product != TableProduct::Rows {
         return without_rows(gatherer, walk).await;
     }
-    let (mut rows, next) = match task.plan.order.is_empty() {
+    let (mut rows, next) = match task.plan.order.is_empty() || task.plan.skips_sorting {
         true => by_subject(gatherer, &mut walk, &task.plan).await?,
         false => {
             let _turn = gatherer.whole_table_turns.acquire().await;
@@ -79,13 +79,11 @@ async fn without_rows(
         }
     }
     let within = &walk.task.plan.terms.selection.within;
-    Box::pin(mind_aliases(
-        gatherer,
-        within,
-        walk.task.as_of,
-        &mut statements,
-    ))
-    .await?;
+    let has_digest = |it: &ListedStatement| it.cells.iter().any(|it| it.digest.is_some());
+    if statements.iter().any(has_digest) {
+        let as_of = walk.task.as_of;
+        Box::pin(mind_aliases(gatherer, within, as_of, &mut statements)).await?;
+    }
     let last = walk.after.as_ref().map_or("", Subject::as_str);
     Ok(TablePage {
         rows: Vec::new(),

@@ -10,7 +10,6 @@ use crate::read::resolve::question::LoadedQuestion;
 use crate::read::scan::{ReadCaches, ScannedQuestion};
 use api::database::{ReadError, TableGap, TableProduct, ValidAt};
 use api_types::answer::{ChangeCounts, ResolvedRow, ShownPeriod};
-use model::AgentId;
 use model::record::{Subject, Validity};
 use model::table::{ColumnCondition, TableColumn};
 use model::timeline::{TableRow, rows_at_one_moment, table_rows};
@@ -75,7 +74,10 @@ impl<'a> RowMaker<'a> {
         let mut gaps = Vec::new();
         match self.task.plan.product {
             TableProduct::Rows => self.add_rows(subject, found, &mut gaps)?,
-            TableProduct::Statements(author) => self.add_statements(author, found, &mut gaps)?,
+            TableProduct::Statements { author, has_values } => {
+                let statements = SubjectStatements::new(author, has_values);
+                self.add_statements(statements, found, &mut gaps)?;
+            }
             TableProduct::ChangeCounts { from, only_claimed } => {
                 let is_new = |it: &&ScannedQuestion| {
                     let mut records = it.claims.iter().map(|held| &held.record);
@@ -114,16 +116,18 @@ impl<'a> RowMaker<'a> {
         Ok(())
     }
 
-    fn add_statements(
+    fn add_statements<'f>(
         &mut self,
-        author: Option<AgentId>,
-        found: &[ScannedQuestion],
+        mut statements: SubjectStatements<'f>,
+        found: &'f [ScannedQuestion],
         gaps: &mut Vec<TableGap>,
-    ) -> Result<(), StretchError> {
-        let mut statements = SubjectStatements::default();
+    ) -> Result<(), StretchError>
+    where
+        'a: 'f,
+    {
         for found in found {
             if let Some(question) = self.task.load(found, &mut self.context, gaps)? {
-                statements.add(&question, author, found.left_out > 0);
+                statements.add(&question, found.left_out > 0);
             }
         }
         let listed = statements.listed();

@@ -1,11 +1,11 @@
-//! What authors say last on a subject, for an importer to compare with its file.
+//! What authors say last on a subject: to compare with a file, or with other subjects.
 
 use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::question::LoadedQuestion;
 use crate::read::views::search::count_claims;
 use api::database::{CountPlan, ReadError};
 use api_types::access::SubjectScope;
-use api_types::answer::{ListedCell, ListedStatement};
+use api_types::answer::{CellValue, ListedCell, ListedStatement};
 use model::editions::CellStatement;
 use model::record::{Predicate, Subject};
 use model::search::{ClaimSearch, CountedField, SubjectPart};
@@ -18,21 +18,28 @@ use std::sync::Arc;
 const NAMES_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
 
 /// The statements of one author, or of all, on the questions of a subject.
-#[derive(Default)]
-pub(super) struct SubjectStatements<'a>(Vec<CellStatement<'a>>);
+pub(super) struct SubjectStatements<'a> {
+    author: Option<AgentId>,
+    has_values: bool,
+    cells: Vec<CellStatement<'a>>,
+}
 
 impl<'a> SubjectStatements<'a> {
+    pub(super) fn new(author: Option<AgentId>, has_values: bool) -> Self {
+        Self {
+            author,
+            has_values,
+            cells: Vec::new(),
+        }
+    }
+
     /// Adds a question. If it is abridged, no cell of it is known to be whole.
-    pub(super) fn add(
-        &mut self,
-        question: &LoadedQuestion<'a>,
-        author: Option<AgentId>,
-        is_abridged: bool,
-    ) {
+    pub(super) fn add(&mut self, question: &LoadedQuestion<'a>, is_abridged: bool) {
         let all = question.statements().into_iter();
-        let wanted = all.filter(|it| author.is_none_or(|author| author == it.author));
-        self.0.extend(wanted.map(|it| CellStatement {
-            digest: it.digest.filter(|_| !is_abridged),
+        let wanted = all.filter(|it| self.author.is_none_or(|author| author == it.author));
+        self.cells.extend(wanted.map(|it| CellStatement {
+            digest: it.digest.filter(|_| !is_abridged && !self.has_values),
+            value: it.value.filter(|_| self.has_values),
             ..it
         }));
     }
@@ -47,7 +54,7 @@ impl<'a> SubjectStatements<'a> {
                 it.signed_source,
             )
         };
-        self.0.sort_by_key(origin);
+        self.cells.sort_by_key(origin);
         let listed = |cells: &[CellStatement<'_>]| {
             let first = cells.first()?;
             let cell = |it: &CellStatement<'_>| ListedCell {
@@ -56,6 +63,7 @@ impl<'a> SubjectStatements<'a> {
                 claims: it.claims as u64,
                 overruled: it.overruled as u64,
                 digest: it.digest.map(|digest| digest.to_string()),
+                value: it.value.map(CellValue::from),
             };
             Some(ListedStatement {
                 subject: first.cell.subject.to_owned(),
@@ -67,14 +75,17 @@ impl<'a> SubjectStatements<'a> {
                 cells: cells.iter().map(cell).collect(),
             })
         };
-        let alike = self.0.chunk_by(|one, next| origin(one) == origin(next));
+        let alike = self.cells.chunk_by(|one, next| origin(one) == origin(next));
         alike.filter_map(listed).collect()
     }
 }
 
 /// About its length as JSON.
 pub(super) fn statement_bytes(statement: &ListedStatement) -> usize {
-    let cell = |it: &ListedCell| 112 + it.predicate.len() + it.period.len();
+    let cell = |it: &ListedCell| match &it.value {
+        Some(CellValue::Text(text)) => 112 + it.predicate.len() + it.period.len() + text.len(),
+        Some(_) | None => 112 + it.predicate.len() + it.period.len(),
+    };
     256 + statement.subject.len() + statement.cells.iter().map(cell).sum::<usize>()
 }
 

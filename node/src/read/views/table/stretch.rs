@@ -94,7 +94,7 @@ impl TableTask {
             .collect();
         let earlier = match plan.product {
             TableProduct::ChangeCounts { from, .. } => Some(from.min(as_of)),
-            TableProduct::Rows | TableProduct::Statements(_) => None,
+            TableProduct::Rows | TableProduct::Statements { .. } => None,
         };
         Ok(Self {
             earlier: earlier.map(|from| (from, gatherer.node.standing(from))),
