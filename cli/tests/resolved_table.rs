@@ -360,3 +360,34 @@ fn an_erased_dispute_is_gone_at_every_node(cluster: &AliasCluster) {
         cluster.operate("/v1/admin/erase/subject", &json!({"subject": "gone://a"}));
     }
 }
+
+#[test]
+fn statements_have_the_values_that_count_in_each_period() {
+    let node = NodeFolder::start();
+    let client = NodeClient::new(&node.node.url).unwrap();
+    let yearly = |year, value: &str| in_year(year, 1, claim(&key(1), "v://a", "size", value, 2));
+    let named = |value: &str, time| claim(&key(1), "v://a", "name", value, time);
+    let records = [
+        yearly(30, "small"),
+        yearly(32, "large"),
+        named("Old", 1),
+        named("New", 2),
+    ];
+    for record in records {
+        client.submit(&record).unwrap();
+    }
+    let page = client.statements(&[("values", "true".to_owned())]).next();
+    let statements = page.unwrap().unwrap().result.statements;
+    let cells = statements.iter().flat_map(|it| &it.cells);
+    let mut cells = Vec::from_iter(cells.map(|it| (it.valid_from, &it.value)));
+    cells.sort_by_key(|(from, _)| *from);
+    let values = Vec::from_iter(
+        cells
+            .iter()
+            .map(|(from, value)| json!([from.is_some(), value])),
+    );
+    assert_eq!(
+        json!(values),
+        json!([[false, "New"], [true, "small"], [true, "large"]])
+    );
+}

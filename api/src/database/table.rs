@@ -44,7 +44,7 @@ pub enum TableProduct {
     Statements {
         /// Only this one.
         author: Option<AgentId>,
-        /// Whether cells have a value in place of their digest.
+        /// Whether each claim that counts is a cell, with its value in place of a digest.
         has_values: bool,
     },
     /// How many answers differ from those of an earlier time.

@@ -283,7 +283,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "values",
         takes: Takes::Words(TRUTH),
-        what: "With `true`, each cell has a value in place of its digest.",
+        what: "With `true`, there is a cell for each claim that counts at some time, with its \
+               value in place of a digest. One of several authors stands under the first.",
     },
     Described {
         name: "raw",

@@ -383,7 +383,7 @@ impl ImportCommand {
         let overruled = match summary.overruled {
             0 => String::new(),
             count => format!(
-                ", {} without effect: a curator retracted them",
+                ", {} without effect: a curator retracted or superseded them",
                 grouped(count)
             ),
         };

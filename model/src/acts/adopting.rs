@@ -2,7 +2,7 @@
 //! statement would otherwise oppose theirs with the new value alone.
 
 use super::question::{AgentView, ClaimSet};
-use super::{Act, ActPeriod, ActRefusal, ActValue, NamedPeriod, PeriodChoices};
+use super::{Act, ActRefusal, ActValue, PeriodChoices};
 use crate::lens::{self, LensTerms};
 use crate::record::{Object, Validity};
 use crate::{InputRefusal, RefusalCode};
@@ -21,8 +21,8 @@ pub(super) struct AdoptedList {
 }
 
 impl AdoptedList {
-    /// What holds in a period. Unless the act insists on all time, it refuses a period in parts of
-    /// which other claims count: the new list would overrule those.
+    /// What holds in a period. It refuses a bounded one in parts of which other claims count: the
+    /// new list would overrule those.
     pub(super) fn of(
         act: &Act,
         view: &AgentView<'_>,
@@ -32,7 +32,7 @@ impl AdoptedList {
         let moment = period.moment_near(act.now.into());
         let counting = view.counting(period, &view.upheld, &[]);
         let is_uniform = (view.each(&counting)).all(|(_, claim)| claim.validity.contains(moment));
-        if !is_uniform && act.period != ActPeriod::Exact(NamedPeriod::default()) {
+        if !is_uniform && period.is_bounded() && !view.has_many_values() {
             let choices = PeriodChoices::of(view, &counting);
             return Err(ActRefusal::AmbiguousPeriod(choices));
         }

@@ -4,9 +4,7 @@
 //! would replace no claim and revive none of the author's own.
 
 use super::{ContentDigest, cell_of};
-use crate::lens::{
-    self, Cardinality, ClaimValue, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim,
-};
+use crate::lens::{self, Cardinality, ExclusionReason, LensContext, LensTerms, Rule, StoredClaim};
 use crate::record::{ArchivedAssertion, ClaimCell, Lifecycle};
 use crate::{AgentId, RecordId, Stamp, Timestamp, ValidTime};
 use std::cmp::Reverse;
@@ -26,8 +24,6 @@ pub struct CellStatement<'a> {
     /// That of its claims, if they are all that the author says for their time, and have one date
     /// and one source.
     pub digest: Option<ContentDigest>,
-    /// That of the latest claim that counts; of a list, the first.
-    pub value: Option<ClaimValue<'a>>,
     /// The timestamp that it signs.
     pub timestamp: Timestamp,
     /// The source that it names.
@@ -47,6 +43,28 @@ struct CellClaim<'a, 'c> {
     exclusion: Option<ExclusionReason>,
     /// Whether its author ever retracted it. No later edition confirms it then.
     was_taken_back: bool,
+}
+
+impl<'a> CellStatement<'a> {
+    /// One claim as a statement of its first author, without a digest.
+    pub fn of_claim(
+        claim: &StoredClaim<'_>,
+        archive: &'a ArchivedAssertion,
+        context: &LensContext,
+    ) -> Option<Self> {
+        let confirmation = context.confirmations.get(&claim.id);
+        Some(Self {
+            author: claim.authors.first()?.into(),
+            cell: cell_of(archive),
+            claims: 1,
+            overruled: 0,
+            digest: None,
+            timestamp: claim.timestamp,
+            signed_source: archive.source_hash.as_ref().map(RecordId::from),
+            date: confirmation.map_or(claim.timestamp, |it| it.date),
+            source: claim.source,
+        })
+    }
 }
 
 /// The statements on a question, from its claims and the archive of each. A cell whose claims their
@@ -162,15 +180,11 @@ fn statement<'a>(cell: &[CellClaim<'a, '_>], context: &LensContext) -> Option<Ce
         && latest().all(|it| origin(it) == origin(first) && !it.was_taken_back && !is_barred(it))
         && kept().all(|it| it.claim.timestamp == timestamp || is_replaced(it));
     let (date, source, signed_source) = origin(first);
-    let counting = || kept().filter(|it| it.exclusion.is_none());
-    let shown = (counting().filter(|it| is_active(it)))
-        .min_by_key(|it| (Reverse(it.claim.timestamp), it.claim.position, it.claim.id));
     Some(CellStatement {
         author: first.author,
         cell: first.cell,
-        claims: counting().count(),
+        claims: kept().filter(|it| it.exclusion.is_none()).count(),
         overruled: latest().filter(|it| it.is_overruled()).count(),
-        value: shown.map(|it| ClaimValue::from(&it.archive.object)),
         digest: is_whole.then_some(digest),
         timestamp,
         signed_source,

@@ -18,8 +18,7 @@ use serde::Serialize;
 /// List what authors say last on each question and period.
 ///
 /// An importer compares a file with the digests, and signs only what differs. Aliases are not
-/// followed, and claims of several authors are not listed. A page may be empty although
-/// `meta.cursor` says that more follows.
+/// followed. A page may be empty although `meta.cursor` says that more follows.
 #[utoipa::path(
     get, path = "/v1/statements", tag = "read", params(StatementsQuery),
     responses(

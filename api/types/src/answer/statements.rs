@@ -55,9 +55,16 @@ pub struct ListedCell {
     pub overruled: u64,
     /// A digest of what its last ones say; null unless they are all that it says for their time.
     pub digest: Option<String>,
-    /// With `values=true`: the text, number or Boolean of its latest claim that counts; of a list,
-    /// the first.
+    /// With `values=true`: the claim's text, number or Boolean.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Value)]
     pub value: Option<CellValue>,
+    /// With `values=true`: its first moment, in milliseconds since the Unix epoch, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub valid_from: Option<i64>,
+    /// Likewise, the first moment after it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub valid_to: Option<i64>,
 }

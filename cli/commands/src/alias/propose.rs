@@ -149,7 +149,8 @@ impl ProposeAliases {
                     let thing = things.entry(name).or_default();
                     thing.sources.insert(source);
                     if thing.values.len() < VALUES_MAX {
-                        let property = numbered(&mut properties, (other, cell.period));
+                        let property = (other, cell.valid_from, cell.valid_to);
+                        let property = numbered(&mut properties, property);
                         thing.values.entry(property).or_insert(value);
                     }
                 }

@@ -21,7 +21,7 @@ use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 use terminal::sorter::SortedEntries;
 
-/// Without `--prune`, the comparison reads so many pages beyond those that cost as much as the file.
+/// Without `--prune`, it reads so many pages beyond those that cost as much as the file.
 const SPARE_PAGES: u64 = 5;
 
 /// A file, after its comparison.

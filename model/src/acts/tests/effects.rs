@@ -44,14 +44,10 @@ fn an_agent_without_a_list_adopts_what_holds_if_it_asks_to() {
     let amounts = "say 5:kg by2; add 6 5000:g 5 adopting";
     assert_eq!(said(amounts, 50), "5kg 6kg");
     assert_eq!(said("say 1 1 by2; add 2 adopting", 50), "1 1 2");
-    assert_eq!(said("say a @10 by2; add c @all adopting", 10), "c");
-    for (lists, line) in [
-        ("say a @10 by2", "add c adopting"),
-        ("say a @10 by2; say b @11 by2", "add c @10-12 adopting"),
-    ] {
-        let refusal = ActScene::after(One, lists).draft(&act(line)).unwrap_err();
-        assert!(matches!(refusal, ActRefusal::AmbiguousPeriod(_)), "{line}");
-    }
+    assert_eq!(said("say a @10 by2; add c adopting", 50), "c");
+    let two_years = ActScene::after(One, "say a @10 by2; say b @11 by2");
+    let refusal = two_years.draft(&act("add c @10-12 adopting")).unwrap_err();
+    assert!(matches!(refusal, ActRefusal::AmbiguousPeriod(_)));
     assert_eq!(said("say b a by2; add c", 50), "c");
     assert_eq!(said("say b a by2; say x; add c adopting", 50), "x c");
     let by_year = "say a @10 by2; say b @20 by2; add c @10 adopting";

@@ -117,6 +117,23 @@ impl<'a> LoadedQuestion<'a> {
         cell_statements(&self.claims, archives, &self.context, self.terms.as_of)
     }
 
+    /// The claims that count at some time, period by period and in the order of their lists. Each
+    /// is given as a statement of its own, by its first author.
+    pub(crate) fn counting_claims(&self) -> Vec<(CellStatement<'a>, StoredClaim<'a>)> {
+        let periods = self.timeline().stated_periods();
+        let counting = periods.into_iter().flat_map(|mut period| {
+            (period.claims).sort_by_key(|at| self.claims.get(*at).map(StoredClaim::list_order));
+            period.claims
+        });
+        let stated = |at: usize| {
+            let claim = self.claims.get(at)?;
+            let archive = &self.records.get(at)?.assertion()?.body;
+            let statement = CellStatement::of_claim(claim, archive, &self.context)?;
+            Some((statement, *claim))
+        };
+        counting.filter_map(stated).collect()
+    }
+
     /// Whether its default lens counts votes, which were not read.
     pub(crate) fn lacks_votes(&self) -> bool {
         votes(self.plan) == VoteForm::None

@@ -45,7 +45,7 @@ const WHOLE_BYTES_MAX: u64 = 4 << 20;
 pub(crate) const QUESTION_CLAIMS_MAX: usize = ScanLimits::SHARED.claims;
 /// How many claims by one agent are read that supersede one and the same.
 const SUCCESSORS_MAX: usize = 100;
-/// The most bytes of claims that one scan of several questions holds in memory.
+/// The most bytes of claims that one scan of several questions holds in memory, on each core.
 pub(crate) const SCAN_BYTES_MAX: u64 = ScanLimits::SHARED.bytes;
 /// The most questions that one scan looks at. A scan that finds few ends there, and says that there
 /// may be more.

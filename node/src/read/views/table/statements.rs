@@ -7,9 +7,10 @@ use api::database::{CountPlan, ReadError};
 use api_types::access::SubjectScope;
 use api_types::answer::{CellValue, ListedCell, ListedStatement};
 use model::editions::CellStatement;
+use model::lens::StoredClaim;
 use model::record::{Predicate, Subject};
 use model::search::{ClaimSearch, CountedField, SubjectPart};
-use model::{AgentId, Stamp};
+use model::{AgentId, Stamp, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
@@ -21,7 +22,13 @@ const NAMES_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
 pub(super) struct SubjectStatements<'a> {
     author: Option<AgentId>,
     has_values: bool,
-    cells: Vec<CellStatement<'a>>,
+    cells: Vec<StatedCell<'a>>,
+}
+
+/// A statement, and the claim whose value is shown with it.
+struct StatedCell<'a> {
+    statement: CellStatement<'a>,
+    claim: Option<StoredClaim<'a>>,
 }
 
 impl<'a> SubjectStatements<'a> {
@@ -35,17 +42,28 @@ impl<'a> SubjectStatements<'a> {
 
     /// Adds a question. If it is abridged, no cell of it is known to be whole.
     pub(super) fn add(&mut self, question: &LoadedQuestion<'a>, is_abridged: bool) {
-        let all = question.statements().into_iter();
-        let wanted = all.filter(|it| self.author.is_none_or(|author| author == it.author));
-        self.cells.extend(wanted.map(|it| CellStatement {
-            digest: it.digest.filter(|_| !is_abridged && !self.has_values),
-            value: it.value.filter(|_| self.has_values),
-            ..it
-        }));
+        let is_wanted =
+            |it: &StatedCell<'_>| self.author.is_none_or(|of| of == it.statement.author);
+        if self.has_values {
+            let counting = question.counting_claims().into_iter();
+            let cells = counting.map(|(statement, claim)| StatedCell {
+                statement,
+                claim: Some(claim),
+            });
+            return self.cells.extend(cells.filter(is_wanted));
+        }
+        let cells = question.statements().into_iter().map(|mut statement| {
+            statement.digest.take_if(|_| is_abridged);
+            StatedCell {
+                statement,
+                claim: None,
+            }
+        });
+        self.cells.extend(cells.filter(is_wanted));
     }
 
     pub(super) fn listed(mut self) -> Vec<ListedStatement> {
-        let origin = |it: &CellStatement<'_>| {
+        let origin = |StatedCell { statement: it, .. }: &StatedCell<'_>| {
             (
                 it.author,
                 it.timestamp,
@@ -55,16 +73,8 @@ impl<'a> SubjectStatements<'a> {
             )
         };
         self.cells.sort_by_key(origin);
-        let listed = |cells: &[CellStatement<'_>]| {
-            let first = cells.first()?;
-            let cell = |it: &CellStatement<'_>| ListedCell {
-                predicate: it.cell.predicate.to_owned(),
-                period: it.cell.period.to_owned(),
-                claims: it.claims as u64,
-                overruled: it.overruled as u64,
-                digest: it.digest.map(|digest| digest.to_string()),
-                value: it.value.map(CellValue::from),
-            };
+        let listed = |cells: &[StatedCell<'_>]| {
+            let first = &cells.first()?.statement;
             Some(ListedStatement {
                 subject: first.cell.subject.to_owned(),
                 author: first.author.to_string(),
@@ -72,11 +82,28 @@ impl<'a> SubjectStatements<'a> {
                 date: first.date.ms(),
                 source_hash: first.source.map(|id| id.to_string()),
                 names_other_source: first.source != first.signed_source,
-                cells: cells.iter().map(cell).collect(),
+                cells: cells.iter().map(StatedCell::listed).collect(),
             })
         };
         let alike = self.cells.chunk_by(|one, next| origin(one) == origin(next));
         alike.filter_map(listed).collect()
+    }
+}
+
+impl StatedCell<'_> {
+    fn listed(&self) -> ListedCell {
+        let Self { statement, claim } = self;
+        let validity = claim.as_ref().map(|it| it.validity).unwrap_or_default();
+        ListedCell {
+            predicate: statement.cell.predicate.to_owned(),
+            period: statement.cell.period.to_owned(),
+            claims: statement.claims as u64,
+            overruled: statement.overruled as u64,
+            digest: statement.digest.map(|digest| digest.to_string()),
+            value: claim.as_ref().map(|it| it.value.into()),
+            valid_from: validity.from().map(ValidTime::ms),
+            valid_to: validity.to().map(ValidTime::ms),
+        }
     }
 }
 
