@@ -255,7 +255,7 @@ fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
     office.run(&format!(
         "assert t://Bay people 7 --parent {parent} --key cat"
     ));
-    assert_eq!(on(15, FIRST)["created"], 1);
+    assert_eq!(on(15, FIRST)["created"], 3); // with the two under an alias
 
     let elsewhere = NodeFolder::start();
     elsewhere.write(
@@ -351,7 +351,7 @@ fn long_files_are_compared_and_their_disputes_listed_across_pages_and_owners() {
     let keys = cluster.folder().join("keys");
     let [file, keys] = [&file, &keys].map(|path| path.to_str().unwrap());
     let import = |source: &str, changed_one_in: usize, last_row: &str| {
-        let row = |row: usize| format!("a/{row:04},{}\n", row % changed_one_in > 0);
+        let row = |row: usize| format!("a/{row:04},{}\n", !row.is_multiple_of(changed_one_in));
         let rows = String::from_iter((0..2_400).map(row));
         std::fs::write(file, format!("id,open\n{rows}{last_row}")).unwrap();
         let words = format!("import {file} --subject l://{{id}} --source {source} --json");
@@ -362,10 +362,10 @@ fn long_files_are_compared_and_their_disputes_listed_across_pages_and_owners() {
     assert_eq!(import("one", 2_400, "b/0,true\n"), [2_401, 0]);
     // The last row shows that the first thousand had too long a prefix. Then nothing does.
     assert_eq!(import("one", 1_200, "b/0,true\n"), [1, 2_400]);
-    assert_eq!(import("one", 800, ""), [3, 2_397]);
+    assert_eq!(import("one", 600, ""), [2, 2_398]);
 
     import("other", 2, "");
-    let disputed = (0..2_400).step_by(2).filter(|row| row % 800 > 0);
+    let disputed = (0..2_400).step_by(2).filter(|row| row % 600 > 0);
     let disputed = Vec::from_iter(disputed.map(|row| format!("l://a/{row:04}")));
     let table = cluster.done(0, &["contested", "--csv", "--key-dir", keys]);
     let mut listed = Vec::from_iter(table.lines().skip(1).flat_map(|it| it.split(',').nth(1)));

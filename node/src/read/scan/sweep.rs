@@ -97,7 +97,7 @@ impl ClaimSweep<'_> {
         after: Option<&Question>,
         entries: usize,
         questions_max: usize,
-        author: Option<AgentId>,
+        authors: Option<&[AgentId]>,
     ) -> Result<Option<ClaimListing>, store::ReadError> {
         let request = self.request;
         let part = match (&request.selector, request.agent) {
@@ -124,7 +124,7 @@ impl ClaimSweep<'_> {
         let terms = ListingTerms {
             part: part.as_ref(),
             after,
-            author,
+            authors,
             as_of: request.as_of,
             claims_max: self.caches.whole_claims_max,
             entries,

@@ -29,8 +29,9 @@ pub struct ListingTerms<'a> {
     pub part: Option<&'a SubjectPart>,
     /// Only on questions after this one.
     pub after: Option<&'a Question>,
-    /// Only claims with this author, or one whose key begins alike. A large question has all.
-    pub author: Option<AgentId>,
+    /// Only claims with one of these authors, or one whose key begins alike. A large question has
+    /// all.
+    pub authors: Option<&'a [AgentId]>,
     /// Only claims with a stamp at or before it.
     pub as_of: Stamp,
     /// A question with more claims is large.
@@ -211,9 +212,11 @@ impl ClaimLister<'_> {
             .filter(|_| self.is_listing)
         {
             let posting = Posting::decode_claim(tail, value)?;
-            let is_wanted = match &self.terms.author {
-                Some(author) => {
-                    StatementKey::of_tail(tail)?.author_bytes() == StatementKey::author(author)
+            let is_wanted = match self.terms.authors {
+                Some(authors) => {
+                    let author = StatementKey::of_tail(tail)?.author_bytes();
+                    let is_known = || listed.postings.iter().flatten().any(|it| *it == posting);
+                    authors.iter().any(|it| StatementKey::author(it) == author) && !is_known()
                 }
                 None => StatementKey::is_first(tail),
             };

@@ -21,7 +21,7 @@ fn a_listing_in_pages_of_any_size_has_the_claims_of_each_question() {
         loop {
             let terms = ListingTerms {
                 part: None,
-                author: None,
+                authors: None,
                 after: after.as_ref(),
                 as_of: Stamp::MAX,
                 claims_max,

@@ -150,8 +150,12 @@ impl StretchShare {
                 (None, only_claimed.then_some(from))
             }
         };
+        // A curator's claim may supersede those of the author.
+        let curators = task.standing.all_curators().copied();
+        let authors = author.map(|author| Vec::from_iter(curators.chain([author])));
+        let after = request.after.as_ref();
         let listing = sweep
-            .list(request.after.as_ref(), self.claims, QUESTIONS_MAX, author)?
+            .list(after, self.claims, QUESTIONS_MAX, authors.as_deref())?
             .ok_or(ReadError::Fault)?;
         if let Some(last) = listing.questions.get(QUESTIONS_MAX - 1) {
             return Err(too_large(&last.question.subject).into());
