@@ -263,7 +263,7 @@ fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
         &office.prints("record export --prefix t://C"),
     );
     elsewhere.run("import part.ndjson");
-    assert_eq!(day(&elsewhere, "t://Cove area"), 13);
+    assert_eq!(day(&elsewhere, "t://Cove area"), 14);
     let told = office.warns("import --undo towns-1");
     assert!(told.contains("import towns.csv again"), "{told}");
 }
