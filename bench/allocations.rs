@@ -25,8 +25,8 @@ static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 /// The allocations for one request, and their bytes.
 const GUARDED: [(&str, [usize; 2]); 3] = [
-    ("a write", [495, 189_000]),
-    ("a question with five rivals", [377, 98_000]),
+    ("a write", [475, 189_000]),
+    ("a question with five rivals", [345, 98_000]),
     ("the same from the cache", [104, 55_000]),
 ];
 const NODES: u8 = 3;
