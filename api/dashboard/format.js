@@ -24,6 +24,18 @@ export function percent(share) {
   return rounded === 0 && share > 0 ? "<1%" : `${rounded}%`;
 }
 
+/**
+ * A source's learned record. It is "right" only where gold standards have checked it.
+ * @param {import("./shapes.d.ts").Reliability | undefined} reliability
+ */
+export function trackRecord(reliability) {
+  if (!reliability?.of) return undefined;
+  const { right, of } = reliability.checked ?? reliability;
+  const counts = `${grouped(right)} of ${grouped(of)}`;
+  const text = reliability.checked ? `right in ${counts} checked` : `agrees in ${counts}`;
+  return { share: right / of, text, isChecked: Boolean(reliability.checked) };
+}
+
 /** @param {number} count */
 export function bytes(count) {
   const power = Math.min(4, Math.floor(Math.log2(Math.max(count, 1)) / 10));

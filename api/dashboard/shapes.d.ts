@@ -40,6 +40,7 @@ export interface Stated {
 export interface Reliability {
   right: number;
   of: number;
+  checked?: { right: number; of: number };
   weight: number;
 }
 
@@ -165,6 +166,7 @@ export interface Author {
   source?: Source & { id: string };
   reliability?: Reliability;
   wins: number;
+  ties: number;
   losses: number;
   decides: number;
   alone: number;

@@ -127,16 +127,18 @@ fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key()
     assert_eq!(contested(client, "prefix=hr://"), all[1..2]);
     assert_eq!(contested(client, "kind=spelling").len(), 1);
     let by = |number, role| contested(client, &format!("author={}&role={role}", agent(number)));
-    assert_eq!(by(3, "loses"), ["geo://KZ Astana", "geo://BO Sucre"]);
+    assert_eq!(by(3, "loses"), ["geo://BO Sucre"]);
     assert!(by(2, "decides").contains(&"geo://KZ Astana else Nur-Sultan".to_owned()));
     assert_eq!(by(3, "decides"), [""; 0]);
 
-    let fares = |it: &Value| format!("{} {} {}", it["wins"], it["losses"], it["alone"]);
+    let fares = |it: &Value| {
+        let counts = ["wins", "ties", "losses", "alone"].map(|count| it[count].to_string());
+        counts.join(" ")
+    };
     let authors = surveyed(client, "/v1/authors", "");
-    assert_eq!(
-        rows(&authors["authors"], fares),
-        ["2 0 2", "2 1 0", "0 2 0"]
-    );
+    let mut fared = rows(&authors["authors"], fares);
+    fared[..2].sort(); // ids order these two
+    assert_eq!(fared, ["1 1 0 2", "1 2 0 0", "0 1 1 0"]);
     let profile = surveyed(client, &format!("/v1/authors/{}", agent(1)), "");
     let overlap = |it: &Value| {
         format!(
@@ -153,7 +155,7 @@ fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key()
     let team = &cluster.clients_with(&["read hr://"])[1];
     assert_eq!(contested(team, ""), all[1..2]);
     let authors = surveyed(team, "/v1/authors", "");
-    assert_eq!(rows(&authors["authors"], fares), ["1 0 0", "0 1 0"]);
+    assert_eq!(rows(&authors["authors"], fares), ["0 1 0 0"; 2]);
     assert_eq!(get(team, "/v1/access", "")["read"], json!(["hr://"]));
     let status = |path: &str| team.get(path, &[]).unwrap().status;
     assert_eq!(

@@ -36,13 +36,14 @@ fn marked_files(folder: &Path) -> Vec<String> {
     found
 }
 
-/// Claims that stay. They have few values, so a learned model holds those.
+/// Claims that stay. They have few values and many authors, so a learned model holds the values.
 fn witnesses() -> Vec<Record> {
-    let by_all = |number: usize| {
-        let value = ["well", "ill"][number % 2];
-        (1..=3).map(move |agent| claim(&key(agent), &format!("hr://{number}"), "is", value, 1))
+    let by_three = |number: u8| {
+        let value = ["well", "ill"][usize::from(number % 2)];
+        let agents = (number..number + 3).map(|turn| key(1 + turn % 7));
+        agents.map(move |agent| claim(&agent, &format!("hr://{number}"), "is", value, 1))
     };
-    (0..48).flat_map(by_all).collect()
+    (0..48).flat_map(by_three).collect()
 }
 
 fn erase_and_search(nodes: usize, engine: &str) {

@@ -153,7 +153,7 @@ fn one_command_learns_on_a_fresh_node_and_the_next_answer_goes_by_it() {
     let place = |source| said.find(source).unwrap_or_else(|| panic!("{said}"));
     assert!(place("Atlas") < place("Blog"), "{said}");
     let best = &tried["authors"][0];
-    let record = format!("right in {} of {}", best["right"], best["of"]);
+    let record = format!("agrees in {} of {}", best["right"], best["of"]);
     assert!(said.contains(&record), "{said}");
     assert!(best["right"].as_u64() > Some(70), "{best}");
     let changed = tried["answers_changed"].as_u64().unwrap();
@@ -168,6 +168,54 @@ fn one_command_learns_on_a_fresh_node_and_the_next_answer_goes_by_it() {
     assert_eq!(again["status"], "stored");
     assert!(again["authors"][0]["weight_before"].is_number(), "{again}");
     assert_eq!(node.winner("u://"), "truth");
+}
+
+#[test]
+fn three_sources_are_weighed_by_gold_and_neither_by_agreement_nor_by_corrections() {
+    let node = LoneNode::start(&[]);
+    let load = |command: &str, name: &str, rows: String| {
+        std::fs::write(node.folder.path().join(name), format!("id,colour\n{rows}")).unwrap();
+        let words = command.split(' ').chain([name, "--subject", "t://{id}"]);
+        node.done(&Vec::from_iter(words));
+    };
+    let rows = |count: usize, value: &dyn Fn(usize) -> &'static str| {
+        String::from_iter((0..count).map(|it| format!("{it},{}{it}\n", value(it))))
+    };
+    // The two worse sources share their mistakes.
+    let copied = |it| ["lie", "truth"][it % 2];
+    load(
+        "import",
+        "erp.csv",
+        rows(40, &|_| "truth") + "disputed,truth\n",
+    );
+    load("import", "crm.csv", rows(40, &copied) + "disputed,lie\n");
+    load("import", "web.csv", rows(40, &copied));
+    node.done(&["identity", "add", "--name", "alice"]);
+    node.done(&["agent", "curator", "add", "alice"]);
+    for wrong in [10, 12, 14, 16, 18] {
+        let (subject, value) = (format!("t://{wrong}"), format!("truth{wrong}"));
+        node.done(&["decide", &subject, "colour", &value, "--reason", "checked"]);
+    }
+    let ask = || node.done(&["query", "t://disputed", "colour"]);
+
+    let said = node.done(&["learn"]);
+    assert!(said.contains("agrees in 20 of 41"), "{said}");
+    assert!(
+        said.contains("gold import") && !said.contains("right"),
+        "{said}"
+    );
+    assert!(ask().contains("A tie"), "{}", ask());
+
+    load("gold import", "gold.csv", rows(10, &|_| "truth"));
+    let said = node.done(&["learn"]);
+    assert!(said.contains("right in 5 of 10 checked"), "{said}");
+    assert_eq!(node.winner("t://"), "truth");
+    assert!(
+        ask().contains("right in 10 of 10 checked answers"),
+        "{}",
+        ask()
+    );
+    assert_eq!(node.learn(&["--check"])["status"], "verified");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 import { addressOf } from "../address.js";
 import { h, joined } from "../dom.js";
-import { command, counted, day, moment, msOf, percent, words } from "../format.js";
+import { command, counted, day, moment, msOf, percent, trackRecord, words } from "../format.js";
 import { badge, bar, card, empty, notice } from "../parts/blocks.js";
 import { choicesIn } from "../parts/choices.js";
 import { toast, toastFailure } from "../parts/dialog.js";
@@ -215,7 +215,7 @@ function reference(row) {
 function remark({ meta, reliability, votes }) {
   return joined([
     meta?.decision && "a decision",
-    reliability?.of && `reliability ${percent(reliability.right / reliability.of)}`,
+    trackRecord(reliability)?.text,
     votes && `${votes.weight > 0 ? "+" : ""}${votes.weight} from ${counted(votes.voters, "vote")}`,
   ], " · ");
 }

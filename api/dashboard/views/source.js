@@ -2,7 +2,7 @@
 
 import { addressOf } from "../address.js";
 import { h } from "../dom.js";
-import { command, counted, grouped, percent, shortId } from "../format.js";
+import { command, counted, grouped, percent, shortId, trackRecord } from "../format.js";
 import { Refusal } from "../login.js";
 import {
   badge,
@@ -95,7 +95,8 @@ export async function show(visit) {
 
 /** @param {Author} author */
 function profile(author) {
-  const { agent_id, source, reliability, wins, losses, decides, alone } = author;
+  const { agent_id, source, reliability, wins, ties, losses, decides, alone } = author;
+  const record = trackRecord(reliability);
   const about = h(
     "span.marks",
     source && tier(source.source_class),
@@ -108,14 +109,10 @@ function profile(author) {
     heading(h("bdi", authorName(author)), about, changes),
     h(
       "div.tiles",
-      reliability?.of
-        ? tile(
-          "Reliability",
-          percent(reliability.right / reliability.of),
-          `right in an estimated ${grouped(reliability.right)} of ${grouped(reliability.of)}`,
-        )
+      record
+        ? tile(record.isChecked ? "Accuracy" : "Agreement", percent(record.share), record.text)
         : tile("Reliability", "–", "not learned yet"),
-      tile("Disputes won", grouped(wins), `of ${grouped(wins + losses)}`),
+      tile("Disputes won", grouped(wins), `${grouped(losses)} lost, ${grouped(ties)} tied`),
       tile("Decides", grouped(decides), "answers would change without it"),
       tile("Alone", grouped(alone), "questions have no other source"),
     ),

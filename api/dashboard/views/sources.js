@@ -2,7 +2,7 @@
 
 import { addressOf } from "../address.js";
 import { fill, h } from "../dom.js";
-import { command, grouped, percent } from "../format.js";
+import { command, grouped, percent, trackRecord } from "../format.js";
 import { bar, empty, heading, notice, prose, table } from "../parts/blocks.js";
 import { more, surveyed } from "../parts/loading.js";
 import { authorName, tier } from "../parts/values.js";
@@ -12,7 +12,7 @@ import { authorName, tier } from "../parts/values.js";
 /** @typedef {{ authors: Author[], cursor: string | null }} Page */
 
 const COLUMNS = ["Source", "Tier", "Reliability", "In disputes", "#Decides", "#Alone"];
-const BY_RELIABILITY = "Ranked by reliability, which is learned from how their claims agree.";
+const BY_RELIABILITY = "Ranked by reliability, from gold standards or a crowd's agreement.";
 const BY_WINS = "Ordered by the share of disputes that they win.";
 const PAGE = { limit: 50 };
 
@@ -59,21 +59,35 @@ export async function show(visit) {
 
 /** @param {Author} author @param {number} at */
 function row(author, at) {
-  const { agent_id, source, reliability, wins, losses, decides, alone } = author;
+  const { agent_id, source, reliability, wins, ties, losses, decides, alone } = author;
   const href = addressOf("source", { id: agent_id });
-  const right = reliability?.of ? reliability.right / reliability.of : undefined;
+  const record = trackRecord(reliability);
   return [
     h("a.ranked", { href }, h("span.rank", at + 1), h("bdi", authorName(author))),
     source ? tier(source.source_class) : h("span.muted", "cites no source"),
-    right === undefined
-      ? h("span.muted", "not learned")
-      : h("span.measure", bar("holds", right), h("strong", percent(right))),
-    wins + losses === 0 ? h("span.muted", "in none") : h(
-      "span.measure",
-      h("span.bar.split.opposes", { "--share": wins / (wins + losses), "aria-hidden": "true" }),
-      h("span.muted", `${grouped(wins)} won, ${grouped(losses)} lost`),
-    ),
+    record
+      ? h(
+        "span.measure",
+        { title: record.text },
+        bar("holds", record.share),
+        h("strong", percent(record.share)),
+        h("span.muted", record.isChecked ? "right" : "agrees"),
+      )
+      : h("span.muted", "not learned"),
+    disputes(wins, ties, losses),
     grouped(decides),
     grouped(alone),
   ];
+}
+
+/** @param {number} wins @param {number} ties @param {number} losses */
+function disputes(wins, ties, losses) {
+  const tied = ties > 0 && `${grouped(ties)} tied`;
+  if (wins + losses === 0) return h("span.muted", tied || "in none");
+  const counts = [`${grouped(wins)} won`, `${grouped(losses)} lost`, tied].filter(Boolean);
+  return h(
+    "span.measure",
+    h("span.bar.split.opposes", { "--share": wins / (wins + losses), "aria-hidden": "true" }),
+    h("span.muted", counts.join(", ")),
+  );
 }

@@ -7,6 +7,7 @@ use super::values;
 use api_types::answer::Decimal;
 use model::RecordId;
 use model::comparison::unit_key;
+use model::learning::GoldRecord;
 use model::lens::{
     ClaimValue, ConflictVerdict, DecidingReason, ExclusionReason, LensConflict, LensVersion,
     RankedClaim, Rule, RuleValue, WinnerSupport, WinningClaim, clamped,
@@ -311,14 +312,19 @@ fn source(winner: &RankedClaim, support: &WinnerSupport, claims: NumberedClaims<
         .map(shortened)
         .or_else(author)
         .unwrap_or_default();
-    match support.records.get(winner.claim).copied().flatten() {
-        Some(record) if record.of > 0 => {
-            format!(
-                "{name}, which was right in {} of {}",
-                record.right, record.of
-            )
+    let record = support.records.get(winner.claim).copied().flatten();
+    let Some(record) = record.filter(|record| record.of > 0) else {
+        return name;
+    };
+    let (agrees, of) = (record.agrees, record.of);
+    match record.checked {
+        _ if claims.version < LensVersion::V6 => {
+            format!("{name}, which was right in {agrees} of {of}")
         }
-        Some(_) | None => name,
+        Some(GoldRecord { right, of }) => {
+            format!("{name}, which was right in {right} of {of} checked answers")
+        }
+        None => format!("{name}, which agrees with {agrees} of {of} answers"),
     }
 }
 

@@ -119,6 +119,8 @@ pub struct AuthorTally {
     pub record: Option<AuthorRecord>,
     /// In how many disputes it supports the answer.
     pub wins: u64,
+    /// In how many its value ties with an opposing one.
+    pub ties: u64,
     /// In how many it opposes the answer.
     pub losses: u64,
     /// How many answers would be another without it, of those on which authors differ.

@@ -4,8 +4,8 @@
 //! if their values are equal.
 
 use api_types::answer::{
-    Claim, ClaimObject, Decided, Decimal, ShownDecision, ShownReliability, ShownSpread,
-    SupportedValue,
+    Claim, ClaimObject, Decided, Decimal, ShownDecision, ShownGoldRecord, ShownReliability,
+    ShownSpread, SupportedValue,
 };
 use std::collections::BTreeMap;
 use terminal::text::{fraction, grouped, harmless, millionths, number, percent};
@@ -251,10 +251,30 @@ fn spread(spread: &ShownSpread) -> String {
     format!("Spread: the middle half from {lower} to {upper}, all from {min} to {max}.")
 }
 
-/// How often the author of a claim was right, like `90 of 100`, if that was learned.
+/// The track record of a claim's author, if one was learned.
 pub(crate) fn track_record(claim: &Claim) -> Option<String> {
-    let ShownReliability { right, of, .. } = *claim.reliability.as_ref()?;
-    (of > 0).then(|| format!("{} of {}", grouped(right.into()), grouped(of.into())))
+    let ShownReliability {
+        right, of, checked, ..
+    } = *claim.reliability.as_ref()?;
+    (of > 0).then(|| checked.map_or_else(|| agreement(right, of), correctness))
+}
+
+/// "agrees in 90 of 100"
+pub fn agreement(agrees: u32, of: u32) -> String {
+    format!(
+        "agrees in {} of {}",
+        grouped(agrees.into()),
+        grouped(of.into())
+    )
+}
+
+/// "right in 27 of 30 checked"
+pub fn correctness(ShownGoldRecord { right, of }: ShownGoldRecord) -> String {
+    format!(
+        "right in {} of {} checked",
+        grouped(right.into()),
+        grouped(of.into())
+    )
 }
 
 /// A kind of conflict, as a part of a sentence.

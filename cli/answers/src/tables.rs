@@ -217,7 +217,7 @@ impl ShowOptions<'_, '_> {
     ) -> io::Result<()> {
         let claims: Vec<_> = claims.collect();
         let header = [
-            "", "Value", "Weight", "Trust", "Votes", "Who", "Right in", "Tier", "When", "Claim",
+            "", "Value", "Weight", "Trust", "Votes", "Who", "Record", "Tier", "When", "Claim",
         ];
         let mut table = self.console.table(&header);
         for (claim, place) in &claims {
@@ -258,7 +258,7 @@ impl ShowOptions<'_, '_> {
         let has_records = claims
             .iter()
             .any(|(claim, _)| track_record(claim).is_some());
-        show_column(&mut table, "Right in", has_records);
+        show_column(&mut table, "Record", has_records);
         self.console.line(table.trim_fmt())
     }
 

@@ -110,7 +110,7 @@ impl ShowOptions<'_, '_> {
     /// of `sources` do.
     pub(crate) fn sources_of(&self, claims: &[&Claim], sources: usize) -> String {
         let name = |claim: &&Claim| match track_record(claim) {
-            Some(record) => format!("{} (right in {record})", self.who(claim)),
+            Some(record) => format!("{} ({record})", self.who(claim)),
             None => self.who(claim),
         };
         // A list may have a value twice.

@@ -1,5 +1,6 @@
 //! `stemedb learn`: has a node learn which sources to believe, and shows what it found.
 
+use answers::decided::{agreement, correctness};
 use api_types::admin::{LearningReport, LearningStatus, ReportedAuthor};
 use api_types::request::LearningRequest;
 use host::text_input::composed;
@@ -14,6 +15,12 @@ use terminal::text::{counted, grouped, harmless, short};
 const FIRST_SHOWN: usize = 20;
 /// How many of the least reliable.
 const LAST_SHOWN: usize = 10;
+
+/// Fewer gold standards than these leave the weights of a few sources to chance.
+const GOLD_ADVISED: u64 = 30;
+const GOLD_ADVICE: &str = "\nAgreement cannot tell so few sources apart: two may share a mistake. \
+                           Look up 30 answers, drawn at\nrandom, give them to `stemedb gold \
+                           import`, and learn again.";
 
 /// The options of learning.
 #[derive(Clone, Debug, clap::Args)]
@@ -85,6 +92,9 @@ fn print(report: &LearningReport, console: &mut CommandConsole<'_>) -> io::Resul
     };
     let verdict = console.paint(tone, &verdict(report, console));
     console.line(verdict)?;
+    if needs_gold(report) {
+        console.line(GOLD_ADVICE)?;
+    }
     if !report.tolerances.is_empty() {
         console.line("\nSome numbers differ only a little. A curator can let them agree:")?;
     }
@@ -97,6 +107,10 @@ fn print(report: &LearningReport, console: &mut CommandConsole<'_>) -> io::Resul
         })?;
     }
     Ok(())
+}
+
+fn needs_gold(report: &LearningReport) -> bool {
+    2 * report.questions_among_few > report.questions && report.gold_questions < GOLD_ADVISED
 }
 
 /// What it was learned from.
@@ -139,11 +153,14 @@ fn table(report: &LearningReport, console: &CommandConsole<'_>) -> String {
 
 fn row(author: &ReportedAuthor) -> [String; 4] {
     let name = author.name.as_deref().filter(|name| !name.is_empty());
-    let [right, of] = [author.right, author.of].map(|count| grouped(count.into()));
+    let agreement = agreement(author.right, author.of);
     let before = author.weight_before;
     [
         name.map_or_else(|| short(&author.agent_id), harmless),
-        format!("right in {right} of {of}"),
+        match author.checked {
+            Some(checked) => format!("{}; {agreement}", correctness(checked)),
+            None => agreement,
+        },
         format!("{:.2}", author.weight),
         before.map_or_else(|| "new".to_owned(), |before| format!("{before:.2}")),
     ]

@@ -24,8 +24,8 @@ const KINDS_MAX: usize = 1000;
 const QUESTIONS_WATCHED_MAX: usize = 100_000;
 /// With fewer such questions, a source's record says little.
 const SHARED_QUESTIONS_MIN: usize = 20;
-/// Agreement cannot tell which of two sources is the better one.
-const SHARING_SOURCES_MIN: usize = 3;
+/// Agreement cannot tell fewer sources apart.
+const SHARING_SOURCES_MIN: usize = model::learning::CROWD_AUTHORS_MIN;
 
 /// Finds out whether sources answer the same questions, so that learning can compare them.
 #[derive(Debug, Default)]

@@ -3,28 +3,27 @@
 use super::calibration::CalibrationCurve;
 use super::reliability::{LearnedAuthor, LearnedPredicate};
 use super::tables::{ConfusionTables, LABELS_MAX};
-use super::{AuthorRecord, ReliabilityModel};
+use super::{AuthorRecord, GoldRecord, LearningMethod, ReliabilityModel};
 use crate::AgentId;
 use crate::lens::{Millionths, WHOLE};
 
-const VERSION: u8 = 1;
 /// No weight is greater, so sums of them do not overflow.
 const WEIGHT_MAX: Millionths = 1000 * WHOLE;
 
 impl ReliabilityModel {
     /// The bytes that are stored. Equal models have equal bytes.
     pub fn encode(&self) -> Vec<u8> {
-        let mut out = ModelWriter(vec![VERSION]);
+        let mut out = ModelWriter(vec![self.method.model_version()]);
         out.number(self.newcomer);
         out.list(&self.authors, |out, author| {
             out.0.extend(author.id.0);
-            out.record(author.record);
+            out.record(author.record, self.method);
             out.number(author.bloc);
         });
         out.number(self.predicates.len() as u64);
         for (name, predicate) in &self.predicates {
             out.text(name);
-            out.predicate(predicate);
+            out.predicate(predicate, self.method);
         }
         out.0
     }
@@ -38,17 +37,21 @@ impl ReliabilityModel {
 
     /// Reads what [`Self::encode`] wrote, and nothing else.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let mut input = ModelReader(bytes.strip_prefix(&[VERSION])?);
+        let (version, rest) = bytes.split_first()?;
+        let mut methods = LearningMethod::ALL.into_iter();
+        let method = methods.find(|method| method.model_version() == *version)?;
+        let mut input = ModelReader(rest);
         let newcomer = input.weight()?;
         let authors = input.list(|input| {
             Some(LearnedAuthor {
                 id: AgentId(input.bytes()?),
-                record: input.record()?,
+                record: input.record(method)?,
                 bloc: input.number()?,
             })
         })?;
-        let predicates = input.list(|input| Some((input.text()?, input.predicate()?)))?;
+        let predicates = input.list(|input| Some((input.text()?, input.predicate(method)?)))?;
         let model = Self {
+            method,
             newcomer,
             authors,
             predicates: predicates.into_iter().collect(),
@@ -61,10 +64,10 @@ impl ReliabilityModel {
 struct ModelWriter(Vec<u8>);
 
 impl ModelWriter {
-    fn predicate(&mut self, predicate: &LearnedPredicate) {
+    fn predicate(&mut self, predicate: &LearnedPredicate, method: LearningMethod) {
         self.list(&predicate.records, |out, (author, record)| {
             out.number(*author);
-            out.record(*record);
+            out.record(*record, method);
         });
         self.list(predicate.curve.as_slice(), |out, curve| {
             out.0.push(curve.slope);
@@ -78,10 +81,16 @@ impl ModelWriter {
         });
     }
 
-    fn record(&mut self, record: AuthorRecord) {
-        self.number(record.right);
+    fn record(&mut self, record: AuthorRecord, method: LearningMethod) {
+        self.number(record.agrees);
         self.number(record.of);
         self.number(record.weight);
+        if method != LearningMethod::Agreement2 {
+            self.list(record.checked.as_slice(), |out, checked| {
+                out.number(checked.right);
+                out.number(checked.of);
+            });
+        }
     }
 
     fn text(&mut self, text: &str) {
@@ -112,8 +121,9 @@ impl ModelWriter {
 struct ModelReader<'a>(&'a [u8]);
 
 impl ModelReader<'_> {
-    fn predicate(&mut self) -> Option<LearnedPredicate> {
-        let records: Vec<(u32, _)> = self.list(|input| Some((input.number()?, input.record()?)))?;
+    fn predicate(&mut self, method: LearningMethod) -> Option<LearnedPredicate> {
+        let records: Vec<(u32, _)> =
+            self.list(|input| Some((input.number()?, input.record(method)?)))?;
         let mut curves = self.list(|input| {
             Some(CalibrationCurve {
                 slope: u8::from_le_bytes(input.bytes()?),
@@ -144,13 +154,25 @@ impl ModelReader<'_> {
         fits.then_some(tables)
     }
 
-    fn record(&mut self) -> Option<AuthorRecord> {
+    fn record(&mut self, method: LearningMethod) -> Option<AuthorRecord> {
         let record = AuthorRecord {
-            right: self.number()?,
+            agrees: self.number()?,
             of: self.number()?,
             weight: self.weight()?,
+            checked: match method {
+                LearningMethod::Agreement2 => None,
+                LearningMethod::Agreement3 => self.list(Self::gold_record)?.pop(),
+            },
         };
-        (record.right <= record.of).then_some(record)
+        (record.agrees <= record.of).then_some(record)
+    }
+
+    fn gold_record(&mut self) -> Option<GoldRecord> {
+        let record = GoldRecord {
+            right: self.number()?,
+            of: self.number()?,
+        };
+        (record.of > 0 && record.right <= record.of).then_some(record)
     }
 
     fn weight(&mut self) -> Option<Millionths> {

@@ -10,13 +10,16 @@ use super::vote::{
     AuthorTallies, StatementTally, WeightedVote, beliefs, count, credits, judge, known_truth,
 };
 use super::weighing::vote_odds;
-use super::{AuthorRecord, ObservedQuestion, ReliabilityModel, blocs, tolerances};
+use super::{
+    AuthorRecord, GoldRecord, LearningMethod, ObservedQuestion, ReliabilityModel, blocs, crowds,
+    tolerances,
+};
 use crate::comparison::Tolerance;
 use crate::lens::{Millionths, WHOLE};
 use std::collections::BTreeMap;
 
-/// The vote replaces the tables if it gets more than so many more gold questions right.
-const VOTE_LEAD_MAX: Millionths = 1_000_000;
+/// Vote or tables replace the other if they get more than so many more gold questions right.
+const LEAD_MAX: Millionths = 1_000_000;
 /// A predicate has tables only if other labels than the commonest win so often.
 const OTHER_WINNERS_PER_CENT_MIN: u64 = 2;
 /// A predicate with fewer gold questions of its own gets no probabilities.
@@ -33,6 +36,8 @@ pub struct LearningOutcome {
     pub claims: u64,
     /// Those of the questions that have gold.
     pub gold: u64,
+    /// Those of the questions whose authors are too few for agreement to tell them apart.
+    pub among_few: u64,
     /// 1, or how many questions were read for each that was kept.
     pub sampled_one_in: u64,
     /// Proposals for the predicates whose numbers look like measurements.
@@ -42,14 +47,16 @@ pub struct LearningOutcome {
 /// Collects questions and learns from them.
 #[derive(Debug)]
 pub struct ReliabilityLearner {
+    method: LearningMethod,
     memory_bytes_max: usize,
     sample: QuestionSample,
 }
 
 impl ReliabilityLearner {
     /// A learner that goes on with a sample when the questions need more memory than this.
-    pub fn new(memory_bytes_max: usize) -> Self {
+    pub fn new(method: LearningMethod, memory_bytes_max: usize) -> Self {
         Self {
+            method,
             memory_bytes_max,
             sample: QuestionSample::default(),
         }
@@ -57,7 +64,9 @@ impl ReliabilityLearner {
 
     /// Takes in a question. Questions come in ascending order.
     pub fn add(&mut self, question: &ObservedQuestion<'_>) {
-        self.sample.add(question, self.memory_bytes_max);
+        let is_sampled = !question.is_correction || self.method == LearningMethod::Agreement2;
+        let gold = if is_sampled { &question.gold[..] } else { &[] };
+        self.sample.add(question, gold, self.memory_bytes_max);
     }
 
     /// Learns.
@@ -65,28 +74,36 @@ impl ReliabilityLearner {
         let mut sample = self.sample;
         sample.renumber();
         let footings = blocs::footings(&mut sample);
+        if self.method != LearningMethod::Agreement2 {
+            crowds::mark(&mut sample);
+        }
         let vote = WeightedVote::learn(&sample, &footings);
         let proposals = sample.predicates.iter().filter_map(|(name, predicate)| {
             Some((name.clone(), tolerances::propose(name, predicate)?))
         });
         LearningOutcome {
-            model: model(&sample, &vote),
+            model: model(self.method, &sample, &vote),
             questions: sample.questions().count() as u64,
             claims: sample.questions().map(|q| q.claims.len() as u64).sum(),
             gold: sample.questions().filter(|q| !q.gold.is_empty()).count() as u64,
+            among_few: sample.questions().filter(|q| q.is_among_few()).count() as u64,
             sampled_one_in: 1 << sample.halvings.min(63),
             tolerances: proposals.collect(),
         }
     }
 }
 
-fn model(sample: &QuestionSample, vote: &WeightedVote<'_>) -> ReliabilityModel {
+fn model(
+    method: LearningMethod,
+    sample: &QuestionSample,
+    vote: &WeightedVote<'_>,
+) -> ReliabilityModel {
     let mut tallies = vec![StatementTally::default(); sample.authors.len()];
     let mut studied = Vec::new();
     let mut vote_trials = Vec::new();
     let mut table_trials = Vec::new();
     for (name, predicate) in &sample.predicates {
-        let (learned, trials) = study(predicate, vote, &mut tallies);
+        let (learned, trials) = study(method, predicate, vote, &mut tallies);
         if learned.tables.is_some() {
             table_trials.extend(&trials);
         } else {
@@ -109,10 +126,16 @@ fn model(sample: &QuestionSample, vote: &WeightedVote<'_>) -> ReliabilityModel {
     let authors = sample.authors.iter().zip(tallies).zip(vote.footings);
     let authors = authors.map(|(((id, number), tally), footing)| LearnedAuthor {
         id: *id,
-        record: record(tally, vote.weight(*number, None, None)),
+        record: record(
+            method,
+            tally,
+            vote.gold.get(number),
+            vote.weight(*number, None, None),
+        ),
         bloc: footing.bloc,
     });
     ReliabilityModel {
+        method,
         newcomer: vote.newcomer(),
         authors: authors.collect(),
         predicates,
@@ -121,6 +144,7 @@ fn model(sample: &QuestionSample, vote: &WeightedVote<'_>) -> ReliabilityModel {
 
 /// Chooses between vote and tables, and adds to `tallies` how the authors did on the predicate.
 fn study(
+    method: LearningMethod,
     predicate: &SampledPredicate,
     vote: &WeightedVote<'_>,
     tallies: &mut [StatementTally],
@@ -132,7 +156,8 @@ fn study(
     };
     let mut trials = try_gold(predicate, |question| {
         let supports = by_vote(question, Some(&judge([question])));
-        let odds = vote_odds(&supports, question.claims.len());
+        let confidences = question.claims.iter().map(|claim| claim.confidence.into());
+        let odds = vote_odds(method, &supports, confidences);
         (supports, odds)
     });
     let mut tables = TableLearner::learn(predicate, vote.footings)
@@ -140,20 +165,36 @@ fn study(
     if let Some(learner) = &mut tables {
         let rival = try_gold(predicate, |question| learner.supports(question));
         let hits = |trials: &[GoldTrial]| trials.iter().map(|trial| trial.right).sum::<u64>();
-        if hits(&trials) > hits(&rival) + VOTE_LEAD_MAX {
-            tables = None;
-        } else {
+        // Tables are learned from agreement, so among few authors they must prove themselves.
+        let are_better = match is_of_crowd(predicate) {
+            true => hits(&trials) <= hits(&rival) + LEAD_MAX,
+            false => hits(&rival) > hits(&trials) + LEAD_MAX,
+        };
+        if are_better {
             learner.heed_gold();
             trials = rival;
+        } else {
+            tables = None;
         }
     }
+    let agreed = |question: &SampledQuestion| {
+        let supports = match &tables {
+            // By the weights, the heavier of two authors would always agree: with itself.
+            _ if question.is_among_few() => {
+                sums(&count(question, vote.footings, |_| WHOLE), question.values)
+            }
+            Some(learner) => learner.supports(question).0,
+            None => by_vote(question, None),
+        };
+        match method {
+            _ if question.many => beliefs(question, supports),
+            LearningMethod::Agreement2 => winners(supports),
+            LearningMethod::Agreement3 => sole_winner(supports),
+        }
+    };
     let mut own = AuthorTallies::new();
     for question in predicate.questions.iter().filter(|q| q.checks()) {
-        let truth = known_truth(question).unwrap_or_else(|| match &tables {
-            Some(learner) => winners(learner.supports(question).0),
-            None if question.many => beliefs(question, by_vote(question, None)),
-            None => winners(by_vote(question, None)),
-        });
+        let truth = known_truth(question).unwrap_or_else(|| agreed(question));
         for (author, right) in credits(question, &truth) {
             if let Some(tally) = tallies.get_mut(author as usize) {
                 tally.count(right);
@@ -165,7 +206,7 @@ fn study(
     }
     let records = own.into_iter().map(|(author, tally)| {
         let weight = vote.weight(author, Some(&gold), None);
-        (author, record(tally, weight))
+        (author, record(method, tally, gold.get(&author), weight))
     });
     let learned = LearnedPredicate {
         records: records.collect(),
@@ -173,6 +214,12 @@ fn study(
         curve: None,
     };
     (learned, trials)
+}
+
+/// Whether most of the compared questions of a predicate are those of a crowd.
+fn is_of_crowd(predicate: &SampledPredicate) -> bool {
+    let questions = || predicate.questions.iter();
+    questions().filter(|q| q.weighs()).count() >= questions().filter(|q| q.is_among_few()).count()
 }
 
 /// Whether the vote finds another than the commonest label true often enough. Where one label is
@@ -221,10 +268,27 @@ fn winners(mut supports: Vec<Millionths>) -> Vec<Millionths> {
     supports
 }
 
-fn record(tally: StatementTally, weight: Millionths) -> AuthorRecord {
+/// 1 for the best value unless it ties, and 0 for the others.
+fn sole_winner(supports: Vec<Millionths>) -> Vec<Millionths> {
+    let shares = winners(supports).into_iter();
+    shares.map(|share| share - share % WHOLE).collect()
+}
+
+fn record(
+    method: LearningMethod,
+    tally: StatementTally,
+    gold: Option<&StatementTally>,
+    weight: Millionths,
+) -> AuthorRecord {
+    let rounded = |tally: &StatementTally| narrow((tally.right + WHOLE / 2) / WHOLE);
+    let checked = gold.filter(|_| method != LearningMethod::Agreement2);
     AuthorRecord {
-        right: narrow((tally.right + WHOLE / 2) / WHOLE),
+        agrees: rounded(&tally),
         of: narrow(tally.of),
+        checked: checked.map(|gold| GoldRecord {
+            right: rounded(gold),
+            of: narrow(gold.of),
+        }),
         weight,
     }
 }

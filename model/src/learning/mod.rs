@@ -7,8 +7,10 @@
 mod arithmetic;
 mod blocs;
 mod calibration;
+mod crowds;
 mod format;
 mod learner;
+mod method;
 mod pools;
 mod question;
 mod reliability;
@@ -21,11 +23,10 @@ mod vote;
 mod weighing;
 
 pub(crate) use arithmetic::add_at;
+pub use crowds::CROWD_AUTHORS_MIN;
 pub use learner::{LearningOutcome, ReliabilityLearner};
+pub use method::LearningMethod;
 pub use question::{ObservedQuestion, VoiceTestimony};
-pub use reliability::{AuthorRecord, ReliabilityModel};
+pub use reliability::{AuthorRecord, GoldRecord, ReliabilityModel};
 pub(crate) use weighing::weigh_alone;
 pub use weighing::{WeighedValues, stands, weigh};
-
-/// The name of the method, which is stored with what it learned.
-pub const METHOD: &str = "agreement-2";

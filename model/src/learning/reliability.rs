@@ -1,5 +1,6 @@
 //! What was learned.
 
+use super::LearningMethod;
 use super::arithmetic::narrow;
 use super::calibration::CalibrationCurve;
 use super::pools::AuthorFooting;
@@ -8,20 +9,32 @@ use crate::AgentId;
 use crate::lens::Millionths;
 use std::collections::BTreeMap;
 
-/// How an author has done: "right in 90 of 100".
+/// How an author has done: "agrees in 90 of 100".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AuthorRecord {
-    /// How often it stated the gold value, or without gold the one that wins.
-    pub right: u32,
-    /// How many of its statements could be checked, against gold or against other voices.
+    /// How often it stated the gold value, or without gold the one that wins. A tie is no win.
+    pub agrees: u32,
+    /// How many of its statements could be compared, with gold or with other voices.
     pub of: u32,
+    /// The part of them that gold standards have checked, if there is any.
+    pub checked: Option<GoldRecord>,
     /// What its word weighs in a vote.
     pub weight: Millionths,
+}
+
+/// How an author has done against gold standards: "right in 27 of 30".
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GoldRecord {
+    /// How often it stated the gold value.
+    pub right: u32,
+    /// How many of its statements have a gold standard; at least one.
+    pub of: u32,
 }
 
 /// The reliability of authors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReliabilityModel {
+    pub(super) method: LearningMethod,
     /// The weight of an author that is not listed.
     pub(super) newcomer: Millionths,
     /// In the order of their ids. An author's number is its place here.

@@ -39,6 +39,8 @@ pub(super) struct SampledQuestion {
     pub(super) many: bool,
     /// Whether its voices can check each other.
     pub(super) compared: bool,
+    /// Whether its authors are so many that their agreement tells them apart.
+    pub(super) is_of_crowd: bool,
     pub(super) numbers: Option<NumberShape>,
     /// How many halvings of the sample it outlasts.
     halvings: u32,
@@ -65,13 +67,19 @@ pub(super) struct QuestionSample {
 }
 
 impl QuestionSample {
-    pub(super) fn add(&mut self, question: &ObservedQuestion<'_>, bytes_max: usize) {
+    /// Takes in a question, with the gold that counts of it.
+    pub(super) fn add(
+        &mut self,
+        question: &ObservedQuestion<'_>,
+        gold: &[usize],
+        bytes_max: usize,
+    ) {
         let voices = question.testimonies.chunk_by(|a, b| a.voice == b.voice);
         let voices = voices.count();
-        if voices == 0 || (voices == 1 && question.gold.is_empty()) {
+        if voices == 0 || (voices == 1 && gold.is_empty()) {
             return;
         }
-        let halvings = halvings(question);
+        let halvings = halvings(question) + u32::from(!gold.is_empty()) * GOLD_HALVINGS;
         if halvings < self.halvings {
             return;
         }
@@ -94,9 +102,10 @@ impl QuestionSample {
             claims,
             values: question.values.len(),
             labels: predicate.label(question).unwrap_or_default(),
-            gold: question.gold.as_slice().into(),
+            gold: gold.into(),
             many: question.many,
             compared: voices > 1,
+            is_of_crowd: true,
             numbers: NumberShape::of(question),
             halvings,
         };
@@ -163,6 +172,16 @@ impl SampledQuestion {
         self.compared || !self.gold.is_empty()
     }
 
+    /// Whether agreement on it weighs its authors.
+    pub(super) fn weighs(&self) -> bool {
+        self.compared && self.is_of_crowd
+    }
+
+    /// Whether it has several voices, too few for that.
+    pub(super) fn is_among_few(&self) -> bool {
+        self.compared && !self.is_of_crowd
+    }
+
     fn bytes(&self) -> usize {
         QUESTION_BYTES + self.claims.len().max(self.values) * CLAIM_BYTES
     }
@@ -201,6 +220,5 @@ fn halvings(question: &ObservedQuestion<'_>) -> u32 {
     hasher.update(question.predicate.as_bytes());
     let hash = hasher.finalize();
     let start = hash.as_bytes().first_chunk().copied().unwrap_or_default();
-    let gold = u32::from(!question.gold.is_empty());
-    u64::from_le_bytes(start).trailing_zeros() + gold * GOLD_HALVINGS
+    u64::from_le_bytes(start).trailing_zeros()
 }

@@ -5,13 +5,15 @@ use super::pools::{AuthorFooting, CountedTestimony, pool, sums};
 use super::sample::{QuestionSample, SampledClaim, SampledQuestion};
 use super::stands;
 use crate::lens::{Millionths, WHOLE};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const ROUNDS: usize = 10;
 /// Everybody's error rate counts like so many statements of the author's own.
 const PRIOR_STATEMENTS: u64 = 10;
 /// What was estimated without some gold counts like so many statements that it judged.
 const PRIOR_GOLD: u64 = 4;
+/// Gold moves the weight of an author outside a crowd once it has judged so many statements.
+const GOLD_STATEMENTS_MIN: u64 = 5;
 /// No author is taken to be surer, or to be more surely wrong.
 const ERROR_MIN: Millionths = 1000;
 
@@ -33,7 +35,9 @@ pub(super) struct WeightedVote<'a> {
     errors: Vec<Millionths>,
     mean_error: Millionths,
     /// Against the gold of all predicates.
-    gold: AuthorTallies,
+    pub(super) gold: AuthorTallies,
+    /// The authors that neither a crowd nor enough gold tells apart. They all weigh the same.
+    unranked: BTreeSet<u32>,
 }
 
 impl StatementTally {
@@ -57,11 +61,13 @@ impl StatementTally {
 
 impl<'a> WeightedVote<'a> {
     pub(super) fn learn(sample: &QuestionSample, footings: &'a [AuthorFooting]) -> Self {
+        let gold = judge(sample.questions());
         let mut vote = Self {
+            unranked: unranked(sample, &gold),
             footings,
             errors: vec![WHOLE / 2; footings.len()],
             mean_error: WHOLE / 2,
-            gold: judge(sample.questions()),
+            gold,
         };
         for _ in 0..ROUNDS {
             vote.round(sample);
@@ -86,8 +92,10 @@ impl<'a> WeightedVote<'a> {
             tally.copied().unwrap_or_default()
         };
         let mut error = entry(&self.errors, author);
-        for gold in [Some(&self.gold), predicate] {
-            error = of(gold).without(of(left_out)).error(error, PRIOR_GOLD);
+        if !self.unranked.contains(&author) {
+            for gold in [Some(&self.gold), predicate] {
+                error = of(gold).without(of(left_out)).error(error, PRIOR_GOLD);
+            }
         }
         weight(error, footing(self.footings, author))
     }
@@ -97,7 +105,7 @@ impl<'a> WeightedVote<'a> {
         let weights: Vec<_> = authors.map(|(error, of)| weight(*error, *of)).collect();
         let mut tallies = vec![StatementTally::default(); weights.len()];
         let mut all = StatementTally::default();
-        for question in sample.questions().filter(|question| question.compared) {
+        for question in sample.questions().filter(|question| question.weighs()) {
             let counted = count(question, self.footings, |author| entry(&weights, author));
             let truth = beliefs(question, sums(&counted, question.values));
             for (author, right) in credits(question, &truth) {
@@ -111,6 +119,22 @@ impl<'a> WeightedVote<'a> {
         let error = |tally: &StatementTally| tally.error(self.mean_error, PRIOR_STATEMENTS);
         self.errors = tallies.iter().map(error).collect();
     }
+}
+
+/// The authors who are compared only with a few others, and whom gold has hardly judged.
+fn unranked(sample: &QuestionSample, gold: &AuthorTallies) -> BTreeSet<u32> {
+    let authors_of = |is_wanted: fn(&SampledQuestion) -> bool| {
+        let questions = sample
+            .questions()
+            .filter(move |question| is_wanted(question));
+        questions.flat_map(|question| question.claims.iter().map(|claim| claim.author))
+    };
+    let mut authors: BTreeSet<_> = authors_of(SampledQuestion::is_among_few).collect();
+    for author in authors_of(SampledQuestion::weighs) {
+        authors.remove(&author);
+    }
+    authors.retain(|author| (gold.get(author)).is_none_or(|it| it.of < GOLD_STATEMENTS_MIN));
+    authors
 }
 
 /// The testimonies of a question, each by its confidence and its author's weight, pooled.

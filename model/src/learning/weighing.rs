@@ -4,7 +4,7 @@ use super::arithmetic::{scaled, times};
 use super::pools::{AuthorFooting, CountedTestimony, pool, sums};
 use super::reliability::{LearnedAuthor, LearnedPredicate};
 use super::tables::{ConfusionTables, odds};
-use super::{ObservedQuestion, ReliabilityModel, VoiceTestimony};
+use super::{LearningMethod, ObservedQuestion, ReliabilityModel, VoiceTestimony};
 use crate::comparison::comparison_key;
 use crate::lens::{Millionths, TRUST_AT_START, WHOLE};
 
@@ -46,7 +46,9 @@ pub fn weigh(model: Option<&ReliabilityModel>, question: &ObservedQuestion<'_>) 
         curve = None;
     }
     let supports = sums(&counted, question.values.len());
-    let probability = curve.map(|curve| curve.probability(vote_odds(&supports, counted.len())));
+    let confidences = testimonies.iter().map(|testimony| testimony.confidence);
+    let probability =
+        curve.map(|it| it.probability(vote_odds(model.method, &supports, confidences)));
     weighed(supports, &counted, probability)
 }
 
@@ -70,11 +72,26 @@ pub fn stands(value: Millionths, best: Millionths) -> bool {
 
 /// The odds of the best value against the rest, in 256ths of a bit.
 ///
-/// Each side gains half a mean testimony, so that ten who agree are surer than one alone.
-pub(super) fn vote_odds(supports: &[Millionths], testimonies: usize) -> i64 {
+/// A weight is its author's odds of being right, so "none of these values" weighs like an author
+/// who is right half of the time, with the testimonies' mean `confidence`. A lone author then has
+/// its own odds, and ten who agree are surer than one.
+pub(super) fn vote_odds(
+    method: LearningMethod,
+    supports: &[Millionths],
+    confidences: impl ExactSizeIterator<Item = Millionths>,
+) -> i64 {
     let (best, total) = best_and_total(supports);
-    let doubt = scaled(total, 1, 2 * testimonies as u64);
-    odds(best.saturating_add(doubt), total - best + doubt)
+    let testimonies = confidences.len() as u64;
+    match method {
+        LearningMethod::Agreement2 => {
+            let doubt = scaled(total, 1, 2 * testimonies);
+            odds(best.saturating_add(doubt), total - best + doubt)
+        }
+        LearningMethod::Agreement3 => {
+            let confidence = scaled(confidences.sum(), 1, testimonies);
+            odds(best, (total - best).saturating_add(confidence))
+        }
+    }
 }
 
 type KnownAuthor<'a> = Option<(u32, &'a LearnedAuthor)>;

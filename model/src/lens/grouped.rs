@@ -145,7 +145,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         outcome
     }
 
-    /// The question as learning sees it: the voices of all tiers, and decisions as its gold.
+    /// The question as learning sees it: the voices of all tiers, and what curators hold true.
     pub(super) fn observed(&self, subject: &'a str, predicate: &'a str) -> ObservedQuestion<'a> {
         let mut held = held(&self.candidates, self.context);
         held.retain(|held| !decisions::is_decision(held.candidate, self.context));
@@ -159,6 +159,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         );
         let mut question = ObservedQuestion {
             subject,
+            is_correction: self.context.gold.is_empty(),
             ..heard.question
         };
         for decided in self.decided().into_iter().flat_map(|one| one.values) {

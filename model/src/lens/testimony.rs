@@ -81,6 +81,7 @@ pub(super) fn hear<'s, 'c, 'a>(
             values,
             testimonies: claims.iter().map(placed).collect(),
             gold: Vec::new(),
+            is_correction: false,
         },
         claims,
         places,

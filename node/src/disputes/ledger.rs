@@ -56,7 +56,10 @@ pub(crate) struct FoundSide<A = AgentId> {
     pub(crate) author: A,
     /// Authors with the same number agree.
     pub(super) value: u16,
-    pub(crate) wins: bool,
+    /// Whether its value holds.
+    pub(super) holds: bool,
+    /// Whether its value weighs the same as an opposing one, and none weighs more.
+    pub(super) is_tied: bool,
     /// Whether the answer would be another without it.
     pub(crate) decides: bool,
 }
@@ -67,10 +70,16 @@ struct KnownAuthor {
     pass: u16,
 }
 
+impl<A> FoundSide<A> {
+    pub(crate) fn loses(&self) -> bool {
+        !self.holds && !self.is_tied
+    }
+}
+
 impl Dispute {
     /// Authors who only add values to one list win nothing.
-    fn has_loser(&self) -> bool {
-        self.sides.iter().any(|side| !side.wins)
+    fn has_opponent(&self) -> bool {
+        self.sides.iter().any(|side| !side.holds)
     }
 }
 
@@ -93,11 +102,12 @@ impl DisputeLedger {
         });
         let mut tallies: BTreeMap<_, _> = tallies.collect();
         for dispute in self.disputes.values() {
-            let has_loser = dispute.has_loser();
+            let has_opponent = dispute.has_opponent();
             for side in &dispute.sides {
                 if let Some(tally) = tallies.get_mut(&side.author) {
-                    tally.wins += u64::from(side.wins && has_loser);
-                    tally.losses += u64::from(!side.wins);
+                    tally.wins += u64::from(side.holds && has_opponent && !side.is_tied);
+                    tally.ties += u64::from(side.is_tied);
+                    tally.losses += u64::from(side.loses());
                     tally.decides += u64::from(side.decides);
                 }
             }
@@ -108,7 +118,7 @@ impl DisputeLedger {
     /// The authors that meet this one in a dispute.
     pub(crate) fn overlaps(&self, author: AuthorNumber) -> BTreeMap<AuthorNumber, AuthorOverlap> {
         let mut overlaps = BTreeMap::<_, AuthorOverlap>::new();
-        for Dispute { sides, .. } in self.disputes.values().filter(|it| it.has_loser()) {
+        for Dispute { sides, .. } in self.disputes.values().filter(|it| it.has_opponent()) {
             let Some(own) = sides.iter().find(|side| side.author == author) else {
                 continue;
             };
@@ -116,7 +126,7 @@ impl DisputeLedger {
                 let overlap = overlaps.entry(other.author).or_default();
                 overlap.shared += 1;
                 overlap.agreed += u64::from(other.value == own.value);
-                overlap.agreed_losing += u64::from(other.value == own.value && !own.wins);
+                overlap.agreed_losing += u64::from(other.value == own.value && own.loses());
             }
         }
         overlaps
@@ -234,6 +244,7 @@ impl DisputeLedger {
                     source,
                     record: None,
                     wins: 0,
+                    ties: 0,
                     losses: 0,
                     decides: 0,
                     alone: 0,
@@ -310,7 +321,8 @@ impl DisputeLedger {
             Some(FoundSide {
                 author: self.number(&side.author)?,
                 value: side.value,
-                wins: side.wins,
+                holds: side.holds,
+                is_tied: side.is_tied,
                 decides: side.decides,
             })
         });

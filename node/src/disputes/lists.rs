@@ -67,7 +67,7 @@ impl DisputeSurveys {
             let mut own = dispute.sides.iter().filter(|it| Some(it.author) == author);
             kind.is_none_or(|kind| kind == dispute.conflict.kind)
                 && own.any(|side| match role {
-                    AuthorRole::Loses => !side.wins,
+                    AuthorRole::Loses => side.loses(),
                     AuthorRole::Decides => side.decides,
                 })
         };

@@ -62,10 +62,10 @@ async fn sides(
     let is_list = answer
         .as_ref()
         .is_some_and(|it| it.resolution.held().len() > 1);
-    if !is_list && sides.iter().all(|side| side.wins) {
+    if !is_list && sides.iter().all(|side| side.holds) {
         return Ok(Vec::new());
     }
-    let supporters = sides.iter_mut().filter(|side| side.wins);
+    let supporters = sides.iter_mut().filter(|side| side.holds);
     for side in supporters.take(TRIED_WITHOUT_MAX) {
         let mut plan = QueryPlan {
             as_of: Some(page.as_of),
@@ -85,6 +85,7 @@ fn sides_in(answer: &ResolvedQuestion) -> Option<Vec<FoundSide>> {
     };
     let support = answer.resolution.summary.as_ref()?.support.as_ref()?;
     let ranked = [&decision.winner].into_iter().chain(&decision.beside);
+    let best = support.rows.first()?.weight;
     let mut sides = Vec::<FoundSide>::new();
     for ranked in ranked.chain(&decision.runners_up) {
         let Some(row) = support.row_of.get(ranked.claim).copied().flatten() else {
@@ -101,7 +102,8 @@ fn sides_in(answer: &ResolvedQuestion) -> Option<Vec<FoundSide>> {
                 sides.push(FoundSide {
                     author: *author,
                     value: u16::try_from(row).unwrap_or(u16::MAX),
-                    wins: support.rows.get(row)?.stands,
+                    holds: support.rows.get(row)?.stands,
+                    is_tied: support.is_tie && support.rows.get(row)?.weight == best,
                     decides: false,
                 });
             }

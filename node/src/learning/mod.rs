@@ -14,7 +14,7 @@ use api::database::{ChangeError, ReadError};
 use api_types::admin::{LearningMode, LearningOrder, LearningReport, LearningStatus};
 use ed25519_dalek::SigningKey;
 use model::Stamp;
-use model::learning::METHOD;
+use model::learning::LearningMethod;
 use model::lens::LensVersion;
 use model::record::Subject;
 use node_transport::identity::NodeSecret;
@@ -42,9 +42,10 @@ pub(crate) struct LearningService {
     turn: Arc<Mutex<()>>,
 }
 
-/// All that decides the result of a run, beside the records and the method.
+/// All that decides the result of a run, beside the records.
 #[derive(Clone, Debug)]
 struct RunTerms {
+    method: LearningMethod,
     prefix: Option<Subject>,
     as_of: Stamp,
     memory_bytes_max: u64,
@@ -97,6 +98,7 @@ impl LearningService {
         turn: &Arc<OwnedMutexGuard<()>>,
     ) -> Result<LearningReport, ChangeError> {
         let terms = RunTerms {
+            method: LearningMethod::under(self.node.standing(as_of).lenses.version),
             prefix,
             as_of,
             memory_bytes_max: self.memory_bytes_max,
@@ -142,12 +144,12 @@ impl LearningService {
         let none = "no run is in force for these subjects: name the prefix of one, or learn first";
         let found = found.ok_or_else(|| refused(none))?;
         let run = &found.listed.run;
-        if run.method.as_str() != METHOD {
+        let Some(method) = LearningMethod::from_word(run.method.as_str()) else {
             return Err(refused(format!(
-                "the run in force has the method {:?}, and this node knows {METHOD:?}: learn again",
+                "the run in force has the method {:?}, which this node does not know: learn again",
                 run.method.as_str()
             )));
-        }
+        };
         if run.memory_bytes_max > self.memory_bytes_max {
             return Err(refused(format!(
                 "the run in force was given {} bytes: check it on a node whose \
@@ -156,6 +158,7 @@ impl LearningService {
             )));
         }
         let terms = RunTerms {
+            method,
             prefix: run.prefix.clone(),
             as_of: run.as_of.min(now),
             memory_bytes_max: run.memory_bytes_max,
@@ -180,7 +183,7 @@ impl LearningService {
         turn: &Arc<OwnedMutexGuard<()>>,
     ) -> Result<FinishedLearning, ChangeError> {
         let room = usize::try_from(terms.memory_bytes_max).unwrap_or(usize::MAX);
-        let observer = LearningObserver::new(room);
+        let observer = LearningObserver::new(terms.method, room);
         let observed = observe(&self.gatherer, terms.prefix.clone(), terms.as_of, observer);
         let observer = Box::pin(observed).await.map_err(ChangeError::Read)?;
         let turn = Arc::clone(turn);

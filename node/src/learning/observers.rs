@@ -2,7 +2,9 @@
 
 use crate::read::views::observation::QuestionObserver;
 use api_types::admin::ProposedTolerance;
-use model::learning::{ObservedQuestion, ReliabilityLearner, ReliabilityModel, stands, weigh};
+use model::learning::{
+    LearningMethod, ObservedQuestion, ReliabilityLearner, ReliabilityModel, stands, weigh,
+};
 use model::lens::{LensContext, SourceIdentity, StoredClaim};
 use model::{AgentId, RecordId};
 use std::collections::BTreeMap;
@@ -27,6 +29,7 @@ pub(super) struct FinishedLearning {
     pub(super) questions: u64,
     pub(super) claims: u64,
     pub(super) gold_questions: u64,
+    pub(super) questions_among_few: u64,
     pub(super) sampled_one_in: u64,
     pub(super) tolerances: Vec<ProposedTolerance>,
     pub(super) sources: SoleSources,
@@ -41,9 +44,9 @@ pub(super) struct ChangedAnswers {
 }
 
 impl LearningObserver {
-    pub(super) fn new(memory_bytes_max: usize) -> Self {
+    pub(super) fn new(method: LearningMethod, memory_bytes_max: usize) -> Self {
         Self {
-            learner: ReliabilityLearner::new(memory_bytes_max),
+            learner: ReliabilityLearner::new(method, memory_bytes_max),
             sources: BTreeMap::new(),
             claims_read: 0,
         }
@@ -62,6 +65,7 @@ impl LearningObserver {
             questions: outcome.questions,
             claims: outcome.claims,
             gold_questions: outcome.gold,
+            questions_among_few: outcome.among_few,
             sampled_one_in: outcome.sampled_one_in,
             tolerances: tolerances.collect(),
             sources: self.sources,

@@ -6,7 +6,6 @@ use crate::read::curation::learned::RunInForce;
 use api::database::{ChangeError, ReadError};
 use api_types::admin::{LearningReport, LearningStatus, ReportedAuthor};
 use model::RecordId;
-use model::learning::METHOD;
 use model::lens::Millionths;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -40,8 +39,9 @@ impl LearningService {
                 ReportedAuthor {
                     agent_id: agent.to_string(),
                     name: source.and_then(|(id, _)| title(reader, id)),
-                    right: record.right,
+                    right: record.agrees,
                     of: record.of,
+                    checked: record.checked.map(Into::into),
                     weight: decimal(record.weight),
                     weight_before: before.get(&agent).map(|record| decimal(record.weight)),
                 }
@@ -54,12 +54,13 @@ impl LearningService {
             status: LearningStatus::Unchanged,
             run_before: run.clone(),
             run,
-            method: METHOD.to_owned(),
+            method: terms.method.as_str().to_owned(),
             as_of: terms.as_of.to_string(),
             prefix: terms.prefix.as_ref().map(ToString::to_string),
             questions: learned.questions,
             claims: learned.claims,
             gold_questions: learned.gold_questions,
+            questions_among_few: learned.questions_among_few,
             sampled_one_in: learned.sampled_one_in,
             records_stored: 0,
             answers_changed: Some(0),

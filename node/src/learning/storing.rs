@@ -6,7 +6,6 @@ use crate::read::views::observation::until_final;
 use api::database::{ChangeError, ReadError, SubmitError, SubmitOutcome, SubmitTerms};
 use api_types::admin::OperatorRuling;
 use ed25519_dalek::SigningKey;
-use model::learning::METHOD;
 use model::record::{Authors, Brief, LearnedPart, LearnedRun, OpaqueKind};
 use model::{AgentId, InputRefusal, Record, RecordBody, RecordId, Stamp, Timestamp, acceptance};
 use std::time::Duration;
@@ -108,7 +107,7 @@ fn sign_run(
     let run = LearnedRun {
         authors,
         timestamp,
-        method: Brief::new(METHOD)?,
+        method: Brief::new(terms.method.as_str())?,
         as_of: terms.as_of,
         prefix: terms.prefix,
         memory_bytes_max: terms.memory_bytes_max,

@@ -124,6 +124,7 @@ async fn summary(app: &App, tally: AuthorTally) -> AuthorSummary {
         source: Box::pin(cited).await,
         reliability: tally.record.map(Into::into),
         wins: tally.wins,
+        ties: tally.ties,
         losses: tally.losses,
         decides: tally.decides,
         alone: tally.alone,

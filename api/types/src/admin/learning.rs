@@ -1,5 +1,6 @@
 //! Learning which authors to believe: the order, and the report.
 
+use crate::answer::ShownGoldRecord;
 use model::record::Subject;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -64,8 +65,12 @@ pub struct LearningReport {
     pub questions: u64,
     /// How many claims those questions have.
     pub claims: u64,
-    /// How many of those questions have a true value given by a curator.
+    /// How many of those questions have a gold standard.
     pub gold_questions: u64,
+    /// How many of those questions have too few authors for agreement to tell them apart. Only
+    /// gold standards weigh such authors.
+    #[serde(default)]
+    pub questions_among_few: u64,
     /// The sampling rate: one question in this many fitted into `learn.memory_bytes_max`; 1 if all
     /// did.
     pub sampled_one_in: u64,
@@ -89,10 +94,14 @@ pub struct ReportedAuthor {
     pub agent_id: String,
     /// The title of the single source that all its claims cite, or else its self-declared name.
     pub name: Option<String>,
-    /// The estimated number of questions on which the author was right.
+    /// On how many questions the author agrees with the gold standard or, without one, with the
+    /// winner. Agreement is not truth: see `checked`.
     pub right: u32,
-    /// How many of its questions could be checked.
+    /// How many of its questions could be compared.
     pub of: u32,
+    /// Those of the questions that have a gold standard; absent if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checked: Option<ShownGoldRecord>,
     /// The weight of its claims.
     pub weight: f64,
     /// Its weight in the previous run, if that run included it.

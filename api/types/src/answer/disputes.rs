@@ -161,6 +161,8 @@ pub struct AuthorSummary {
     pub reliability: Option<ShownReliability>,
     /// On how many disputed questions it supports the answer.
     pub wins: u64,
+    /// The disputes in which its value ties with an opposing one. They are neither won nor lost.
+    pub ties: u64,
     /// On how many it opposes the answer.
     pub losses: u64,
     /// How many answers would be another without it, of those on which authors differ.

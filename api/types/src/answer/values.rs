@@ -1,7 +1,7 @@
 //! An answer value by value: the shapes of rows, decisions and spreads, and how they are filled.
 
 use super::{ClaimObject, Decimal, Word};
-use model::learning::AuthorRecord;
+use model::learning::{AuthorRecord, GoldRecord};
 use model::lens::NumberSpread;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -111,20 +111,40 @@ pub struct ShownSpread {
 /// The learned reliability of an author.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ShownReliability {
-    /// The estimated number of questions on which the author was right.
+    /// On how many questions the author agrees with the gold standard or, without one, with the
+    /// winner. Agreement is not truth: see `checked`.
     pub right: u32,
     /// Out of how many questions.
     pub of: u32,
+    /// Those of the questions that have a gold standard; absent if there is none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checked: Option<ShownGoldRecord>,
     /// The weight of the author's claims.
     #[schema(value_type = f64)]
     pub weight: Decimal,
 }
 
+/// How an author has done against gold standards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ShownGoldRecord {
+    /// On how many questions the author stated the true value.
+    pub right: u32,
+    /// Out of how many questions with a gold standard.
+    pub of: u32,
+}
+
+impl From<GoldRecord> for ShownGoldRecord {
+    fn from(GoldRecord { right, of }: GoldRecord) -> Self {
+        Self { right, of }
+    }
+}
+
 impl From<AuthorRecord> for ShownReliability {
     fn from(record: AuthorRecord) -> Self {
         Self {
-            right: record.right,
+            right: record.agrees,
             of: record.of,
+            checked: record.checked.map(Into::into),
             weight: Decimal::of_millionths(record.weight),
         }
     }

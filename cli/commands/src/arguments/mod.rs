@@ -108,7 +108,7 @@ pub enum CliCommand {
     Record(RecordCommand),
     /// Signs a curator's decision on a question, with its reason
     Decide(DecideCommand),
-    /// Learns how reliable each source is from how the sources agree
+    /// Learns how reliable each source is, from gold standards and agreement
     ///
     /// The node estimates how often each source is right, using gold standards if there are any. It
     /// stores the result as signed records, which the lens `evidence` uses from then on. Answers as

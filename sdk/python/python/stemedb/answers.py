@@ -78,7 +78,7 @@ class Claim:
     why_not: str = ""
     """The same as a sentence."""
     record: tuple[int, int] | None = None
-    """If the cluster has learned it: its author was right so often, of so many questions."""
+    """If the cluster has learned it: its author agrees with so many answers, of so many."""
     unit: str = ""
     """The unit of a number: its own, else that of its predicate."""
     position: int | None = None

@@ -1,3 +1,5 @@
+mod few_sources;
+
 use super::*;
 use crate::AgentId;
 use crate::lens::{ClaimValue, TRUST_AT_START, WHOLE};
@@ -67,6 +69,7 @@ impl MadeQuestion {
             values: values.iter().map(number).collect(),
             testimonies,
             gold: gold.iter().map(place).collect(),
+            is_correction: false,
         }
     }
 
@@ -88,7 +91,11 @@ fn id(author: u32) -> AgentId {
 }
 
 fn learn_within(bytes: usize, questions: &[MadeQuestion]) -> LearningOutcome {
-    let mut learner = ReliabilityLearner::new(bytes);
+    learn_by(LearningMethod::Agreement3, bytes, questions)
+}
+
+fn learn_by(method: LearningMethod, bytes: usize, questions: &[MadeQuestion]) -> LearningOutcome {
+    let mut learner = ReliabilityLearner::new(method, bytes);
     for question in questions {
         learner.add(&question.observed());
     }
@@ -171,7 +178,7 @@ fn learning_beats_counting_heads_on_open_values() {
     assert!(accuracy(Some(&model), &questions) >= 90);
     let record = model.record(&id(0), "value").unwrap();
     assert_eq!(record.of, 1000);
-    assert!((900..=980).contains(&record.right), "{record:?}");
+    assert!((900..=980).contains(&record.agrees), "{record:?}");
     assert_eq!(model.record(&id(99), "value"), None);
 }
 
@@ -209,9 +216,10 @@ fn tables_tie_only_where_the_evidence_is_equal_and_yield_to_a_new_value() {
 
     let mirrored = |number| {
         let label = number % 2;
-        MadeQuestion::new(number, label, all_say(0..3, label))
+        let first = number / 2 % 8;
+        MadeQuestion::new(number, label, (first..first + 3).map(|it| (it % 8, label)))
     };
-    let model = learn(&(0..40).map(mirrored).collect::<Vec<_>>());
+    let model = learn(&(0..48).map(mirrored).collect::<Vec<_>>());
     assert!(model.predicates["value"].tables.is_some());
     let split = MadeQuestion::new(0, 0, [(0, 0), (1, 1)]);
     let supports = weigh(Some(&model), &split.observed()).supports;
@@ -241,7 +249,7 @@ fn gold_overturns_tables_that_believed_a_wrong_majority() {
             let skill = if author == 0 { 99 } else { 25 };
             (author, if dice.chance(skill) { truth } else { 1 - truth })
         };
-        MadeQuestion::new(number, truth, (0..5).map(say))
+        MadeQuestion::new(number, truth, (0..7).map(say))
     };
     let questions: Vec<_> = (0..600).map(question).collect();
     assert!(accuracy(Some(&learn(&questions)), &questions) <= 20);
@@ -255,7 +263,7 @@ fn each_value_of_a_list_stands_or_falls_by_its_own_support() {
     let question = |number| {
         let truth: Vec<u32> = (number * 10..number * 10 + 3).collect();
         let mut said = Vec::new();
-        for (author, skill) in (0..).zip([97, 97, 60, 60, 60]) {
+        for (author, skill) in (0..).zip([99, 99, 99, 50, 50, 50]) {
             let kept = truth.iter().filter(|_| dice.chance(skill));
             said.extend(kept.map(|value| (author, *value)));
             if !dice.chance(skill) {
@@ -271,7 +279,8 @@ fn each_value_of_a_list_stands_or_falls_by_its_own_support() {
     let questions: Vec<_> = (0..500).map(question).collect();
     let learned = accuracy(Some(&learn(&questions)), &questions);
     assert!(learned >= 90, "{learned}");
-    assert!(learned >= accuracy(None, &questions) + 5);
+    let plain = accuracy(None, &questions);
+    assert!(learned >= plain + 5, "{learned} against {plain}");
     assert!(stands(2, 5) && !stands(1, 3));
 }
 
@@ -323,7 +332,7 @@ fn fifty_fresh_keys_weigh_little_before_and_after_learning() {
         ))
     };
     let gains = [0, 1, 4, 5, 20, 100].map(after);
-    expect!["[46, 53, 68, 73, 17, 1]"].assert_eq(&format!("{gains:?}"));
+    expect!["[49, 79, 68, 73, 17, 1]"].assert_eq(&format!("{gains:?}"));
     assert!(gains.iter().all(|gain| *gain < 200));
 }
 
@@ -445,13 +454,17 @@ fn a_model_has_fixed_bytes_and_no_others_are_read() {
         question.predicate = "other";
         questions.push(question);
     }
-    let model = learn(&questions);
+    let [released, model] =
+        LearningMethod::ALL.map(|it| learn_by(it, usize::MAX, &questions).model);
     assert!(model.predicates["value"].tables.is_some());
     assert!(model.predicates["other"].curve.is_some());
     let bytes = model.encode();
-    // Whoever changes this hash has changed the method or the format, and names a new METHOD.
+    // Whoever changes a hash has changed a method or its format, and names a new method.
     expect!["6fa10ac88b1ff7f5eec242c68c4c4d3a68a346085892e0030874dcd041ed860e"]
+        .assert_eq(&blake3::hash(&released.encode()).to_hex());
+    expect!["2f2868833a2b29f0d3fb5ca84757d68632ea55062699764b8cfd4276819f8929"]
         .assert_eq(&blake3::hash(&bytes).to_hex());
+    assert_eq!(ReliabilityModel::decode(&released.encode()), Some(released));
     assert_eq!(ReliabilityModel::decode(&bytes), Some(model));
     assert_eq!(ReliabilityModel::decode(&[&bytes[..], &[0]].concat()), None);
     for place in 0..bytes.len() {
