@@ -82,6 +82,16 @@ fn a_correction_of_one_row_is_not_called_an_edition() {
 }
 
 #[test]
+fn a_value_that_comes_back_is_counted_as_created() {
+    let office = NodeFolder::start();
+    import(&office, FIRST, "");
+    import(&office, &FIRST.replace("Ash,1,", "Ash,9,"), "");
+    let told = import(&office, FIRST, "");
+    assert!(told.contains("1 created, 7 existing, 0 refused"), "{told}");
+    assert_eq!(winner(&office, "t://Ash People"), 1);
+}
+
+#[test]
 fn nothing_is_pruned_after_a_refused_row() {
     let office = NodeFolder::start();
     import(&office, FIRST, "");

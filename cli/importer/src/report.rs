@@ -211,6 +211,14 @@ impl ImportReport {
         }
     }
 
+    /// Notes that a line whose claim existed was signed anew, since that claim no longer counted.
+    pub fn recount_as_created(&mut self) {
+        if let Some(others) = self.summary.existing.checked_sub(1) {
+            self.summary.existing = others;
+            self.summary.created += 1;
+        }
+    }
+
     /// Counts a claim of the file that a curator took back, once.
     pub fn overrule(&mut self, claim: RecordId) {
         self.summary.overruled += u64::from(self.counted.insert(claim));

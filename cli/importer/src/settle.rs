@@ -307,6 +307,9 @@ impl FileSettler<'_> {
         let subject = Some(anew.subject.clone());
         let signed = signed_line(RecordBody::Assertion(Box::new(anew)), key);
         let (new, line) = signed.map_err(|refusal| refused(&refusal))?;
+        if (question.stated.claims.iter()).any(|stated| stated.id == id && !stated.is_new) {
+            self.report().recount_as_created();
+        }
         if let Some(saying) = question.stated.replace(id, new, at) {
             self.ledger.set_time(&saying, at);
         }
