@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use stemedb_client::{NodeClient, NodeReply};
 
 const SUBJECTS: [&str; 4] = ["open://a", "open://a/below", "open://ab", "hidden://a"];
-const KINDS: [(&str, &str); 9] = [
+const KINDS: [(&str, &str); 10] = [
     ("/v1/assert", "assertion"),
     ("/v1/vote", "vote"),
     ("/v1/aliases", "alias"),
@@ -25,6 +25,7 @@ const KINDS: [(&str, &str); 9] = [
     ("/v1/gold", "gold_standard"),
     ("/v1/outcomes", "outcome"),
     ("/v1/predicates", "predicate"),
+    ("/v1/rules", "predicate_rule"),
 ];
 /// An author of hidden records, a stranger, and the curator.
 const SIGNERS: [u8; 3] = [1, 5, 9];
@@ -67,6 +68,7 @@ impl SentRecord {
             "epoch" => json!({"name": "next", "supersedes": [target], "supersession": "replaces"}),
             "gold_standard" => json!({"subject": subject, "predicate": "is", "object": object}),
             "outcome" => json!({"agent": target, "correct": true, "claim": target, "gold": target}),
+            "predicate_rule" => json!({"predicate": "is", "prefix": subject, "sources": [target]}),
             _ => json!({"predicate": "is", "cardinality": "one"}),
         };
         let signer = key(self.signer);
@@ -138,11 +140,13 @@ fn a_write_that_names_a_hidden_record_is_answered_like_one_that_names_none() {
     let root = clients_with(&cluster, &["root"]);
     let own = clients_with(&cluster, &["read open://a", "write open://"]);
     let mut routes = paths(&own[0], "post");
-    // These take no records: queries are asked in `access::`, acts in `mcp::keys`, the rest below.
+    // These take no records: queries are asked in `access::`, acts in `mcp::keys`, previews in
+    // `rules::`, the rest below.
     let others = [
         "/v1/query",
         "/v1/search",
         "/v1/acts",
+        "/v1/rules/preview",
         "/v1/login",
         "/v1/logout",
     ];

@@ -88,7 +88,7 @@ fn a_value_that_comes_back_is_counted_as_created() {
     import(&office, &FIRST.replace("Ash,1,", "Ash,9,"), "");
     let told = import(&office, FIRST, "");
     assert!(told.contains("1 created, 7 existing, 0 refused"), "{told}");
-    assert_eq!(winner(&office, "t://Ash People"), 1);
+    assert_eq!(winner(&office, "t://Ash people"), 1);
 }
 
 #[test]

@@ -28,10 +28,15 @@ impl SubjectPrefix {
 
     /// Whether it covers a subject. It then also covers all that the subject covers as a prefix.
     pub fn covers(&self, subject: &str) -> bool {
-        let Some(rest) = subject.strip_prefix(&self.0) else {
+        Self::text_covers(&self.0, subject)
+    }
+
+    /// The same for the text of a prefix.
+    pub fn text_covers(prefix: &str, subject: &str) -> bool {
+        let Some(rest) = subject.strip_prefix(prefix) else {
             return false;
         };
-        rest.is_empty() || rest.starts_with('/') || self.0.is_empty() || self.0.ends_with('/')
+        rest.is_empty() || rest.starts_with('/') || prefix.is_empty() || prefix.ends_with('/')
     }
 }
 

@@ -1201,6 +1201,14 @@ const KINDS = {
     "aggregate?": word("median"),
   },
   predicate_alias: { from: PREDICATE, to: PREDICATE },
+  predicate_rule: {
+    predicate: PREDICATE,
+    "prefix?": SUBJECT,
+    "sources?": list(ID, 64),
+    "fallback?": word("newest", "largest", "smallest", "longest"),
+    "order?": word("strict"),
+    "synonyms?": list(list(BRIEF, Infinity), Infinity),
+  },
   edition: {
     date: COUNT,
     "prefix?": SUBJECT,

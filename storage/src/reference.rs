@@ -39,11 +39,12 @@ impl ReferenceAnchor {
         Self([number; Self::LENGTH])
     }
 
-    /// That of the topic of an opaque record: of a question, whose missing parts are empty.
+    /// That of the topic of an opaque record: of its predicate, or else of a question without one.
     pub fn topic(topic: &OpaqueTopic) -> Self {
-        let subject = topic.subject.as_ref().map_or("", Subject::as_str);
-        let predicate = topic.predicate.as_ref().map_or("", Predicate::as_str);
-        Self::of_question(subject, predicate)
+        match &topic.predicate {
+            Some(predicate) => Self::predicate(predicate),
+            None => Self::of_question(topic.subject.as_ref().map_or("", Subject::as_str), ""),
+        }
     }
 
     /// That of a predicate: of a question about nothing.

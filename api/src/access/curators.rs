@@ -8,6 +8,7 @@ use crate::database::{DefinedPredicate, GoldPage, RecordError, SubmitError};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::admin::{DatedRuling, LearningMode, LearningOrder};
+use model::lens::KnownRule;
 use model::record::Subject;
 use model::{AgentId, Envelope, RecordBody, RecordId, Stamp, SubjectPrefix};
 use std::collections::BTreeMap;
@@ -61,6 +62,19 @@ impl GuardedDatabase<'_> {
         let on = scopes.find(|scope| !scope.is_empty() && reads.includes(scope));
         let on = on.unwrap_or(reads).clone();
         Ok(self.database.predicates(on).await?)
+    }
+
+    /// As [`crate::database::DatabaseReads::rules`]: those that apply to a subject that the key may
+    /// read.
+    pub(crate) async fn rules(self) -> Result<Vec<KnownRule>, RequestFault> {
+        let prefixes = self.reads()?.prefixes();
+        let mut rules = self.database.rules().await?;
+        rules.retain(|rule| {
+            let meets =
+                |own: &SubjectPrefix| own.covers(rule.prefix()) || rule.covers(own.as_str());
+            prefixes.is_none_or(|prefixes| prefixes.iter().any(meets))
+        });
+        Ok(rules)
     }
 
     /// As [`crate::database::DatabaseReads::gold_standards`]. For a `judge` only those

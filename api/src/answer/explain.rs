@@ -27,7 +27,46 @@ pub(super) fn decision(decision: Option<&WinningClaim>, claims: NumberedClaims<'
     };
     let ranked = [&decision.winner].into_iter().chain(&decision.beside);
     let ranked = ranked.chain(&decision.runners_up).map(|one| one.claim);
-    why_it_won(decision, claims) + &unlike_units(ranked, claims)
+    why_it_won(decision, claims) + &synonyms(claims) + &unlike_units(ranked, claims)
+}
+
+/// A further sentence, if values agree only by a rule.
+fn synonyms(claims: NumberedClaims<'_>) -> String {
+    let rule = claims.support().and_then(|support| support.rule);
+    let rule = rule.filter(|rule| rule.joins_synonyms);
+    rule.map_or_else(String::new, |rule| {
+        format!(
+            " Rule {:.8} takes some values for synonyms.",
+            rule.id.to_string()
+        )
+    })
+}
+
+/// "5c1e0b7a takes the largest", if a rule has chosen the winner.
+fn rule_choice(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<String> {
+    let rule = claims.support()?.rule?;
+    let choice = if decision.reason == DecidingReason::RuleFallback {
+        format!("takes the {}", rule.fallback?.as_str())
+    } else if decision.reason != DecidingReason::PreferredSource {
+        return None;
+    } else if rule.is_strict {
+        format!("prefers {}", source_name(&decision.winner, claims))
+    } else {
+        format!("prefers a source of {}", quoted(&decision.winner, claims))
+    };
+    Some(format!("{:.8} {choice}", rule.id.to_string()))
+}
+
+/// Why the winner won, if a rule has chosen it. `sources` tells who states it.
+fn ruled(decision: &WinningClaim, sources: &str, claims: NumberedClaims<'_>) -> Option<String> {
+    let choice = rule_choice(decision, claims)?;
+    let is_strict = claims.support()?.rule?.is_strict;
+    let value = quoted(&decision.winner, claims);
+    let evidence = match opponent(decision, claims).filter(|_| !is_strict) {
+        Some(rival) => format!("{value} and {} weigh the same", quoted(rival, claims)),
+        None => format!("{value} is stated by {sources}"),
+    };
+    Some(format!("{evidence}. Rule {choice}."))
 }
 
 /// A further sentence, if the numbers of these claims have different units.
@@ -129,6 +168,7 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
         DecidingReason::MostEvidence => "its sources weigh most".into(),
         DecidingReason::WeightedMedian => "it is the weighted median".into(),
         DecidingReason::Decided => "a curator decided so".into(),
+        DecidingReason::PreferredSource | DecidingReason::RuleFallback => "a rule says so".into(),
         DecidingReason::TieMoreAuthors => "all else is equal and more authors hold it".into(),
         DecidingReason::TieNewer => "all else is equal and it is newer".into(),
         DecidingReason::TieSmallerId => {
@@ -201,7 +241,9 @@ fn opposed_list(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<S
             "its id is the smaller",
         ),
     ];
-    let (_, start, why) = reasons.iter().find(|(it, ..)| *it == decision.reason)?;
+    let by_rule = rule_choice(decision, claims).map(|choice| ("The", format!("rule {choice}")));
+    let plain = reasons.iter().find(|(it, ..)| *it == decision.reason);
+    let (start, why) = by_rule.or(plain.map(|(_, start, why)| (*start, (*why).to_owned())))?;
     let values = list
         .claims
         .iter()
@@ -229,6 +271,9 @@ fn evidence(
         (some, all) if some == all => format!("all {all} sources, among them {named}"),
         (some, all) => format!("{some} of {all} sources, among them {named}"),
     };
+    if let Some(ruled) = ruled(decision, &sources, claims) {
+        return ruled + &beside(decision, claims);
+    }
     let rival = opponent(decision, claims);
     let sentence = match (values::decision(claims), support.spread, rival) {
         (Some(decided), ..) => format!("A curator decided on {value}: {}", decided.reason),
@@ -242,7 +287,7 @@ fn evidence(
                 false => "its id is the smaller",
             };
             let rival = quoted(rival, claims);
-            let tied = match further_tied(support) {
+            let tied = match further_tied(support, claims.version) {
                 0 => format!("A tie: {value} and {rival}"),
                 more => format!(
                     "A tie of {} values: {value}, {rival} and {more} more",
@@ -288,15 +333,18 @@ fn outweighed(support: &WinnerSupport, claims: NumberedClaims<'_>) -> Option<Str
 }
 
 /// How many opposing values behind the first weigh as much as the winner's.
-fn further_tied(support: &WinnerSupport) -> usize {
+fn further_tied(support: &WinnerSupport, version: LensVersion) -> usize {
+    if version >= LensVersion::V6 {
+        return support.tied.saturating_sub(1);
+    }
     let best = support.rows.first().and_then(|row| row.weight);
     let opposing = support.rows.iter().filter(|row| !row.stands);
     let level = opposing.take_while(|row| row.weight == best);
     level.count().saturating_sub(1)
 }
 
-/// The source or the author of the winner, with its record if one was learned.
-fn source(winner: &RankedClaim, support: &WinnerSupport, claims: NumberedClaims<'_>) -> String {
+/// The source or the author of the winner.
+fn source_name(winner: &RankedClaim, claims: NumberedClaims<'_>) -> String {
     let author = || {
         let first = claims
             .get(winner.claim)?
@@ -307,11 +355,12 @@ fn source(winner: &RankedClaim, support: &WinnerSupport, claims: NumberedClaims<
             .first()?;
         Some(format!("agent {:.8}", first.to_string()))
     };
-    let name = claims
-        .winning_source
-        .map(shortened)
-        .or_else(author)
-        .unwrap_or_default();
+    (claims.winning_source.map(shortened).or_else(author)).unwrap_or_default()
+}
+
+/// The same, with its record if one was learned.
+fn source(winner: &RankedClaim, support: &WinnerSupport, claims: NumberedClaims<'_>) -> String {
+    let name = source_name(winner, claims);
     let record = support.records.get(winner.claim).copied().flatten();
     let Some(record) = record.filter(|record| record.of > 0) else {
         return name;

@@ -24,6 +24,7 @@ pub(super) fn support(
         opposing: Some(winning.runners_up.len() - supporting),
         values: Some(rows.filter_map(|row| value(row, claims)).collect()),
         decision: decision(claims),
+        rule: support.rule.map(|rule| rule.id.to_string()),
         spread: support.spread.map(ShownSpread::from),
     }
 }

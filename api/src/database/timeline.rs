@@ -2,9 +2,10 @@
 
 use super::{ClaimView, QueryPlan, ResolvedQuestion};
 use model::comparison::UNIT_META_KEY;
-use model::record::Validity;
+use model::record::{PredicateRule, Validity};
 use model::timeline::{HeldValues, StepCause};
 use model::{Question, RecordId, Stamp};
+use std::sync::Arc;
 
 /// Some steps of the history of an answer.
 #[derive(Debug, Default)]
@@ -51,6 +52,8 @@ pub struct ChangesPlan {
     pub only_claimed: bool,
     /// The source that such a claim must cite.
     pub source: Option<RecordId>,
+    /// Rules that count at the later time, although nobody has signed them.
+    pub trial: Arc<[PredicateRule]>,
 }
 
 /// Some answers that changed.

@@ -103,6 +103,8 @@ parameters_of! {
     /// The parameters of `GET /v1/changes`.
     ChangesQuery: "from" "to" "source" "only" "prefix" "predicate" "aliases" "lens" "valid_at"
         "compare" "tolerance" "limit" "cursor";
+    /// The parameters of `POST /v1/rules/preview`.
+    RulePreviewQuery: "prefix" "predicate" "aliases" "valid_at" "limit" "cursor";
     /// The parameters of `GET /v1/table`.
     TableQuery: "prefix" "subject" "columns" "where" "order" "marks" "sources" "aliases" "lens"
         "as_of" "valid_at" "compare" "tolerance" "consistency" "limit" "cursor";

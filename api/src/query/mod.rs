@@ -24,13 +24,14 @@ pub(crate) use cursor::{QueryCursor, QueryDigest, RankedCursor, SearchCursor};
 pub(crate) use describe::{
     AccessQuery, AuthorQuery, AuthorsQuery, ChangeCountQuery, ChangesQuery, ConstraintsQuery,
     ContestedQuery, CountQuery, HistoryQuery, LensedQuery, Query, QueryBody, RowCountQuery,
-    SearchBody, SearchQuery, SkepticQuery, StatementsQuery, TableFileQuery, TableQuery,
+    RulePreviewQuery, SearchBody, SearchQuery, SkepticQuery, StatementsQuery, TableFileQuery,
+    TableQuery,
 };
 pub(crate) use disputes::{authors, contested, named_agent};
 pub(crate) use feed::{FeedQuery, TableFeedQuery, feed, table_feed};
 pub(crate) use gold::{GoldQuery, curator, gold};
 pub(crate) use parameters::{QueryParameters, refuse};
-pub(crate) use past::{changes, history};
+pub(crate) use past::{ChangesRequest, changes, history, rule_preview};
 pub(crate) use redaction::{named_prefix, without_cursor};
 pub use redaction::{named_subjects, without_words};
 pub(crate) use search::{SearchRequest, count, search};

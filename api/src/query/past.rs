@@ -1,6 +1,6 @@
 //! The parameters of the history of an answer, and of the changes between two times.
 
-use super::describe::{self, ChangesQuery, HistoryQuery};
+use super::describe::{self, ChangesQuery, HistoryQuery, RulePreviewQuery};
 use super::{
     QueryCursor, QueryDigest, QueryParameters, filter, limit_within, must_name_a_time, named_lens,
     plan, refuse, selection,
@@ -72,6 +72,16 @@ pub(crate) fn changes(query: Option<&str>) -> Result<ChangesRequest, RequestFaul
         from,
         source,
         only_claimed,
+    })
+}
+
+/// Reads the query string of a preview of rules, which compares one time with itself.
+pub(crate) fn rule_preview(query: Option<&str>) -> Result<ChangesRequest, RequestFault> {
+    Ok(ChangesRequest {
+        common: common(QueryParameters::parse(query, RulePreviewQuery::NAMES)?, 100)?,
+        from: None,
+        source: None,
+        only_claimed: false,
     })
 }
 

@@ -11,7 +11,7 @@ use api_types::access::SubjectScope;
 use api_types::answer::{ReplacedClaim, WriteEffect};
 use model::acts::ClaimEffect;
 use model::lens::{DECISION_META_KEY, ExclusionReason};
-use model::record::{Object, Retraction};
+use model::record::{Object, OpaqueKind as _, PredicateRule, Retraction, RuleTerms};
 use model::{AgentId, Assertion, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Vote};
 
 /// The most claims that are listed as replaced.
@@ -93,6 +93,13 @@ fn is_predicate_alias(body: &RecordBody) -> bool {
     body.kind_word() == Some(RecordKind::PredicateAlias.as_str())
 }
 
+fn as_rule(body: &RecordBody) -> Option<PredicateRule> {
+    let RecordBody::Opaque(opaque) = body else {
+        return None;
+    };
+    PredicateRule::from_canonical(&opaque.canonical)
+}
+
 /// The prefixes under which a record about no subject counts, if it is so by curators who have
 /// prefixes alone.
 fn confined_to(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<String> {
@@ -111,6 +118,14 @@ fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteE
             "an alias of a predicate counts only if a curator of all subjects signs it",
         ));
     }
+    let rule = as_rule(body);
+    if rule.as_ref().is_some_and(|rule| rule.prefix.is_none())
+        && let Some(prefixes) = confined_to(database, signers)
+    {
+        return Some(WriteEffect::none(format_args!(
+            "its signer curates only {prefixes}, so the rule needs a prefix"
+        )));
+    }
     if !is_curated(database, body) {
         let prefixes = database.writes().prefixes().unwrap_or_default().iter();
         let prefixes = prefixes.filter(|_| !is_predicate_alias(body));
@@ -122,8 +137,11 @@ fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteE
             flags.concat()
         )));
     }
-    let explanation = match confined_to(database, signers) {
+    let explanation = match confined_to(database, signers).filter(|_| rule.is_none()) {
         Some(prefixes) => format!("It counts under {prefixes}, as their curator signed it."),
+        None if rule.is_some_and(|rule| rule.terms == RuleTerms::default()) => {
+            "It ends the rule before it.".to_owned()
+        }
         None => "It counts, as a curator signed it.".to_owned(),
     };
     Some(WriteEffect::of(true, explanation))

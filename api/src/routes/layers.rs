@@ -33,7 +33,7 @@ pub(crate) struct RequestPermit(
 );
 
 /// The reads whose parameters may be in the body.
-const LONG_READS: [&str; 3] = ["/v1/query", "/v1/search", "/v1/acts"];
+const LONG_READS: [&str; 4] = ["/v1/query", "/v1/search", "/v1/acts", "/v1/rules/preview"];
 
 /// Which requests are let through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

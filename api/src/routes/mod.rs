@@ -35,6 +35,7 @@ mod probe;
 mod read;
 mod reply;
 mod results;
+mod rules;
 mod search;
 mod served;
 mod source_names;
@@ -145,6 +146,7 @@ fn answers() -> DescribedRoutes {
         .merge(search::routes())
         .merge(disputes::routes())
         .merge(past::routes())
+        .merge(rules::routes())
         .merge(table::routes())
         .merge(overview::routes())
         .merge(audit::routes())

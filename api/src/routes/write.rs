@@ -3,8 +3,8 @@
 use super::body::{self, JSON};
 use super::describe::{
     AliasEnvelope, AssertionEnvelope, EpochEnvelope, GoldStandardEnvelope, OutcomeEnvelope,
-    PredicateEnvelope, RetractionEnvelope, SourceEnvelope, VoteEnvelope, WriteParameters,
-    WriteProblems,
+    PredicateEnvelope, RetractionEnvelope, RuleEnvelope, SourceEnvelope, VoteEnvelope,
+    WriteParameters, WriteProblems,
 };
 use super::effect::effect;
 use super::write_token::tokens_in;
@@ -267,6 +267,30 @@ pub(crate) async fn define_predicate(
         RecordKind::Predicate,
     )
     .await
+}
+
+/// Submit the rule for a predicate: which source to believe, and which values mean the same.
+///
+/// It counts if a curator of its prefix signed it, until it is retracted or replaced by a newer
+/// one. A rule without sources, a fallback and synonyms ends the one before it.
+#[utoipa::path(
+    post, path = "/v1/rules", tag = "write",
+    params(WriteParameters),
+    request_body = RuleEnvelope,
+    responses(
+        (status = 201, description = "The rule is new.", body = Receipt),
+        (status = 200, description = "The rule already exists.", body = Receipt),
+        WriteProblems,
+    ),
+)]
+pub(crate) async fn set_rule(
+    app: App,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+    body: Body,
+) -> Result<WriteResponse, RequestFault> {
+    let kind = RecordKind::PredicateRule;
+    take(&app, query.as_deref(), &headers, body, kind).await
 }
 
 async fn take(

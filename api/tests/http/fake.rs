@@ -384,6 +384,10 @@ impl DatabaseReads for FakeDatabase {
         })
     }
 
+    fn rules(&self) -> DatabaseFuture<'_, Result<Vec<model::lens::KnownRule>, ReadError>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+
     fn predicates(
         &self,
         _: SubjectScope,

@@ -149,7 +149,10 @@ pub(crate) fn deciding_tier(decided: &Decided) -> Option<String> {
     let tier = &decided.winner.as_ref()?.effective_tier;
     let has_shares = values(decided).iter().any(|row| row.share.is_some());
     let has_others = placed(decided).any(|(claim, _)| claim.effective_tier != *tier);
-    (has_shares && has_others && decided.support.decision.is_none())
+    // Under a strict rule all tiers count.
+    let is_ruled =
+        decided.support.rule.is_some() && values(decided).iter().all(|row| row.share.is_some());
+    (has_shares && has_others && !is_ruled && decided.support.decision.is_none())
         .then(|| format!("Only the strongest tier counts for shares: {tier}."))
 }
 

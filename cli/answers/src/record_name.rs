@@ -1,6 +1,6 @@
 //! Records as people name them: by their whole ids, or by how these begin.
 
-use api_types::answer::{SearchAnswer, Terms};
+use api_types::answer::{RuleList, SearchAnswer, Terms};
 use model::RecordId;
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
@@ -42,7 +42,7 @@ impl RecordName {
         }
     }
 
-    /// The whole id: that of the only claim whose id begins so.
+    /// The whole id: that of the only claim, or else rule, whose id begins so.
     ///
     /// # Errors
     ///
@@ -54,7 +54,16 @@ impl RecordName {
         };
         let asked = [("id", begin.clone()), ("lens", "none".to_owned())];
         let found: SearchAnswer = understood(client.get("/v1/search", &asked)?.taken()?)?;
-        let ids: Vec<_> = found.result.hits.iter().map(|hit| &hit.claim).collect();
+        let mut ids = Vec::from_iter(found.result.hits.into_iter().map(|hit| hit.claim));
+        if ids.is_empty() {
+            let RuleList { rules } = client.get("/v1/rules", &[])?.parsed()?;
+            ids.extend(
+                rules
+                    .into_iter()
+                    .map(|rule| rule.id)
+                    .filter(|id| id.starts_with(begin)),
+            );
+        }
         match ids.as_slice() {
             [only] => RecordId::from_hex(only).ok_or_else(|| {
                 CommandFailure::Failed("the node's answer is not understood".to_owned())

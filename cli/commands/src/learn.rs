@@ -18,9 +18,6 @@ const LAST_SHOWN: usize = 10;
 
 /// Fewer gold standards than these leave the weights of a few sources to chance.
 const GOLD_ADVISED: u64 = 30;
-const GOLD_ADVICE: &str = "\nAgreement cannot tell so few sources apart: two may share a mistake. \
-                           Look up 30 answers, drawn at\nrandom, give them to `stemedb gold \
-                           import`, and learn again.";
 
 /// The options of learning.
 #[derive(Clone, Debug, clap::Args)]
@@ -93,7 +90,12 @@ fn print(report: &LearningReport, console: &mut CommandConsole<'_>) -> io::Resul
     let verdict = console.paint(tone, &verdict(report, console));
     console.line(verdict)?;
     if needs_gold(report) {
-        console.line(GOLD_ADVICE)?;
+        console.line(format_args!(
+            "\nAgreement cannot tell so few sources apart, so only gold standards weigh them.\n\
+             Learning wants about {GOLD_ADVISED}, drawn at random, and has {}: see `stemedb gold \
+             import`.\nOr name the best source with `stemedb predicate rule set`.",
+            report.gold_questions
+        ))?;
     }
     if !report.tolerances.is_empty() {
         console.line("\nSome numbers differ only a little. A curator can let them agree:")?;

@@ -21,6 +21,7 @@ mod predicate;
 mod quarantine;
 mod record;
 mod restore;
+mod rule;
 mod search;
 mod show;
 mod status;

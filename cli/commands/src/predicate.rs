@@ -1,5 +1,6 @@
 //! `stemedb predicate`: the predicates in use, and their definitions by curators.
 
+use crate::rule::RuleCommand;
 use api_types::answer::{PredicateShape, Predicates};
 use host::text_input::composed;
 use model::comparison::{Tolerance, ValueComparison};
@@ -27,6 +28,9 @@ pub enum PredicateCommand {
         #[arg(long)]
         prefix: Option<String>,
     },
+    /// Sets which source to believe for a predicate, and which of its values mean the same
+    #[command(subcommand)]
+    Rule(RuleCommand),
 }
 
 /// The definition of a predicate; parts that are not given stay as they are.
@@ -81,6 +85,7 @@ impl PredicateCommand {
     ) -> Result<(), CommandFailure> {
         match self {
             Self::Set(set) => set.run(client, keys, console),
+            Self::Rule(rule) => rule.run(client, keys, console),
             Self::List { prefix } => list(client, prefix.as_deref(), console),
         }
     }

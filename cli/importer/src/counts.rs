@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn learning_is_proposed_if_three_sources_share_enough_questions() {
+    fn learning_is_proposed_if_six_sources_share_enough_questions() {
         let is_proposed = |sources: u8, questions: u8, are_shared: bool| {
             let mut shared = SharedQuestions::default();
             for source in 0..sources {
@@ -192,8 +192,8 @@ mod tests {
             }
             shared.hint().is_some()
         };
-        assert!(is_proposed(3, 20, true));
-        assert!(!is_proposed(3, 19, true) && !is_proposed(2, 99, true));
+        assert!(is_proposed(6, 20, true));
+        assert!(!is_proposed(6, 19, true) && !is_proposed(5, 99, true));
         assert!(!is_proposed(9, 99, false));
     }
 

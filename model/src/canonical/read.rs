@@ -41,20 +41,12 @@ impl<'b> CanonicalReader<'b> {
 
     /// The texts of a member that must come next.
     pub(crate) fn strings(&mut self, key: &str) -> Option<Vec<String>> {
-        if !self.key(key) {
-            return None;
-        }
-        self.rest = self.rest.strip_prefix(b"[")?;
-        let mut texts = Vec::new();
-        loop {
-            texts.push(self.text()?);
-            if let Some(rest) = self.rest.strip_prefix(b",") {
-                self.rest = rest;
-            } else {
-                self.rest = self.rest.strip_prefix(b"]")?;
-                return Some(texts);
-            }
-        }
+        self.key(key).then(|| self.list(Self::text))?
+    }
+
+    /// The lists of texts of a member that must come next.
+    pub(crate) fn string_lists(&mut self, key: &str) -> Option<Vec<Vec<String>>> {
+        self.key(key).then(|| self.list(|it| it.list(Self::text)))?
     }
 
     /// The whole number of a member that must come next.
@@ -66,6 +58,21 @@ impl<'b> CanonicalReader<'b> {
         let (digits, rest) = self.rest.split_at(end);
         self.rest = rest;
         std::str::from_utf8(digits).ok()?.parse().ok()
+    }
+
+    /// An array that is not empty.
+    fn list<T>(&mut self, element: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
+        self.rest = self.rest.strip_prefix(b"[")?;
+        let mut elements = Vec::new();
+        loop {
+            elements.push(element(self)?);
+            if let Some(rest) = self.rest.strip_prefix(b",") {
+                self.rest = rest;
+            } else {
+                self.rest = self.rest.strip_prefix(b"]")?;
+                return Some(elements);
+            }
+        }
     }
 
     fn text(&mut self) -> Option<String> {

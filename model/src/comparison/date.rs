@@ -63,6 +63,20 @@ impl WrittenDate {
         })
     }
 
+    /// The second since 1970 at which the date that a value may be begins.
+    pub(crate) fn first_second(quantity: Quantity<'_>) -> Option<i64> {
+        if let ClaimValue::Text(text) = quantity.value
+            && let Some(instant) = WrittenInstant::read(text.trim())
+        {
+            return Some(instant.seconds());
+        }
+        let Self {
+            year, month, day, ..
+        } = Self::of(quantity)?;
+        let (days, _) = read_day(&format!("{year:04}-{:02}-{:02}", month.max(1), day.max(1)))?;
+        Some(days * 86_400)
+    }
+
     /// The coarser dates that contain it.
     pub(super) fn containers(self) -> impl Iterator<Item = Self> {
         let day = Self {

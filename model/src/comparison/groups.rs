@@ -57,6 +57,8 @@ pub struct ValueGroups {
     pub kind: Option<ConflictKind>,
     /// Whether there are numbers in units that were not compared.
     pub has_unlike_units: bool,
+    /// Whether values agree that only a curator's rule calls the same.
+    pub has_synonyms: bool,
 }
 
 impl ValueGroups {
@@ -80,6 +82,7 @@ impl ValueGroups {
                 groups: values.len().min(1),
                 kind: None,
                 has_unlike_units: false,
+                has_synonyms: false,
             };
         }
         let (mut variants, variant_of) = variants_of(values);
@@ -115,6 +118,7 @@ impl ValueGroups {
             groups,
             kind: Some(kind),
             has_unlike_units: false,
+            has_synonyms: false,
         }
     }
 
@@ -145,6 +149,7 @@ impl ValueGroups {
             groups,
             kind: Some(ConflictKind::Substance),
             has_unlike_units: true,
+            has_synonyms: false,
         }
     }
 

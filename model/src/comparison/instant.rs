@@ -40,6 +40,11 @@ impl<'a> WrittenInstant<'a> {
         })
     }
 
+    /// Whole seconds since 1970. A time without an offset is taken for UTC.
+    pub(super) fn seconds(&self) -> i64 {
+        self.minute * 60 + self.second
+    }
+
     /// Appends what all spellings of the instant share.
     pub(super) fn write_key(&self, out: &mut String) {
         let kind = if self.zoned { 'i' } else { 'l' };

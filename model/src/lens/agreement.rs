@@ -1,7 +1,8 @@
 //! Tells each candidate which others agree with it. The groups are the same for every lens.
 //!
-//! Values are grouped by their spelling. Version 6 then joins groups by what their values mean, and
-//! parts them by the order of lists. Most questions need neither step, and pay for neither.
+//! Values are grouped by their spelling. Version 6 then joins groups by synonyms and by what their
+//! values mean, and parts them by the order of lists. Most questions need none of that, and pay for
+//! none.
 
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, number_units};
@@ -29,6 +30,10 @@ pub(super) fn group(
             ..comparison
         },
     );
+    if let Some(rule) = context.rule.as_ref().filter(|_| !comparison.exact) {
+        rule.join_synonyms(candidates, &mut groups);
+        assign(candidates, &groups);
+    }
     let rules = MeaningRules {
         comparison,
         heeds_precision: !comparison.exact,

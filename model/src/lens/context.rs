@@ -5,15 +5,15 @@
 //! passes them as plain values; nothing here looks anything up.
 
 use super::{
-    AgentAdmission, ClaimValue, KnownGold, LensSettings, LensTerms, LensVersion, Millionths,
-    PredicatePolicy,
+    AgentAdmission, ClaimValue, KnownGold, KnownRule, LensSettings, LensTerms, LensVersion,
+    Millionths, PredicatePolicy,
 };
-use crate::comparison::ValueComparison;
+use crate::comparison::{Quantity, ValueComparison};
 use crate::editions::Confirmation;
 use crate::id::{AgentId, RecordId};
 use crate::learning::ReliabilityModel;
 use crate::prefix::SubjectPrefix;
-use crate::record::SourceClass;
+use crate::record::{RuleTerms, SourceClass};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,6 +27,8 @@ pub struct LensContext {
     pub policy: PredicatePolicy,
     /// The unit that its definition names; may be empty.
     pub unit: String,
+    /// The curators' rule for the predicate on this subject. There is none before version 6.
+    pub rule: Option<Arc<KnownRule>>,
     /// The claims that call themselves decisions. One counts as such if a curator signed it.
     pub decisions: BTreeSet<RecordId>,
     /// The curators' gold standards on the question. A resolution numbers them after the claims.
@@ -74,6 +76,16 @@ impl LensContext {
             return ClaimValue::Reference(name);
         }
         value
+    }
+
+    /// What the curators' rule says, if there is one.
+    pub(super) fn rule_terms(&self) -> Option<&RuleTerms> {
+        self.rule.as_ref().map(|known| &known.rule.terms)
+    }
+
+    /// The first of a value's synonyms, if the rule gives it any.
+    pub(super) fn synonym(&self, quantity: Quantity<'_>) -> Option<&str> {
+        self.rule.as_ref()?.synonym(quantity)
     }
 
     /// Whether the rules of version 6 are in force. No request brings them forward.

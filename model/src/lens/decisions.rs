@@ -124,7 +124,12 @@ pub(super) fn find(
 ) -> Option<DecidedQuestion> {
     let counting = counting(candidates, context);
     let newest = counting.first()?;
+    let are_synonyms = |one: Quantity<'_>, other: Quantity<'_>| {
+        let synonym = context.synonym(one).filter(|_| !comparison.exact);
+        synonym.is_some() && synonym == context.synonym(other)
+    };
     let agree = |one: Quantity<'_>, other: Quantity<'_>| match context.has_version_6() {
+        true if are_synonyms(one, other) => true,
         true => comparison.same(
             &context.predicate,
             Quantity {

@@ -2,9 +2,10 @@
 //!
 //! [`weigh`] says what each voice and each value weighs. The value with the most support wins,
 //! shown by its heaviest spelling; of equal support the newer one does, and the answer is a tie.
-//! A curator's decision takes precedence, and so does the weighted median where the predicate asks
-//! for it. A further value stands beside the winner by its own weight: that of all its voices where
-//! a predicate has many values, else of those that state it together with the winner.
+//! A curator's decision takes precedence, then a strict rule, then the weighted median where the
+//! predicate asks for it. Other rules break ties. A further value stands beside the winner by its
+//! own weight: that of all its voices where a predicate has many values, else of those that state
+//! it together with the winner.
 
 use super::agreement::has_several_units;
 use super::conflict::part;
@@ -12,6 +13,7 @@ use super::decay::WeightDecay;
 use super::decisions::{DecidedQuestion, DecidedValue};
 use super::median::{NumberSpread, WeighedNumber, weighted_median};
 use super::order::{OrderedClaim, tie};
+use super::preference::{RuleRanking, preferred_claims};
 use super::resolution::{DecidingReason, ListedClaims, WinningClaim};
 use super::summary::{ConfidenceKind, ValueWeight};
 use super::testimony::{HeardQuestion, VoiceSpeaker, hear};
@@ -20,13 +22,14 @@ use super::{Cardinality, ClaimValue, LensContext, Millionths, RankedClaim, WHOLE
 use crate::comparison::{CommonUnits, DatePrecision, ValueComparison, WrittenDate, unit_key};
 use crate::learning::{WeighedValues, add_at, stands, weigh};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The decision of the lens, and the numbers behind it.
 pub(super) struct WeighedEvidence {
     pub decision: WinningClaim,
     pub confidence_kind: ConfidenceKind,
-    pub is_tie: bool,
+    /// How many opposing values are as good as the winner's.
+    pub tied: usize,
     pub spread: Option<NumberSpread>,
     /// For each group of values; none if the deciding tier does not state it.
     pub weights: Vec<Option<ValueWeight>>,
@@ -43,6 +46,9 @@ pub(super) struct EvidenceScale<'s, 'c, 'a> {
     value_weights: Vec<Millionths>,
     /// The weight of all voices, each by its heaviest testimony.
     total: Millionths,
+    /// The ranks of the claims by the source that a strict rule prefers. With any, tiers are void.
+    preferred: BTreeSet<usize>,
+    ranking: RuleRanking,
     /// The ranks of the candidates: value by value, best first.
     order: Vec<usize>,
 }
@@ -56,7 +62,8 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         context: &'a LensContext,
     ) -> Self {
         let tier = candidates.iter().map(OrderedClaim::tier).min();
-        let decides = |candidate: &OrderedClaim<'_, '_>| Some(candidate.tier()) == tier;
+        let preferred = preferred_claims(&held, context);
+        let decides = |it: &OrderedClaim<'_, '_>| Some(it.tier()) == tier || !preferred.is_empty();
         let has_spoken_twice = || {
             let named: usize = candidates.iter().map(|one| one.claim.authors.len()).sum();
             named > held.len() || held.array_windows().any(|[a, b]| a.author == b.author)
@@ -68,6 +75,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         if held.is_empty() || may_span_tiers {
             held = held_among(candidates, decides, context);
         }
+        let mut ranking = RuleRanking::by_sources(&held, groups, context);
         let heard = hear(
             held,
             groups,
@@ -77,6 +85,12 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             context,
         );
         let weighed = weigh(context.reliability.as_deref(), &heard.question);
+        let most = weighed.supports.iter().max();
+        let has_most_support = |group: usize| {
+            let place = heard.places.get(group).copied().flatten();
+            place.and_then(|place| weighed.supports.get(place)) == most
+        };
+        ranking.add_fallback(&heard.claims, has_most_support, context);
         let mut scale = Self {
             candidates,
             heard,
@@ -84,6 +98,8 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             claim_weights: vec![0; candidates.len()],
             value_weights: vec![0; groups],
             total: 0,
+            preferred,
+            ranking,
             order: Vec::new(),
         };
         scale.add_up();
@@ -104,7 +120,12 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         if let Some(decided) = decided {
             return self.by_decision(decided, claims);
         }
-        let takes_median = context.policy.takes_median && context.cardinality == Cardinality::One;
+        if !self.preferred.is_empty() {
+            return self.by_preferred_source();
+        }
+        let takes_median = context.policy.takes_median
+            && context.cardinality == Cardinality::One
+            && !self.ranking.overrules_support();
         let median = takes_median
             .then(|| self.by_median(comparison, context))
             .flatten();
@@ -136,8 +157,8 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         self.weighed.supports.get(place).copied()
     }
 
-    /// The ranks by the support of their values, then by their forms, the weight of their spellings
-    /// and their own.
+    /// The ranks by the support of their values and by the rule, then by their forms, the weight of
+    /// their spellings and their own.
     fn best_first(&self, context: &LensContext) -> Vec<usize> {
         let mut strongest = vec![None; self.value_weights.len()];
         let mut variant_weights = vec![0; self.candidates.len()];
@@ -150,11 +171,16 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             }
         }
         let keyed = ranked().map(|(rank, (candidate, weight))| {
+            let support = self.support(candidate.group);
             let value = (
-                Reverse(self.support(candidate.group)),
+                self.ranking.before_support(candidate.group),
+                Reverse(support),
+                self.ranking.in_tie(candidate.group),
                 strongest.get(candidate.group).copied().flatten(),
             );
+            let first_synonym = context.synonym(candidate.quantity()).map(ClaimValue::Text);
             let variant = (
+                first_synonym == Some(candidate.claim.value),
                 form_rank(candidate, context),
                 at(&variant_weights, candidate.variant),
                 candidate.variant,
@@ -179,28 +205,67 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         let mut others = (self.order.iter()).filter_map(|rank| self.candidates.get(*rank));
         let rival = others.find(|other| other.group != winner.group && !at(&standing, other.group));
         let support = self.support(winner.group);
-        let is_tie = rival.is_some_and(|rival| self.support(rival.group) == support);
+        let is_level = rival.is_some_and(|rival| self.support(rival.group) == support);
+        let ruled = (rival.filter(|rival| self.support(rival.group).is_some()))
+            .and_then(|rival| self.ranking.reason(winner.group, rival.group, is_level));
+        let is_tie = is_level && ruled.is_none();
         let reason = match rival {
             None if chosen.len() == self.candidates.len() => DecidingReason::OnlyCandidate,
             None => DecidingReason::Unanimous,
             Some(rival) if is_tie => tie(winner, rival),
             Some(rival) if self.support(rival.group).is_none() => DecidingReason::HigherTier,
-            Some(_) => DecidingReason::MostEvidence,
+            Some(_) => ruled.unwrap_or(DecidingReason::MostEvidence),
         };
         let has_lists = (self.heard.claims.array_windows())
             .any(|[a, b]| a.voice == b.voice && a.value() != b.value());
         let confidence = match self.weighed.probability {
+            // The winner need not be the value that the evidence favours.
+            _ if ruled.is_some() && !is_level => self.share_of(winner.group),
             // The values of one list are no rivals, so each voice counts once.
-            None if has_lists && context.has_version_6() => {
-                let share = part(at(&self.value_weights, winner.group), self.total);
-                (share.unwrap_or(0), ConfidenceKind::Share)
-            }
+            None if has_lists && context.has_version_6() => self.share_of(winner.group),
             Some(probability) => (probability, ConfidenceKind::Probability),
             None => (self.weighed.share, ConfidenceKind::Share),
         };
         let ranked = chosen.iter().filter_map(|rank| self.ranked(*rank));
         let evidence = self.answer(ranked.collect(), confidence, reason)?;
-        Some(WeighedEvidence { is_tie, ..evidence })
+        let ties_with_winner = |group: &usize| {
+            *group != winner.group
+                && !at(&standing, *group)
+                && self.support(*group) == support
+                && self.ranking.in_tie(*group) == self.ranking.in_tie(winner.group)
+        };
+        let groups = if is_tie { standing.len() } else { 0 };
+        let tied = (0..groups).filter(ties_with_winner).count();
+        Some(WeighedEvidence { tied, ..evidence })
+    }
+
+    fn by_preferred_source(&self) -> Option<WeighedEvidence> {
+        let chosen = || {
+            self.order
+                .iter()
+                .filter(|rank| self.preferred.contains(rank))
+        };
+        let winner = self.candidates.get(*chosen().next()?)?;
+        let reason = if self.preferred.len() == self.candidates.len() {
+            DecidingReason::OnlyCandidate
+        } else if self
+            .candidates
+            .iter()
+            .all(|it| it.variant == winner.variant)
+        {
+            DecidingReason::Unanimous
+        } else {
+            DecidingReason::PreferredSource
+        };
+        let confidence = self.share_of(winner.group);
+        let ranked = chosen().filter_map(|rank| self.ranked(*rank));
+        self.answer(ranked.collect(), confidence, reason)
+    }
+
+    /// A value's part of the weight of all voices.
+    fn share_of(&self, group: usize) -> (Millionths, ConfidenceKind) {
+        let share = part(at(&self.value_weights, group), self.total);
+        (share.unwrap_or(0), ConfidenceKind::Share)
     }
 
     /// For each group of values, whether it stands beside the winner's.
@@ -273,8 +338,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
                 .remove(shown)?;
             (_, spread) = weighted_median(numbers)?;
         }
-        let weight = at(&self.value_weights, self.candidates.get(rank)?.group);
-        let confidence = (part(weight, self.total).unwrap_or(0), ConfidenceKind::Share);
+        let confidence = self.share_of(self.candidates.get(rank)?.group);
         let winner = vec![self.ranked(rank)?];
         let evidence = self.answer(winner, confidence, DecidingReason::WeightedMedian)?;
         Some(WeighedEvidence {
@@ -323,7 +387,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
                 reason,
             },
             confidence_kind,
-            is_tie: false,
+            tied: 0,
             spread: None,
             weights: self.value_weights.iter().enumerate().map(weight).collect(),
         })

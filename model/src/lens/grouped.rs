@@ -5,7 +5,7 @@ use super::decay::WeightDecay;
 use super::decisions::{self, DecidedQuestion, DecidedValue};
 use super::evidence::EvidenceScale;
 use super::order::OrderedClaim;
-use super::summary::{ConfidenceKind, ValueSummary, ValueWeight, WinnerSupport, rows};
+use super::summary::{AppliedRule, ConfidenceKind, ValueSummary, ValueWeight, WinnerSupport, rows};
 use super::testimony::{VoiceSpeaker, hear};
 use super::voices::{VoiceCounts, held};
 use super::{
@@ -29,6 +29,7 @@ pub(super) struct GroupedCandidates<'c, 'a> {
     groups: usize,
     kind: Option<ConflictKind>,
     has_unlike_units: bool,
+    has_synonyms: bool,
     version: LensVersion,
     comparison: ValueComparison,
     decay: WeightDecay,
@@ -56,6 +57,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             groups: groups.groups,
             kind: groups.kind,
             has_unlike_units: groups.has_unlike_units,
+            has_synonyms: groups.has_synonyms,
             version,
             comparison,
             decay,
@@ -198,7 +200,8 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         let evidence = scale.decide(decided, self.claims, self.comparison, self.context)?;
         let kind = evidence.confidence_kind;
         let support = WinnerSupport {
-            is_tie: evidence.is_tie,
+            is_tie: evidence.tied > 0,
+            tied: evidence.tied,
             spread: evidence.spread,
             records: self.records(),
             ..self.support(&evidence.decision, &voices, &evidence.weights, kind)
@@ -252,6 +255,12 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         // These lenses compare values, so any tiebreak is between two of them.
         let tiebreaks = [DecidingReason::TieNewer, DecidingReason::TieMoreAuthors];
         support.is_tie |= counts_voices && tiebreaks.contains(&decision.reason);
+        if support.is_tie {
+            let most = support.rows.first().map_or(0, |row| row.voices);
+            let opposing = support.rows.iter().filter(|row| !row.stands);
+            let level = opposing.take_while(|row| counts_voices && row.voices == most);
+            support.tied = level.count().max(1);
+        }
         (outcome, Some(support))
     }
 
@@ -271,9 +280,25 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             voices: voices.all,
             confidence_kind,
             is_tie: decision.reason == DecidingReason::TieSmallerId,
+            tied: 0,
+            rule: self.applied_rule(decision.reason),
             spread: None,
             records: Vec::new(),
         }
+    }
+
+    fn applied_rule(&self, reason: DecidingReason) -> Option<AppliedRule> {
+        let known = self.context.rule.as_ref()?;
+        let by_rule = [
+            DecidingReason::PreferredSource,
+            DecidingReason::RuleFallback,
+        ];
+        (by_rule.contains(&reason) || self.has_synonyms).then_some(AppliedRule {
+            id: known.id,
+            is_strict: known.rule.terms.is_strict,
+            fallback: known.rule.terms.fallback,
+            joins_synonyms: self.has_synonyms,
+        })
     }
 
     fn outcome(&self, rule: Rule) -> LensOutcome {

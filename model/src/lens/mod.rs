@@ -29,14 +29,17 @@ mod context;
 mod decay;
 mod decisions;
 mod evidence;
+mod fallback;
 mod fixed;
 mod grouped;
+mod known_rule;
 mod layered;
 mod lists;
 mod median;
 mod none;
 mod order;
 mod policy;
+mod preference;
 mod recency;
 mod resolution;
 mod rule;
@@ -62,6 +65,7 @@ pub use context::{
 };
 pub use decisions::{DECISION_META_KEY, KnownGold};
 pub use fixed::{EXP2_ONE, LOG2_ONE, exp2_neg, log2};
+pub use known_rule::KnownRule;
 pub use lists::{ADDED_META_KEY, ANY_ORDER, ORDER_META_KEY, POSITION_META_KEY};
 pub use median::NumberSpread;
 pub use policy::{PredicatePolicy, RequestedComparison, is_exact};
@@ -73,7 +77,8 @@ pub use resolution::{
 pub use rule::{Lens, Rule};
 pub use settings::{LensSettings, LensVersion};
 pub use summary::{
-    ConfidenceKind, CuratorDecision, ValueRow, ValueSummary, ValueWeight, WinnerSupport,
+    AppliedRule, ConfidenceKind, CuratorDecision, ValueRow, ValueSummary, ValueWeight,
+    WinnerSupport,
 };
 pub use terms::{HalfLife, LensTerms};
 pub use trust::{AgentFindings, StoredOutcome, TRUST_AT_START, trust};
@@ -81,6 +86,7 @@ pub(crate) use unanimity::are_unjudged;
 pub use unanimity::unanimous_claim;
 
 use crate::learning::ObservedQuestion;
+use crate::record::RuleTerms;
 use candidates::{QuestionClaims, SiftedClaims};
 use grouped::GroupedCandidates;
 
@@ -151,8 +157,8 @@ pub fn resolve_chosen(
 }
 
 /// Resolves the `chosen` claims for a query that names no lens: by the lens of the predicate, else
-/// by that of the cluster. A question with a curator's decision is resolved by `evidence`, under
-/// which the decision wins.
+/// by that of the cluster. A question with a curator's decision, or with a rule that chooses
+/// between values, is resolved by `evidence`, which heeds both.
 pub fn resolve_by_default(
     claims: &[StoredClaim<'_>],
     terms: &LensTerms,
@@ -161,7 +167,8 @@ pub fn resolve_by_default(
 ) -> Resolution {
     let settings = context.standing.lenses;
     let lens = context.policy.lens.unwrap_or(settings.default_lens);
-    let asks_evidence = context.policy.takes_median && context.policy.lens.is_none();
+    let has_rule = context.rule_terms().is_some_and(RuleTerms::chooses);
+    let asks_evidence = has_rule || (context.policy.takes_median && context.policy.lens.is_none());
     let may_be_decided = settings.version >= LensVersion::V5 && !context.decisions.is_empty();
     if lens.rule != Rule::Evidence && (asks_evidence || may_be_decided) {
         let rule = Rule::Evidence;

@@ -213,6 +213,10 @@ pub enum DecidingReason {
     WeightedMedian,
     /// A curator decided on it.
     Decided,
+    /// A curator's rule prefers its source.
+    PreferredSource,
+    /// The fallback of a curator's rule prefers it.
+    RuleFallback,
     /// All equal, the time too, but more authors hold its value.
     TieMoreAuthors,
     /// All equal but the time: it is newer.
@@ -304,6 +308,8 @@ impl DecidingReason {
             Self::MostEvidence => "most_evidence",
             Self::WeightedMedian => "weighted_median",
             Self::Decided => "decided",
+            Self::PreferredSource => "preferred_source",
+            Self::RuleFallback => "rule_fallback",
             Self::TieMoreAuthors => "tie_more_authors",
             Self::TieNewer => "tie_newer",
             Self::TieSmallerId => "tie_smaller_id",

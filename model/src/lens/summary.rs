@@ -7,6 +7,7 @@ use super::{Millionths, WinningClaim};
 use crate::comparison::ConflictKind;
 use crate::id::{AgentId, RecordId};
 use crate::learning::AuthorRecord;
+use crate::record::RuleFallback;
 use std::collections::BTreeMap;
 
 /// What a resolution comes to, value by value. Numbers of claims are those of the resolution.
@@ -43,10 +44,27 @@ pub struct WinnerSupport {
     pub confidence_kind: ConfidenceKind,
     /// Whether the lens finds an opposing value as good as the winner's.
     pub is_tie: bool,
+    /// In a tie, how many of the opposing rows are: the first ones.
+    pub tied: usize,
+    /// The curators' rule, if the answer rests on it.
+    pub rule: Option<AppliedRule>,
     /// Of a weighted median.
     pub spread: Option<NumberSpread>,
     /// For each claim, the learned record of its most reliable author; empty if nothing is learned.
     pub records: Vec<Option<AuthorRecord>>,
+}
+
+/// A rule that has joined values or, as the [reason](super::DecidingReason) says, chosen one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AppliedRule {
+    /// The id of its record.
+    pub id: RecordId,
+    /// Whether it goes before the evidence.
+    pub is_strict: bool,
+    /// Its fallback.
+    pub fallback: Option<RuleFallback>,
+    /// Whether values agree only as its synonyms.
+    pub joins_synonyms: bool,
 }
 
 /// One value, in all its spellings.

@@ -2,6 +2,7 @@
 
 use super::{
     Edition, LearnedPart, LearnedRun, OpaqueKind as _, PredicateAlias, PredicateDefinition,
+    PredicateRule,
 };
 
 /// The kinds of records that this release knows.
@@ -33,6 +34,8 @@ pub enum RecordKind {
     PredicateAlias,
     /// A source still stands by its claims, at a new date.
     Edition,
+    /// Which source to believe on a predicate, and which of its values mean the same.
+    PredicateRule,
 }
 
 impl RecordKind {
@@ -64,6 +67,7 @@ impl RecordKind {
             Self::LearnedRun => LearnedRun::KIND,
             Self::PredicateAlias => PredicateAlias::KIND,
             Self::Edition => Edition::KIND,
+            Self::PredicateRule => PredicateRule::KIND,
         }
     }
 
@@ -77,6 +81,7 @@ impl RecordKind {
                 Self::LearnedRun,
                 Self::PredicateAlias,
                 Self::Edition,
+                Self::PredicateRule,
             ])
             .find(|kind| kind.as_str() == word)
     }

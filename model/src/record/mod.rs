@@ -21,6 +21,7 @@ mod opaque_kind;
 mod outcome;
 mod predicate_alias;
 mod predicate_definition;
+mod predicate_rule;
 mod retraction;
 mod source;
 mod validity;
@@ -43,6 +44,7 @@ pub use opaque_kind::{KnownKind, OpaqueKind, OpaqueTopic};
 pub use outcome::{ArchivedOutcome, Outcome};
 pub use predicate_alias::PredicateAlias;
 pub use predicate_definition::{ObjectType, PredicateDefinition};
+pub use predicate_rule::{PredicateRule, RuleFallback, RuleTerms};
 pub use retraction::{ArchivedRetraction, Retraction, RetractionScope};
 pub use source::{ArchivedSource, Source};
 pub use validity::Validity;
@@ -68,6 +70,7 @@ const OPAQUE_KINDS: &[KnownKind] = &[
     KnownKind::of::<LearnedRun>(),
     KnownKind::of::<PredicateAlias>(),
     KnownKind::of::<Edition>(),
+    KnownKind::of::<PredicateRule>(),
 ];
 
 /// A body that this release knows, or one that it only keeps and forwards.

@@ -27,7 +27,7 @@ pub trait OpaqueKind: Sized {
     fn topic(self) -> OpaqueTopic;
 }
 
-/// What an opaque record is about. The index files it under that.
+/// What an opaque record is about. The index files it under its predicate, or else its subject.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpaqueTopic {
     /// The subject, by which keys may read and write it. Without one it is everybody's.

@@ -67,9 +67,11 @@ impl PeriodChange {
     }
 
     fn differs(&self, earlier: &QuestionTimeline<'_>, later: &QuestionTimeline<'_>) -> bool {
-        !earlier
-            .held(&self.before)
-            .are_the_same(&later.held(&self.after))
+        let (before, after) = (earlier.held(&self.before), later.held(&self.after));
+        match later.is_literal {
+            true => !before.are_written_alike(&after),
+            false => !before.are_the_same(&after),
+        }
     }
 }
 

@@ -94,6 +94,16 @@ impl<'a> HeldValues<'a> {
         are_alike_in(self) || are_alike_in(other) || self.have_equal_amounts(other)
     }
 
+    /// Whether both have the very same values, and the same order if either has one.
+    pub(super) fn are_written_alike(&self, other: &Self) -> bool {
+        let [mut ones, mut others] = [self, other].map(|held| Vec::from_iter(&held.values));
+        if !(self.is_ordered || other.is_ordered) {
+            ones.sort_unstable();
+            others.sort_unstable();
+        }
+        ones == others
+    }
+
     /// Whether both are the same values but for the units of their numbers.
     fn have_equal_amounts(&self, other: &Self) -> bool {
         let Some(predicate) = self.converting.and(other.converting) else {

@@ -49,6 +49,8 @@ pub struct QuestionTimeline<'t> {
     retractions: &'t [lens::ClaimRetraction],
     /// The claims that nothing takes out for all periods, ascending.
     upheld: Vec<usize>,
+    /// Whether another spelling of the value that held before is a change.
+    is_literal: bool,
 }
 
 impl TimelineTerms<'_> {
@@ -119,6 +121,16 @@ impl<'t> QuestionTimeline<'t> {
             },
             retractions: &context.retractions,
             upheld: how.upheld(claims, context),
+            is_literal: false,
+        }
+    }
+
+    /// The same, for which any other form of an earlier timeline's values is a change.
+    #[must_use]
+    pub fn literal(self) -> Self {
+        Self {
+            is_literal: true,
+            ..self
         }
     }
 

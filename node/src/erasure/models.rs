@@ -8,12 +8,13 @@ use crate::erasure::Erasures;
 use crate::erasure::records::not_ready;
 use crate::read::curation::editions::ALL_EDITIONS;
 use crate::read::curation::learned::ALL_RUNS;
+use crate::read::curation::rules::ALL_RULES;
 use crate::read::gather::lookup::find_record;
 use api::database::{ClaimView, EraseError, QueryPlan, ValidAt};
 use model::comparison::comparison_key;
 use model::learning::ReliabilityModel;
 use model::lens::Rule;
-use model::record::{Edition, LearnedPart, LearnedRun, Object, Predicate, Subject};
+use model::record::{Edition, LearnedPart, LearnedRun, Object, Predicate, PredicateRule, Subject};
 use model::{RecordBody, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -112,7 +113,7 @@ impl Erasures {
                     .filter(|(_, run)| is_named(run))
                     .map(|(id, _)| id),
             );
-            learned.extend(self.editions_naming(names.to_vec()).await?);
+            learned.extend(self.prefixes_naming(names.to_vec()).await?);
         }
         let held = self.read(move |reader| {
             let mut held = BTreeMap::<_, BTreeSet<_>>::new();
@@ -131,11 +132,13 @@ impl Erasures {
         Ok(learned)
     }
 
-    async fn editions_naming(&self, names: Vec<Subject>) -> Result<Vec<RecordId>, EraseError> {
+    /// The editions and rules whose prefix is one of these subjects.
+    async fn prefixes_naming(&self, names: Vec<Subject>) -> Result<Vec<RecordId>, EraseError> {
         let found = self.read(move |reader| {
             let mut found = Vec::new();
             let mut take = |record: StoredRecord| {
                 let prefix = record.view::<Edition>().and_then(|edition| edition.prefix);
+                let prefix = prefix.or_else(|| record.view::<PredicateRule>()?.prefix);
                 let is_named = |prefix: &Subject| {
                     let bare = prefix.as_str().trim_end_matches(Edition::SEPARATORS);
                     names.iter().any(|it| it == prefix || it.as_str() == bare)
@@ -143,7 +146,9 @@ impl Erasures {
                 found.extend(prefix.filter(is_named).map(|_| record.id()));
             };
             let (relation, from) = (ReferenceKind::Opaque, LogPosition::START);
-            reader.visit_referring(ALL_EDITIONS, relation, from, Stamp::MAX, &mut take)?;
+            for list in [ALL_EDITIONS, ALL_RULES] {
+                reader.visit_referring(list, relation, from, Stamp::MAX, &mut take)?;
+            }
             Ok(found)
         });
         found.await

@@ -11,6 +11,7 @@ use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
 use api_types::write_tokens::JoinedTokens;
 use model::acts::ClaimEffect;
+use model::lens::KnownRule;
 use model::record::{Source, Subject};
 use model::search::ClaimSearch;
 use model::{Question, RecordId, Stamp};
@@ -139,6 +140,9 @@ pub trait DatabaseReads: Send + Sync {
         &self,
         on: SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>>;
+
+    /// The rules for predicates that count, on any subject, by predicate and prefix.
+    fn rules(&self) -> DatabaseFuture<'_, Result<Vec<KnownRule>, ReadError>>;
 
     /// Some of the aliases that count, in the order of their ids.
     fn aliases(

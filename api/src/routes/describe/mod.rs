@@ -7,8 +7,8 @@ mod request;
 pub(crate) use receipt::{EnvelopeLines, Health, LineResult, Readiness};
 pub(crate) use request::{
     AliasEnvelope, AssertionEnvelope, EpochEnvelope, GoldStandardEnvelope, OutcomeEnvelope,
-    PredicateEnvelope, RetractionEnvelope, SourceEnvelope, StreamParameters, VoteEnvelope,
-    WriteParameters,
+    PredicateEnvelope, RetractionEnvelope, RuleEnvelope, SourceEnvelope, StreamParameters,
+    VoteEnvelope, WriteParameters,
 };
 
 use crate::problem::{PROBLEM_JSON, Problem};

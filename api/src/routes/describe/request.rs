@@ -387,3 +387,42 @@ pub(crate) struct PredicateEnvelope {
     #[schema(min_items = 1, max_items = 16)]
     signatures: Vec<AuthorSignature>,
 }
+
+/// The rule for a predicate, with `signatures`.
+#[derive(Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct RuleEnvelope {
+    /// The version of the format; may be left out.
+    #[schema(required = false, minimum = 1, maximum = 1)]
+    v: u8,
+    /// `predicate_rule`; may be left out where the path says it.
+    #[schema(required = false, pattern = "^predicate_rule$")]
+    kind: String,
+    /// The public keys of the authors, ascending; if left out, the signers are the authors.
+    #[schema(required = false, min_items = 1, max_items = 16)]
+    authors: Vec<Hex64>,
+    /// When the authors state it, in milliseconds since the Unix epoch.
+    #[schema(maximum = 9007199254740991u64)]
+    timestamp: u64,
+    /// Which predicate.
+    #[schema(min_length = 1, max_length = 256)]
+    predicate: String,
+    /// The subject on which, and below which, it applies; left out for all subjects.
+    #[schema(required = false, min_length = 1, max_length = 1024)]
+    prefix: String,
+    /// The public keys of the authors to believe, the best first.
+    #[schema(required = false, min_items = 1, max_items = 64)]
+    sources: Vec<Hex64>,
+    /// The value to take where `sources` do not decide.
+    #[schema(required = false, pattern = "^(newest|largest|smallest|longest)$")]
+    fallback: String,
+    /// With `strict`, sources and fallback go before the evidence. Otherwise they break its ties.
+    #[schema(required = false, pattern = "^strict$")]
+    order: String,
+    /// Sets of two or more values that mean the same, each with the one to show first.
+    #[schema(required = false, min_items = 1)]
+    synonyms: Vec<Vec<String>>,
+    /// One signature for each author, ascending by `agent_id`.
+    #[schema(min_items = 1, max_items = 16)]
+    signatures: Vec<AuthorSignature>,
+}

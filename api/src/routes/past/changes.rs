@@ -3,7 +3,7 @@
 use crate::answer::changes_result;
 use crate::database::ChangesPlan;
 use crate::problem::RequestFault;
-use crate::query::{self, ChangesQuery, QueryCursor};
+use crate::query::{self, ChangesQuery, ChangesRequest, QueryCursor};
 use crate::routes::App;
 use crate::routes::audit::{AnswerFacts, AuditedQuestion, noted};
 use crate::routes::describe::QueryProblems;
@@ -11,7 +11,7 @@ use crate::routes::served::Requester;
 use api_types::answer::{AnswerChanges, ChangesMeta};
 use axum::extract::RawQuery;
 use axum::response::Response;
-
+use model::record::PredicateRule;
 use std::ops::RangeInclusive;
 
 /// List the answers that differ between two times, or that one import changed.
@@ -31,6 +31,17 @@ pub(crate) async fn changes(
     RawQuery(query): RawQuery,
 ) -> Result<Response, RequestFault> {
     let request = query::changes(query.as_deref())?;
+    compare(&app, who, "/v1/changes", request, Vec::new()).await
+}
+
+/// One page of the changes that a request asks for, with `trial` counting at the later time.
+pub(in crate::routes) async fn compare(
+    app: &App,
+    who: Requester,
+    route: &'static str,
+    request: ChangesRequest,
+    trial: Vec<PredicateRule>,
+) -> Result<Response, RequestFault> {
     let (database, terms) = (app.database()?, &request.common.terms);
     let present = database.present().await?;
     let import = match request.source {
@@ -47,6 +58,7 @@ pub(crate) async fn changes(
         to,
         only_claimed: request.only_claimed,
         source: request.source,
+        trial: trial.into(),
     };
     let page = database.changes(plan).await?;
     let last = page.next.clone().or_else(|| request.common.resumed.clone());
@@ -62,7 +74,7 @@ pub(crate) async fn changes(
         may_be_incomplete: page.may_be_incomplete || app.may_be_incomplete(),
     };
     let question = AuditedQuestion {
-        route: "/v1/changes",
+        route,
         parameters: &request.common.parameters,
         filled_in: &[],
         lens: terms.lens.unwrap_or(present.lenses.default_lens),
@@ -70,5 +82,5 @@ pub(crate) async fn changes(
     };
     let result = serde_json::to_vec(&changes_result(&page)).or(Err(RequestFault::Internal))?;
     let sent = (vec![result.into()], &meta);
-    noted(&app, who, &question, AnswerFacts::of(&present), sent)
+    noted(app, who, &question, AnswerFacts::of(&present), sent)
 }

@@ -3,6 +3,8 @@
 mod changes;
 mod history;
 
+pub(super) use changes::compare;
+
 use super::DescribedRoutes;
 use utoipa_axum::routes;
 

@@ -162,6 +162,7 @@ pub struct AuthorSummary {
     /// On how many disputed questions it supports the answer.
     pub wins: u64,
     /// The disputes in which its value ties with an opposing one. They are neither won nor lost.
+    #[serde(default)]
     pub ties: u64,
     /// On how many it opposes the answer.
     pub losses: u64,

@@ -39,6 +39,10 @@ pub struct AnswerSupport {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub decision: Option<ShownDecision>,
+    /// The id of the curators' rule, if it has chosen the winner or joined synonyms.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub rule: Option<String>,
     /// For a weighted median, the spread of the numbers.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -9,13 +9,14 @@ use super::edition::EditionFields;
 use super::learned::LearnedFields;
 use super::path::JsonPath;
 use super::reader::JsonReader;
+use super::rule::RuleFields;
 use model::canonical::number_literal;
 use model::id::VisualHash;
 use model::record::{
     Authors, BODY_VERSION, Brief, Confidence, Content, Epoch, EpochSuccession, FiniteNumber,
     GoldStandard, Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateAlias,
-    PredicateDefinition, Retraction, RetractionScope, Source, SourceClass, Subject, SubjectPair,
-    Supersession, Text, Validity, Vector, Weight,
+    PredicateDefinition, PredicateRule, Retraction, RetractionScope, Source, SourceClass, Subject,
+    SubjectPair, Supersession, Text, Validity, Vector, Weight,
 };
 use model::{
     AgentId, Alias, Assertion, Envelope, InputRefusal, RecordBody, RecordId, RecordKind,
@@ -35,6 +36,7 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
         RecordKind::GoldStandard => "/v1/gold",
         RecordKind::Outcome => "/v1/outcomes",
         RecordKind::Predicate => "/v1/predicates",
+        RecordKind::PredicateRule => "/v1/rules",
         RecordKind::LearnedPart
         | RecordKind::LearnedRun
         | RecordKind::PredicateAlias
@@ -90,6 +92,7 @@ fn parse_record(
     fields.all_belong_to(kind)?;
     fields.definition.all_belong_to(kind)?;
     fields.edition.all_belong_to(kind)?;
+    fields.rule.all_belong_to(kind)?;
     let has_timestamp = fields.timestamp.is_some();
     fields.learned.all_belong_to(kind, has_timestamp)?;
     let (authors, signatures) = signers(&mut fields)?;
@@ -115,6 +118,9 @@ fn parse_record(
         )),
         RecordKind::PredicateAlias => {
             RecordBody::Opaque(Box::new(fields.predicate_alias(authors)?.into_opaque()))
+        }
+        RecordKind::PredicateRule => {
+            RecordBody::Opaque(Box::new(fields.predicate_rule(authors)?.into_opaque()))
         }
         RecordKind::Edition => {
             let timestamp = required(fields.timestamp, "timestamp", TIME)?;
@@ -174,6 +180,7 @@ struct EnvelopeFields {
     gold: Option<RecordId>,
     definition: DefinitionFields,
     edition: EditionFields,
+    rule: RuleFields,
     learned: LearnedFields,
     /// The refusal of the first key that no kind has. Raised last, so that a kind not taken here is
     /// named as such.
@@ -257,6 +264,7 @@ impl EnvelopeFields {
             _ => {
                 let read = self.definition.read(reader, key);
                 let read = read.or_else(|| self.edition.read(reader, key));
+                let read = read.or_else(|| self.rule.read(reader, key));
                 if let Some(read) = read.or_else(|| self.learned.read(reader, key)) {
                     return read;
                 }
@@ -288,7 +296,7 @@ impl EnvelopeFields {
     fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
         use RecordKind::{
             Alias, Assertion, Edition, Epoch, GoldStandard, Outcome, Predicate, PredicateAlias,
-            Retraction, Source, Vote,
+            PredicateRule, Retraction, Source, Vote,
         };
         let fields: [(&'static str, bool, &[RecordKind]); 30] = [
             ("target", self.target.is_some(), &[Vote, Retraction]),
@@ -315,7 +323,7 @@ impl EnvelopeFields {
             (
                 "predicate",
                 self.predicate.is_some(),
-                &[Assertion, GoldStandard, Predicate],
+                &[Assertion, GoldStandard, Predicate, PredicateRule],
             ),
             ("object", self.object.is_some(), &[Assertion, GoldStandard]),
             ("confidence", self.confidence.is_some(), &[Assertion]),
@@ -483,6 +491,16 @@ impl EnvelopeFields {
         })
     }
 
+    fn predicate_rule(self, authors: Authors) -> Result<PredicateRule, InputRefusal> {
+        Ok(PredicateRule {
+            authors,
+            timestamp: required(self.timestamp, "timestamp", TIME)?,
+            predicate: required(self.predicate, "predicate", "a string")?,
+            prefix: self.learned.prefix,
+            terms: self.rule.finish()?,
+        })
+    }
+
     fn predicate_definition(self, authors: Authors) -> Result<PredicateDefinition, InputRefusal> {
         let timestamp = required(self.timestamp, "timestamp", TIME)?;
         let predicate = required(self.predicate, "predicate", "a string")?;
@@ -492,7 +510,7 @@ impl EnvelopeFields {
 
 const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`, `epoch`, \
                      `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`, \
-                     `predicate_alias`, `edition`";
+                     `predicate_alias`, `edition`, `predicate_rule`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";

@@ -19,7 +19,7 @@ pub(super) struct LearnedFields {
     data: Option<Vec<u8>>,
     as_of: Option<Stamp>,
     method: Option<Brief>,
-    /// An edition has one, too.
+    /// An edition and a rule have one, too.
     pub(super) prefix: Option<Subject>,
     parts: Option<Vec<RecordId>>,
     memory_bytes_max: Option<u64>,
@@ -73,7 +73,7 @@ impl LearnedFields {
             (
                 "prefix",
                 self.prefix.is_some(),
-                is_run || kind == RecordKind::Edition,
+                is_run || matches!(kind, RecordKind::Edition | RecordKind::PredicateRule),
             ),
             ("parts", self.parts.is_some(), is_run),
             ("memory_bytes_max", self.memory_bytes_max.is_some(), is_run),

@@ -10,6 +10,7 @@ mod learned;
 pub(crate) mod path;
 mod print;
 pub(crate) mod reader;
+mod rule;
 
 #[cfg(test)]
 mod tests;

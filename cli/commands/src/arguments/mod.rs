@@ -110,11 +110,11 @@ pub enum CliCommand {
     Decide(DecideCommand),
     /// Learns how reliable each source is, from gold standards and agreement
     ///
-    /// The node estimates how often each source is right, using gold standards if there are any. It
+    /// The node weighs each source by gold standards and, among six or more, by their agreement. It
     /// stores the result as signed records, which the lens `evidence` uses from then on. Answers as
     /// of an earlier time do not change.
     Learn(LearnCommand),
-    /// Defines predicates: their meaning, type and number of values
+    /// Defines predicates, and sets rules for which source to believe on them
     #[command(subcommand)]
     Predicate(PredicateCommand),
     /// Proposes, adds, lists and removes other names of subjects and predicates

@@ -120,8 +120,8 @@ impl EraseCommand {
         }
         if let learned @ 1.. = answer.learned_records as u64 {
             console.line(format_args!(
-                "{} of learned models held data found in no other claim, and were erased too: run \
-                 `stemedb learn` again",
+                "{} of learned models, editions or rules held data found in no other claim, and \
+                 were erased too: check your rules, and run `stemedb learn` again",
                 counted(learned, "record")
             ))?;
         }
@@ -256,7 +256,8 @@ fn show_preview(
     if let learned @ 1.. = answer.learned_records as u64 {
         let learned = counted(learned, "record");
         console.line(format_args!(
-            "{learned} of learned models would be erased too"
+            "{learned} of learned models, or of editions and rules with it as their prefix, would \
+             be erased too"
         ))?;
     }
     for line in remarks(answer) {

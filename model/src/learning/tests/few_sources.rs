@@ -105,7 +105,7 @@ fn corrections_change_nothing_that_is_learned() {
 fn the_probability_of_a_lone_source_is_near_its_accuracy() {
     let lone = |number: u32| {
         let author = number % 2;
-        let is_right = [number % 40 != 0, number % 10 == 1][author as usize];
+        let is_right = [!number.is_multiple_of(40), number % 10 == 1][author as usize];
         let said = [(author, number * 10 + u32::from(!is_right))];
         MadeQuestion::new(number, number * 10, said)
     };

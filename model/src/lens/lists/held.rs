@@ -43,8 +43,9 @@ pub(in crate::lens) fn held(
     for AuthorList(own) in &mut lists {
         own.dedup_by(|next, one| next.group == one.group && outvoted.contains(&one.claim.authors));
     }
-    // Where one value holds, or a curator's, only the winner's own list can repeat it.
-    if decision.reason != DecidingReason::Decided && !decision.beside.is_empty() {
+    // Where one value holds, or a curator's choice, only the winner's own list can repeat it.
+    let chosen = [DecidingReason::Decided, DecidingReason::PreferredSource];
+    if !chosen.contains(&decision.reason) && !decision.beside.is_empty() {
         lists.sort_by_cached_key(|list| {
             let tier = list.0.iter().map(|one| one.tier()).min();
             (

@@ -26,7 +26,7 @@ fn winning(resolution: &Resolution) -> &WinningClaim {
 }
 
 /// The winner's value, those beside it, and the reason.
-fn answer(scene: &LensScene, rule: Rule) -> String {
+pub(super) fn answer(scene: &LensScene, rule: Rule) -> String {
     let resolution = resolved(scene, rule);
     let decision = winning(&resolution);
     let shown = [&decision.winner].into_iter().chain(&decision.beside);
@@ -35,11 +35,11 @@ fn answer(scene: &LensScene, rule: Rule) -> String {
     format!("{}: {}", values.join(" "), decision.reason.as_str())
 }
 
-fn summary(scene: &LensScene, rule: Rule) -> ValueSummary {
+pub(super) fn summary(scene: &LensScene, rule: Rule) -> ValueSummary {
     resolved(scene, rule).summary.unwrap()
 }
 
-fn gold(value: &str, ms: u64) -> KnownGold {
+pub(super) fn gold(value: &str, ms: u64) -> KnownGold {
     KnownGold {
         id: id('z'),
         received_at: Stamp::new(ms, 0).unwrap(),

@@ -8,6 +8,7 @@ mod evidence;
 mod laws;
 mod meaning;
 mod meaning_laws;
+mod rules;
 mod scene;
 mod sifting;
 mod statements;

@@ -9,3 +9,4 @@ pub(crate) mod incremental_cache;
 pub(crate) mod judgements;
 pub(crate) mod learned;
 pub(crate) mod predicates;
+pub(crate) mod rules;

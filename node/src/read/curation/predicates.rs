@@ -18,9 +18,9 @@ const DEFINITIONS_MAX: usize = 10_000;
 const ALL_DEFINITIONS: ReferenceAnchor = ReferenceAnchor::list(PredicateDefinition::LIST.unwrap());
 
 /// How many values an author may hold of a predicate, how lenses resolve it, and its unit.
-pub(crate) type PredicateRules = (Cardinality, PredicatePolicy, String);
+pub(crate) type DefinedTerms = (Cardinality, PredicatePolicy, String);
 
-/// The rules of a predicate as of a time: what curators said last.
+/// The terms of a predicate as of a time: what curators said last.
 /// Rules for agents stand side by side unless a curator says otherwise.
 /// If it has no definition, the first of its `other_names` that has one gives them.
 pub(crate) fn defined(
@@ -28,9 +28,9 @@ pub(crate) fn defined(
     predicate: &Predicate,
     other_names: &[Predicate],
     as_of: Stamp,
-) -> Result<PredicateRules, store::ReadError> {
+) -> Result<DefinedTerms, store::ReadError> {
     for name in std::iter::once(predicate).chain(other_names) {
-        if let Some(rules) = newest_rules(store, name, as_of)? {
+        if let Some(rules) = newest_terms(store, name, as_of)? {
             return Ok(rules);
         }
     }
@@ -64,11 +64,11 @@ pub(crate) fn has_one_value(
     Ok(true)
 }
 
-fn newest_rules(
+fn newest_terms(
     (reader, standing): (&StoreReader, &AuthorStanding),
     predicate: &Predicate,
     as_of: Stamp,
-) -> Result<Option<PredicateRules>, store::ReadError> {
+) -> Result<Option<DefinedTerms>, store::ReadError> {
     let about = (ReferenceAnchor::predicate(predicate), ReferenceKind::Opaque);
     let times = (Stamp::ZERO, as_of);
     let said = said_by(
@@ -78,7 +78,7 @@ fn newest_rules(
         times,
         DEFINITIONS_MAX,
     )?;
-    let mut newest: Option<(Rank, PredicateRules)> = None;
+    let mut newest: Option<(Rank, DefinedTerms)> = None;
     for record in &said.records {
         let Some(definition) = record.view::<PredicateDefinition>() else {
             continue;
@@ -108,9 +108,9 @@ fn by_itself(predicate: &Predicate) -> Cardinality {
 }
 
 /// The newer counts, then the smaller id.
-type Rank = (Timestamp, Reverse<RecordId>);
+pub(super) type Rank = (Timestamp, Reverse<RecordId>);
 
-fn rank(record: &StoredRecord, timestamp: Timestamp) -> Rank {
+pub(super) fn rank(record: &StoredRecord, timestamp: Timestamp) -> Rank {
     (clamped(timestamp, record.stamp()), Reverse(record.id()))
 }
 

@@ -10,17 +10,19 @@ use crate::read::curation::editions::{EditionLookup, EditionView};
 use crate::read::curation::gold::gold_on;
 use crate::read::curation::judgements::under_their_targets;
 use crate::read::curation::learned::{LearnedLookup, LearnedView};
-use crate::read::curation::predicates::{PredicateRules, defined};
+use crate::read::curation::predicates::{DefinedTerms, defined};
+use crate::read::curation::rules::{RuleView, RulesByPrefix};
 use crate::read::error::ContextError;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
 use model::editions::{ConfirmableClaim, Confirmation, KnownEdition};
 use model::lens::{
-    AuthorStanding, ClaimRetraction, DECISION_META_KEY, KnownSource, LensContext, LensVersion,
-    Millionths, SourceIdentity, StoredClaim, VoteCount, VotePoll,
+    AuthorStanding, ClaimRetraction, DECISION_META_KEY, KnownRule, KnownSource, LensContext,
+    LensVersion, Millionths, SourceIdentity, StoredClaim, VoteCount, VotePoll,
 };
-use model::record::{Predicate, SourceClass};
+use model::record::{Predicate, PredicateRule, SourceClass, Subject};
 use model::{AgentId, Home, Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
+use std::slice::from_ref;
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{IdLookup, StoreReader};
@@ -41,7 +43,10 @@ pub(crate) struct ClaimContext<'a> {
     /// The titles of the sources, which may be empty, with their authors.
     titles: BTreeMap<RecordId, (String, Vec<AgentId>)>,
     /// What the definition of each predicate says.
-    definitions: BTreeMap<Predicate, PredicateRules>,
+    definitions: BTreeMap<Predicate, DefinedTerms>,
+    rules: BTreeMap<Predicate, RulesByPrefix>,
+    /// Rules that count although nobody has signed them.
+    trial: &'a [PredicateRule],
     /// Of agents whose trust is not that of everybody at the start.
     trust: BTreeMap<AgentId, Option<Millionths>>,
     learned: LearnedLookup,
@@ -68,6 +73,8 @@ impl<'a> ClaimContext<'a> {
             epochs: BTreeMap::new(),
             titles: BTreeMap::new(),
             definitions: BTreeMap::new(),
+            rules: BTreeMap::new(),
+            trial: &[],
             trust: BTreeMap::new(),
             learned: LearnedLookup::default(),
             editions: EditionLookup::default(),
@@ -82,6 +89,11 @@ impl<'a> ClaimContext<'a> {
     pub(crate) fn following(self, aliases: &'a FollowedAliases) -> Self {
         let aliases = Some(aliases);
         Self { aliases, ..self }
+    }
+
+    /// The same as if curators had just signed these rules.
+    pub(crate) fn trying(self, trial: &'a [PredicateRule]) -> Self {
+        Self { trial, ..self }
     }
 
     /// Whether nothing that was looked up changes by the mere passing of time.
@@ -144,6 +156,7 @@ impl<'a> ClaimContext<'a> {
             predicate: predicate.to_string(),
             policy,
             unit,
+            rule: self.rule(predicate, &found.question.subject)?,
             decisions,
             gold: Vec::new(),
             reliability: None,
@@ -179,7 +192,7 @@ impl<'a> ClaimContext<'a> {
             return Ok(());
         }
         let names = self.aliases.map(|aliases| aliases.questions(question));
-        for name in names.as_deref().unwrap_or(std::slice::from_ref(question)) {
+        for name in names.as_deref().unwrap_or(from_ref(question)) {
             let gold = gold_on((self.reader, &self.standing), name, self.as_of)?;
             context.gold.extend(gold);
         }
@@ -308,12 +321,13 @@ impl<'a> ClaimContext<'a> {
             *self = Self {
                 ruled: Arc::clone(&self.ruled),
                 aliases: self.aliases,
+                trial: self.trial,
                 ..Self::new((self.reader, self.caches), standing, self.as_of)
             };
         }
     }
 
-    fn defined(&mut self, predicate: &Predicate) -> Result<PredicateRules, ContextError> {
+    fn defined(&mut self, predicate: &Predicate) -> Result<DefinedTerms, ContextError> {
         if let Some(known) = self.definitions.get(predicate) {
             return Ok(known.clone());
         }
@@ -331,6 +345,34 @@ impl<'a> ClaimContext<'a> {
         )?;
         self.definitions.insert(predicate.clone(), defined.clone());
         Ok(defined)
+    }
+
+    fn rule(
+        &mut self,
+        predicate: &Predicate,
+        subject: &Subject,
+    ) -> Result<Option<Arc<KnownRule>>, ContextError> {
+        let has_none = self.standing.curators.is_empty() && self.trial.is_empty();
+        if has_none || self.standing.lenses.version < LensVersion::V6 {
+            return Ok(None);
+        }
+        if !self.rules.contains_key(predicate) {
+            let view = RuleView {
+                reader: self.reader,
+                standing: &self.ruled,
+                on_subject: Some(&self.standing),
+                as_of: self.as_of,
+            };
+            let names = self.aliases.map(|aliases| aliases.predicates(predicate));
+            let rules = view.of(names.unwrap_or(from_ref(predicate)), self.trial);
+            self.rules
+                .insert(predicate.clone(), rules.map_err(ContextError::Read)?);
+        }
+        let Some(rules) = self.rules.get(predicate).filter(|rules| !rules.is_empty()) else {
+            return Ok(None);
+        };
+        let names = self.aliases.map(|aliases| aliases.subjects(subject));
+        Ok(rules.on(names.as_deref().unwrap_or(from_ref(subject))))
     }
 
     fn source(&mut self, id: RecordId) -> Result<Option<KnownSource>, ContextError> {

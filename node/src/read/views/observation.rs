@@ -197,6 +197,7 @@ fn show_one(
     if context.standing.curators != teachers.curators {
         let gold = &mut context.gold;
         gold.retain(|gold| teachers.has_curator::<AgentId>(gold.standard.authors.as_slice()));
+        (context.rule).take_if(|it| !teachers.has_curator::<AgentId>(it.rule.authors.as_slice()));
         for claim in &claims {
             if !teachers.has_curator(claim.authors) {
                 context.decisions.remove(&claim.id);

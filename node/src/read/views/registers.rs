@@ -1,9 +1,11 @@
-//! Lists the definitions of predicates, and the aliases.
+//! Lists the definitions of predicates, their rules, and the aliases.
 
 use crate::read::curation::predicates::definitions;
+use crate::read::curation::rules::RuleView;
 use crate::read::gather::ClaimGatherer;
 use api::database::{AliasPlan, AliasedNames, CountingAlias, DefinedPredicate, ReadError};
 use api_types::access::SubjectScope;
+use model::lens::KnownRule;
 use model::{Stamp, SubjectPrefix};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -22,6 +24,22 @@ pub(crate) async fn list_predicates(
         definitions(reader, &standing)
     });
     read.await.or(Err(ReadError::Fault))?
+}
+
+/// The rules that count now, by predicate and prefix.
+pub(crate) async fn list_rules(gatherer: &ClaimGatherer) -> Result<Vec<KnownRule>, ReadError> {
+    gatherer.replica.must_answer()?;
+    let standing = gatherer.node.standing(Stamp::MAX);
+    let read = gatherer.read_store(move |reader, _| {
+        let view = RuleView {
+            reader,
+            standing: &standing,
+            on_subject: None,
+            as_of: Stamp::MAX,
+        };
+        view.all()
+    });
+    read.await
 }
 
 /// Some of the aliases that count now, in the order of their ids.

@@ -9,7 +9,7 @@ use crate::read::query::hits::hit_page;
 use crate::read::query::pages::answer_page;
 use crate::read::views::changes::{changes, import_times};
 use crate::read::views::history::history;
-use crate::read::views::registers::{list_aliases, list_predicates};
+use crate::read::views::registers::{list_aliases, list_predicates, list_rules};
 use crate::read::views::search::count_claims;
 use crate::read::views::table::{count_rows, table_page};
 use crate::read::views::trace::{gold_standards, trace};
@@ -25,6 +25,7 @@ use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
 use api_types::write_tokens::JoinedTokens;
 use model::acts::ClaimEffect;
+use model::lens::KnownRule;
 use model::record::{Source, Subject};
 use model::search::ClaimSearch;
 use model::{Question, RecordId, Stamp};
@@ -170,6 +171,10 @@ impl DatabaseReads for SharedDatabase {
         on: SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>> {
         Box::pin(async move { list_predicates(self.gatherer().await?, on).await })
+    }
+
+    fn rules(&self) -> DatabaseFuture<'_, Result<Vec<KnownRule>, ReadError>> {
+        Box::pin(async move { list_rules(self.gatherer().await?).await })
     }
 
     fn aliases(

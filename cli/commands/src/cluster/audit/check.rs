@@ -23,13 +23,14 @@ pub(crate) enum AuditVerdict {
     Different,
 }
 
-/// The routes whose pages depend on all claims of today, or on how long the node took.
-const UNREPEATABLE: [&str; 5] = [
+/// The routes whose pages depend on all claims of today, on a body, or on how long the node took.
+const UNREPEATABLE: [&str; 6] = [
     "/v1/table",
     "/v1/search",
     "/v1/contested",
     "/v1/history",
     "/v1/changes",
+    "/v1/rules/preview",
 ];
 
 /// An answer, of which only the very bytes of the result count.

@@ -17,6 +17,7 @@ use api::database::{
 use futures_util::future::try_join;
 use model::Question;
 use model::lens::LensContext;
+use model::record::PredicateRule;
 use model::search::SubjectPart;
 use model::timeline::{
     QuestionTimeline, TimelinePeriod, TimelineTerms, changed_periods, changed_present,
@@ -63,6 +64,7 @@ pub(super) async fn compare_stretch(
 /// The same questions as of both times.
 struct GatheredStretch {
     terms: QueryPlan,
+    trial: Arc<[PredicateRule]>,
     earlier: GatheredPage,
     later: GatheredPage,
     /// Where it ends, if more may follow.
@@ -115,6 +117,7 @@ impl GatheredStretch {
         }
         Ok(Self {
             terms,
+            trial: Arc::clone(&plan.trial),
             earlier,
             later,
             end,
@@ -148,6 +151,7 @@ impl GatheredStretch {
             loaded: None,
             no_context: LensContext::default(),
         });
+        later.sources = later.sources.trying(&self.trial);
         let mut page = ChangesPage {
             next: self.end.clone(),
             may_be_incomplete: (self.earlier.found.iter().chain(&self.later.found))
@@ -181,7 +185,11 @@ impl GatheredStretch {
                 .iter()
                 .chain(&later.loaded)
                 .any(LoadedQuestion::is_dated);
-            let [one, other] = [earlier.timeline(), later.timeline()];
+            let [one, mut other] = [earlier.timeline(), later.timeline()];
+            // A curator wants to see every cell that would read differently.
+            if !self.trial.is_empty() {
+                other = other.literal();
+            }
             let changed: &mut dyn Iterator<Item = _> =
                 match is_dated && self.terms.valid_at == ValidAt::AsOf {
                     true => &mut changed_periods(&one, &other, self.terms.first_period),

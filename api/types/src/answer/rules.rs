@@ -1,0 +1,66 @@
+//! The curators' rules for predicates.
+
+use super::Word;
+use model::lens::KnownRule;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// The rules that count.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct RuleList {
+    /// By predicate, and then by prefix.
+    pub rules: Vec<ShownRule>,
+}
+
+/// A curator's rule for a predicate. Its fields are those of its record.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ShownRule {
+    /// The id of the record; retract it to go back to the rule before.
+    pub id: String,
+    /// The predicate.
+    pub predicate: String,
+    /// The subject on which, and below which, it applies; omitted for all subjects.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub prefix: Option<String>,
+    /// The keys of the authors to believe, the best first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<String>,
+    /// The value to take where `sources` do not decide: `newest`, `largest`, `smallest` or
+    /// `longest`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("newest"))]
+    pub fallback: Option<Word>,
+    /// `strict` if sources and fallback go before the evidence; omitted if they only break ties.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false, examples("strict"))]
+    pub order: Option<Word>,
+    /// Sets of values that mean the same, each with the one to show first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub synonyms: Vec<Vec<String>>,
+    /// Who signed it.
+    pub authors: Vec<String>,
+    /// When they did, in milliseconds since 1970.
+    pub timestamp: u64,
+}
+
+impl From<&KnownRule> for ShownRule {
+    fn from(known: &KnownRule) -> Self {
+        let (rule, terms) = (&known.rule, &known.rule.terms);
+        Self {
+            id: known.id.to_string(),
+            predicate: rule.predicate.to_string(),
+            prefix: rule.prefix.as_ref().map(ToString::to_string),
+            sources: texts(&terms.sources),
+            fallback: terms.fallback.map(|it| it.as_str().into()),
+            order: terms.is_strict.then(|| "strict".into()),
+            synonyms: terms.synonyms.iter().map(|set| texts(set)).collect(),
+            authors: texts(rule.authors.as_slice()),
+            timestamp: rule.timestamp.ms(),
+        }
+    }
+}
+
+fn texts(all: &[impl ToString]) -> Vec<String> {
+    all.iter().map(ToString::to_string).collect()
+}

@@ -1,0 +1,93 @@
+//! The fields that only the rule for a predicate has.
+
+use super::envelope::{HEX_64, brief, check_count, hex, once, refuse_foreign, word};
+use super::path::JsonPath;
+use super::reader::JsonReader;
+use model::record::{Brief, RuleFallback, RuleTerms};
+use model::{AgentId, InputRefusal, RecordKind, RefusalCode};
+
+const FALLBACKS: &str = "one of `newest`, `largest`, `smallest`, `longest`";
+const SOURCES: &str = "1 to 64 public keys";
+const SYNONYMS: &str = "at least one set of values";
+
+/// Those that were met.
+#[derive(Default)]
+pub(super) struct RuleFields {
+    sources: Option<Vec<AgentId>>,
+    fallback: Option<RuleFallback>,
+    is_strict: Option<()>,
+    synonyms: Option<Vec<Vec<Brief>>>,
+}
+
+impl RuleFields {
+    /// Reads the member `key`; `None` if it is none of these, and then nothing was read.
+    pub(super) fn read(
+        &mut self,
+        reader: &mut JsonReader<'_>,
+        key: &str,
+    ) -> Option<Result<(), InputRefusal>> {
+        let path = JsonPath::Field(key);
+        Some(match key {
+            "sources" => once(&mut self.sources, path, || {
+                list(reader, path, SOURCES, |reader, element, position| {
+                    check_count(position, RuleTerms::SOURCES_MAX, path, SOURCES)?;
+                    hex(reader, element, AgentId::from_hex, HEX_64)
+                })
+            }),
+            "fallback" => once(&mut self.fallback, path, || {
+                word(reader, path, RuleFallback::from_word, FALLBACKS)
+            }),
+            "order" => once(&mut self.is_strict, path, || {
+                let strict = |text: &str| (text == "strict").then_some(());
+                word(reader, path, strict, "`strict`")
+            }),
+            "synonyms" => once(&mut self.synonyms, path, || {
+                list(reader, path, SYNONYMS, |reader, set, _| {
+                    list(reader, set, "two or more values", |reader, value, _| {
+                        brief(reader, value)
+                    })
+                })
+            }),
+            _ => return None,
+        })
+    }
+
+    /// Refuses these fields in a record of another kind.
+    pub(super) fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
+        let is_rule = kind == RecordKind::PredicateRule;
+        refuse_foreign([
+            ("sources", self.sources.is_some(), is_rule),
+            ("fallback", self.fallback.is_some(), is_rule),
+            ("order", self.is_strict.is_some(), is_rule),
+            ("synonyms", self.synonyms.is_some(), is_rule),
+        ])
+    }
+
+    pub(super) fn finish(self) -> Result<RuleTerms, InputRefusal> {
+        let terms = RuleTerms {
+            sources: self.sources.unwrap_or_default(),
+            fallback: self.fallback,
+            is_strict: self.is_strict.is_some(),
+            synonyms: self.synonyms.unwrap_or_default(),
+        };
+        terms.check().map(|()| terms)
+    }
+}
+
+/// An array that is not empty: an empty one is not signed, but left out.
+fn list<T>(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+    expected: &'static str,
+    read: impl Fn(&mut JsonReader<'_>, JsonPath<'_>, usize) -> Result<T, InputRefusal>,
+) -> Result<Vec<T>, InputRefusal> {
+    let mut elements = Vec::new();
+    reader.array(path, |reader, position| {
+        elements.push(read(reader, JsonPath::Element(&path, position), position)?);
+        Ok(())
+    })?;
+    match elements.is_empty() {
+        true => Err(path.refuse(RefusalCode::Empty, expected)),
+        false => Ok(elements),
+    }
+}

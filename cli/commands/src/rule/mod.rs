@@ -1,0 +1,306 @@
+//! `stemedb predicate rule`: curators' rules for predicates.
+
+mod file;
+mod preview;
+mod sources;
+
+use api_types::answer::{RuleList, ShownRule};
+use file::{RuleFile, WrittenRule};
+use host::text_input::composed;
+use model::record::{OpaqueKind as _, PredicateRule};
+use model::{AgentId, RecordBody, RecordKind, Timestamp};
+use signing::options::{SigningOptions, send};
+use signing::{refused, sole_author};
+use sources::SourceNames;
+use std::path::{Path, PathBuf};
+use stemedb_client::NodeClient;
+use stemedb_client::typed::{get, understood};
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+use terminal::text::{counted, harmless};
+
+/// The commands below `rule`.
+#[derive(Clone, Debug, clap::Subcommand)]
+pub enum RuleCommand {
+    /// Sets the rule for a predicate; parts that are not given stay as they are
+    Set(Box<SetRule>),
+    /// Lists the rules that count
+    List,
+    /// Ends the rule for a predicate
+    Remove {
+        /// Which rule.
+        #[command(flatten)]
+        place: RulePlaceOptions,
+        /// How it is signed.
+        #[command(flatten)]
+        change: RuleChangeOptions,
+    },
+    /// Prints all rules as a file for `rule apply`
+    Export,
+    /// Signs the rules of a file that differ from those that count
+    Apply {
+        /// The rules, as `rule export` prints them
+        file: PathBuf,
+        /// Also ends the rules that the file does not have
+        #[arg(long)]
+        prune: bool,
+        /// How they are signed.
+        #[command(flatten)]
+        change: RuleChangeOptions,
+    },
+}
+
+/// The predicate and the subjects of a rule.
+#[derive(Clone, Debug, clap::Args)]
+pub struct RulePlaceOptions {
+    /// The predicate, like revenue
+    pub predicate: String,
+    /// Only this subject and those below it; there it replaces a wider rule
+    #[arg(long)]
+    pub prefix: Option<String>,
+}
+
+/// Whether rules are signed, and by whom.
+#[derive(Clone, Debug, clap::Args)]
+pub struct RuleChangeOptions {
+    /// Lists the answers that would change, and signs nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// The signing key and the time.
+    #[command(flatten)]
+    pub signing: SigningOptions,
+}
+
+/// What is to change in a rule.
+#[derive(Clone, Debug, clap::Args)]
+pub struct SetRule {
+    /// Which rule.
+    #[command(flatten)]
+    pub place: RulePlaceOptions,
+    /// A source to believe, by its name or key; repeat it, the best first
+    #[arg(long, value_name = "SOURCE")]
+    pub prefer: Vec<String>,
+    /// Which value to take where the sources do not decide
+    #[arg(long)]
+    #[arg(value_parser = ["newest", "largest", "smallest", "longest", "none"])]
+    pub fallback: Option<String>,
+    /// Lets sources and fallback go before the evidence
+    #[arg(long)]
+    pub strict: bool,
+    /// Lets them only break ties: the default
+    #[arg(long, conflicts_with = "strict")]
+    pub ties: bool,
+    /// Adds values that mean the same, like Switzerland=CH; the first is shown if it is stated
+    #[arg(long, value_name = "VALUES")]
+    pub synonyms: Vec<String>,
+    /// How it is signed.
+    #[command(flatten)]
+    pub change: RuleChangeOptions,
+}
+
+impl RuleCommand {
+    /// Signs, tries or lists rules.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure`] if a rule is refused, here or by the node, or the node does not answer.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let listed = get(client, "/v1/rules")?;
+        if console.is_json && matches!(self, Self::List | Self::Export) {
+            return Ok(console.json(&listed)?);
+        }
+        let RuleList { rules } = understood(listed)?;
+        let mut names = SourceNames::new(client, keys);
+        let in_force = Vec::from_iter(rules.iter().map(WrittenRule::from));
+        let (wanted, change) = match self {
+            Self::List => return list(&rules, &mut names, console),
+            Self::Export => return RuleFile::print(in_force, &mut names, console),
+            Self::Set(set) => (vec![set.over(&in_force)], &set.change),
+            Self::Remove { place, change } => (vec![place.ending(&in_force)?], change),
+            Self::Apply {
+                file,
+                prune,
+                change,
+            } => {
+                let mut wanted = RuleFile::read(file)?;
+                if *prune {
+                    let mut ended = change.replaceable(client, keys)?;
+                    ended.retain(|old| !wanted.iter().any(|new| new.replaces(old)));
+                    wanted.extend(ended.iter().map(WrittenRule::ended));
+                }
+                (wanted, change)
+            }
+        };
+        let mut changed = Vec::new();
+        for mut rule in wanted {
+            for source in &mut rule.prefer {
+                *source = names.key_of(source)?;
+            }
+            let before = in_force.iter().find(|old| rule.replaces(old));
+            if rule != before.cloned().unwrap_or_else(|| rule.ended()) {
+                changed.push(rule);
+            }
+        }
+        let timestamp = change
+            .signing
+            .time(console.now)
+            .map_err(|why| refused(&why))?;
+        let mut newer =
+            (in_force.iter().zip(&rules)).filter(|(_, it)| it.timestamp >= timestamp.ms());
+        if let Some((old, _)) = newer.find(|(old, _)| changed.iter().any(|new| new.replaces(old))) {
+            return Err(CommandFailure::Refused(format!(
+                "the rule for {} is newer than the time to sign, and would stay: check \
+                 --timestamp and this machine's clock",
+                old.place()
+            )));
+        }
+        change.carry_out(&changed, timestamp, client, keys, console)
+    }
+}
+
+impl RulePlaceOptions {
+    fn empty_rule(&self) -> WrittenRule {
+        WrittenRule {
+            predicate: composed(&self.predicate),
+            prefix: self.prefix.as_deref().map(composed),
+            ..WrittenRule::default()
+        }
+    }
+
+    fn ending(&self, in_force: &[WrittenRule]) -> Result<WrittenRule, CommandFailure> {
+        let rule = self.empty_rule();
+        match in_force.iter().any(|old| rule.replaces(old)) {
+            true => Ok(rule),
+            false => Err(CommandFailure::Refused(format!(
+                "there is no rule for {}: `stemedb predicate rule list` lists them",
+                rule.place()
+            ))),
+        }
+    }
+}
+
+impl SetRule {
+    /// The rule that counts, with what was given.
+    fn over(&self, in_force: &[WrittenRule]) -> WrittenRule {
+        let empty = self.place.empty_rule();
+        let before = in_force.iter().find(|old| empty.replaces(old));
+        let mut rule = before.cloned().unwrap_or(empty);
+        if !self.prefer.is_empty() {
+            rule.prefer.clone_from(&self.prefer);
+        }
+        rule.fallback = (self.fallback.clone().or(rule.fallback)).filter(|word| word != "none");
+        rule.strict = self.strict || (rule.strict && !self.ties);
+        for values in &self.synonyms {
+            let set = Vec::from_iter(values.split('=').map(|value| composed(value.trim())));
+            let shares_a_value = |old: &&mut Vec<String>| old.iter().any(|it| set.contains(it));
+            match rule.synonyms.iter_mut().find(shares_a_value) {
+                Some(old) => {
+                    old.retain(|value| !set.contains(value));
+                    old.splice(..0, set);
+                }
+                None => rule.synonyms.push(set),
+            }
+        }
+        rule
+    }
+}
+
+impl RuleChangeOptions {
+    /// The rules that the signer may replace.
+    fn replaceable(
+        &self,
+        client: &NodeClient,
+        keys: &Path,
+    ) -> Result<Vec<WrittenRule>, CommandFailure> {
+        let curator = self.signing.key(keys)?.agent_id().to_string();
+        let RuleList { rules } = client.get("/v1/rules", &[("curator", curator)])?.parsed()?;
+        Ok(rules.iter().map(WrittenRule::from).collect())
+    }
+
+    /// Signs or tries rules whose sources are keys. If one is malformed, none is signed.
+    fn carry_out(
+        &self,
+        changed: &[WrittenRule],
+        timestamp: Timestamp,
+        client: &NodeClient,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        if changed.is_empty() {
+            console.note("No rule changes.");
+            return Ok(());
+        }
+        let records_by = |author| {
+            let authors = sole_author(author).map_err(|refusal| refused(&refusal))?;
+            let records = changed.iter().map(|rule| rule.record(&authors, timestamp));
+            records.collect::<Result<Vec<PredicateRule>, _>>()
+        };
+        if self.dry_run {
+            // Who signs plays no part in it.
+            return preview::print(records_by(AgentId([0; 32]))?, client, console);
+        }
+        let key = self.signing.key(keys)?;
+        let records = records_by(key.agent_id())?;
+        for (rule, record) in changed.iter().zip(records) {
+            if changed.len() > 1 && !console.is_json {
+                console.line(format_args!("{}:", rule.place()))?;
+            }
+            let body = RecordBody::Opaque(Box::new(record.into_opaque()));
+            send(client, RecordKind::PredicateRule, body, &key, console)?;
+        }
+        Ok(())
+    }
+}
+
+fn list(
+    rules: &[ShownRule],
+    names: &mut SourceNames<'_>,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    if rules.is_empty() {
+        return Ok(console.line("No curator has set a rule yet.")?);
+    }
+    let mut table = console.table(&[
+        "Predicate",
+        "Prefix",
+        "Believes",
+        "When",
+        "Synonyms",
+        "Rule",
+    ]);
+    for rule in rules {
+        let sources = rule.sources.iter().map(|key| names.name_of(key));
+        let mut believed = sources.collect::<Result<Vec<_>, _>>()?;
+        believed.extend(rule.fallback.as_deref().map(|word| format!("the {word}")));
+        let when = match (&rule.order, believed.is_empty()) {
+            (_, true) => "",
+            (Some(_), false) => "always",
+            (None, false) => "in ties",
+        };
+        let synonyms = match rule.synonyms.as_slice() {
+            [] => String::new(),
+            [set] => set.join(" = "),
+            sets => counted(sets.len() as u64, "set"),
+        };
+        let prefix = rule.prefix.as_deref().unwrap_or_default();
+        let texts = [
+            &rule.predicate,
+            prefix,
+            &believed.join(", then "),
+            when,
+            &synonyms,
+        ];
+        table.add_row(
+            texts
+                .map(harmless)
+                .into_iter()
+                .chain([console.id(&rule.id)]),
+        );
+    }
+    Ok(console.line(table.trim_fmt())?)
+}

@@ -1,0 +1,134 @@
+//! The names of the sources in rules.
+//!
+//! A rule names keys, since anybody can take a name. A name means the key that this machine has for
+//! it, or else the only author of that name in the cluster.
+
+use api_types::answer::AuthorList;
+use model::AgentId;
+use signing::key_folder::{KeyFolder, as_read};
+use std::path::Path;
+use stemedb_client::NodeClient;
+use terminal::console::tell;
+use terminal::failure::CommandFailure;
+use terminal::text::{counted, harmless};
+
+/// How long the node may survey its authors before it answers.
+const SURVEY_WAIT_MS: u32 = 5000;
+/// The most names that an error lists.
+const LISTED_MAX: usize = 10;
+
+/// Finds keys by names, and names by keys. The node is asked only if this machine does not know.
+pub(super) struct SourceNames<'a> {
+    client: &'a NodeClient,
+    local: Vec<NamedAuthor>,
+    of_cluster: Option<Vec<NamedAuthor>>,
+}
+
+struct NamedAuthor {
+    name: String,
+    key: String,
+}
+
+impl<'a> SourceNames<'a> {
+    pub(super) fn new(client: &'a NodeClient, keys: &Path) -> Self {
+        let stored = KeyFolder::new(keys, true).stored().into_iter();
+        let local = stored.map(|stored| NamedAuthor {
+            key: stored.key.agent_id().to_string(),
+            name: stored.key.name,
+        });
+        Self {
+            client,
+            local: local.collect(),
+            of_cluster: None,
+        }
+    }
+
+    /// The key that a name, or a key, stands for.
+    pub(super) fn key_of(&mut self, name: &str) -> Result<String, CommandFailure> {
+        if AgentId::from_hex(name).is_some() {
+            return Ok(name.to_owned());
+        }
+        let shown = harmless(name);
+        match self.keys_named(name)?.as_slice() {
+            [key] => Ok(key.clone()),
+            [] => {
+                let known = self.of_cluster()?.iter().take(LISTED_MAX);
+                let known = Vec::from_iter(known.map(|author| harmless(&author.name))).join(", ");
+                let hint = if known.is_empty() { "" } else { "; there are " };
+                let refusal = format!("no source is named {shown}{hint}{known}");
+                Err(CommandFailure::Refused(refusal))
+            }
+            keys => Err(CommandFailure::Refused(format!(
+                "several sources are named {shown}: give one of the keys {}",
+                keys.join(", ")
+            ))),
+        }
+    }
+
+    /// The name that stands for a key and for no other; else the key.
+    pub(super) fn name_of(&mut self, key: &str) -> Result<String, CommandFailure> {
+        let named = |all: &[NamedAuthor]| Some(all.iter().find(|it| it.key == key)?.name.clone());
+        let name = match named(&self.local) {
+            None => named(self.of_cluster()?),
+            local => local,
+        };
+        Ok(match name {
+            Some(name)
+                if AgentId::from_hex(&name).is_none() && self.keys_named(&name)? == [key] =>
+            {
+                name
+            }
+            _ => key.to_owned(),
+        })
+    }
+
+    fn keys_named(&mut self, name: &str) -> Result<Vec<String>, CommandFailure> {
+        let among = |all: &[NamedAuthor]| {
+            let named = all.iter().filter(|it| as_read(&it.name) == as_read(name));
+            let mut keys = Vec::from_iter(named.map(|it| it.key.clone()));
+            keys.sort();
+            keys.dedup();
+            keys
+        };
+        let local = among(&self.local);
+        Ok(match local.is_empty() {
+            true => among(self.of_cluster()?),
+            false => local,
+        })
+    }
+
+    fn of_cluster(&mut self) -> Result<&[NamedAuthor], CommandFailure> {
+        if self.of_cluster.is_none() {
+            self.of_cluster = Some(all_authors(self.client)?);
+        }
+        Ok(self.of_cluster.as_deref().unwrap_or_default())
+    }
+}
+
+fn all_authors(client: &NodeClient) -> Result<Vec<NamedAuthor>, CommandFailure> {
+    let mut named = Vec::new();
+    let mut cursor = None;
+    loop {
+        let mut terms = vec![("wait_ms", SURVEY_WAIT_MS.to_string())];
+        terms.extend(cursor.clone().map(|cursor| ("cursor", cursor)));
+        let page: AuthorList = client.get("/v1/authors", &terms)?.parsed()?;
+        // The order of authors changes until the survey is complete.
+        if !page.survey.complete && cursor.is_none() {
+            let read = counted(page.survey.questions_checked, "question");
+            tell(format_args!(
+                "The node is listing the sources: {read} read."
+            ));
+            continue;
+        }
+        named.extend(page.authors.into_iter().filter_map(|author| {
+            Some(NamedAuthor {
+                name: author.name.or(author.source.map(|it| it.named.title))?,
+                key: author.agent_id,
+            })
+        }));
+        cursor = page.cursor;
+        if cursor.is_none() {
+            return Ok(named);
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Measures values for the fallback of a curator's rule.
+
+use super::order::OrderedClaim;
+use super::{ClaimValue, LensContext};
+use crate::comparison::{CommonUnits, DatePrecision, WrittenDate};
+use crate::record::RuleFallback;
+use std::collections::BTreeMap;
+
+/// What values are compared on.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum ValueScale<'a> {
+    Dates,
+    Unit(&'a str),
+}
+
+/// A claim on a scale.
+struct MeasuredClaim {
+    group: usize,
+    /// Of the dates that agree, the finest tells where they lie.
+    precision: Option<DatePrecision>,
+    size: f64,
+}
+
+/// By group of values, a number that is greater where the fallback prefers it. Groups that it
+/// cannot measure are left out.
+#[expect(
+    clippy::cast_precision_loss,
+    reason = "times and lengths are below 2^53"
+)]
+pub(super) fn merits(
+    fallback: RuleFallback,
+    candidates: &[OrderedClaim<'_, '_>],
+    context: &LensContext,
+) -> BTreeMap<usize, f64> {
+    let each = |size: fn(&OrderedClaim<'_, '_>) -> Option<f64>| {
+        Vec::from_iter(candidates.iter().filter_map(|one| {
+            Some(MeasuredClaim {
+                group: one.group,
+                precision: None,
+                size: size(one)?,
+            })
+        }))
+    };
+    let mut measured = match fallback {
+        RuleFallback::Newest => each(|one| Some(one.clamped.ms() as f64)),
+        RuleFallback::Longest => each(|one| match one.claim.value {
+            ClaimValue::Text(text) => Some(text.trim().chars().count() as f64),
+            ClaimValue::Number(_) | ClaimValue::Boolean(_) | ClaimValue::Reference(_) => None,
+        }),
+        RuleFallback::Largest | RuleFallback::Smallest => on_common_scale(candidates, context),
+    };
+    if fallback == RuleFallback::Smallest {
+        for one in &mut measured {
+            one.size = -one.size;
+        }
+    }
+    measured.sort_by(|a, b| {
+        a.precision
+            .cmp(&b.precision)
+            .then(a.size.total_cmp(&b.size))
+    });
+    // The last of each group stays.
+    measured.iter().map(|one| (one.group, one.size)).collect()
+}
+
+/// The claims on the scale that most of them are on, so that a stray date or currency neither wins
+/// nor hinders. None unless there is one such scale, with two claims on it.
+#[expect(clippy::cast_precision_loss, reason = "seconds are below 2^53")]
+fn on_common_scale(
+    candidates: &[OrderedClaim<'_, '_>],
+    context: &LensContext,
+) -> Vec<MeasuredClaim> {
+    let is_written_date = |one: &OrderedClaim<'_, '_>| {
+        !one.claim.value.is_number() && WrittenDate::of(one.quantity()).is_some()
+    };
+    let has_dates = candidates.iter().any(is_written_date);
+    let mut units = CommonUnits::new(&context.predicate, &context.unit);
+    let mut scales = BTreeMap::<_, Vec<_>>::new();
+    for one in candidates {
+        let mut put = |scale, precision, size| {
+            scales.entry(scale).or_default().push(MeasuredClaim {
+                group: one.group,
+                precision,
+                size,
+            });
+        };
+        // A number of four digits may be a year, and is an amount too.
+        if has_dates && let Some(second) = WrittenDate::first_second(one.quantity()) {
+            let precision = WrittenDate::of(one.quantity()).map(|date| date.precision);
+            put(ValueScale::Dates, precision, second as f64);
+        }
+        if let Some(amount) = units
+            .amount(one.quantity())
+            .filter(|_| !is_written_date(one))
+        {
+            put(ValueScale::Unit(amount.unit), None, amount.number);
+        }
+    }
+    let mut scales = Vec::from_iter(scales.into_values());
+    scales.sort_by_key(Vec::len);
+    let most = scales.pop().unwrap_or_default();
+    match most.len() > scales.last().map_or(1, Vec::len) {
+        true => most,
+        false => Vec::new(),
+    }
+}

@@ -1,0 +1,134 @@
+//! How a curator's rule ranks the values of a question: by their sources, then by its fallback.
+
+use super::fallback;
+use super::resolution::DecidingReason;
+use super::voices::HeldClaim;
+use super::{Cardinality, LensContext};
+use crate::id::AgentId;
+use crate::record::RuleTerms;
+use std::collections::BTreeSet;
+
+/// The place of a value that a rule says nothing of.
+const LAST: usize = usize::MAX;
+
+/// Where a rule puts a value. Less is better.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RulePlace {
+    source: usize,
+    fallback: usize,
+}
+
+/// The places of all values. Without a rule they are equal.
+#[derive(Debug, Default)]
+pub(super) struct RuleRanking {
+    /// By group.
+    places: Vec<RulePlace>,
+    is_strict: bool,
+}
+
+impl RuleRanking {
+    /// Of `groups` groups of values, by the sources of the claims that count in the deciding tier.
+    pub(super) fn by_sources(
+        held: &[HeldClaim<'_, '_, '_>],
+        groups: usize,
+        context: &LensContext,
+    ) -> Self {
+        let Some(terms) = context.rule_terms().filter(|terms| terms.chooses()) else {
+            return Self::default();
+        };
+        let unranked = RulePlace {
+            source: LAST,
+            fallback: LAST,
+        };
+        let mut places = vec![unranked; groups];
+        for one in held {
+            if let Some(place) = places.get_mut(one.value()) {
+                place.source = place.source.min(source_place(terms, one).unwrap_or(LAST));
+            }
+        }
+        Self {
+            places,
+            is_strict: terms.is_strict,
+        }
+    }
+
+    /// Ranks values by the fallback too: under a strict rule all, else those with the most support.
+    pub(super) fn add_fallback(
+        &mut self,
+        held: &[HeldClaim<'_, '_, '_>],
+        has_most_support: impl Fn(usize) -> bool,
+        context: &LensContext,
+    ) {
+        // Of many values each stands by its own support, whichever is the largest.
+        let terms = context
+            .rule_terms()
+            .filter(|_| context.cardinality == Cardinality::One);
+        let Some(fallback) = terms.and_then(|terms| terms.fallback) else {
+            return;
+        };
+        let contending = held
+            .iter()
+            .filter(|one| self.is_strict || has_most_support(one.value()));
+        let candidates = Vec::from_iter(contending.map(|one| *one.candidate));
+        let merits = fallback::merits(fallback, &candidates, context);
+        let mut best_first = Vec::from_iter(merits.values().copied());
+        best_first.sort_by(|one, other| other.total_cmp(one));
+        for (group, merit) in merits {
+            if let Some(place) = self.places.get_mut(group) {
+                place.fallback = best_first.partition_point(|other| *other > merit);
+            }
+        }
+    }
+
+    /// Whether a strict fallback has found anything to compare.
+    pub(super) fn overrules_support(&self) -> bool {
+        self.is_strict && self.places.iter().any(|place| place.fallback != LAST)
+    }
+
+    /// The place of a group among those of equal support.
+    pub(super) fn in_tie(&self, group: usize) -> RulePlace {
+        self.places.get(group).copied().unwrap_or_default()
+    }
+
+    /// Its place whatever its support.
+    pub(super) fn before_support(&self, group: usize) -> RulePlace {
+        match self.is_strict {
+            true => self.in_tie(group),
+            false => RulePlace::default(),
+        }
+    }
+
+    /// Why the rule puts one group before another, if it does. `is_level`: their support is equal.
+    pub(super) fn reason(
+        &self,
+        one: usize,
+        other: usize,
+        is_level: bool,
+    ) -> Option<DecidingReason> {
+        let (one, other) = (self.in_tie(one), self.in_tie(other));
+        let reason = match one.source == other.source {
+            true => DecidingReason::RuleFallback,
+            false => DecidingReason::PreferredSource,
+        };
+        (one < other && (is_level || self.is_strict)).then_some(reason)
+    }
+}
+
+/// The ranks of the claims by the first source of a strict order that states anything, in any tier.
+pub(super) fn preferred_claims(
+    held: &[HeldClaim<'_, '_, '_>],
+    context: &LensContext,
+) -> BTreeSet<usize> {
+    let Some(terms) = context.rule_terms().filter(|terms| terms.is_strict) else {
+        return BTreeSet::new();
+    };
+    let first = held.iter().filter_map(|one| source_place(terms, one)).min();
+    let preferred =
+        |one: &&HeldClaim<'_, '_, '_>| first.is_some() && source_place(terms, one) == first;
+    held.iter().filter(preferred).map(|one| one.rank).collect()
+}
+
+fn source_place(terms: &RuleTerms, held: &HeldClaim<'_, '_, '_>) -> Option<usize> {
+    let author = AgentId::from(held.author);
+    terms.sources.iter().position(|source| *source == author)
+}
