@@ -25,9 +25,9 @@ static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
 /// The allocations for one request, and their bytes.
 const GUARDED: [(&str, [usize; 2]); 3] = [
-    ("a write", [475, 189_000]),
-    ("a question with five rivals", [345, 98_000]),
-    ("the same from the cache", [104, 55_000]),
+    ("a write", [445, 175_000]),
+    ("a question with five rivals", [330, 98_000]),
+    ("the same from the cache", [100, 57_000]),
 ];
 const NODES: u8 = 3;
 const RIVALS: u8 = 5;

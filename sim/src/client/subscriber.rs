@@ -24,27 +24,37 @@ pub struct Subscription(Arc<Mutex<ReceivedRecords>>);
 pub struct ReceivedRecords {
     /// How often it received each record.
     pub records: BTreeMap<RecordId, u64>,
-    /// Its copy of the resolved table.
-    pub table: CopiedTable,
+    /// Its copy of the resolved table, if it keeps one.
+    pub table: Option<CopiedTable>,
     /// How often it went on at another node.
     pub moves: u64,
 }
 
 impl Subscription {
+    /// One that also keeps a copy of the table. Its node compares the table again and again, which
+    /// costs more than all else in a scenario.
+    pub fn with_copy() -> Self {
+        let subscription = Self::default();
+        subscription.received().table = Some(CopiedTable::default());
+        subscription
+    }
+
     /// The records that it received so far.
     pub fn received(&self) -> MutexGuard<'_, ReceivedRecords> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Follows the feed and the table for ever, beginning at the node with that number.
+    /// Follows its streams for ever, beginning at the node with that number.
     pub async fn run(self, http: HttpClient, nodes: Arc<[SocketAddr]>, first: usize) {
         let follow = |path| {
             self.clone()
                 .follow(http.clone(), Arc::clone(&nodes), first, path)
         };
-        tokio::spawn(follow(format!(
-            "/v1/table/changes?format=ndjson&{TABLE_TERMS}"
-        )));
+        if self.received().table.is_some() {
+            tokio::spawn(follow(format!(
+                "/v1/table/changes?format=ndjson&{TABLE_TERMS}"
+            )));
+        }
         follow("/v1/feed?format=ndjson".to_owned()).await;
     }
 
@@ -75,7 +85,9 @@ impl Subscription {
         if let Some(id) = text("id").and_then(RecordId::from_hex) {
             *received.records.entry(id).or_default() += 1;
         }
-        received.table.apply(line);
+        if let Some(table) = &mut received.table {
+            table.apply(line);
+        }
         if let Some(next) = text("cursor") {
             next.clone_into(cursor);
         }

@@ -66,8 +66,7 @@ impl NodeProbe {
     }
 
     /// Has a subscriber follow the feed, beginning at the node with that number.
-    pub(super) fn subscribe(&self, first: usize) -> Subscription {
-        let subscription = Subscription::default();
+    pub(super) fn subscribe(&self, subscription: Subscription, first: usize) -> Subscription {
         self.subscribers().push((subscription.clone(), first));
         self.0.more.notify_one();
         subscription

@@ -26,7 +26,15 @@ impl SimCluster {
     /// cuts the subscriber off.
     pub fn subscribe(&mut self, node: usize) {
         tracing::info!(target: "sim", node, "somebody subscribes");
-        self.subscriptions.push(self.probe.subscribe(node));
+        let subscription = self.probe.subscribe(Subscription::default(), node);
+        self.subscriptions.push(subscription);
+    }
+
+    /// The same for one who also keeps a copy of the table.
+    pub fn subscribe_with_copy(&mut self, node: usize) {
+        tracing::info!(target: "sim", node, "somebody subscribes, and copies the table");
+        let subscription = self.probe.subscribe(Subscription::with_copy(), node);
+        self.subscriptions.push(subscription);
     }
 
     /// The subscribers of the feed, with the records that they received.

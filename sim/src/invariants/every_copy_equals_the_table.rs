@@ -21,6 +21,10 @@ impl Invariant for EveryCopyEqualsTheTable {
     }
 
     fn check(&mut self, run: &mut SimRun) -> Result<InvariantVerdict, RunFailure> {
+        let mut subscriptions = run.cluster.subscriptions().iter();
+        if !subscriptions.any(|it| it.received().table.is_some()) {
+            return Ok(Err("no subscriber keeps a copy".to_owned()));
+        }
         let mut fault = "the table has no rows".to_owned();
         for _ in 0..LOOKS_MAX {
             if let Some(table) = table(run)?.filter(|it| !it.is_empty()) {
@@ -37,7 +41,8 @@ impl Invariant for EveryCopyEqualsTheTable {
 
 fn difference(run: &SimRun, table: &CopiedRows) -> Option<String> {
     run.cluster.subscriptions().iter().find_map(|subscription| {
-        let copy = &subscription.received().table;
+        let received = subscription.received();
+        let copy = received.table.as_ref()?;
         let mut subjects = table.keys().chain(copy.rows.keys());
         let differing = subjects.find(|it| table.get(*it) != copy.rows.get(*it));
         let differing = differing.map(|it| {

@@ -7,8 +7,8 @@
 
 use super::keys::{close, decide, held, make, statuses, until_all};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
-use crate::client::HttpRequest;
-use crate::cluster::ClusterSite;
+use crate::client::{HttpRequest, Workload};
+use crate::cluster::{ClusterShape, ClusterSite};
 use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use serde_json::json;
@@ -17,7 +17,7 @@ use std::time::Duration;
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "a_key_is_revoked",
     about: "an access key is revoked while a node is cut off, the leader dies, or a node restarts",
-    shape: three_nodes,
+    shape,
     faults,
     liveness_max: LIVENESS_MAX,
     invariants: of_a_cluster,
@@ -32,6 +32,17 @@ const RECONNECTED_WITHIN: Duration = Duration::from_secs(4);
 /// After so long a node that is cut off takes no key for what does most harm.
 const CUT_OFF: Duration = Duration::from_secs(62);
 const EXPORT: &str = "/v1/records";
+
+/// Clients write seldom, since a node may be cut off for minutes.
+fn shape() -> ClusterShape {
+    ClusterShape {
+        workload: Workload {
+            every: Duration::from_millis(200),
+            ..Workload::default()
+        },
+        ..three_nodes()
+    }
+}
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     close(run)?;

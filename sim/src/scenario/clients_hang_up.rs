@@ -58,7 +58,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         }
         run.pass(Duration::from_millis(WAITS_MS_MAX))?;
     }
-    (0..run.cluster.nodes()).for_each(|node| run.cluster.subscribe(node));
+    run.cluster.subscribe_with_copy(0);
+    (1..run.cluster.nodes()).for_each(|node| run.cluster.subscribe(node));
     Ok(())
 }
 

@@ -3,7 +3,8 @@
 //!
 //! One subscriber starts at each node, and one more in the middle of the faults. Their nodes fail,
 //! and so do the owners whose changes those nodes follow. The replication factor changes, so homes
-//! get other owners. At the end every subscriber has every record, and a true copy of the table.
+//! get other owners. At the end every subscriber has every record, and the first a true copy of
+//! the table.
 
 use super::change::{ask_for_copies, until_settled};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
@@ -37,7 +38,10 @@ fn invariants() -> Vec<Box<dyn Invariant>> {
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let all: Vec<_> = (0..run.cluster.nodes()).collect();
-    all.iter().for_each(|node| run.cluster.subscribe(*node));
+    run.cluster.subscribe_with_copy(0);
+    all.iter()
+        .skip(1)
+        .for_each(|node| run.cluster.subscribe(*node));
     let move_at = run.chance.below(FAULTS.into());
     for fault in 0..FAULTS {
         run.pass_up_to_seconds(2)?;

@@ -72,7 +72,10 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     ask_for_copies(run, &all, 2)?;
     until_homes_set_out(run, &all)?;
     for node in &all {
-        run.cluster.subscribe(*node);
+        match node {
+            0 => run.cluster.subscribe_with_copy(*node),
+            _ => run.cluster.subscribe(*node),
+        }
         run.pass_up_to_seconds(3)?;
     }
     until_settled(run, &all)?;
