@@ -18,6 +18,7 @@ const VIEWS = {
   question: ["find", () => import("./views/question.js")],
   table: ["table", () => import("./views/table.js")],
   contested: ["contested", () => import("./views/contested.js")],
+  rules: ["contested", () => import("./views/rules.js")],
   sources: ["sources", () => import("./views/sources.js")],
   source: ["sources", () => import("./views/source.js")],
   changes: ["changes", () => import("./views/changes.js")],

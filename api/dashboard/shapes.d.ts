@@ -89,10 +89,25 @@ export interface Answer extends Dated {
   confidence_kind?: string;
   conflict_kind?: string;
   tie?: boolean;
+  rule?: string;
   supporting?: number;
   opposing?: number;
   values?: ValueRow[];
   decision?: { id: string; reason: string; challenged: boolean };
+}
+
+export interface RuleTerms {
+  predicate: string;
+  prefix?: string;
+  sources?: string[];
+  fallback?: string;
+  order?: string;
+  synonyms?: string[][];
+}
+
+export interface Rule extends RuleTerms {
+  id: string;
+  timestamp: number;
 }
 
 export interface Position extends Stated {

@@ -63,6 +63,7 @@ CHECKS: tuple[Callable[[Stage, Tab], None], ...] = (
     writing.the_queue_keeps_a_row_until_its_years_are_decided,
     writing.the_queue_offers_whole_lists,
     writing.an_ambiguous_period_is_asked_for,
+    writing.a_curator_prefers_a_source_sees_its_effect_and_undoes_it,
     reading.who_only_cites_a_source_is_named,
     writing.learning_begins,
     operating.it_works_under_the_path_of_a_proxy,

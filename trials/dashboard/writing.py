@@ -5,6 +5,7 @@ import threading
 
 from browser import Tab
 from claims import KZ, PERU, TOWN
+from pictures import look_at
 from playwright.sync_api import expect
 from stage import Stage, require
 
@@ -162,6 +163,41 @@ def an_ambiguous_period_is_asked_for(stage: Stage, tab: Tab) -> None:
     tab.press("Sign and send")
     expect(tab.main.get_by_role("link", name="houses, 2020")).to_contain_text("555")
     tab.check_errors("409")
+
+
+def a_curator_prefers_a_source_sees_its_effect_and_undoes_it(stage: Stage, tab: Tab) -> None:
+    for source, first, second in (("Almanac", "Oak", "Elm"), ("Gazette", "Ash", "Yew")):
+        stage.import_towns(source, f"Town,Tree\nAldmere,{first}\nBrill,{second}\n")
+
+    def tree() -> object:
+        return stage.answer(TOWN, "tree")["winner"]["object"]["value"]
+
+    tab.open("contested", prefix="town://", predicate="tree")
+    expect(tab.card("Queue").get_by_role("article")).to_have_count(2)
+    tab.page.keyboard.press("p")
+    for source, count in (("Gazette", 0), ("Almanac", 2)):
+        tab.dialog.get_by_role("radio", name=source).check()
+        expect(tab.dialog).to_contain_text(f"{count} answers would change.")
+    look_at(tab, "prefer", stage.pictures)
+    require(tree() == "Ash", "a preview signs nothing")
+    tab.press("Sign the rule")
+    expect(tab.toast).to_contain_text("The rule is signed")
+    require(tree() == "Oak", "the rule breaks the tie")
+
+    tab.open("question", subject=TOWN, predicate="tree")
+    tab.press("Prefer a source")
+    tab.dialog.get_by_role("radio", name="Gazette").check()
+    tab.dialog.get_by_label("When").select_option("strict")
+    tab.press("Sign the rule")
+    expect(tab.main).to_contain_text("prefers Gazette")
+    tab.page.get_by_role("link", name="With a curator").click()
+    expect(tab.card("Rules")).to_contain_text("Gazette, then Almanac")
+    look_at(tab, "rules", stage.pictures)
+    tab.press("Undo")
+    expect(tab.card("Rules")).to_contain_text("in ties")
+    require(tree() == "Oak", "the rule before it counts again")
+    tab.press("Undo")
+    expect(tab.main).to_contain_text("No rules yet")
 
 
 def learning_begins(stage: Stage, _: Tab) -> None:

@@ -150,8 +150,8 @@ export async function maySign(subject) {
   }
 }
 
-/** @param {string} subject */
-async function mayCurate(subject) {
+/** The same for a curator's records. @param {string} subject */
+export async function mayCurate(subject) {
   if (!await maySign(subject)) return false;
   if (covers(access().curates, subject)) return true;
   if (covers((await renewAccess()).curates, subject)) return true;

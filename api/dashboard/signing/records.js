@@ -4,7 +4,7 @@ import { ask, heldKey, heldWriteToken, holdWriteToken } from "../login.js";
 import { joinTokens, Memory, sign } from "../stemedb.js";
 import { ownKey } from "./key.js";
 
-/** @import { Receipt } from "../shapes.d.ts" */
+/** @import { Receipt, RuleTerms } from "../shapes.d.ts" */
 
 let latestMs = 0;
 
@@ -48,6 +48,17 @@ export async function alias(from, to) {
   // It would count once the key becomes a curator's.
   await retract(id, undefined, "the alias is taken back");
   throw new Error(`No alias is added. ${effect.explanation}`);
+}
+
+/** @param {RuleTerms} terms */
+export async function setRule(terms) {
+  const { id, effect } = await send("rules", {
+    kind: "predicate_rule",
+    ...terms,
+    timestamp: now(),
+  });
+  if (effect?.counts === false) throw new Error(effect.explanation);
+  return id;
 }
 
 /** @param {string} route @param {Record<string, unknown>} body @returns {Promise<Receipt>} */

@@ -1,5 +1,6 @@
 // Contested: the queue of disputes, with its filters.
 
+import { addressOf } from "../address.js";
 import { h } from "../dom.js";
 import { command, grouped } from "../format.js";
 import { empty, field, heading, tabs } from "../parts/blocks.js";
@@ -18,6 +19,7 @@ const KINDS = { substance: "Substance", near_numbers: "Near numbers", spelling: 
 const SHORTCUTS = [
   ["j k", "move"],
   ["1–9", "decide"],
+  ["p", "prefer a source"],
   ["m", "merge spellings"],
   ["a", "alias"],
   ["u", "undo"],
@@ -62,6 +64,7 @@ export async function show(visit) {
       "Contested",
       "Questions on which sources disagree, those of substance first. A bar shows a value’s " +
         "share in the answer; it is empty if a stronger tier outranks the value.",
+      h("a.button", { href: addressOf("rules") }, "Rules"),
     ),
     h("div.toolbar", kinds, filters(visit)),
     h("section.card.queue", { "aria-label": "Queue" }, h("p.shortcuts", shortcuts), list),

@@ -37,7 +37,12 @@ export async function show(visit) {
   visit.title = `${words(predicate)} of ${name}`;
   visit.command = command("query", [subject, predicate], { lens, as_of, valid_at });
   if (!answer) {
-    return [crumbs(subject), pastNotice(visit), caveats(reply.meta), unanswered(visit, question)];
+    return [
+      crumbs(subject),
+      pastNotice(visit),
+      caveats(reply.meta),
+      unanswered(visit, question, reply.meta),
+    ];
   }
   if (answer.period && answer.period.valid_at !== valid_at) {
     visit.rewrite({ valid_at: answer.period.valid_at });
@@ -60,7 +65,7 @@ export async function show(visit) {
         h("p.lead", answer.explanation),
         h("p.marks", standing(answer), since, confidence(answer)),
       ),
-      h("div.actions", !as_of && actions(visit, { ...question, period }, answer)),
+      h("div.actions", !as_of && actions(visit, { ...question, period }, reply.meta, answer)),
     ),
     pastNotice(visit),
     caveats(reply.meta),
@@ -131,7 +136,7 @@ function sentence(answer, name, period) {
 }
 
 /** @param {Answer} answer */
-function confidence({ confidence = 0, confidence_kind = "", lens }) {
+function confidence({ confidence = 0, confidence_kind = "", lens, rule }) {
   const meaning = {
     probability: `${percent(confidence)} likely`,
     stated: `${percent(confidence)} stated confidence`,
@@ -139,6 +144,7 @@ function confidence({ confidence = 0, confidence_kind = "", lens }) {
   return [
     meaning && h("span", meaning),
     lens && h("span", "By the lens ", h("strong", words(lens))),
+    rule && h("a.link", { href: addressOf("rules") }, "With a curator’s rule"),
   ];
 }
 
@@ -239,18 +245,18 @@ function excluded(visit, answer, meta) {
     h("details.card.excluded", { open: !answer.winner }, h("summary", title), lines);
 }
 
-/** @param {Visit} visit @param {Question} question */
-function unanswered(visit, question) {
+/** @param {Visit} visit @param {Question} question @param {Meta} meta */
+function unanswered(visit, question, meta) {
   return empty(
     "h1",
     `No claims on the ${visit.title}`,
     h("p", "Nobody has answered this question, as far as your key may read."),
-    h("div.actions", !visit.terms.as_of && actions(visit, question)),
+    h("div.actions", !visit.terms.as_of && actions(visit, question, meta)),
   );
 }
 
-/** @param {Visit} visit @param {Dated} question @param {Answer} [answer] */
-function actions(visit, question, answer) {
+/** @param {Visit} visit @param {Dated} question @param {Meta} meta @param {Answer} [answer] */
+function actions(visit, question, meta, answer) {
   const held = answer ? heldIn(answer) : [];
   const state = async () => {
     const { correct } = await import("../signing/forms.js");
@@ -259,18 +265,28 @@ function actions(visit, question, answer) {
   const decide = async () => {
     const { pick } = await import("../signing/forms.js");
     const terms = { ...question, period: undefined, ...AS_COMMANDS };
-    const { result, meta } = await visit.peek("v1/skeptic", terms);
+    const conflict = await visit.peek("v1/skeptic", terms);
     const holds = { values: held.map((claim) => claim.object), unit: held[0].unit };
-    const choices = choicesIn({ answer: result.answers[0], holds, values: [] }, meta);
+    const choices = choicesIn(
+      { answer: conflict.result.answers[0], holds, values: [] },
+      conflict.meta,
+    );
     if (!await pick({ ...question, holds }, choices, { title: "Decide", reason: "" })) return;
     toast("Decided. Retracting the decision undoes it.");
     visit.refresh();
+  };
+  const setRule = async () => {
+    const { prefer } = await import("../signing/rules.js");
+    const claims = [...held, ...answer?.runners_up ?? []];
+    if (await prefer(visit, question, claims, meta)) visit.refresh();
   };
   const label = held.length ? "Correct" : "State a value";
   return covers(access().write, question.subject) && [
     h("button.button", { onclick: () => state().catch(toastFailure) }, icon("pen"), label),
     held.length > 0 &&
     h("button.button", { onclick: () => decide().catch(toastFailure) }, icon("seal"), "Decide"),
+    Boolean(answer?.opposing) &&
+    h("button.button", { onclick: () => setRule().catch(toastFailure) }, "Prefer a source"),
   ];
 }
 

@@ -1,6 +1,6 @@
 // The rows of the queue of disputes, and what a curator does with them by keyboard or pointer.
 
-import { questionAddress } from "../address.js";
+import { addressOf, questionAddress } from "../address.js";
 import { h, isShortcut } from "../dom.js";
 import { counted, words } from "../format.js";
 import { bar } from "../parts/blocks.js";
@@ -12,7 +12,7 @@ import { tier, valueList, valueText } from "../parts/values.js";
 
 /** @import { Choice, Dispute, Meta } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
-/** @typedef {{ dispute: Dispute, options: Choice[], element: HTMLElement }} Entry */
+/** @typedef {{ dispute: Dispute, options: Choice[], meta: Meta, element: HTMLElement }} Entry */
 
 const OPTIONS_SHOWN = 6;
 const SURVEY_WAIT_MS = 5000;
@@ -44,14 +44,15 @@ export class Queue {
   /** Appends rows, and returns them. @param {Dispute[]} disputes @param {Meta} meta */
   rows(disputes, meta) {
     const open = disputes.filter((dispute) => !this.#settled.has(questionAddress(dispute)));
-    const entries = open.map((dispute) => this.#entry(dispute, choicesIn(dispute, meta)));
+    const entries = open.map((dispute) => this.#entry(dispute, meta));
     this.#entries.push(...entries);
     this.#mark(this.#current());
     return entries.map((entry) => entry.element);
   }
 
-  /** @param {Dispute} dispute @param {Choice[]} options @returns {Entry} */
-  #entry(dispute, options) {
+  /** @param {Dispute} dispute @param {Meta} meta @returns {Entry} */
+  #entry(dispute, meta) {
+    const options = choicesIn(dispute, meta);
     const { kind, other_periods } = dispute;
     const buttons = options.slice(0, OPTIONS_SHOWN).map((option, at) =>
       h(
@@ -84,12 +85,13 @@ export class Queue {
       h("div.options", buttons, rest > 0 && h("span.muted", `and ${rest} more`)),
       h(
         "div.verbs",
+        h("button.tool", { onclick: () => this.#prefer(entry) }, "Prefer"),
         h("button.tool", { onclick: () => this.#merge(entry) }, "Merge"),
         h("button.tool", { onclick: () => this.#alias(entry) }, "Alias"),
       ),
     );
     /** @type {Entry} */
-    const entry = { dispute, options, element };
+    const entry = { dispute, options, meta, element };
     return entry;
   }
 
@@ -102,6 +104,7 @@ export class Queue {
     else if (!entry) return;
     else if (event.key === "j" || event.key === "k") this.#move(entry, event.key === "j" ? 1 : -1);
     else if (/^[1-9]$/.test(event.key)) this.#decide(entry, Number(event.key) - 1);
+    else if (event.key === "p") this.#prefer(entry);
     else if (event.key === "m") this.#merge(entry);
     else if (event.key === "a") this.#alias(entry);
     else if (event.key === "Enter" && !isOnControl) location.hash = questionAddress(entry.dispute);
@@ -148,6 +151,19 @@ export class Queue {
     const reason = `Spellings of one value: ${spellings}`.slice(0, 250);
     const wording = { title: "Merge spellings", reason };
     this.#settle(entry, "Merged.", dispute.subject, ({ pick }) => pick(dispute, options, wording));
+  }
+
+  /** A rule may change any row, so the list is read anew. @param {Entry} entry */
+  async #prefer({ dispute, meta }) {
+    if (this.#isSigning) return;
+    this.#isSigning = true;
+    const claims = dispute.answer.conflict.values.flatMap((position) => position.claims);
+    const id = await import("../signing/rules.js")
+      .then(({ prefer }) => prefer(this.#visit, dispute, claims, meta)).catch(toastFailure);
+    this.#isSigning = false;
+    if (!id) return;
+    toast("The rule is signed. ", h("a.link", { href: addressOf("rules") }, "See or undo it"));
+    this.#visit.refresh();
   }
 
   /** @param {Entry} entry */
@@ -200,7 +216,7 @@ export class Queue {
     const { result, meta } = await this.#visit.peek("v1/contested", { ...terms, names: true });
     const [dispute] = result.questions;
     if (!dispute) return undefined;
-    const next = this.#entry(dispute, choicesIn(dispute, meta));
+    const next = this.#entry(dispute, meta);
     this.#entries.splice(this.#entries.indexOf(entry) + 1, 0, next);
     entry.element.after(next.element);
     return next;
