@@ -131,8 +131,25 @@ pub(crate) fn read(
     }
 }
 
-/// Replaces a file by a checksum and `bytes`; durably if `synced`.
+/// Makes the folder if there is none, and [replaces](replace) a file in it.
 pub(crate) fn write(
+    disk: &dyn Disk,
+    data_dir: &Path,
+    name: &str,
+    bytes: &[u8],
+    synced: bool,
+) -> Result<(), KeptError> {
+    disk.make_dirs(data_dir).map_err(|source| KeptError::Io {
+        doing: "write",
+        path: data_dir.join(name),
+        source,
+    })?;
+    replace(disk, data_dir, name, bytes, synced)
+}
+
+/// Replaces a file by a checksum and `bytes`; durably if `synced`. It fails without the folder: a
+/// node that runs must leave nothing where its operator will put that back.
+pub(crate) fn replace(
     disk: &dyn Disk,
     data_dir: &Path,
     name: &str,
@@ -143,7 +160,6 @@ pub(crate) fn write(
     let draft = path.with_extension("tmp");
     let sealed = [blake3::hash(bytes).as_bytes().as_slice(), bytes].concat();
     let write = || {
-        disk.make_dirs(data_dir)?;
         let file = disk.create(&draft)?;
         file.write_all_at(&sealed, 0)?;
         if synced {
@@ -161,4 +177,14 @@ pub(crate) fn write(
         path: path.clone(),
         source,
     })
+}
+
+#[test]
+fn replacing_a_file_does_not_bring_back_its_folder() {
+    let (disk, folder) = (storage::disk::MemoryDisk::new(), Path::new("/data"));
+    assert!(replace(&disk, folder, "losses", b"1", true).is_err());
+    assert!(disk.list(folder).is_err());
+    write(&disk, folder, "losses", b"1", true).unwrap();
+    replace(&disk, folder, "losses", b"2", true).unwrap();
+    assert_eq!(read(&disk, folder, "losses").unwrap().unwrap(), b"2");
 }

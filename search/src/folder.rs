@@ -23,11 +23,18 @@ pub(crate) struct UnsyncedFolder {
 struct UnsyncedFile(File);
 
 impl UnsyncedFolder {
-    /// An empty folder in the place of whatever is there.
+    /// An empty folder in the place of whatever is there. Of the folders above it, only the nearest
+    /// is made: if the data folder has gone, it stays gone.
     pub(crate) fn create(path: &Path) -> tantivy::Result<Self> {
         match fs::remove_dir_all(path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),
-            Ok(()) | Err(_) => fs::create_dir_all(path)?,
+            Ok(()) | Err(_) => {}
+        }
+        match path.parent().map(fs::create_dir) {
+            Some(Err(error)) if error.kind() != io::ErrorKind::AlreadyExists => {
+                return Err(error.into());
+            }
+            Some(_) | None => fs::create_dir(path)?,
         }
         Self::open(path)
     }

@@ -167,7 +167,7 @@ impl LossWatch {
             return Ok(());
         }
         let bytes: Vec<_> = tallies.iter().flat_map(RecordTally::encode).collect();
-        founding_file::write(self.disk.as_ref(), &self.data_dir, FILE, &bytes, true)?;
+        founding_file::replace(self.disk.as_ref(), &self.data_dir, FILE, &bytes, true)?;
         match self.ledger.missing {
             (0, _) => tracing::info!("the lost records are back, or their loss was accepted"),
             (records, _) => tracing::error!(
