@@ -1,6 +1,6 @@
 //! Lists the curators' rules for predicates, and tries rules before they are signed.
 
-use super::describe::{LongQueryProblems, QueryProblems};
+use super::describe::{EnvelopeLines, LongQueryProblems, QueryProblems};
 use super::served::Requester;
 use super::{App, DescribedRoutes, body, past, write};
 use crate::problem::RequestFault;
@@ -62,7 +62,7 @@ async fn list_rules(app: App, RawQuery(query): RawQuery) -> Result<Json<RuleList
 #[utoipa::path(
     post, path = "/v1/rules/preview", tag = "read", params(RulePreviewQuery),
     request_body(
-        content = String,
+        content = EnvelopeLines,
         content_type = "application/x-ndjson",
         description = "Records of the kind `predicate_rule` without `signatures`, one on each line."
     ),

@@ -163,8 +163,20 @@ def write_and_read(generated: GeneratedClient) -> None:
         "signatures": claim["signatures"],
     }
     generated.is_refused("define_predicate", body=models.PredicateEnvelope.from_dict(definition))
+    try_a_rule(generated, claim)
     read_the_table(generated, claim["subject"])
     log_in(generated)
+
+
+def try_a_rule(generated: GeneratedClient, claim: dict[str, Any]) -> None:
+    """Previews a rule, and sends it with the signatures of a claim."""
+    rule = {"kind": "predicate_rule", "fallback": "newest", "synonyms": [["a", "b"]]}
+    rule |= {field: claim[field] for field in ("predicate", "authors", "timestamp")}
+    lines = generated.types.File(payload=io.BytesIO(json.dumps(rule).encode()))
+    assert generated.told("preview_rules", body=lines)["result"]["checked"]
+    signed = generated.models.RuleEnvelope.from_dict(rule | {"signatures": claim["signatures"]})
+    generated.is_refused("set_rule", body=signed)
+    assert generated.told("list_rules") == {"rules": []}
 
 
 def read_the_table(generated: GeneratedClient, subject: str) -> None:
