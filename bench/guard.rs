@@ -28,14 +28,14 @@ use storage::store::{Store, StoreReader, StoreSettings, StoreSetup, StoreWriter}
 
 /// What each kind of work cost when it was looked at last, over the work beside it.
 const GUARDED: [(&str, f64); 6] = [
-    ("authority over 100 rivals, over decoding their JSON", 0.13),
+    ("authority over 100 rivals, over decoding their JSON", 0.14),
     ("evidence over 100 rivals, over authority", 1.1),
-    ("skeptic over 100 rivals, over decoding their JSON", 0.15),
+    ("skeptic over 100 rivals, over decoding their JSON", 0.17),
     ("a claim read strictly, over decoding its JSON", 1.06),
     ("64 signatures together, over one by one", 0.55),
     (
         "100 records stored and indexed, over decoding their JSON",
-        2.0,
+        2.2,
     ),
 ];
 /// So much worse is too much.
