@@ -61,6 +61,7 @@ mod receipts;
 mod refusals;
 mod released;
 mod resolved_table;
+mod review;
 mod rules;
 mod rust_client;
 mod search;

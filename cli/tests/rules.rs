@@ -1,6 +1,6 @@
 //! `stemedb predicate rule`, on real nodes.
 
-use crate::aliased_reads::{AliasCluster, curated, says};
+use crate::aliased_reads::{AliasCluster, curated, get, same, same_predicate, says};
 use crate::disputes::taken_back;
 use crate::support::cluster::until;
 use crate::support::folder::NodeFolder;
@@ -272,4 +272,143 @@ fn every_node_goes_by_a_rule_and_a_key_sees_only_those_on_its_subjects() {
 
     cluster.store(&[taken_back(&narrow)]);
     all_answer(&cluster.0.clients, ["one", "one"]);
+}
+
+/// Each latitude and each longitude of `a` has a majority, but no source has both.
+fn four_positions() -> NodeFolder {
+    let node = NodeFolder::start();
+    node.add_curator();
+    for (source, position) in [("A", "1,7"), ("B", "1,8"), ("C", "2,9"), ("D", "3,9")] {
+        import(
+            &node,
+            source,
+            &format!("id,lat,lon\na,{position}\nb,5,6\n"),
+            "",
+        );
+    }
+    node
+}
+
+#[test]
+fn predicates_that_belong_together_come_from_one_source_however_they_are_asked() {
+    let node = four_positions();
+    let longitude = || node.json("query co://a lon")["result"]["answers"][0].clone();
+    assert_eq!(longitude()["winner"]["object"]["value"], 9);
+    let rule = "predicate rule set lat --together lon --prefer A";
+    expect![[r#"
+        ~ co://a  lon  9 → 8
+        4 questions compared: 1 answer would change if a curator signs this.
+    "#]]
+    .assert_eq(&node.prints(&format!("{rule} --dry-run")));
+    node.run(rule);
+    node.run("predicate rule set lon --prefer A");
+    let why = longitude()["explanation"].as_str().unwrap().to_owned();
+    assert!(why.ends_with("takes lat and lon together from A."), "{why}");
+    let table = |flags: &str| node.prints(format!("show table --csv {flags}").trim_end());
+    assert_eq!(table(""), "subject,lat,lon\nco://a,1,7\nco://b,5,6\n");
+    assert_eq!(
+        table("--predicate lon --where lon=7"),
+        "subject,lon\nco://a,7\n"
+    );
+
+    // A new latitude alone changes the longitude.
+    node.write("t.csv", "id,lat,lon\na,2,7\nb,5,6\n");
+    let imported = node.run("import t.csv --subject co://{id} --source A");
+    assert!(imported.contains("2 answers changed"), "{imported}");
+    assert_eq!(longitude()["winner"]["object"]["value"], 9);
+    let client = NodeClient::new(&node.node.url).unwrap();
+    let history = get(&client, "/v1/history", "subject=co://a&predicate=lon");
+    let steps = history["result"]["steps"].as_array().unwrap().iter();
+    let changed = steps.filter(|step| step["changed"] == true).take(4);
+    let held = Vec::from_iter(changed.map(|it| it["holds"]["values"][0]["value"].to_string()));
+    assert_eq!(held, ["9", "7", "8", "9"], "{history}");
+
+    let overlapping = node.run("predicate rule set height --together lon");
+    assert!(
+        overlapping.contains("name them all in one rule"),
+        "{overlapping}"
+    );
+    let refused = node.warns("predicate rule set lat --together lat");
+    assert!(refused.contains("other predicates"), "{refused}");
+}
+
+#[test]
+fn every_node_takes_predicates_together_under_all_names() {
+    let cluster = AliasCluster::start();
+    let subjects = Vec::from_iter((0..6).map(|number| format!("geo://{number}")));
+    let mut records = Vec::new();
+    for subject in &subjects {
+        let other = format!("{subject}/other");
+        records.extend([
+            says(1, subject, "lat", "north"),
+            says(1, &other, "longitude", "east"),
+            says(2, subject, "lat", "south"),
+            says(3, subject, "lat", "south"),
+            says(4, subject, "lon", "west"),
+            says(5, subject, "lon", "west"),
+            same(&other, subject),
+        ]);
+    }
+    records.push(same_predicate("longitude", "lon"));
+    records.extend([1, 2, 3].map(|it| {
+        says(
+            it,
+            "geo://plain",
+            "lat",
+            ["south", "north"][usize::from(it == 1)],
+        )
+    }));
+    records.push(says(1, "geo://plain", "longitude", "east"));
+    records.push(curated(|authors, timestamp| {
+        let rule = PredicateRule {
+            authors,
+            timestamp,
+            predicate: Predicate::new("lat").unwrap(),
+            prefix: None,
+            terms: RuleTerms {
+                together: vec![Predicate::new("lon").unwrap()],
+                ..RuleTerms::default()
+            },
+        };
+        RecordBody::Opaque(Box::new(rule.into_opaque()))
+    }));
+    cluster.store(&records);
+    for client in &cluster.0.clients {
+        for subject in subjects.iter().map(String::as_str).chain(["geo://plain"]) {
+            let asked = format!("subject={subject}&predicate=lat&aliases=follow");
+            let answer = &get(client, "/v1/query", &asked)["result"]["answers"][0];
+            assert_eq!(answer["winner"]["object"]["value"], "north", "{answer}");
+        }
+        for (column, value) in [("lat", "north"), ("lon", "east")] {
+            let table = get(client, "/v1/table", &format!("columns={column}"));
+            let rows = table["result"]["rows"].as_array().unwrap();
+            let held = Vec::from_iter(rows.iter().map(|row| &row["cells"][column]["value"]));
+            assert_eq!(held, [value; 7]);
+        }
+    }
+}
+
+#[test]
+fn a_rule_under_a_former_name_says_that_it_does_not_apply_and_an_export_has_its_rules() {
+    let node = three_sources();
+    node.run("alias add --predicate turnover revenue");
+    node.run("predicate rule set revenue --prefer Forbes");
+    let shadowed = node.run("predicate rule set turnover --prefer Web");
+    assert!(
+        shadowed.contains("the rule for revenue applies in its place"),
+        "{shadowed}"
+    );
+    assert!(
+        node.warns("predicate rule list")
+            .contains("turnover does not apply")
+    );
+    let rules = |part| {
+        node.prints(&format!("record export {part}"))
+            .matches("predicate_rule")
+            .count()
+    };
+    assert_eq!(
+        (rules("--prefix co://acme"), rules("--predicate country")),
+        (1, 0)
+    );
 }

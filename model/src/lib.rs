@@ -24,6 +24,7 @@ pub mod receipt;
 pub mod record;
 pub mod refusal;
 mod replica;
+pub mod review;
 pub mod search;
 pub mod set;
 pub mod sketch;

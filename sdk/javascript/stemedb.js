@@ -1208,6 +1208,7 @@ const KINDS = {
     "fallback?": word("newest", "largest", "smallest", "longest"),
     "order?": word("strict"),
     "synonyms?": list(list(BRIEF, Infinity), Infinity),
+    "together?": list(PREDICATE, 7),
   },
   edition: {
     date: COUNT,

@@ -18,7 +18,7 @@ const BREAKERS = { 429: "over a limit, or too many bad requests", 507: "storage 
 
 /** @param {Visit} visit */
 export function quarantine(visit) {
-  visit.command = command("quarantine list");
+  visit.command = command("record quarantine list");
   /** @param {string} [cursor] @returns {Promise<Child>} */
   const page = async (cursor) => {
     const terms = { quarantined: true, lens: "none", valid_at: "any", names: true, cursor };
@@ -36,7 +36,7 @@ export function quarantine(visit) {
     }
     return [rows, meta.cursor && more("Look further", () => page(meta.cursor))];
   };
-  const how = prose("`stemedb quarantine release` or `reject` ends it");
+  const how = prose("`stemedb record quarantine release` or `reject` ends it");
   return Promise.resolve(card("Claims in quarantine", how, later(page())));
 }
 

@@ -4,13 +4,12 @@
 //! it may write on all of those subjects, or if the record would do the same without a curator.
 
 use super::guard::GuardedDatabase;
-use crate::database::{DefinedPredicate, GoldPage, RecordError, SubmitError};
+use crate::database::{DefinedPredicate, GoldPage, ListedRule, RecordError, RulePlan, SubmitError};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::admin::{DatedRuling, LearningMode, LearningOrder};
-use model::lens::KnownRule;
 use model::record::Subject;
-use model::{AgentId, Envelope, RecordBody, RecordId, Stamp, SubjectPrefix};
+use model::{AgentId, Envelope, Question, RecordBody, RecordId, Stamp, SubjectPrefix};
 use std::collections::BTreeMap;
 
 /// The subjects of each curator.
@@ -66,15 +65,15 @@ impl GuardedDatabase<'_> {
 
     /// As [`crate::database::DatabaseReads::rules`]: those that apply to a subject that the key may
     /// read.
-    pub(crate) async fn rules(self) -> Result<Vec<KnownRule>, RequestFault> {
-        let prefixes = self.reads()?.prefixes();
-        let mut rules = self.database.rules().await?;
-        rules.retain(|rule| {
-            let meets =
-                |own: &SubjectPrefix| own.covers(rule.prefix()) || rule.covers(own.as_str());
-            prefixes.is_none_or(|prefixes| prefixes.iter().any(meets))
-        });
-        Ok(rules)
+    pub(crate) async fn rules(
+        self,
+        question: Option<Question>,
+    ) -> Result<Vec<ListedRule>, RequestFault> {
+        let within = self.reads()?.clone();
+        if question.iter().any(|it| !within.contains(&it.subject)) {
+            return Ok(Vec::new());
+        }
+        Ok(self.database.rules(RulePlan { question, within }).await?)
     }
 
     /// As [`crate::database::DatabaseReads::gold_standards`]. For a `judge` only those

@@ -3,7 +3,8 @@
 use super::guard::GuardedDatabase;
 use crate::database::{
     AuthorsPlan, ChangesPage, ChangesPlan, ContestedPage, ContestedPlan, Feed, HistoryPage,
-    QueryPlan, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
+    QueryPlan, ReviewPlan, ReviewState, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan,
+    TableReading,
 };
 use crate::problem::RequestFault;
 use api_types::answer::RowCounts;
@@ -38,6 +39,12 @@ impl GuardedDatabase<'_> {
     ) -> Result<(RowCounts, TableReading), RequestFault> {
         plan.terms.selection.within = self.reads()?.clone();
         Ok(self.database.count_rows(plan).await?)
+    }
+
+    /// As [`crate::database::DatabaseReads::review`].
+    pub(crate) async fn review(self, mut plan: ReviewPlan) -> Result<ReviewState, RequestFault> {
+        plan.table.terms.selection.within = self.reads()?.clone();
+        Ok(self.database.review(plan).await?)
     }
 
     /// As [`crate::database::DatabaseReads::follow_table`].

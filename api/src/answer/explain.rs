@@ -9,10 +9,10 @@ use model::RecordId;
 use model::comparison::unit_key;
 use model::learning::GoldRecord;
 use model::lens::{
-    ClaimValue, ConflictVerdict, DecidingReason, ExclusionReason, LensConflict, LensVersion,
-    RankedClaim, Rule, RuleValue, WinnerSupport, WinningClaim, clamped,
+    ClaimValue, ConflictVerdict, DecidingReason, ExclusionReason, KnownRule, LensConflict,
+    LensVersion, RankedClaim, Rule, RuleValue, WinnerSupport, WinningClaim, clamped,
 };
-use model::record::{Lifecycle, Object, SourceClass};
+use model::record::{Lifecycle, Object, Predicate, SourceClass};
 use std::collections::BTreeMap;
 
 /// The most characters of a value that a sentence quotes.
@@ -32,39 +32,53 @@ pub(super) fn decision(decision: Option<&WinningClaim>, claims: NumberedClaims<'
 
 /// A further sentence, if values agree only by a rule.
 fn synonyms(claims: NumberedClaims<'_>) -> String {
-    let rule = claims.support().and_then(|support| support.rule);
+    let rule = claims.support().and_then(|support| support.rule.as_ref());
     let rule = rule.filter(|rule| rule.joins_synonyms);
     rule.map_or_else(String::new, |rule| {
-        format!(
-            " Rule {:.8} takes some values for synonyms.",
-            rule.id.to_string()
-        )
+        let id = rule.known.id.to_string();
+        format!(" Rule {id:.8} takes some values for synonyms.")
     })
 }
 
 /// "5c1e0b7a takes the largest", if a rule has chosen the winner.
 fn rule_choice(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<String> {
-    let rule = claims.support()?.rule?;
+    let KnownRule { id, rule, .. } = &*claims.support()?.rule.as_ref()?.known;
     let choice = if decision.reason == DecidingReason::RuleFallback {
-        format!("takes the {}", rule.fallback?.as_str())
+        format!("takes the {}", rule.terms.fallback?.as_str())
+    } else if decision.reason == DecidingReason::SameSource {
+        let names = Vec::from_iter(rule.predicates().map(Predicate::as_str));
+        let (last, others) = names.split_last()?;
+        let source = source_name(&decision.winner, claims);
+        format!(
+            "takes {} and {last} together from {source}",
+            others.join(", ")
+        )
     } else if decision.reason != DecidingReason::PreferredSource {
         return None;
-    } else if rule.is_strict {
+    } else if rule.terms.is_strict {
         format!("prefers {}", source_name(&decision.winner, claims))
     } else {
         format!("prefers a source of {}", quoted(&decision.winner, claims))
     };
-    Some(format!("{:.8} {choice}", rule.id.to_string()))
+    Some(format!("{:.8} {choice}", id.to_string()))
 }
 
 /// Why the winner won, if a rule has chosen it. `sources` tells who states it.
 fn ruled(decision: &WinningClaim, sources: &str, claims: NumberedClaims<'_>) -> Option<String> {
     let choice = rule_choice(decision, claims)?;
-    let is_strict = claims.support()?.rule?.is_strict;
+    let support = claims.support()?;
+    let breaks_a_tie = decision.reason != DecidingReason::SameSource
+        && !support.rule.as_ref()?.known.rule.terms.is_strict;
     let value = quoted(&decision.winner, claims);
-    let evidence = match opponent(decision, claims).filter(|_| !is_strict) {
-        Some(rival) => format!("{value} and {} weigh the same", quoted(rival, claims)),
-        None => format!("{value} is stated by {sources}"),
+    let evidence = match opponent(decision, claims) {
+        Some(rival) if support.is_tie() => {
+            let rival = quoted(rival, claims);
+            format!("A tie: the sources of {value} and of {rival} are equally good")
+        }
+        Some(rival) if breaks_a_tie => {
+            format!("{value} and {} weigh the same", quoted(rival, claims))
+        }
+        Some(_) | None => format!("{value} is stated by {sources}"),
     };
     Some(format!("{evidence}. Rule {choice}."))
 }
@@ -168,7 +182,9 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
         DecidingReason::MostEvidence => "its sources weigh most".into(),
         DecidingReason::WeightedMedian => "it is the weighted median".into(),
         DecidingReason::Decided => "a curator decided so".into(),
-        DecidingReason::PreferredSource | DecidingReason::RuleFallback => "a rule says so".into(),
+        DecidingReason::PreferredSource
+        | DecidingReason::RuleFallback
+        | DecidingReason::SameSource => "a rule says so".into(),
         DecidingReason::TieMoreAuthors => "all else is equal and more authors hold it".into(),
         DecidingReason::TieNewer => "all else is equal and it is newer".into(),
         DecidingReason::TieSmallerId => {
@@ -281,7 +297,7 @@ fn evidence(
             "{value} is the weighted median; half of the weight lies from {} to {}",
             spread.lower_quartile, spread.upper_quartile
         ),
-        (None, None, Some(rival)) if support.is_tie => {
+        (None, None, Some(rival)) if support.is_tie() => {
             let why = match decision.reason == DecidingReason::TieNewer {
                 true => "it is newer",
                 false => "its id is the smaller",

@@ -18,13 +18,13 @@ pub(super) fn support(
     let rows = support.rows.iter().enumerate().take(last_row + 1);
     AnswerSupport {
         confidence_kind: Some(support.confidence_kind.as_str().into()),
-        tie: Some(support.is_tie),
+        tie: Some(support.is_tie()),
         conflict_kind: claims.conflict_kind(),
         supporting: Some(supporting),
         opposing: Some(winning.runners_up.len() - supporting),
         values: Some(rows.filter_map(|row| value(row, claims)).collect()),
         decision: decision(claims),
-        rule: support.rule.map(|rule| rule.id.to_string()),
+        rule: support.rule.as_ref().map(|it| it.known.id.to_string()),
         spread: support.spread.map(ShownSpread::from),
     }
 }

@@ -11,6 +11,7 @@ mod conflicts;
 mod disputes;
 mod feed;
 mod read;
+mod review;
 mod roles;
 mod search;
 mod status;
@@ -30,10 +31,11 @@ pub use disputes::*;
 pub use feed::{Feed, FeedError, FeedItem, FeedNotice, FeedPlan, FeedRecord, FeedStart};
 pub use read::{
     AbridgedQuestion, AnswerDetail, AnswerPage, ClaimFilter, ClaimView, ClaimWindow, Consistency,
-    DamagedQuestion, DefinedPredicate, ExportPage, ExportPosition, PrintedAnswer, QueryPlan,
-    QuestionSelection, ReadError, RecordError, RelayedAnswer, ResolvedQuestion, StoredEnvelope,
-    ValidAt, VoteTarget, WholeList,
+    DamagedQuestion, DefinedPredicate, ExportPage, ExportPosition, ListedRule, PrintedAnswer,
+    QueryPlan, QuestionSelection, ReadError, RecordError, RelayedAnswer, ResolvedQuestion,
+    RulePlan, StoredEnvelope, ValidAt, VoteTarget, WholeList,
 };
+pub use review::{ProposedDefinition, ProposedRule, ReviewPlan, ReviewState};
 pub use roles::*;
 pub use search::{AnsweredMatch, CountPage, CountPlan, HitPage, SearchPage, SearchPlan};
 pub use status::{HttpObservation, NodeIdentity};

@@ -4,7 +4,8 @@ use super::{ConflictFilter, ResultDigest};
 use api_types::access::SubjectScope;
 use api_types::answer::ShownConfirmation;
 use model::lens::{
-    HalfLife, Lens, LensSettings, LensTerms, Millionths, RequestedComparison, Resolution, Rule,
+    HalfLife, KnownRule, Lens, LensSettings, LensTerms, Millionths, RequestedComparison,
+    Resolution, Rule,
 };
 use model::near::SimilarityQuery;
 use model::record::{
@@ -515,6 +516,24 @@ pub struct DefinedPredicate {
     pub id: RecordId,
     /// What it says.
     pub definition: PredicateDefinition,
+}
+
+/// Which rules are listed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RulePlan {
+    /// Only the one that applies to this question.
+    pub question: Option<Question>,
+    /// Only those that apply to one of these subjects.
+    pub within: SubjectScope,
+}
+
+/// A rule that counts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ListedRule {
+    /// The rule.
+    pub known: Arc<KnownRule>,
+    /// The one for the same prefix under a better name of its predicate.
+    pub shadowed_by: Option<RecordId>,
 }
 
 /// A record as it was signed, and when it was accepted.

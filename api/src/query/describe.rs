@@ -117,6 +117,8 @@ parameters_of! {
     /// The parameters of `GET /v1/table/count`.
     RowCountQuery: "prefix" "subject" "columns" "where" "group" "aliases" "lens" "as_of" "valid_at"
         "compare" "tolerance" "consistency" "limit";
+    /// The parameters of `GET /v1/review`.
+    ReviewQuery: "prefix" "columns" "questions" "seed" "proposals";
     /// The parameters of `GET /v1/statements`.
     StatementsQuery: "prefix" "agent" "values" "as_of" "cursor";
     /// The parameters of `GET /v1/changes/count`.
@@ -273,9 +275,25 @@ const PARAMETERS: &[Described] = &[
         what: "The column by whose values rows are counted.",
     },
     Described {
+        name: "questions",
+        takes: Takes::Pattern("^([0-9]{1,3}|1000)$"),
+        what: "How many questions to draw, from 0 to 1000; 10 if not given.",
+    },
+    Described {
+        name: "seed",
+        takes: Takes::Pattern("^[0-9]{1,19}$"),
+        what: "Fixes the order in which questions are drawn; 0 if not given. Keep it during a \
+               review, and take another to pass over the questions that were skipped.",
+    },
+    Described {
+        name: "proposals",
+        takes: Takes::Words(TRUTH),
+        what: "With `true`, rules and tolerances are proposed.",
+    },
+    Described {
         name: "marks",
         takes: Takes::Words(TRUTH),
-        what: "With `true`, each cell says whether it is contested.",
+        what: "With `true`, each cell says whether it is contested, and whether it is decided.",
     },
     Described {
         name: "sources",

@@ -1,12 +1,14 @@
 //! The parameters of the resolved table.
 
 use super::cursor::{TABLE_VERSION, parsed, printed};
+use super::parameters::decoded;
 use super::past::only_claimed;
 use super::{
-    ChangeCountQuery, QueryDigest, QueryParameters, RowCountQuery, StatementsQuery, TableFileQuery,
-    TableQuery, describe, filter, limit_within, named_lens, plan, refuse, selection,
+    ChangeCountQuery, QueryDigest, QueryParameters, ReviewQuery, RowCountQuery, StatementsQuery,
+    TableFileQuery, TableQuery, describe, filter, limit_within, named_lens, plan, refuse,
+    selection,
 };
-use crate::database::{TablePlan, TableProduct, ValidAt};
+use crate::database::{ReviewPlan, TablePlan, TableProduct, ValidAt};
 use crate::problem::RequestFault;
 use api_types::time;
 use model::lens::Rule;
@@ -15,6 +17,9 @@ use model::{RefusalCode, Stamp};
 use tabular::CellDetails;
 
 const ROWS_DEFAULT: usize = 100;
+/// How many questions a review draws unless it is told, and at most.
+const QUESTIONS_DEFAULT: usize = 10;
+const QUESTIONS_MAX: usize = 1_000;
 /// What [`TablePlan::query`] begins with, unless it asks for rows.
 const STATEMENTS: &str = "statements?";
 const CHANGE_COUNTS: &str = "changes?";
@@ -122,6 +127,33 @@ pub(crate) fn change_counts(query: Option<String>) -> Result<TableRequest, Reque
     };
     request.plan.query.insert_str(0, CHANGE_COUNTS);
     Ok(request)
+}
+
+/// Reads the query string of `GET /v1/review`.
+pub(crate) fn review(query: Option<&str>) -> Result<(ReviewPlan, QueryParameters), RequestFault> {
+    let parameters = QueryParameters::parse(query, ReviewQuery::NAMES)?;
+    let is_of_table = |pair: &&str| {
+        let name = pair.split('=').next().and_then(decoded);
+        name.is_some_and(|name| TableQuery::NAMES.contains(&name.as_str()))
+    };
+    let pairs = query.unwrap_or_default().split('&').filter(is_of_table);
+    let of_table = Vec::from_iter(pairs.chain(["marks=true"])).join("&");
+    let count = |text: &str| text.parse().ok().filter(|count| *count <= QUESTIONS_MAX);
+    let out_of_range = RefusalCode::OutOfRange;
+    let questions = parameters.get(
+        "questions",
+        out_of_range,
+        "a whole number from 0 to 1000",
+        count,
+    )?;
+    let seed = parameters.get("seed", out_of_range, "a whole number", |it| it.parse().ok())?;
+    let plan = ReviewPlan {
+        table: table(Some(of_table), TableQuery::NAMES)?.plan,
+        seed: seed.unwrap_or_default(),
+        questions: questions.unwrap_or(QUESTIONS_DEFAULT),
+        proposes: parameters.is_wanted("proposals")?,
+    };
+    Ok((plan, parameters))
 }
 
 /// Reads [`TablePlan::query`] at an owner; `None` if it is of a later release.

@@ -5,13 +5,13 @@
 
 use super::App;
 use crate::access::GuardedDatabase;
-use crate::database::{RecordTrace, SubmitError};
+use crate::database::{ListedRule, RecordTrace, SubmitError};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
 use api_types::answer::{ReplacedClaim, WriteEffect};
 use model::acts::ClaimEffect;
 use model::lens::{DECISION_META_KEY, ExclusionReason};
-use model::record::{Object, OpaqueKind as _, PredicateRule, Retraction, RuleTerms};
+use model::record::{Object, Predicate, PredicateRule, Retraction, RuleTerms};
 use model::{AgentId, Assertion, Envelope, Home, Question, RecordBody, RecordId, RecordKind, Vote};
 
 /// The most claims that are listed as replaced.
@@ -78,8 +78,48 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         | RecordBody::Epoch(_)
         | RecordBody::GoldStandard(_)
         | RecordBody::Outcome(_)
-        | RecordBody::Opaque(_) => of_curated(app.database().ok()?, envelope.body()),
+        | RecordBody::Opaque(_) => {
+            let database = app.database().ok()?;
+            let effect = of_curated(database, envelope.body())?;
+            match PredicateRule::of(envelope.body()).filter(|_| effect.counts) {
+                Some(rule) => among_rules(id, &rule, &database.rules(None).await.ok()?),
+                None => None,
+            }
+            .or(Some(effect))
+        }
     }
+}
+
+/// What came of a curator's rule, if others keep it from applying as it is written.
+fn among_rules(id: RecordId, rule: &PredicateRule, all: &[ListedRule]) -> Option<WriteEffect> {
+    let in_its_place = all.iter().find(|ListedRule { known, .. }| {
+        (&known.rule.predicate, &known.rule.prefix) == (&rule.predicate, &rule.prefix)
+    })?;
+    let own = &in_its_place.known;
+    if own.id != id {
+        let why = format!("the newer rule {:.8} is in its place", own.id.to_string());
+        return Some(WriteEffect::none(why));
+    }
+    let others = || all.iter().map(|it| &it.known);
+    if let Some(better) = others().find(|it| Some(it.id) == in_its_place.shadowed_by) {
+        return Some(WriteEffect::none(format_args!(
+            "wherever aliases are followed, the rule for {} applies in its place",
+            better.rule.predicate
+        )));
+    }
+    let joins = |rule: &PredicateRule| !rule.terms.together.is_empty();
+    let (other, shared) = others()
+        .filter(|it| joins(rule) && joins(&it.rule) && it.rule.predicate != rule.predicate)
+        .filter(|it| it.covers(own.prefix()) || own.covers(it.prefix()))
+        .find_map(|it| {
+            let is_shared = |name: &&Predicate| it.rule.predicates().any(|it| it == *name);
+            Some((&it.rule.predicate, rule.predicates().find(is_shared)?))
+        })?;
+    let explanation = format!(
+        "It counts, but the rule for {other} also takes {shared} together with other predicates, \
+         and {shared} can follow only one: name them all in one rule."
+    );
+    Some(WriteEffect::of(true, explanation))
 }
 
 /// Whether a curator of all subjects that a record names signed it.
@@ -91,13 +131,6 @@ fn is_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> bool {
 
 fn is_predicate_alias(body: &RecordBody) -> bool {
     body.kind_word() == Some(RecordKind::PredicateAlias.as_str())
-}
-
-fn as_rule(body: &RecordBody) -> Option<PredicateRule> {
-    let RecordBody::Opaque(opaque) = body else {
-        return None;
-    };
-    PredicateRule::from_canonical(&opaque.canonical)
 }
 
 /// The prefixes under which a record about no subject counts, if it is so by curators who have
@@ -118,7 +151,7 @@ fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteE
             "an alias of a predicate counts only if a curator of all subjects signs it",
         ));
     }
-    let rule = as_rule(body);
+    let rule = PredicateRule::of(body);
     if rule.as_ref().is_some_and(|rule| rule.prefix.is_none())
         && let Some(prefixes) = confined_to(database, signers)
     {

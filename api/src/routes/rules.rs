@@ -3,9 +3,10 @@
 use super::describe::{EnvelopeLines, LongQueryProblems, QueryProblems};
 use super::served::Requester;
 use super::{App, DescribedRoutes, body, past, write};
+use crate::database::ListedRule;
 use crate::problem::RequestFault;
 use crate::query::{self, QueryParameters, RulePreviewQuery};
-use api_types::answer::{AnswerChanges, RuleList};
+use api_types::answer::{AnswerChanges, RuleList, ShownRule};
 use api_types::json::parse_body;
 use axum::Json;
 use axum::body::Body;
@@ -13,8 +14,8 @@ use axum::extract::RawQuery;
 use axum::http::HeaderMap;
 use axum::response::Response;
 use model::lens::LensVersion;
-use model::record::{OpaqueKind as _, PredicateRule};
-use model::{InputRefusal, RecordBody, RefusalCode};
+use model::record::{Predicate, PredicateRule, Subject};
+use model::{InputRefusal, Question, RefusalCode};
 use utoipa_axum::routes;
 
 /// The routes of this file.
@@ -27,21 +28,60 @@ pub(super) fn routes() -> DescribedRoutes {
 /// List the rules for predicates that count on subjects that the key may read.
 #[utoipa::path(
     get, path = "/v1/rules", tag = "read",
-    params((
-        "curator" = Option<String>,
-        Query,
-        description = "Only the rules that this curator may replace.",
-        pattern = "^[0-9a-f]{64}$"
-    )),
+    params(
+        (
+            "curator" = Option<String>,
+            Query,
+            description = "Only the rules that this curator may replace.",
+            pattern = "^[0-9a-f]{64}$"
+        ),
+        (
+            "subject" = Option<String>,
+            Query,
+            description = "With `predicate`: only the rule that applies to this question.",
+            min_length = 1,
+            max_length = 1024
+        ),
+        (
+            "predicate" = Option<String>,
+            Query,
+            description = "Only the rules for this predicate.",
+            min_length = 1,
+            max_length = 256
+        ),
+    ),
     responses((status = 200, description = "The rules.", body = RuleList), QueryProblems),
 )]
 async fn list_rules(app: App, RawQuery(query): RawQuery) -> Result<Json<RuleList>, RequestFault> {
-    let curator = query::curator(&QueryParameters::parse(query.as_deref(), &["curator"])?)?;
+    let parameters =
+        QueryParameters::parse(query.as_deref(), &["curator", "subject", "predicate"])?;
+    let curator = query::curator(&parameters)?;
+    let subject = parameters.field("subject", |text| Subject::new(text))?;
+    let predicate = parameters.field("predicate", |text| Predicate::new(text))?;
     let database = app.database()?;
-    let mut rules = database.rules().await?;
+    let mut rules = match (subject, predicate) {
+        (Some(subject), Some(predicate)) => {
+            let question = Question { subject, predicate };
+            database.rules(Some(question)).await?
+        }
+        (None, predicate) => {
+            let mut all = database.rules(None).await?;
+            all.retain(|it| {
+                predicate
+                    .iter()
+                    .all(|only| *only == it.known.rule.predicate)
+            });
+            all
+        }
+        (Some(_), None) => {
+            let refusal =
+                InputRefusal::new(RefusalCode::MissingField, "predicate", "one for `subject`");
+            return Err(RequestFault::Parameter(refusal));
+        }
+    };
     if let Some(curator) = curator {
         let curators = database.curators();
-        rules.retain(|known| {
+        rules.retain(|ListedRule { known, .. }| {
             curators
                 .of(&[curator])
                 .any(|reach| match &known.rule.prefix {
@@ -50,8 +90,12 @@ async fn list_rules(app: App, RawQuery(query): RawQuery) -> Result<Json<RuleList
                 })
         });
     }
+    let shown = |listed: &ListedRule| ShownRule {
+        shadowed_by: listed.shadowed_by.map(|id| id.to_string()),
+        ..ShownRule::from(&*listed.known)
+    };
     Ok(Json(RuleList {
-        rules: rules.iter().map(Into::into).collect(),
+        rules: rules.iter().map(shown).collect(),
     }))
 }
 
@@ -95,14 +139,6 @@ async fn preview_rules(
 }
 
 fn rule(line: &[u8]) -> Result<PredicateRule, InputRefusal> {
-    if let RecordBody::Opaque(body) = parse_body(line)?
-        && let Some(rule) = PredicateRule::from_canonical(&body.canonical)
-    {
-        return Ok(rule);
-    }
-    Err(InputRefusal::new(
-        RefusalCode::UnknownKind,
-        "kind",
-        "`predicate_rule`",
-    ))
+    PredicateRule::of(&parse_body(line)?)
+        .ok_or_else(|| InputRefusal::new(RefusalCode::UnknownKind, "kind", "`predicate_rule`"))
 }

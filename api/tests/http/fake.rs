@@ -7,7 +7,7 @@ use api::Database;
 use api::access::{KeyRing, QuotaMeter};
 use api::database::{
     DatabaseAudit, DatabaseControl, DatabaseErasures, DatabaseHealth, DatabaseKeys,
-    DatabaseMaintenance, DatabaseReads, DatabaseWrites, *,
+    DatabaseMaintenance, DatabaseReads, DatabaseWrites, ListedRule, RulePlan, *,
 };
 use api_types::access::{
     ClientKey, IssuedKey, KeyId, KeyLimits, KeyScope, KeyUpdate, LoginTokens, MachineToken, NewKey,
@@ -384,7 +384,7 @@ impl DatabaseReads for FakeDatabase {
         })
     }
 
-    fn rules(&self) -> DatabaseFuture<'_, Result<Vec<model::lens::KnownRule>, ReadError>> {
+    fn rules(&self, _: RulePlan) -> DatabaseFuture<'_, Result<Vec<ListedRule>, ReadError>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 

@@ -21,10 +21,12 @@ mod predicate;
 mod quarantine;
 mod record;
 mod restore;
+mod review;
 mod rule;
 mod search;
 mod show;
 mod status;
+mod written_cell;
 
 use ::node::failure::NodeFailure;
 use ::node::serve::{self, VerifyReport};
@@ -121,14 +123,14 @@ fn act(
     use AgentRoleCommand::{Admission, Curator, Tier};
     use CliCommand::{
         Agent, Assert, Backup, Cluster, Contested, Decide, Demo, Former, Gold, Identity, Import,
-        Key, Learn, Mcp, Node, Predicate, Quarantine, Query, Record, Restore, Retract, Search,
-        Serve, Show, Status,
+        Key, Learn, Mcp, Node, Predicate, Query, Record, Restore, Retract, Review, Search, Serve,
+        Show, Status,
     };
     use ClusterCommand::{Audit, Bench, Doctor, Keygen, Sizing};
     use FormerCommand as Old;
     use KeyOrLoginCommand::{Login, Logout};
     use NodeTaskCommand::{Init, Membership, Repair};
-    use RecordCommand::{Add, Erase, Export, Value, Verify};
+    use RecordCommand::{Add, Erase, Export, Quarantine, Value, Verify};
     use ShowCommand::{
         Changes, Completions, Constraints, Feed, Manual, Names, Report, Table, Trace,
     };
@@ -185,12 +187,15 @@ fn act(
         }
         Record(Erase(it)) | Former(Old::Erase(it)) => it.run(&admin()?, console),
 
+        Review(it) => it.run(&client()?, &keys, console),
         Decide(it) => it.run(&client()?, &keys, console),
         Learn(it) => it.run(&admin()?, console),
         Predicate(it) => it.run(&client()?, &keys, console),
         CliCommand::Alias(it) => it.run(&client()?, &keys, console),
         Gold(it) => it.run(&client()?, &keys, console),
-        Quarantine(it) => it.run((&client()?, &admin()?), &keys, console),
+        Record(Quarantine(it)) | Former(Old::Quarantine(it)) => {
+            it.run((&client()?, &admin()?), &keys, console)
+        }
 
         Key(KeyOrLoginCommand::Manage(it)) => it.run(&admin()?, console),
         Key(Login(it)) | Former(Old::Login(it)) => {

@@ -23,6 +23,19 @@ impl NodeFolder {
 
     /// Runs a command whose arguments are separated by bars or, if it has none, by blanks.
     pub fn output(&self, line: &str) -> Output {
+        self.command(line).output().unwrap()
+    }
+
+    /// The standard output of a command that succeeds with this input.
+    pub fn given(&self, line: &str, input: &str) -> String {
+        self.write("input.txt", input);
+        let input = std::fs::File::open(self.folder.path().join("input.txt")).unwrap();
+        let output = self.command(line).stdin(input).output().unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    fn command(&self, line: &str) -> Command {
         let separator = if line.contains('|') { '|' } else { ' ' };
         let mut command = Command::new(program());
         command
@@ -31,7 +44,7 @@ impl NodeFolder {
             .env("STEMEDB_URL", &self.node.url)
             .env("STEMEDB_ADMIN_URL", &self.node.admin_url)
             .env("STEMEDB_KEY_DIR", self.folder.path().join("keys"));
-        command.output().unwrap()
+        command
     }
 
     /// Both outputs of a command that succeeds.

@@ -33,7 +33,7 @@ pub struct ObservedQuestion<'a> {
     pub testimonies: Vec<VoiceTestimony>,
     /// The indexes of the values that are known to be true. Nobody need have stated them.
     pub gold: Vec<usize>,
-    /// Whether that is known by a decision alone. Curators decide where an answer is wrong, so
-    /// such a question is no sample of the truth.
+    /// Whether that is known only by a decision outside a review. Curators decide where an answer
+    /// is wrong, so such a question is no sample of the truth.
     pub is_correction: bool,
 }

@@ -5,8 +5,8 @@
 //! passes them as plain values; nothing here looks anything up.
 
 use super::{
-    AgentAdmission, ClaimValue, KnownGold, KnownRule, LensSettings, LensTerms, LensVersion,
-    Millionths, PredicatePolicy,
+    AgentAdmission, ClaimValue, JointRule, KnownGold, KnownRule, LensSettings, LensTerms,
+    LensVersion, Millionths, PredicatePolicy,
 };
 use crate::comparison::{Quantity, ValueComparison};
 use crate::editions::Confirmation;
@@ -29,8 +29,12 @@ pub struct LensContext {
     pub unit: String,
     /// The curators' rule for the predicate on this subject. There is none before version 6.
     pub rule: Option<Arc<KnownRule>>,
+    /// The rule that takes it from the same source as other predicates, if there is one.
+    pub joint: Option<JointRule>,
     /// The claims that call themselves decisions. One counts as such if a curator signed it.
     pub decisions: BTreeSet<RecordId>,
+    /// Those of them that say that their question was drawn at random.
+    pub sampled: BTreeSet<RecordId>,
     /// The curators' gold standards on the question. A resolution numbers them after the claims.
     pub gold: Vec<KnownGold>,
     /// The reliability of authors, as it was last learned for the subject.

@@ -13,7 +13,7 @@ use super::decay::WeightDecay;
 use super::decisions::{DecidedQuestion, DecidedValue};
 use super::median::{NumberSpread, WeighedNumber, weighted_median};
 use super::order::{OrderedClaim, tie};
-use super::preference::{RuleRanking, preferred_claims};
+use super::preference::RuleRanking;
 use super::resolution::{DecidingReason, ListedClaims, WinningClaim};
 use super::summary::{ConfidenceKind, ValueWeight};
 use super::testimony::{HeardQuestion, VoiceSpeaker, hear};
@@ -46,7 +46,7 @@ pub(super) struct EvidenceScale<'s, 'c, 'a> {
     value_weights: Vec<Millionths>,
     /// The weight of all voices, each by its heaviest testimony.
     total: Millionths,
-    /// The ranks of the claims by the source that a strict rule prefers. With any, tiers are void.
+    /// The ranks of the claims by the source that a rule puts first. With any, tiers are void.
     preferred: BTreeSet<usize>,
     ranking: RuleRanking,
     /// The ranks of the candidates: value by value, best first.
@@ -58,11 +58,11 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
     pub(super) fn new(
         candidates: &'s [OrderedClaim<'c, 'a>],
         (mut held, groups): (Vec<HeldClaim<'s, 'c, 'a>>, usize),
+        preferred: BTreeSet<usize>,
         decay: WeightDecay,
         context: &'a LensContext,
     ) -> Self {
         let tier = candidates.iter().map(OrderedClaim::tier).min();
-        let preferred = preferred_claims(&held, context);
         let decides = |it: &OrderedClaim<'_, '_>| Some(it.tier()) == tier || !preferred.is_empty();
         let has_spoken_twice = || {
             let named: usize = candidates.iter().map(|one| one.claim.authors.len()).sum();
@@ -130,6 +130,17 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             .then(|| self.by_median(comparison, context))
             .flatten();
         median.or_else(|| self.by_support(best, context))
+    }
+
+    /// The answer from the preferred claims, whose source was chosen for several predicates.
+    pub(super) fn by_joint_source(&self, tied_groups: &BTreeSet<usize>) -> Option<WeighedEvidence> {
+        let mut evidence = self.by_preferred_source()?;
+        let tied = (self.candidates.iter()).filter(|it| tied_groups.contains(&it.group));
+        let tied = BTreeSet::from_iter(tied.map(|it| it.at));
+        (evidence.decision.runners_up).sort_by_key(|it| !tied.contains(&it.claim));
+        evidence.decision.reason = DecidingReason::SameSource;
+        evidence.tied = tied_groups.len();
+        Some(evidence)
     }
 
     fn testimonies(&self) -> impl Iterator<Item = (&HeldClaim<'s, 'c, 'a>, Millionths)> {
@@ -219,8 +230,10 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         let has_lists = (self.heard.claims.array_windows())
             .any(|[a, b]| a.voice == b.voice && a.value() != b.value());
         let confidence = match self.weighed.probability {
-            // The winner need not be the value that the evidence favours.
-            _ if ruled.is_some() && !is_level => self.share_of(winner.group),
+            // Under a strict rule, the winner need not be the value that the evidence favours.
+            _ if support < self.weighed.supports.iter().copied().max() => {
+                self.share_of(winner.group)
+            }
             // The values of one list are no rivals, so each voice counts once.
             None if has_lists && context.has_version_6() => self.share_of(winner.group),
             Some(probability) => (probability, ConfidenceKind::Probability),

@@ -4,7 +4,9 @@ use super::consensus::SupportRule;
 use super::decay::WeightDecay;
 use super::decisions::{self, DecidedQuestion, DecidedValue};
 use super::evidence::EvidenceScale;
+use super::joint::JointClaims;
 use super::order::OrderedClaim;
+use super::preference::preferred_claims;
 use super::summary::{AppliedRule, ConfidenceKind, ValueSummary, ValueWeight, WinnerSupport, rows};
 use super::testimony::{VoiceSpeaker, hear};
 use super::voices::{VoiceCounts, held};
@@ -19,6 +21,7 @@ use crate::learning::{AuthorRecord, ObservedQuestion};
 use crate::record::SourceClass;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The candidates of a question, each with the group of the values that agree with its own.
 pub(super) struct GroupedCandidates<'c, 'a> {
@@ -159,12 +162,14 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             self.decay,
             self.context,
         );
+        let decided = self.decided();
+        let is_sampled = |it: &DecidedQuestion| self.context.sampled.contains(&it.decision.id);
         let mut question = ObservedQuestion {
             subject,
-            is_correction: self.context.gold.is_empty(),
+            is_correction: self.context.gold.is_empty() && !decided.iter().any(is_sampled),
             ..heard.question
         };
-        for decided in self.decided().into_iter().flat_map(|one| one.values) {
+        for decided in decided.into_iter().flat_map(|one| one.values) {
             let stated = match decided {
                 DecidedValue::Claimed(rank) => (self.candidates.get(rank))
                     .map(|candidate| (Some(candidate.group), candidate.claim.value)),
@@ -189,18 +194,23 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         &self,
         decided: Option<&DecidedQuestion>,
     ) -> Option<(WinningClaim, WinnerSupport)> {
-        let held = held(&self.candidates, self.context);
-        let voices = VoiceCounts::of(&held, self.groups, anywhere);
-        let scale = EvidenceScale::new(
-            &self.candidates,
-            (held, self.groups),
-            self.decay,
-            self.context,
-        );
-        let evidence = scale.decide(decided, self.claims, self.comparison, self.context)?;
+        let held = || held(&self.candidates, self.context);
+        let scale = |held, preferred| {
+            let held = (held, self.groups);
+            EvidenceScale::new(&self.candidates, held, preferred, self.decay, self.context)
+        };
+        let all = held();
+        let voices = VoiceCounts::of(&all, self.groups, anywhere);
+        let preferred = preferred_claims(&all, self.context);
+        let alone = scale(all, preferred);
+        let mut evidence = alone.decide(decided, self.claims, self.comparison, self.context)?;
+        if decided.is_none()
+            && let Some(joint) = JointClaims::overruling(&evidence, &self.candidates, self.context)
+        {
+            evidence = scale(held(), joint.ranks).by_joint_source(&joint.tied_groups)?;
+        }
         let kind = evidence.confidence_kind;
         let support = WinnerSupport {
-            is_tie: evidence.tied > 0,
             tied: evidence.tied,
             spread: evidence.spread,
             records: self.records(),
@@ -254,8 +264,9 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         let mut support = self.support(decision, &voices, &[], kind);
         // These lenses compare values, so any tiebreak is between two of them.
         let tiebreaks = [DecidingReason::TieNewer, DecidingReason::TieMoreAuthors];
-        support.is_tie |= counts_voices && tiebreaks.contains(&decision.reason);
-        if support.is_tie {
+        if decision.reason == DecidingReason::TieSmallerId
+            || counts_voices && tiebreaks.contains(&decision.reason)
+        {
             let most = support.rows.first().map_or(0, |row| row.voices);
             let opposing = support.rows.iter().filter(|row| !row.stands);
             let level = opposing.take_while(|row| counts_voices && row.voices == most);
@@ -279,7 +290,6 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
             row_of,
             voices: voices.all,
             confidence_kind,
-            is_tie: decision.reason == DecidingReason::TieSmallerId,
             tied: 0,
             rule: self.applied_rule(decision.reason),
             spread: None,
@@ -288,16 +298,18 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
     }
 
     fn applied_rule(&self, reason: DecidingReason) -> Option<AppliedRule> {
-        let known = self.context.rule.as_ref()?;
-        let by_rule = [
+        let own = self.context.rule.as_ref();
+        let choices = [
             DecidingReason::PreferredSource,
             DecidingReason::RuleFallback,
         ];
-        (by_rule.contains(&reason) || self.has_synonyms).then_some(AppliedRule {
-            id: known.id,
-            is_strict: known.rule.terms.is_strict,
-            fallback: known.rule.terms.fallback,
-            joins_synonyms: self.has_synonyms,
+        let known = match reason == DecidingReason::SameSource {
+            true => &self.context.joint.as_ref()?.known,
+            false => own.filter(|_| choices.contains(&reason) || self.has_synonyms)?,
+        };
+        Some(AppliedRule {
+            known: Arc::clone(known),
+            joins_synonyms: self.has_synonyms && own.is_some_and(|own| own.id == known.id),
         })
     }
 

@@ -32,6 +32,7 @@ mod evidence;
 mod fallback;
 mod fixed;
 mod grouped;
+mod joint;
 mod known_rule;
 mod layered;
 mod lists;
@@ -65,6 +66,7 @@ pub use context::{
 };
 pub use decisions::{DECISION_META_KEY, KnownGold};
 pub use fixed::{EXP2_ONE, LOG2_ONE, exp2_neg, log2};
+pub use joint::{JointChoice, JointRule};
 pub use known_rule::KnownRule;
 pub use lists::{ADDED_META_KEY, ANY_ORDER, ORDER_META_KEY, POSITION_META_KEY};
 pub use median::NumberSpread;
@@ -167,7 +169,7 @@ pub fn resolve_by_default(
 ) -> Resolution {
     let settings = context.standing.lenses;
     let lens = context.policy.lens.unwrap_or(settings.default_lens);
-    let has_rule = context.rule_terms().is_some_and(RuleTerms::chooses);
+    let has_rule = context.rule_terms().is_some_and(RuleTerms::chooses) || context.joint.is_some();
     let asks_evidence = has_rule || (context.policy.takes_median && context.policy.lens.is_none());
     let may_be_decided = settings.version >= LensVersion::V5 && !context.decisions.is_empty();
     if lens.rule != Rule::Evidence && (asks_evidence || may_be_decided) {

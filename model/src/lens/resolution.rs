@@ -3,7 +3,7 @@
 //! Plain values that name claims by their position in the slice that the lens was given. They never
 //! copy a claim.
 
-use super::{ClaimAppraisal, Lens, LensVersion, Millionths, ValueSummary};
+use super::{ClaimAppraisal, Lens, LensVersion, Millionths, ValueSummary, WinnerSupport};
 use crate::id::{AgentId, RecordId};
 use crate::record::{Lifecycle, SourceClass};
 
@@ -39,6 +39,11 @@ impl Resolution {
     pub fn is_ordered(&self) -> bool {
         self.winning()
             .is_some_and(|winning| winning.list.is_ordered)
+    }
+
+    /// Who supports the winner and who opposes it, if the lens picked one.
+    pub fn support(&self) -> Option<&WinnerSupport> {
+        self.summary.as_ref()?.support.as_ref()
     }
 
     fn winning(&self) -> Option<&WinningClaim> {
@@ -217,6 +222,8 @@ pub enum DecidingReason {
     PreferredSource,
     /// The fallback of a curator's rule prefers it.
     RuleFallback,
+    /// A curator's rule takes it from the source of the predicates that belong with it.
+    SameSource,
     /// All equal, the time too, but more authors hold its value.
     TieMoreAuthors,
     /// All equal but the time: it is newer.
@@ -309,6 +316,7 @@ impl DecidingReason {
             Self::WeightedMedian => "weighted_median",
             Self::Decided => "decided",
             Self::PreferredSource => "preferred_source",
+            Self::SameSource => "same_source",
             Self::RuleFallback => "rule_fallback",
             Self::TieMoreAuthors => "tie_more_authors",
             Self::TieNewer => "tie_newer",

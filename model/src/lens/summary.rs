@@ -3,12 +3,12 @@
 
 use super::median::NumberSpread;
 use super::order::OrderedClaim;
-use super::{Millionths, WinningClaim};
+use super::{KnownRule, Millionths, WinningClaim};
 use crate::comparison::ConflictKind;
 use crate::id::{AgentId, RecordId};
 use crate::learning::AuthorRecord;
-use crate::record::RuleFallback;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// What a resolution comes to, value by value. Numbers of claims are those of the resolution.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -42,9 +42,7 @@ pub struct WinnerSupport {
     pub voices: usize,
     /// What the confidence of the answer is.
     pub confidence_kind: ConfidenceKind,
-    /// Whether the lens finds an opposing value as good as the winner's.
-    pub is_tie: bool,
-    /// In a tie, how many of the opposing rows are: the first ones.
+    /// How many opposing values the lens finds as good as the winner's. Their rows come first.
     pub tied: usize,
     /// The curators' rule, if the answer rests on it.
     pub rule: Option<AppliedRule>,
@@ -54,15 +52,28 @@ pub struct WinnerSupport {
     pub records: Vec<Option<AuthorRecord>>,
 }
 
+impl WinnerSupport {
+    /// Whether the lens finds an opposing value as good as the winner's.
+    pub fn is_tie(&self) -> bool {
+        self.tied > 0
+    }
+
+    /// The row of a claim's value; none if the claim is no candidate.
+    pub fn row(&self, claim: usize) -> Option<usize> {
+        *self.row_of.get(claim)?
+    }
+
+    /// Whether the value of a row holds, or is as good as the winner's.
+    pub fn leads(&self, row: usize) -> bool {
+        row < self.rows.partition_point(|it| it.stands) + self.tied
+    }
+}
+
 /// A rule that has joined values or, as the [reason](super::DecidingReason) says, chosen one.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppliedRule {
-    /// The id of its record.
-    pub id: RecordId,
-    /// Whether it goes before the evidence.
-    pub is_strict: bool,
-    /// Its fallback.
-    pub fallback: Option<RuleFallback>,
+    /// The rule.
+    pub known: Arc<KnownRule>,
     /// Whether values agree only as its synonyms.
     pub joins_synonyms: bool,
 }

@@ -1,10 +1,11 @@
-//! A curator's rule for a predicate: which source to believe, and which values mean the same.
+//! A curator's rule for a predicate: which source to believe, which values mean the same, and
+//! which other predicates come from the same source.
 //!
 //! It is stored and sent as an [`OpaqueBody`] of the global home. It is a record beside the
 //! predicate's definition, since a predicate may have one for each prefix.
 
 use super::field::{Authors, Brief, Predicate, Subject};
-use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
+use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic, RecordBody};
 use crate::canonical::{CanonicalReader, JsonObject, array, hex_array, integer, string};
 use crate::comparison::comparison_key;
 use crate::home::Home;
@@ -43,6 +44,8 @@ pub struct RuleTerms {
     pub is_strict: bool,
     /// Sets of values that mean the same, each with the one to show first.
     pub synonyms: Vec<Vec<Brief>>,
+    /// Other predicates whose values come from the same source as that of this one.
+    pub together: Vec<Predicate>,
 }
 
 /// How a rule chooses between values by the values themselves.
@@ -81,18 +84,20 @@ impl RuleFallback {
 impl RuleTerms {
     /// The most sources in an order.
     pub const SOURCES_MAX: usize = 64;
+    /// The most predicates that come together with one.
+    pub const TOGETHER_MAX: usize = 7;
 
     /// Whether it chooses between values at all.
     pub fn chooses(&self) -> bool {
         !self.sources.is_empty() || self.fallback.is_some()
     }
 
-    /// Checks that the terms make sense together.
+    /// Checks that the terms make sense for a predicate.
     ///
     /// # Errors
     ///
     /// [`InputRefusal`] with the first field that does not.
-    pub fn check(&self) -> Result<(), InputRefusal> {
+    pub fn check(&self, predicate: &Predicate) -> Result<(), InputRefusal> {
         let refuse = |code, field, expected: String| Err(InputRefusal::new(code, field, expected));
         if self.sources.len() > Self::SOURCES_MAX {
             let expected = format!("at most {} sources", Self::SOURCES_MAX);
@@ -108,6 +113,15 @@ impl RuleTerms {
         if self.is_strict && !self.chooses() {
             let expected = "sources or a fallback, since the rule is strict";
             return refuse(RefusalCode::MissingField, "sources", expected.into());
+        }
+        if self.together.len() > Self::TOGETHER_MAX {
+            let expected = format!("at most {} predicates", Self::TOGETHER_MAX);
+            return refuse(RefusalCode::TooLarge, "together", expected);
+        }
+        if BTreeSet::from_iter(self.together.iter().chain([predicate])).len() <= self.together.len()
+        {
+            let expected = "other predicates than that of the rule, each once";
+            return refuse(RefusalCode::NotDistinct, "together", expected.into());
         }
         let mut keys = BTreeSet::new();
         for set in &self.synonyms {
@@ -156,9 +170,12 @@ impl OpaqueKind for PredicateRule {
         let sources = ids(reader.strings("sources").unwrap_or_default())?;
         let synonyms = reader.string_lists("synonyms").unwrap_or_default();
         let briefs = |set: Vec<String>| set.into_iter().map(|text| Brief::new(text).ok()).collect();
+        let timestamp = Timestamp::from_ms(reader.integer("timestamp")?)?;
+        let together = reader.strings("together").unwrap_or_default();
+        let together = together.into_iter().map(|name| Predicate::new(name).ok());
         let rule = Self {
             authors,
-            timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
+            timestamp,
             predicate,
             prefix: prefix.transpose().ok()?,
             terms: RuleTerms {
@@ -166,6 +183,7 @@ impl OpaqueKind for PredicateRule {
                 fallback: fallback.and_then(|word| RuleFallback::from_word(&word)),
                 is_strict,
                 synonyms: synonyms.into_iter().map(briefs).collect::<Option<_>>()?,
+                together: together.collect::<Option<_>>()?,
             },
         };
         // There is one spelling, so bytes that encode back differently are not ours.
@@ -181,6 +199,19 @@ impl OpaqueKind for PredicateRule {
 }
 
 impl PredicateRule {
+    /// The rule that a record is, if it is one.
+    pub fn of(body: &RecordBody) -> Option<Self> {
+        let RecordBody::Opaque(opaque) = body else {
+            return None;
+        };
+        Self::from_canonical(&opaque.canonical)
+    }
+
+    /// Its predicate, and those that come together with it.
+    pub fn predicates(&self) -> impl Iterator<Item = &Predicate> + Clone {
+        std::iter::once(&self.predicate).chain(&self.terms.together)
+    }
+
     /// The bytes that are signed.
     pub(crate) fn canonical(&self) -> Vec<u8> {
         let terms = &self.terms;
@@ -207,6 +238,10 @@ impl PredicateRule {
             });
         }
         integer(self.timestamp.ms(), body.key("timestamp"));
+        if !terms.together.is_empty() {
+            let names = terms.together.iter().map(Predicate::as_str);
+            array(names, body.key("together"), string);
+        }
         integer(BODY_VERSION, body.key("v"));
         body.close();
         out
@@ -224,8 +259,10 @@ mod tests {
         let sources = prop::collection::vec(any::<[u8; 32]>().prop_map(AgentId), 0..3);
         let fallback = prop::option::of(prop::sample::select(RuleFallback::ALL.to_vec()));
         let prefix = prop::option::of("[a-z\"]{1,4}");
-        (sources, fallback, any::<bool>(), synonyms, prefix).prop_map(
-            |(sources, fallback, is_strict, synonyms, prefix)| PredicateRule {
+        let name = "[a-z\"]{1,4}".prop_map(|name| Predicate::new(name).unwrap());
+        let together = prop::collection::vec(name, 0..3);
+        (sources, fallback, any::<bool>(), synonyms, prefix, together).prop_map(
+            |(sources, fallback, is_strict, synonyms, prefix, together)| PredicateRule {
                 authors: Authors::new(vec![AgentId([1; 32])]).unwrap(),
                 timestamp: Timestamp::from_ms(17).unwrap(),
                 predicate: Predicate::new("é").unwrap(),
@@ -235,6 +272,7 @@ mod tests {
                     fallback,
                     is_strict,
                     synonyms,
+                    together,
                 },
             },
         )

@@ -11,6 +11,7 @@
 mod changes;
 mod held;
 mod history;
+mod joint;
 mod live;
 mod periods;
 mod rows;
@@ -18,6 +19,7 @@ mod rows;
 pub use changes::{PeriodChange, changed_periods, changed_present};
 pub use held::HeldValues;
 pub use history::{AcceptanceStep, HistoryEvents, RetractionTimes, StepCause};
+pub use joint::choose_joint_sources;
 pub use periods::{TimelinePeriod, nearness, undated_moment};
 pub use rows::{HeldInPeriod, TableRow, rows_at_one_moment, table_rows};
 

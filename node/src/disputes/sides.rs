@@ -85,7 +85,6 @@ fn sides_in(answer: &ResolvedQuestion) -> Option<Vec<FoundSide>> {
     };
     let support = answer.resolution.summary.as_ref()?.support.as_ref()?;
     let ranked = [&decision.winner].into_iter().chain(&decision.beside);
-    let tied = support.rows.iter().filter(|row| row.stands).count() + support.tied;
     let mut sides = Vec::<FoundSide>::new();
     for ranked in ranked.chain(&decision.runners_up) {
         let Some(row) = support.row_of.get(ranked.claim).copied().flatten() else {
@@ -103,7 +102,7 @@ fn sides_in(answer: &ResolvedQuestion) -> Option<Vec<FoundSide>> {
                     author: *author,
                     value: u16::try_from(row).unwrap_or(u16::MAX),
                     holds: support.rows.get(row)?.stands,
-                    is_tied: support.is_tie && row < tied,
+                    is_tied: support.is_tie() && support.leads(row),
                     decides: false,
                 });
             }

@@ -4,14 +4,14 @@ use crate::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
     ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
     DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage,
-    HistoryPage, HitPage, QueryPlan, ReadError, RecordError, RecordTrace, SearchPlan,
-    StoredEnvelope, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
+    HistoryPage, HitPage, ListedRule, QueryPlan, ReadError, RecordError, RecordTrace, ReviewPlan,
+    ReviewState, RulePlan, SearchPlan, StoredEnvelope, SurveyedAuthors, TableFeedPlan, TablePage,
+    TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
 use api_types::write_tokens::JoinedTokens;
 use model::acts::ClaimEffect;
-use model::lens::KnownRule;
 use model::record::{Source, Subject};
 use model::search::ClaimSearch;
 use model::{Question, RecordId, Stamp};
@@ -45,6 +45,11 @@ pub trait DatabaseReads: Send + Sync {
         &self,
         _plan: TablePlan,
     ) -> DatabaseFuture<'_, Result<(RowCounts, TableReading), ReadError>> {
+        Box::pin(async { Err(ReadError::Fault) })
+    }
+
+    /// Draws questions from the resolved table, and sums up those that were judged.
+    fn review(&self, _plan: ReviewPlan) -> DatabaseFuture<'_, Result<ReviewState, ReadError>> {
         Box::pin(async { Err(ReadError::Fault) })
     }
 
@@ -142,7 +147,7 @@ pub trait DatabaseReads: Send + Sync {
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>>;
 
     /// The rules for predicates that count, on any subject, by predicate and prefix.
-    fn rules(&self) -> DatabaseFuture<'_, Result<Vec<KnownRule>, ReadError>>;
+    fn rules(&self, plan: RulePlan) -> DatabaseFuture<'_, Result<Vec<ListedRule>, ReadError>>;
 
     /// Some of the aliases that count, in the order of their ids.
     fn aliases(

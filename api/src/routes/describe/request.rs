@@ -422,6 +422,9 @@ pub(crate) struct RuleEnvelope {
     /// Sets of two or more values that mean the same, each with the one to show first.
     #[schema(required = false, min_items = 1)]
     synonyms: Vec<Vec<String>>,
+    /// Other predicates whose values come from the same source as that of this one.
+    #[schema(required = false, min_items = 1, max_items = 7)]
+    together: Vec<String>,
     /// One signature for each author, ascending by `agent_id`.
     #[schema(min_items = 1, max_items = 16)]
     signatures: Vec<AuthorSignature>,

@@ -2,6 +2,7 @@
 
 mod file;
 mod imports;
+mod review;
 
 use super::audit::{AnswerFacts, AuditedQuestion, note};
 use super::describe::QueryProblems;
@@ -21,6 +22,7 @@ pub(super) fn routes() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(table))
         .routes(routes!(count_rows))
+        .routes(routes!(review::review))
         .routes(routes!(imports::statements))
         .routes(routes!(imports::count_changes))
 }

@@ -31,7 +31,13 @@ pub enum ClaimObject {
 
 impl From<&model::record::Object> for ClaimObject {
     fn from(object: &model::record::Object) -> Self {
-        match ClaimValue::from(object) {
+        ClaimValue::from(object).into()
+    }
+}
+
+impl From<ClaimValue<'_>> for ClaimObject {
+    fn from(value: ClaimValue<'_>) -> Self {
+        match value {
             ClaimValue::Text(text) => Self::Text(text.to_owned()),
             ClaimValue::Number(number) => Self::Number(Decimal(number)),
             ClaimValue::Boolean(boolean) => Self::Boolean(boolean),

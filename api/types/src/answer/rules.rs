@@ -38,6 +38,14 @@ pub struct ShownRule {
     /// Sets of values that mean the same, each with the one to show first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub synonyms: Vec<Vec<String>>,
+    /// Other predicates whose values come from the same source as that of this one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub together: Vec<String>,
+    /// The id of a rule under a better name of the predicate, which applies in its place wherever
+    /// aliases are followed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub shadowed_by: Option<String>,
     /// Who signed it.
     pub authors: Vec<String>,
     /// When they did, in milliseconds since 1970.
@@ -55,6 +63,8 @@ impl From<&KnownRule> for ShownRule {
             fallback: terms.fallback.map(|it| it.as_str().into()),
             order: terms.is_strict.then(|| "strict".into()),
             synonyms: terms.synonyms.iter().map(|set| texts(set)).collect(),
+            together: texts(&terms.together),
+            shadowed_by: None,
             authors: texts(rule.authors.as_slice()),
             timestamp: rule.timestamp.ms(),
         }

@@ -67,6 +67,9 @@ pub struct ResolvedCell {
     /// With `marks=true`: true if `/v1/contested` would list the question for this period.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub contested: bool,
+    /// With `marks=true`: true if it holds by a curator's decision or gold standard.
+    #[serde(default, skip_serializing_if = "Not::not")]
+    pub decided: bool,
     /// With `sources=true`, the first twenty that support it: by title, or else by agent id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<String>,

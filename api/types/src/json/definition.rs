@@ -1,6 +1,6 @@
 //! The fields that only the definition of a predicate has.
 
-use super::envelope::{TYPES, brief, once, refuse_foreign, required, word};
+use super::fields::{TYPES, brief, once, refuse_foreign, required, word};
 use super::path::JsonPath;
 use super::reader::JsonReader;
 use model::comparison::{Tolerance, ValueComparison};

@@ -1,6 +1,8 @@
 //! The fields that only an edition has.
 
-use super::envelope::{TIME, check_count, hex, once, refuse_foreign, required, time};
+use super::fields::{
+    TIME, check_count, hex, list, once, predicate, refuse_foreign, required, time,
+};
 use super::path::JsonPath;
 use super::reader::JsonReader;
 use model::record::{Authors, CellKey, Edition, Predicate, Subject};
@@ -32,7 +34,7 @@ impl EditionFields {
             "date" => once(&mut self.date, path, || time(reader, path)),
             "predicates" => once(&mut self.predicates, path, || {
                 ascending(reader, path, NAMES, |reader, path, _| {
-                    Predicate::new(reader.string(path)?).map_err(|it| path.relocate(it))
+                    predicate(reader, path)
                 })
             }),
             "periods" => once(&mut self.periods, path, || {
@@ -93,17 +95,9 @@ fn ascending<T: Ord>(
     expected: &'static str,
     read: impl Fn(&mut JsonReader<'_>, JsonPath<'_>, usize) -> Result<T, InputRefusal>,
 ) -> Result<BTreeSet<T>, InputRefusal> {
-    let mut set = BTreeSet::new();
-    reader.array(path, |reader, position| {
-        let item = read(reader, JsonPath::Element(&path, position), position)?;
-        if set.last().is_some_and(|last| *last >= item) {
-            return Err(path.refuse(RefusalCode::UnknownValue, expected));
-        }
-        set.insert(item);
-        Ok(())
-    })?;
-    match set.is_empty() {
-        true => Err(path.refuse(RefusalCode::Empty, expected)),
-        false => Ok(set),
+    let items = list(reader, path, expected, read)?;
+    match items.is_sorted_by(|one, next| one < next) {
+        true => Ok(items.into_iter().collect()),
+        false => Err(path.refuse(RefusalCode::UnknownValue, expected)),
     }
 }

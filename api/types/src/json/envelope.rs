@@ -6,23 +6,26 @@
 
 use super::definition::DefinitionFields;
 use super::edition::EditionFields;
+use super::fields::{
+    HEX_64, TIME, bound, brief, epochs, hex, meta, number, object, once, refuse_foreign, required,
+    subject, time, vector, version, word,
+};
 use super::learned::LearnedFields;
 use super::path::JsonPath;
 use super::reader::JsonReader;
 use super::rule::RuleFields;
-use model::canonical::number_literal;
+use super::signers::{authors, signatures, signed};
 use model::id::VisualHash;
 use model::record::{
-    Authors, BODY_VERSION, Brief, Confidence, Content, Epoch, EpochSuccession, FiniteNumber,
-    GoldStandard, Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateAlias,
+    Authors, BODY_VERSION, Brief, Confidence, Content, Epoch, EpochSuccession, GoldStandard,
+    Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateAlias,
     PredicateDefinition, PredicateRule, Retraction, RetractionScope, Source, SourceClass, Subject,
-    SubjectPair, Supersession, Text, Validity, Vector, Weight,
+    SubjectPair, Supersession, Validity, Vector, Weight,
 };
 use model::{
     AgentId, Alias, Assertion, Envelope, InputRefusal, RecordBody, RecordId, RecordKind,
     RefusalCode, Signature, Timestamp, ValidTime, Vote,
 };
-use std::borrow::Cow;
 
 /// The route that takes one record of this kind.
 pub fn submit_path(kind: RecordKind) -> &'static str {
@@ -492,12 +495,14 @@ impl EnvelopeFields {
     }
 
     fn predicate_rule(self, authors: Authors) -> Result<PredicateRule, InputRefusal> {
+        let timestamp = required(self.timestamp, "timestamp", TIME)?;
+        let predicate = required(self.predicate, "predicate", "a string")?;
         Ok(PredicateRule {
             authors,
-            timestamp: required(self.timestamp, "timestamp", TIME)?,
-            predicate: required(self.predicate, "predicate", "a string")?,
+            timestamp,
             prefix: self.learned.prefix,
-            terms: self.rule.finish()?,
+            terms: self.rule.finish(&predicate)?,
+            predicate,
         })
     }
 
@@ -515,337 +520,6 @@ const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";
 const LIFECYCLES: &str = "one of `proposed`, `under_review`, `approved`, `deprecated`, `rejected`";
-pub(super) const TYPES: &str = "one of `Text`, `Number`, `Boolean`, `Reference`";
-pub(super) const TIME: &str = "whole milliseconds since the Unix epoch, 0 to 2^53 - 1";
+use std::borrow::Cow;
+
 const HEX_16: &str = "16 lower-case hex digits";
-pub(super) const HEX_64: &str = "64 lower-case hex digits";
-const HEX_128: &str = "128 lower-case hex digits";
-
-/// Fills `slot` with what `read` reads, unless it is filled already.
-pub(super) fn once<T>(
-    slot: &mut Option<T>,
-    path: JsonPath<'_>,
-    read: impl FnOnce() -> Result<T, InputRefusal>,
-) -> Result<(), InputRefusal> {
-    if slot.is_some() {
-        return Err(path.refuse(RefusalCode::DuplicateKey, "every key once"));
-    }
-    *slot = Some(read()?);
-    Ok(())
-}
-
-pub(super) fn required<T>(
-    field: Option<T>,
-    name: &'static str,
-    expected: &'static str,
-) -> Result<T, InputRefusal> {
-    field.ok_or_else(|| InputRefusal::new(RefusalCode::MissingField, name, expected))
-}
-
-/// Brings authors and signatures together. Authors that are not given are those who signed.
-fn signed(
-    authors: Option<Authors>,
-    signatures: Option<Vec<(AgentId, Signature)>>,
-) -> Result<(Authors, Vec<Signature>), InputRefusal> {
-    let signatures = required(signatures, "signatures", "one signature for each author")?;
-    let agents: Vec<AgentId> = signatures.iter().map(|(agent, _)| *agent).collect();
-    let path = JsonPath::Field("signatures");
-    let Some(authors) = authors else {
-        if agents.is_empty() {
-            return Err(path.refuse(
-                RefusalCode::MissingSignature,
-                "one signature for each author",
-            ));
-        }
-        return Ok((
-            Authors::new(agents)?,
-            signatures
-                .into_iter()
-                .map(|(_, signature)| signature)
-                .collect(),
-        ));
-    };
-    if let Some(stranger) = agents
-        .iter()
-        .find(|agent| authors.as_slice().binary_search(agent).is_err())
-    {
-        return Err(path.refuse(
-            RefusalCode::ExtraSignature,
-            format!("no signature of {stranger}, who is not an author"),
-        ));
-    }
-    match authors
-        .as_slice()
-        .iter()
-        .find(|author| agents.binary_search(author).is_err())
-    {
-        Some(author) => Err(path.refuse(
-            RefusalCode::MissingSignature,
-            format!("a signature of {author}, who is an author"),
-        )),
-        None => Ok((
-            authors,
-            signatures
-                .into_iter()
-                .map(|(_, signature)| signature)
-                .collect(),
-        )),
-    }
-}
-
-fn version(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<u64, InputRefusal> {
-    match number(reader, path)?.get() {
-        1.0 => Ok(BODY_VERSION),
-        2.0 => Ok(Validity::EXACT_BODY_VERSION),
-        _ => Err(path.refuse(RefusalCode::UnknownValue, "1")),
-    }
-}
-
-fn authors(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Authors, InputRefusal> {
-    let mut agents = Vec::with_capacity(1);
-    reader.array(path, |reader, position| {
-        let element = JsonPath::Element(&path, position);
-        check_count(position, Authors::COUNT_MAX, path, "at most 16 authors")?;
-        agents.push(hex(reader, element, AgentId::from_hex, HEX_64)?);
-        Ok(())
-    })?;
-    Authors::new(agents)
-}
-
-fn signatures(
-    reader: &mut JsonReader<'_>,
-    path: JsonPath<'_>,
-) -> Result<Vec<(AgentId, Signature)>, InputRefusal> {
-    let mut signatures: Vec<(AgentId, Signature)> = Vec::with_capacity(1);
-    reader.array(path, |reader, position| {
-        let element = JsonPath::Element(&path, position);
-        check_count(position, Authors::COUNT_MAX, path, "at most 16 signatures")?;
-        let (agent, signature) = signature(reader, element)?;
-        if signatures.last().is_some_and(|(last, _)| *last >= agent) {
-            return Err(path.refuse(
-                RefusalCode::UnsortedSignatures,
-                "distinct signers in ascending order of `agent_id`",
-            ));
-        }
-        signatures.push((agent, signature));
-        Ok(())
-    })?;
-    Ok(signatures)
-}
-
-fn signature(
-    reader: &mut JsonReader<'_>,
-    path: JsonPath<'_>,
-) -> Result<(AgentId, Signature), InputRefusal> {
-    let mut agent = None;
-    let mut signature = None;
-    reader.object(path, |reader, key| {
-        let path = JsonPath::Member(&path, key);
-        match key {
-            "agent_id" => once(&mut agent, path, || {
-                hex(reader, path, AgentId::from_hex, HEX_64)
-            }),
-            "signature" => once(&mut signature, path, || {
-                hex(reader, path, Signature::from_hex, HEX_128)
-            }),
-            _ => Err(path.refuse(RefusalCode::UnknownField, "`agent_id` and `signature`")),
-        }
-    })?;
-    let missing =
-        |key, expected| JsonPath::Member(&path, key).refuse(RefusalCode::MissingField, expected);
-    Ok((
-        agent.ok_or_else(|| missing("agent_id", HEX_64))?,
-        signature.ok_or_else(|| missing("signature", HEX_128))?,
-    ))
-}
-
-/// A value of `object.value` before its type is known.
-enum ScalarText<'a> {
-    Text(Cow<'a, str>),
-    Number(FiniteNumber),
-    Boolean(bool),
-}
-
-fn object(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Object, InputRefusal> {
-    let mut kind = None;
-    let mut value = None;
-    reader.object(path, |reader, key| {
-        let path = JsonPath::Member(&path, key);
-        match key {
-            "type" => once(&mut kind, path, || reader.string(path)),
-            "value" => once(&mut value, path, || scalar(reader, path)),
-            _ => Err(path.refuse(RefusalCode::UnknownField, "`type` and `value`")),
-        }
-    })?;
-    let at = JsonPath::Member(&path, "value");
-    let missing =
-        |key, expected| JsonPath::Member(&path, key).refuse(RefusalCode::MissingField, expected);
-    let kind = kind.ok_or_else(|| missing("type", TYPES))?;
-    let value = value.ok_or_else(|| missing("value", "a value of that type"))?;
-    match (&*kind, value) {
-        ("Text", ScalarText::Text(text)) => Text::new(text).map(Object::Text),
-        ("Reference", ScalarText::Text(text)) => Subject::new(text)
-            .map(Object::Reference)
-            .map_err(|refusal| at.relocate(refusal)),
-        ("Number", ScalarText::Number(number)) => Ok(Object::Number(number)),
-        ("Boolean", ScalarText::Boolean(boolean)) => Ok(Object::Boolean(boolean)),
-        ("Text" | "Reference", ScalarText::Number(_) | ScalarText::Boolean(_)) => {
-            Err(at.refuse(RefusalCode::WrongType, "a string"))
-        }
-        ("Number", ScalarText::Text(_) | ScalarText::Boolean(_)) => {
-            Err(at.refuse(RefusalCode::WrongType, "a number"))
-        }
-        ("Boolean", ScalarText::Text(_) | ScalarText::Number(_)) => {
-            Err(at.refuse(RefusalCode::WrongType, "true or false"))
-        }
-        _ => Err(JsonPath::Member(&path, "type").refuse(RefusalCode::UnknownValue, TYPES)),
-    }
-}
-
-pub(super) fn brief(
-    reader: &mut JsonReader<'_>,
-    path: JsonPath<'_>,
-) -> Result<Brief, InputRefusal> {
-    Brief::new(reader.string(path)?).map_err(|refusal| path.relocate(refusal))
-}
-
-fn epochs(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Vec<RecordId>, InputRefusal> {
-    let mut epochs = Vec::new();
-    reader.array(path, |reader, position| {
-        check_count(
-            position,
-            EpochSuccession::COUNT_MAX,
-            path,
-            "at most 256 epochs",
-        )?;
-        epochs.push(hex(
-            reader,
-            JsonPath::Element(&path, position),
-            RecordId::from_hex,
-            HEX_64,
-        )?);
-        Ok(())
-    })?;
-    Ok(epochs)
-}
-
-/// A subject under another name than `subject`.
-pub(super) fn subject(
-    reader: &mut JsonReader<'_>,
-    path: JsonPath<'_>,
-) -> Result<Subject, InputRefusal> {
-    Subject::new(reader.string(path)?).map_err(|refusal| path.relocate(refusal))
-}
-
-fn scalar<'a>(
-    reader: &mut JsonReader<'a>,
-    path: JsonPath<'_>,
-) -> Result<ScalarText<'a>, InputRefusal> {
-    match reader.peek() {
-        Some(b't' | b'f') => reader.boolean(path).map(ScalarText::Boolean),
-        Some(b'-' | b'0'..=b'9') => number(reader, path).map(ScalarText::Number),
-        _ => reader.string(path).map(ScalarText::Text),
-    }
-}
-
-fn number(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<FiniteNumber, InputRefusal> {
-    number_literal(reader.number(path)?).map_err(|refusal| path.relocate(refusal))
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    reason = "a whole number from 0 to 2^53"
-)]
-pub(super) fn time(
-    reader: &mut JsonReader<'_>,
-    path: JsonPath<'_>,
-) -> Result<Timestamp, InputRefusal> {
-    let number = number(reader, path)?.get();
-    let whole = (number.fract() == 0.0 && (0.0..9_007_199_254_740_992.0).contains(&number))
-        .then_some(number as u64);
-    whole
-        .and_then(Timestamp::from_ms)
-        .ok_or_else(|| path.refuse(RefusalCode::OutOfRange, TIME))
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    reason = "a whole number; one that saturates is refused"
-)]
-fn bound(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<ValidTime, InputRefusal> {
-    let number = number(reader, path)?.get();
-    ValidTime::from_ms(number as i64)
-        .filter(|_| number.fract() == 0.0)
-        .ok_or_else(|| path.refuse(RefusalCode::OutOfRange, Validity::EXPECTED))
-}
-
-fn vector(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Vector, InputRefusal> {
-    let mut elements = Vec::new();
-    reader.array(path, |reader, position| {
-        check_count(position, Vector::COUNT_MAX, path, "at most 4,096 numbers")?;
-        elements.push(number(reader, JsonPath::Element(&path, position))?.get());
-        Ok(())
-    })?;
-    Vector::new(&elements)
-}
-
-fn meta(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Meta, InputRefusal> {
-    let mut pairs: Vec<(String, String)> = Vec::new();
-    reader.object(path, |reader, key| {
-        check_count(pairs.len(), Meta::COUNT_MAX, path, "at most 32 entries")?;
-        let path = JsonPath::Member(&path, key);
-        if pairs.iter().any(|(earlier, _)| earlier == key) {
-            return Err(path.refuse(RefusalCode::DuplicateKey, "every key once"));
-        }
-        pairs.push((key.to_owned(), reader.string(path)?.into_owned()));
-        Ok(())
-    })?;
-    Meta::new(pairs)
-}
-
-/// Refuses the first field that is present and does not belong to the kind of the record. Each is
-/// given by its name, whether it is present, and whether it belongs.
-pub(super) fn refuse_foreign(
-    fields: impl IntoIterator<Item = (&'static str, bool, bool)>,
-) -> Result<(), InputRefusal> {
-    let mut fields = fields.into_iter();
-    match fields.find(|(_, is_present, belongs)| *is_present && !belongs) {
-        Some((name, ..)) => {
-            Err(JsonPath::Field(name)
-                .refuse(RefusalCode::UnknownField, "only the fields of the kind"))
-        }
-        None => Ok(()),
-    }
-}
-
-pub(super) fn word<T>(
-    reader: &mut JsonReader<'_>,
-    path: JsonPath<'_>,
-    parse: impl Fn(&str) -> Option<T>,
-    expected: &'static str,
-) -> Result<T, InputRefusal> {
-    parse(&reader.string(path)?).ok_or_else(|| path.refuse(RefusalCode::UnknownValue, expected))
-}
-
-pub(super) fn hex<T>(
-    reader: &mut JsonReader<'_>,
-    path: JsonPath<'_>,
-    parse: impl Fn(&str) -> Option<T>,
-    expected: &'static str,
-) -> Result<T, InputRefusal> {
-    parse(&reader.string(path)?).ok_or_else(|| path.refuse(RefusalCode::BadHex, expected))
-}
-
-/// Refuses the element at `position` of a list that may have `max`, before it is read.
-pub(super) fn check_count(
-    position: usize,
-    max: usize,
-    path: JsonPath<'_>,
-    expected: &'static str,
-) -> Result<(), InputRefusal> {
-    if position < max {
-        Ok(())
-    } else {
-        Err(path.refuse(RefusalCode::TooLarge, expected))
-    }
-}

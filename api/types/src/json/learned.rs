@@ -1,6 +1,6 @@
 //! The fields that only the records of learning have.
 
-use super::envelope::{
+use super::fields::{
     HEX_64, TIME, brief, check_count, hex, once, refuse_foreign, required, subject, time,
 };
 use super::path::JsonPath;

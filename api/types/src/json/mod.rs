@@ -6,11 +6,13 @@
 mod definition;
 mod edition;
 mod envelope;
+mod fields;
 mod learned;
 pub(crate) mod path;
 mod print;
 pub(crate) mod reader;
 mod rule;
+mod signers;
 
 #[cfg(test)]
 mod tests;

@@ -1,14 +1,15 @@
 //! The fields that only the rule for a predicate has.
 
-use super::envelope::{HEX_64, brief, check_count, hex, once, refuse_foreign, word};
+use super::fields::{HEX_64, brief, check_count, hex, list, once, predicate, refuse_foreign, word};
 use super::path::JsonPath;
 use super::reader::JsonReader;
-use model::record::{Brief, RuleFallback, RuleTerms};
-use model::{AgentId, InputRefusal, RecordKind, RefusalCode};
+use model::record::{Brief, Predicate, RuleFallback, RuleTerms};
+use model::{AgentId, InputRefusal, RecordKind};
 
 const FALLBACKS: &str = "one of `newest`, `largest`, `smallest`, `longest`";
 const SOURCES: &str = "1 to 64 public keys";
 const SYNONYMS: &str = "at least one set of values";
+const TOGETHER: &str = "1 to 7 predicates";
 
 /// Those that were met.
 #[derive(Default)]
@@ -17,6 +18,7 @@ pub(super) struct RuleFields {
     fallback: Option<RuleFallback>,
     is_strict: Option<()>,
     synonyms: Option<Vec<Vec<Brief>>>,
+    together: Option<Vec<Predicate>>,
 }
 
 impl RuleFields {
@@ -48,6 +50,12 @@ impl RuleFields {
                     })
                 })
             }),
+            "together" => once(&mut self.together, path, || {
+                list(reader, path, TOGETHER, |reader, element, position| {
+                    check_count(position, RuleTerms::TOGETHER_MAX, path, TOGETHER)?;
+                    predicate(reader, element)
+                })
+            }),
             _ => return None,
         })
     }
@@ -60,34 +68,18 @@ impl RuleFields {
             ("fallback", self.fallback.is_some(), is_rule),
             ("order", self.is_strict.is_some(), is_rule),
             ("synonyms", self.synonyms.is_some(), is_rule),
+            ("together", self.together.is_some(), is_rule),
         ])
     }
 
-    pub(super) fn finish(self) -> Result<RuleTerms, InputRefusal> {
+    pub(super) fn finish(self, predicate: &Predicate) -> Result<RuleTerms, InputRefusal> {
         let terms = RuleTerms {
             sources: self.sources.unwrap_or_default(),
             fallback: self.fallback,
             is_strict: self.is_strict.is_some(),
             synonyms: self.synonyms.unwrap_or_default(),
+            together: self.together.unwrap_or_default(),
         };
-        terms.check().map(|()| terms)
-    }
-}
-
-/// An array that is not empty: an empty one is not signed, but left out.
-fn list<T>(
-    reader: &mut JsonReader<'_>,
-    path: JsonPath<'_>,
-    expected: &'static str,
-    read: impl Fn(&mut JsonReader<'_>, JsonPath<'_>, usize) -> Result<T, InputRefusal>,
-) -> Result<Vec<T>, InputRefusal> {
-    let mut elements = Vec::new();
-    reader.array(path, |reader, position| {
-        elements.push(read(reader, JsonPath::Element(&path, position), position)?);
-        Ok(())
-    })?;
-    match elements.is_empty() {
-        true => Err(path.refuse(RefusalCode::Empty, expected)),
-        false => Ok(elements),
+        terms.check(predicate).map(|()| terms)
     }
 }

@@ -2,10 +2,10 @@
 
 use super::matcher::ProposedAlias;
 use super::store::{AliasKind, NamePair};
+use crate::written_cell::written_cell;
 use host::text_input::composed;
 use importer::input::ImportInput;
 use intake::{Row, TableLayout};
-use serde_json::Value;
 use std::io;
 use std::path::Path;
 use terminal::console::tell;
@@ -75,14 +75,7 @@ pub(super) fn write(
 }
 
 fn pair(row: &Row, kind: AliasKind, has_verdicts: bool) -> Result<Option<NamePair>, &'static str> {
-    let cell = |name| {
-        let mut cells = row.cells.iter();
-        match cells.find(|(column, _)| column.trim().eq_ignore_ascii_case(name)) {
-            None | Some((_, Value::Null)) => String::new(),
-            Some((_, Value::String(text))) => text.trim().to_owned(),
-            Some((_, other)) => other.to_string(),
-        }
-    };
+    let cell = |name| written_cell(row, name);
     match cell("accept").to_lowercase().as_str() {
         "yes" | "y" | "true" | "1" | "x" => {}
         "" if !has_verdicts => {}
@@ -95,14 +88,7 @@ fn pair(row: &Row, kind: AliasKind, has_verdicts: bool) -> Result<Option<NamePai
         "predicate" => AliasKind::Predicate,
         _ => return Err("`subject` or `predicate` under `kind`"),
     };
-    let [from, to] = ["from", "to"].map(|column| {
-        let text = cell(column);
-        // The apostrophe that keeps a spreadsheet from computing a name is no part of it.
-        let name = text
-            .strip_prefix('\'')
-            .filter(|name| csv_cell(name) == text);
-        composed(name.unwrap_or(&text))
-    });
+    let [from, to] = ["from", "to"].map(|column| composed(&cell(column)));
     if from.is_empty() || to.is_empty() || from == to {
         return Err("two different names under `from` and `to`");
     }

@@ -15,6 +15,7 @@ use crate::key::login::LoginCommand;
 use crate::node::config::ConfigCommand;
 use crate::node::init::InitCommand;
 use crate::node::repair::RepairCommand;
+use crate::quarantine::QuarantineCommand;
 use crate::record::add::{EpochCommand, SourceCommand};
 use crate::record::erase::EraseCommand;
 use crate::record::export::ExportCommand;
@@ -66,6 +67,9 @@ pub enum FormerCommand {
     Verify(VerifyCommand),
     /// Former name of `stemedb record erase`
     Erase(EraseCommand),
+    /// Former name of `stemedb record quarantine`
+    #[command(subcommand)]
+    Quarantine(QuarantineCommand),
     /// Former name of `stemedb key login`
     Login(LoginCommand),
     /// Former name of `stemedb key logout`

@@ -35,6 +35,7 @@ use crate::record::export::ExportCommand;
 use crate::record::verify::VerifyCommand;
 use crate::record::vote::VoteCommand;
 use crate::restore::RestoreCommand;
+use crate::review::ReviewCommand;
 use crate::search::SearchCommand;
 use crate::show::changes::ChangesCommand;
 use crate::show::feed::FeedCommand;
@@ -103,9 +104,14 @@ pub enum CliCommand {
     Retract(RetractCommand),
     /// Imports claims from a file; lists or undoes earlier imports
     Import(ImportAction),
-    /// Changes your values; adds votes and sources; exports, verifies and erases records
+    /// Changes your values; adds, quarantines, exports, verifies and erases records
     #[command(subcommand)]
     Record(RecordCommand),
+    /// Has you judge random questions, estimates the accuracy, and proposes rules
+    ///
+    /// Each judgement is signed as a curator's decision. The review ends by itself when more would
+    /// hardly narrow the estimate. From a pipe, it reads a line for each key.
+    Review(ReviewCommand),
     /// Signs a curator's decision on a question, with its reason
     Decide(DecideCommand),
     /// Learns how reliable each source is, from gold standards and agreement
@@ -124,9 +130,6 @@ pub enum CliCommand {
     /// `gold check --sign` records the outcomes, which then count for the trust in each agent.
     #[command(subcommand)]
     Gold(GoldCommand),
-    /// Sets suspect claims aside, so that they are shown but do not count
-    #[command(subcommand)]
-    Quarantine(QuarantineCommand),
     /// Manages access keys, which say what a client may do; logs in and out
     #[command(subcommand)]
     Key(KeyOrLoginCommand),
@@ -200,6 +203,9 @@ pub enum RecordCommand {
     /// Signs and sends a vote, a source, an epoch or an alias
     #[command(subcommand)]
     Add(AddRecordCommand),
+    /// Sets suspect claims aside, so that they are shown but do not count
+    #[command(subcommand)]
+    Quarantine(QuarantineCommand),
     /// Writes one node's records (in a cluster, its share) as signed envelopes for `import`
     Export(ExportCommand),
     /// Verifies a stopped node's data folder, backups, or a file of proofs

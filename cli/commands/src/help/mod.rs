@@ -12,14 +12,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("Write", &["assert", "retract", "import", "record"]),
     (
         "Curate",
-        &[
-            "decide",
-            "learn",
-            "predicate",
-            "alias",
-            "gold",
-            "quarantine",
-        ],
+        &["review", "decide", "learn", "predicate", "alias", "gold"],
     ),
     ("Access", &["key", "identity", "agent"]),
     (

@@ -11,7 +11,7 @@ const LINES_MAX: usize = 60;
 const COLUMNS: usize = 100;
 
 /// Former commands, each with its present name.
-const RENAMES: [(&str, &str); 40] = [
+const RENAMES: [(&str, &str); 41] = [
     ("agent admit", "agent add"),
     ("agent expel", "agent remove"),
     ("audit", "cluster audit"),
@@ -40,6 +40,7 @@ const RENAMES: [(&str, &str); 40] = [
     ("list", "show names"),
     ("login", "key login"),
     ("logout", "key logout"),
+    ("quarantine", "record quarantine"),
     ("repair", "node repair"),
     ("report", "show report"),
     ("settings", "cluster config"),

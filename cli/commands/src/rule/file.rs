@@ -34,6 +34,8 @@ pub(super) struct WrittenRule {
     pub(super) strict: bool,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) synonyms: Vec<Vec<String>>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) together: Vec<String>,
 }
 
 impl RuleFile {
@@ -48,6 +50,7 @@ impl RuleFile {
         for mut rule in file.rule {
             let synonyms = rule.synonyms.iter_mut().flatten();
             for text in synonyms
+                .chain(&mut rule.together)
                 .chain(&mut rule.prefix)
                 .chain([&mut rule.predicate])
             {
@@ -83,6 +86,11 @@ impl WrittenRule {
         (&self.predicate, &self.prefix) == (&other.predicate, &other.prefix)
     }
 
+    /// Its predicate, and those that come together with it.
+    pub(super) fn predicates(&self) -> impl Iterator<Item = &String> + Clone {
+        std::iter::once(&self.predicate).chain(&self.together)
+    }
+
     /// The rule that ends this one.
     pub(super) fn ended(&self) -> Self {
         Self {
@@ -107,13 +115,14 @@ impl WrittenRule {
         timestamp: Timestamp,
     ) -> Result<PredicateRule, CommandFailure> {
         let record = || {
-            Ok(PredicateRule {
+            let rule = PredicateRule {
                 authors: authors.clone(),
                 timestamp,
                 predicate: Predicate::new(self.predicate.as_str())?,
                 prefix: self.prefix.as_deref().map(Subject::new).transpose()?,
                 terms: self.terms()?,
-            })
+            };
+            rule.terms.check(&rule.predicate).map(|()| rule)
         };
         record().map_err(|refusal: InputRefusal| {
             CommandFailure::Refused(format!(
@@ -133,13 +142,14 @@ impl WrittenRule {
             RuleFallback::from_word(word).ok_or_else(|| unknown("fallback", expected))
         };
         let briefs = |set: &Vec<String>| set.iter().map(|it| Brief::new(it.as_str())).collect();
-        let terms = RuleTerms {
+        let together = self.together.iter().map(|it| Predicate::new(it.as_str()));
+        Ok(RuleTerms {
             sources: self.prefer.iter().map(source).collect::<Result<_, _>>()?,
             fallback: self.fallback.as_deref().map(fallback).transpose()?,
             is_strict: self.strict,
             synonyms: self.synonyms.iter().map(briefs).collect::<Result<_, _>>()?,
-        };
-        terms.check().map(|()| terms)
+            together: together.collect::<Result<_, _>>()?,
+        })
     }
 }
 
@@ -152,6 +162,7 @@ impl From<&ShownRule> for WrittenRule {
             fallback: rule.fallback.as_deref().map(str::to_owned),
             strict: rule.order.is_some(),
             synonyms: rule.synonyms.clone(),
+            together: rule.together.clone(),
         }
     }
 }

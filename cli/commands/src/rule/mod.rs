@@ -9,13 +9,14 @@ use file::{RuleFile, WrittenRule};
 use host::text_input::composed;
 use model::record::{OpaqueKind as _, PredicateRule};
 use model::{AgentId, RecordBody, RecordKind, Timestamp};
+use signing::key_folder::NamedKey;
 use signing::options::{SigningOptions, send};
 use signing::{refused, sole_author};
 use sources::SourceNames;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
 use stemedb_client::typed::{get, understood};
-use terminal::console::CommandConsole;
+use terminal::console::{CommandConsole, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
@@ -93,6 +94,12 @@ pub struct SetRule {
     /// Adds values that mean the same, like Switzerland=CH; the first is shown if it is stated
     #[arg(long, value_name = "VALUES")]
     pub synonyms: Vec<String>,
+    /// Takes this predicate from the same source, like longitude with latitude; repeat it for more
+    #[arg(long, value_name = "PREDICATE")]
+    pub together: Vec<String>,
+    /// Takes no other predicate from the same source: the default
+    #[arg(long, conflicts_with = "together")]
+    pub alone: bool,
     /// How it is signed.
     #[command(flatten)]
     pub change: RuleChangeOptions,
@@ -159,8 +166,46 @@ impl RuleCommand {
                 old.place()
             )));
         }
-        change.carry_out(&changed, timestamp, client, keys, console)
+        if changed.is_empty() {
+            console.note("No rule changes.");
+            return Ok(());
+        }
+        if change.dry_run {
+            // Who signs plays no part in it.
+            let records = records(&changed, AgentId([0; 32]), timestamp)?;
+            return preview::print(records, &in_force, client, console);
+        }
+        let key = change.signing.key(keys)?;
+        sign(&changed, timestamp, &key, client, console)
     }
+}
+
+/// Signs rules whose sources are keys. If one is malformed, none is signed.
+fn sign(
+    rules: &[WrittenRule],
+    timestamp: Timestamp,
+    key: &NamedKey,
+    client: &NodeClient,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    for (rule, record) in rules.iter().zip(records(rules, key.agent_id(), timestamp)?) {
+        if rules.len() > 1 && !console.is_json {
+            console.line(format_args!("{}:", rule.place()))?;
+        }
+        let body = RecordBody::Opaque(Box::new(record.into_opaque()));
+        send(client, RecordKind::PredicateRule, body, key, console)?;
+    }
+    Ok(())
+}
+
+fn records(
+    rules: &[WrittenRule],
+    author: AgentId,
+    timestamp: Timestamp,
+) -> Result<Vec<PredicateRule>, CommandFailure> {
+    let authors = sole_author(author).map_err(|refusal| refused(&refusal))?;
+    let records = rules.iter().map(|rule| rule.record(&authors, timestamp));
+    records.collect()
 }
 
 impl RulePlaceOptions {
@@ -195,6 +240,9 @@ impl SetRule {
         }
         rule.fallback = (self.fallback.clone().or(rule.fallback)).filter(|word| word != "none");
         rule.strict = self.strict || (rule.strict && !self.ties);
+        if self.alone || !self.together.is_empty() {
+            rule.together = self.together.iter().map(|name| composed(name)).collect();
+        }
         for values in &self.synonyms {
             let set = Vec::from_iter(values.split('=').map(|value| composed(value.trim())));
             let shares_a_value = |old: &&mut Vec<String>| old.iter().any(|it| set.contains(it));
@@ -221,40 +269,6 @@ impl RuleChangeOptions {
         let RuleList { rules } = client.get("/v1/rules", &[("curator", curator)])?.parsed()?;
         Ok(rules.iter().map(WrittenRule::from).collect())
     }
-
-    /// Signs or tries rules whose sources are keys. If one is malformed, none is signed.
-    fn carry_out(
-        &self,
-        changed: &[WrittenRule],
-        timestamp: Timestamp,
-        client: &NodeClient,
-        keys: &Path,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<(), CommandFailure> {
-        if changed.is_empty() {
-            console.note("No rule changes.");
-            return Ok(());
-        }
-        let records_by = |author| {
-            let authors = sole_author(author).map_err(|refusal| refused(&refusal))?;
-            let records = changed.iter().map(|rule| rule.record(&authors, timestamp));
-            records.collect::<Result<Vec<PredicateRule>, _>>()
-        };
-        if self.dry_run {
-            // Who signs plays no part in it.
-            return preview::print(records_by(AgentId([0; 32]))?, client, console);
-        }
-        let key = self.signing.key(keys)?;
-        let records = records_by(key.agent_id())?;
-        for (rule, record) in changed.iter().zip(records) {
-            if changed.len() > 1 && !console.is_json {
-                console.line(format_args!("{}:", rule.place()))?;
-            }
-            let body = RecordBody::Opaque(Box::new(record.into_opaque()));
-            send(client, RecordKind::PredicateRule, body, &key, console)?;
-        }
-        Ok(())
-    }
 }
 
 fn list(
@@ -271,6 +285,7 @@ fn list(
         "Believes",
         "When",
         "Synonyms",
+        "With",
         "Rule",
     ]);
     for rule in rules {
@@ -294,6 +309,7 @@ fn list(
             &believed.join(", then "),
             when,
             &synonyms,
+            &rule.together.join(", "),
         ];
         table.add_row(
             texts
@@ -302,5 +318,17 @@ fn list(
                 .chain([console.id(&rule.id)]),
         );
     }
-    Ok(console.line(table.trim_fmt())?)
+    console.line(table.trim_fmt())?;
+    for rule in rules {
+        if let Some(better) = rules
+            .iter()
+            .find(|it| Some(&it.id) == rule.shadowed_by.as_ref())
+        {
+            let (own, better) = (WrittenRule::from(rule).place(), harmless(&better.predicate));
+            warn(&format!(
+                "the rule for {own} does not apply: that for its preferred name {better} does"
+            ));
+        }
+    }
+    Ok(())
 }

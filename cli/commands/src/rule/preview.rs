@@ -1,9 +1,10 @@
 //! The dry run of rules: the answers that would change.
 
+use super::file::WrittenRule;
 use api_types::answer::{AnswerChanges, ChangedAnswer, HeldAnswer};
-use model::record::{OpaqueKind as _, Predicate, PredicateRule, Subject};
+use model::record::{OpaqueKind as _, PredicateRule, Subject};
 use serde_json::json;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::NodeClient;
 use terminal::console::{CommandConsole, warn};
 use terminal::failure::CommandFailure;
@@ -12,25 +13,32 @@ use terminal::text::{counted, grouped, harmless};
 /// Prints a line for each answer that would change if these rules were signed.
 pub(super) fn print(
     rules: Vec<PredicateRule>,
+    in_force: &[WrittenRule],
     client: &NodeClient,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let mut prefixes = BTreeMap::<Predicate, Vec<Option<Subject>>>::new();
+    let mut prefixes = BTreeMap::<String, BTreeSet<Option<Subject>>>::new();
     let mut body = Vec::new();
     for rule in rules {
-        let of_predicate = prefixes.entry(rule.predicate.clone()).or_default();
-        of_predicate.push(rule.prefix.clone());
+        // The answers of predicates that come from one source depend on each other.
+        let names = BTreeSet::from_iter(rule.predicates().map(ToString::to_string));
+        let groups = in_force.iter().map(WrittenRule::predicates);
+        let joined = groups.filter(|group| group.clone().any(|name| names.contains(name)));
+        for name in joined.flatten().chain(&names) {
+            let of_predicate = prefixes.entry(name.clone()).or_default();
+            of_predicate.insert(rule.prefix.clone());
+        }
         body.extend(rule.into_opaque().canonical);
         body.push(b'\n');
     }
     let (mut changed, mut checked, mut may_be_incomplete) = (0, 0, false);
     for (predicate, prefixes) in prefixes {
         let mut terms = vec![
-            ("predicate", predicate.to_string()),
+            ("predicate", predicate),
             ("aliases", "follow".to_owned()),
             ("limit", "1000".to_owned()),
         ];
-        if let [Some(prefix)] = prefixes.as_slice() {
+        if let [Some(prefix)] = Vec::from_iter(prefixes).as_slice() {
             terms.push(("prefix", prefix.to_string()));
         }
         let mut cursor = None;

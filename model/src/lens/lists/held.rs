@@ -44,7 +44,11 @@ pub(in crate::lens) fn held(
         own.dedup_by(|next, one| next.group == one.group && outvoted.contains(&one.claim.authors));
     }
     // Where one value holds, or a curator's choice, only the winner's own list can repeat it.
-    let chosen = [DecidingReason::Decided, DecidingReason::PreferredSource];
+    let chosen = [
+        DecidingReason::Decided,
+        DecidingReason::PreferredSource,
+        DecidingReason::SameSource,
+    ];
     if !chosen.contains(&decision.reason) && !decision.beside.is_empty() {
         lists.sort_by_cached_key(|list| {
             let tier = list.0.iter().map(|one| one.tier()).min();

@@ -95,13 +95,13 @@ fn a_tie_is_called_a_tie_and_agreement_is_none() {
         summary(&stating(values), Rule::Evidence)
             .support
             .unwrap()
-            .is_tie
+            .is_tie()
     };
     assert!(is_tie("red blue blue red"));
     assert!(!is_tie("red red"));
     let newer = LensScene::parse("a@10 ann red 0.5\nb@20 bob blue 0.5");
-    assert!(summary(&newer, Rule::Consensus).support.unwrap().is_tie);
-    assert!(!summary(&newer, Rule::Recency).support.unwrap().is_tie);
+    assert!(summary(&newer, Rule::Consensus).support.unwrap().is_tie());
+    assert!(!summary(&newer, Rule::Recency).support.unwrap().is_tie());
     assert_eq!(
         answer(&stating("red red"), Rule::Evidence),
         "red: unanimous"

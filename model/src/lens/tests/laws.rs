@@ -408,7 +408,7 @@ fn a_unanimous_claim_states_what_the_lens_finds() {
             let held = Vec::from_iter(resolution.held().into_iter().map(stated));
             prop_assert_eq!(held, [(claim.value, claim.validity)]);
             let summary = resolution.summary.unwrap();
-            prop_assert_eq!((summary.kind, summary.support.unwrap().is_tie), (None, false));
+            prop_assert_eq!((summary.kind, summary.support.unwrap().is_tie()), (None, false));
         }
     });
     assert!(unanimous.get() > 20, "{unanimous:?}");

@@ -5,6 +5,7 @@ mod counting;
 mod crowds;
 mod deciding;
 mod evidence;
+mod joint;
 mod laws;
 mod meaning;
 mod meaning_laws;

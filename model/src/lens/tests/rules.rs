@@ -11,7 +11,7 @@ use proptest::prelude::*;
 use std::sync::Arc;
 
 /// A scene under a rule. Each of its words is `strict`, a fallback, synonyms as `a=b`, or a source.
-fn ruled(rule: &str, lines: &str) -> LensScene {
+pub(super) fn ruled(rule: &str, lines: &str) -> LensScene {
     let mut terms = RuleTerms::default();
     for word in rule.split(' ') {
         if let Some(fallback) = RuleFallback::from_word(word) {
@@ -56,7 +56,7 @@ fn an_order_for_ties_breaks_them_and_yields_to_evidence() {
     check("dan ann", TIE, "red: preferred_source");
     check("ann", OUTVOTED, "blue: most_evidence");
     check("dan", TIE, "blue: tie_newer");
-    assert!(!support("ann", TIE).is_tie && support("dan", TIE).is_tie);
+    assert!(!support("ann", TIE).is_tie() && support("dan", TIE).is_tie());
     assert!(support("ann", TIE).rule.is_some() && support("ann", OUTVOTED).rule.is_none());
 }
 
@@ -203,4 +203,16 @@ proptest! {
         prop_assert_eq!(answer_with(false), answer_with(true));
         prop_assert!(!answer_with(false).contains("tie"));
     }
+}
+
+#[test]
+fn the_confidence_of_a_strict_fallback_is_the_share_of_its_own_value() {
+    let lines = "a@20 ann red 0.5; b@20 bob blue 0.5; c@10 cyd green 0.5; d@10 dan green 0.5";
+    let resolution =
+        ruled("strict newest", lines).resolve(Rule::Evidence, &LensTerms::at(Stamp::MAX));
+    let LensOutcome::Decision(Some(decision)) = &resolution.outcome else {
+        panic!("{resolution:?}")
+    };
+    assert!(resolution.support().unwrap().is_tie());
+    assert_eq!(decision.confidence, 250_000);
 }

@@ -1,44 +1,25 @@
 //! Finds the editions of authors, in this node's copy of the global home.
-//!
-//! An author's editions are kept until the store reports a change under them.
 
 use crate::read::curation::curated::withdrawals;
+use crate::read::curation::signer_cache::{ParsedList, SignerCache};
 use crate::read::error::ContextError;
-use host::lock;
-use lru::LruCache;
 use model::editions::{EDITIONS_MAX, KnownEdition};
 use model::lens::{AuthorStanding, LensVersion};
 use model::record::{Edition, OpaqueKind as _};
 use model::{AgentId, RecordId, Stamp};
 use std::collections::BTreeMap;
-use std::collections::hash_map::DefaultHasher;
-use std::hash::BuildHasherDefault;
-use std::num::NonZeroUsize;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
-use storage::store::{PostingsEnd, ReadWatch, StoreReader};
+use storage::store::StoreReader;
+use storage::stored::StoredRecord;
 
 pub(crate) const ALL_EDITIONS: ReferenceAnchor = ReferenceAnchor::list(Edition::LIST.unwrap());
-/// The most authors whose editions are kept.
-const AUTHORS_MAX: NonZeroUsize = NonZeroUsize::new(4_096).unwrap();
-/// The most bytes of the kept records; those of the last author are kept in any case.
-const KEPT_BYTES_MAX: usize = 64 << 20;
 
-/// What is kept from one query to the next. The hasher is the same in every run, as the simulation
-/// wants it.
-#[derive(Debug)]
-pub(crate) struct EditionCache(
-    Mutex<LruCache<AgentId, Arc<AuthorEditions>, BuildHasherDefault<DefaultHasher>>>,
-);
+pub(crate) type EditionCache = SignerCache<AuthorEditions>;
 
-/// The last editions of one author as of some time.
+/// The last editions of one author as of some time, in the order of their acceptance.
 #[derive(Debug)]
-pub(crate) struct AuthorEditions {
-    /// In the order of their acceptance.
-    all: Vec<KnownEdition>,
-    bytes: usize,
-    watch: Arc<ReadWatch>,
-}
+pub(crate) struct AuthorEditions(Vec<KnownEdition>);
 
 /// Where editions are looked up, and as of when.
 #[derive(Clone, Copy, Debug)]
@@ -77,10 +58,7 @@ impl EditionLookup {
         if let Some(known) = self.authors.get(&author) {
             return Ok(Arc::clone(known));
         }
-        let mut editions = view.cache.latest(view.reader, author)?;
-        if editions.all.len() >= EDITIONS_MAX && editions.until(view.as_of).len() < EDITIONS_MAX {
-            editions = Arc::new(AuthorEditions::read(view.reader, author, view.as_of)?);
-        }
+        let editions = view.cache.get(view.reader, author, view.as_of)?;
         self.authors.insert(author, Arc::clone(&editions));
         Ok(editions)
     }
@@ -106,52 +84,20 @@ impl EditionLookup {
     }
 }
 
-impl Default for EditionCache {
-    fn default() -> Self {
-        let kept = LruCache::with_hasher(AUTHORS_MAX, BuildHasherDefault::new());
-        Self(Mutex::new(kept))
-    }
-}
-
-impl EditionCache {
-    fn latest(
-        &self,
-        reader: &StoreReader,
-        author: AgentId,
-    ) -> Result<Arc<AuthorEditions>, ContextError> {
-        let kept = lock(&self.0).get(&author).cloned();
-        if let Some(kept) = kept.filter(|kept| kept.watch.is_current()) {
-            return Ok(kept);
-        }
-        let editions = Arc::new(AuthorEditions::read(reader, author, Stamp::MAX)?);
-        let mut kept = lock(&self.0);
-        kept.put(author, Arc::clone(&editions));
-        if editions.bytes > 0 {
-            let mut bytes: usize = kept.iter().map(|(_, it)| it.bytes).sum();
-            while bytes > KEPT_BYTES_MAX && kept.len() > 1 {
-                bytes -= kept.pop_lru().map_or(0, |(_, it)| it.bytes);
-            }
-        }
-        Ok(editions)
-    }
-}
-
 impl AuthorEditions {
     /// Those that were accepted by a time.
     pub(crate) fn until(&self, as_of: Stamp) -> &[KnownEdition] {
-        let accepted = self.all.partition_point(|it| it.received_at <= as_of);
-        self.all.split_at(accepted).0
+        let accepted = self.0.partition_point(|it| it.received_at <= as_of);
+        self.0.split_at(accepted).0
     }
+}
 
-    fn read(reader: &StoreReader, author: AgentId, as_of: Stamp) -> Result<Self, ContextError> {
-        let (reader, watch) = reader.watched();
-        let (anchor, relation) = (ALL_EDITIONS.by_agent(&author), ReferenceKind::Opaque);
-        let found =
-            reader.some_referring(anchor, relation, PostingsEnd::Newest, as_of, EDITIONS_MAX)?;
-        if let Some(position) = found.damaged.first() {
-            return Err(ContextError::Damaged(position.to_string()));
-        }
-        let mut all = Vec::from_iter(found.records.iter().filter_map(|record| {
+impl ParsedList for AuthorEditions {
+    const LIST: ReferenceAnchor = ALL_EDITIONS;
+    const RECORDS_MAX: usize = EDITIONS_MAX;
+
+    fn parse(records: &[StoredRecord]) -> Self {
+        let mut all = Vec::from_iter(records.iter().filter_map(|record| {
             Some(KnownEdition {
                 id: record.id(),
                 received_at: record.stamp(),
@@ -159,11 +105,6 @@ impl AuthorEditions {
             })
         }));
         all.sort_by_key(|it| (it.received_at, it.id));
-        let bytes = found.records.iter().filter_map(|it| it.opaque_bytes());
-        Ok(Self {
-            bytes: bytes.map(<[u8]>::len).sum(),
-            all,
-            watch,
-        })
+        Self(all)
     }
 }

@@ -7,10 +7,11 @@ use crate::read::curation::aliases::set::PREDICATE_ALIASES;
 use crate::read::curation::curated::{said_by, whole};
 use crate::read::curation::editions::ALL_EDITIONS;
 use crate::read::curation::learned::ALL_RUNS;
+use crate::read::curation::rules::ALL_RULES;
 use crate::read::error::to_client_error;
 use api::database::ReadError;
 use model::lens::{AuthorStanding, ClaimValue, StoredClaim};
-use model::record::{Edition, PredicateAlias, Subject};
+use model::record::{Edition, Predicate, PredicateAlias, PredicateRule, Subject};
 use model::timeline::HistoryEvents;
 use model::{AgentId, Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,6 +67,9 @@ impl ContextPast<'_> {
                 .reweighed
                 .extend(self.times(gold, ReferenceKind::GoldStandard)?);
         }
+        for lead in self.leads(&names)? {
+            sifting.extend(self.times(ReferenceAnchor::predicate(&lead), ReferenceKind::Opaque)?);
+        }
         events
             .reweighed
             .extend(self.times(ALL_RUNS, ReferenceKind::Opaque)?);
@@ -107,6 +111,16 @@ impl ContextPast<'_> {
             .filter(|(at, _)| *at == events.since)
             .map(|(_, id)| id);
         Ok(())
+    }
+
+    /// The predicates whose rules have ever taken one of these questions together with theirs.
+    fn leads(self, names: &[Question]) -> Result<BTreeSet<Predicate>, ReadError> {
+        let said = self.said(ALL_RULES, ReferenceKind::Opaque, &[])?;
+        let rules = said.iter().filter_map(StoredRecord::view::<PredicateRule>);
+        let joins = |rule: &PredicateRule| {
+            (names.iter()).any(|name| rule.terms.together.contains(&name.predicate))
+        };
+        Ok(rules.filter(joins).map(|rule| rule.predicate).collect())
     }
 
     /// When an author's editions with one of these questions came, or went with their source.

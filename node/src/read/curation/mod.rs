@@ -10,3 +10,4 @@ pub(crate) mod judgements;
 pub(crate) mod learned;
 pub(crate) mod predicates;
 pub(crate) mod rules;
+pub(crate) mod signer_cache;

@@ -1,126 +1,245 @@
-//! Reads curators' rules for predicates.
+//! Finds the curators' rules for predicates, in this node's copy of the global home.
 
-use crate::read::curation::curated::{said_by, whole, withdrawals};
+use crate::read::curation::aliases::FollowedAliases;
+use crate::read::curation::curated::withdrawals;
 use crate::read::curation::predicates::{Rank, rank};
-use api::database::ReadError;
-use model::lens::{AuthorStanding, KnownRule};
+use crate::read::curation::signer_cache::{ParsedList, SignerCache};
+use crate::read::error::ContextError;
+use model::lens::{AuthorStanding, KnownRule, LensVersion};
 use model::record::{OpaqueKind as _, Predicate, PredicateRule, RuleTerms, Subject};
-use model::{AgentId, Stamp};
+use model::{AgentId, Question, Stamp};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::slice::from_ref;
 use std::sync::Arc;
 use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::StoreReader;
 use storage::stored::StoredRecord;
 
-/// The most records by one curator that are looked at.
-const RULES_MAX: usize = 10_000;
 pub(crate) const ALL_RULES: ReferenceAnchor = ReferenceAnchor::list(PredicateRule::LIST.unwrap());
+
+pub(crate) type RuleCache = SignerCache<CuratorRules>;
+
+/// The rules that one curator has signed, whether they count or not.
+#[derive(Debug, Default)]
+pub(crate) struct CuratorRules {
+    by_predicate: BTreeMap<Predicate, Vec<SignedRule>>,
+    /// For a predicate, those whose rules have taken it together with theirs.
+    leads: BTreeMap<Predicate, BTreeSet<Predicate>>,
+}
+
+#[derive(Debug)]
+struct SignedRule {
+    rank: Rank,
+    received_at: Stamp,
+    known: Arc<KnownRule>,
+}
 
 /// Where rules are looked up, and as of when.
 #[derive(Clone, Copy)]
 pub(crate) struct RuleView<'a> {
     pub(crate) reader: &'a StoreReader,
+    pub(crate) cache: &'a RuleCache,
     /// The standing on all subjects.
     pub(crate) standing: &'a AuthorStanding,
-    /// That on the subject which is asked about. Without one, each rule is judged on its prefix.
-    pub(crate) on_subject: Option<&'a AuthorStanding>,
+    pub(crate) aliases: Option<&'a FollowedAliases>,
+    /// Rules that count although nobody has signed them.
+    pub(crate) trial: &'a [PredicateRule],
     pub(crate) as_of: Stamp,
 }
 
-/// The rules that count for one predicate, the longest prefix first, and then by the names of the
-/// predicate.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct RulesByPrefix(Vec<Arc<KnownRule>>);
-
-impl RulesByPrefix {
-    pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    /// The first rule that covers a subject under any of its names.
-    pub(crate) fn on(&self, names: &[Subject]) -> Option<Arc<KnownRule>> {
-        let covers = |rule: &&Arc<KnownRule>| names.iter().any(|it| rule.covers(it.as_str()));
-        self.0.iter().find(covers).cloned()
-    }
+/// The rules that bear on one question.
+#[derive(Debug, Default)]
+pub(crate) struct QuestionRules {
+    /// That of its predicate.
+    pub(crate) own: Option<Arc<KnownRule>>,
+    /// The one that takes it together with other predicates, which may be its own.
+    pub(crate) joint: Option<Arc<KnownRule>>,
 }
 
-impl RuleView<'_> {
-    /// The rules under all names of a predicate, the preferred one first, as if those on `trial`
-    /// had just been signed.
-    pub(crate) fn of(
-        self,
-        names: &[Predicate],
-        trial: &[PredicateRule],
-    ) -> Result<RulesByPrefix, ReadError> {
-        let mut rules = Vec::new();
-        for name in names {
-            let records = self.said(ReferenceAnchor::predicate(name))?;
-            let mut newest = self.newest(&records, |rule| rule.prefix.clone())?;
-            let tried = trial.iter().filter(|rule| rule.predicate == *name);
-            newest.extend(tried.map(|rule| (rule.prefix.clone(), rule.clone())));
-            rules.extend(in_force(newest).map(Arc::new));
+/// The look-ups under one view. Each rule is judged once.
+#[derive(Debug, Default)]
+pub(crate) struct RuleLookup {
+    curators: Option<Vec<Arc<CuratorRules>>>,
+    /// The standing on the last subject, if curators with prefixes make it differ.
+    on_subject: Option<AuthorStanding>,
+    /// By predicate: the longest prefix first, and then by the names of the predicate.
+    in_force: BTreeMap<Predicate, Vec<Arc<KnownRule>>>,
+}
+
+impl RuleLookup {
+    /// The rules for a question, under any of its names. Watches of the reader see every new one.
+    pub(crate) fn on(
+        &mut self,
+        view: RuleView<'_>,
+        question: &Question,
+    ) -> Result<QuestionRules, ContextError> {
+        let curators = self.curators(view)?;
+        if curators.is_empty() && view.trial.is_empty() {
+            return Ok(QuestionRules::default());
         }
-        rules.sort_by_key(|rule| Reverse(rule.prefix().len()));
-        Ok(RulesByPrefix(rules))
+        let names = view.names(&question.predicate);
+        let signed =
+            (curators.iter()).flat_map(|it| names.iter().flat_map(|name| it.leads.get(name)));
+        let tried = view.trial.iter().filter(|it| !it.terms.together.is_empty());
+        let leads = signed.flatten().chain(tried.map(|it| &it.predicate));
+        let leads = BTreeSet::from_iter(leads.cloned());
+        self.turn_to(view, &question.subject);
+        let own = self.of_predicate(view, &question.predicate, &question.subject)?;
+        let mut joint = own.clone().filter(|it| !it.rule.terms.together.is_empty());
+        for lead in &leads {
+            if joint.is_none() {
+                joint = self.of_predicate(view, lead, &question.subject)?;
+                joint.take_if(|it| !it.rule.terms.together.iter().any(|it| names.contains(it)));
+            }
+        }
+        Ok(QuestionRules { own, joint })
     }
 
     /// All rules that count, by predicate and prefix.
-    pub(crate) fn all(self) -> Result<Vec<KnownRule>, ReadError> {
-        let place = |rule: &PredicateRule| (rule.predicate.clone(), rule.prefix.clone());
-        Ok(in_force(self.newest(&self.said(ALL_RULES)?, place)?).collect())
-    }
-
-    fn said(self, about: ReferenceAnchor) -> Result<Vec<StoredRecord>, ReadError> {
-        whole(said_by(
-            (self.reader, self.standing),
-            (about, ReferenceKind::Opaque),
-            self.standing.all_curators(),
-            (Stamp::ZERO, self.as_of),
-            RULES_MAX,
-        ))
-    }
-
-    /// For each place, the newest rule that a curator of its prefix has signed and none retracted.
-    fn newest<Place: Ord>(
-        self,
-        records: &[StoredRecord],
-        place_of: impl Fn(&PredicateRule) -> Place,
-    ) -> Result<BTreeMap<Place, PredicateRule>, ReadError> {
-        let ranked = records.iter().filter_map(|record| {
-            let rule = record.view::<PredicateRule>()?;
-            Some((rank(record, rule.timestamp), record.id(), rule))
-        });
-        let mut ranked: Vec<(Rank, _, _)> = ranked.collect();
-        ranked.sort_by_key(|(rank, ..)| Reverse(*rank));
-        let mut newest = BTreeMap::new();
-        for (_, id, rule) in ranked {
-            let place = place_of(&rule);
-            let prefix = rule.prefix.as_ref().map(Subject::as_str);
-            let on_prefix = self.standing.on(prefix.as_slice());
-            let standing = self.on_subject.unwrap_or(&on_prefix);
-            let authors = rule.authors.as_slice();
-            if !newest.contains_key(&place)
-                && on_prefix.has_curator::<AgentId>(authors)
-                && standing.has_curator::<AgentId>(authors)
-                && whole(withdrawals(
-                    self.reader,
-                    (id, authors),
-                    standing,
-                    self.as_of,
-                ))?
-                .is_empty()
-            {
-                newest.insert(place, rule);
-            }
+    pub(crate) fn all(&mut self, view: RuleView<'_>) -> Result<Vec<Arc<KnownRule>>, ContextError> {
+        let curators = self.curators(view)?;
+        let mut all = Vec::new();
+        for name in BTreeSet::from_iter(curators.iter().flat_map(|it| it.by_predicate.keys())) {
+            all.extend(view.in_force(curators, name, None)?);
         }
-        Ok(newest)
+        Ok(all)
+    }
+
+    /// Forgets which rules count, if a subject has other curators than the one before.
+    fn turn_to(&mut self, view: RuleView<'_>, subject: &Subject) {
+        let standing = view.standing.on(&[subject.as_str()]);
+        if standing.curators != self.on_subject.as_ref().unwrap_or(view.standing).curators {
+            self.on_subject = Some(standing.into_owned());
+            self.in_force.clear();
+        }
+    }
+
+    fn of_predicate(
+        &mut self,
+        view: RuleView<'_>,
+        predicate: &Predicate,
+        subject: &Subject,
+    ) -> Result<Option<Arc<KnownRule>>, ContextError> {
+        if !self.in_force.contains_key(predicate) {
+            let curators = self.curators.as_deref().unwrap_or_default();
+            let on_subject = self.on_subject.as_ref().unwrap_or(view.standing);
+            let mut rules = Vec::new();
+            for name in view.names(predicate) {
+                rules.extend(view.in_force(curators, name, Some(on_subject))?);
+            }
+            rules.sort_by_key(|rule| Reverse(rule.prefix().len()));
+            self.in_force.insert(predicate.clone(), rules);
+        }
+        let Some(rules) = self.in_force.get(predicate).filter(|it| !it.is_empty()) else {
+            return Ok(None);
+        };
+        let names = view.aliases.map(|aliases| aliases.subjects(subject));
+        let names = names.as_deref().unwrap_or(from_ref(subject));
+        let covers = |rule: &&Arc<KnownRule>| names.iter().any(|it| rule.covers(it.as_str()));
+        Ok(rules.iter().find(covers).cloned())
+    }
+
+    /// The rules of each curator that has any.
+    fn curators(&mut self, view: RuleView<'_>) -> Result<&[Arc<CuratorRules>], ContextError> {
+        if self.curators.is_none() {
+            let mut all = Vec::new();
+            if may_have_rules(view.standing)
+                && (view.reader).is_referred_to(ALL_RULES, ReferenceKind::Opaque)?
+            {
+                for curator in view.standing.all_curators() {
+                    all.push(view.cache.get(view.reader, *curator, view.as_of)?);
+                }
+            }
+            all.retain(|rules| !rules.by_predicate.is_empty());
+            self.curators = Some(all);
+        }
+        Ok(self.curators.as_deref().unwrap_or_default())
     }
 }
 
-/// A rule that says nothing has only ended the one before it.
-fn in_force<Place>(newest: BTreeMap<Place, PredicateRule>) -> impl Iterator<Item = KnownRule> {
-    let rules = newest.into_values();
-    let rules = rules.filter(|rule| rule.terms != RuleTerms::default());
-    rules.map(KnownRule::new)
+/// Whether a signed rule could count under a standing. It reads nothing.
+pub(crate) fn may_have_rules(standing: &AuthorStanding) -> bool {
+    standing.lenses.version >= LensVersion::V6 && standing.all_curators().next().is_some()
+}
+
+impl<'a> RuleView<'a> {
+    /// The names of a predicate, the preferred one first.
+    pub(crate) fn names(self, predicate: &'a Predicate) -> &'a [Predicate] {
+        (self.aliases).map_or(from_ref(predicate), |it| it.predicates(predicate))
+    }
+
+    /// Under one name of a predicate, the newest rule that counts for each prefix. Without the
+    /// standing on a subject, each rule is judged on its prefix.
+    fn in_force(
+        self,
+        curators: &[Arc<CuratorRules>],
+        name: &Predicate,
+        on_subject: Option<&AuthorStanding>,
+    ) -> Result<Vec<Arc<KnownRule>>, ContextError> {
+        let tried = self.trial.iter().filter(|rule| rule.predicate == *name);
+        let tried = tried.map(|rule| (&rule.prefix, Arc::new(KnownRule::new(rule.clone()))));
+        let mut newest = BTreeMap::from_iter(tried);
+        let signed = curators.iter().flat_map(|it| it.by_predicate.get(name));
+        let mut signed = Vec::from_iter(signed.flatten().filter(|it| it.received_at <= self.as_of));
+        signed.sort_by_key(|it| Reverse(it.rank));
+        for rule in signed {
+            let prefix = &rule.known.rule.prefix;
+            if !newest.contains_key(prefix) && self.counts(rule, on_subject)? {
+                newest.insert(prefix, Arc::clone(&rule.known));
+            }
+        }
+        // A rule that says nothing has only ended the one before it.
+        newest.retain(|_, known| known.rule.terms != RuleTerms::default());
+        Ok(newest.into_values().collect())
+    }
+
+    /// Whether a curator of its prefix has signed a rule, and none has retracted it.
+    fn counts(
+        self,
+        signed: &SignedRule,
+        on_subject: Option<&AuthorStanding>,
+    ) -> Result<bool, ContextError> {
+        let KnownRule { id, rule, .. } = &*signed.known;
+        let prefix = rule.prefix.as_ref().map(Subject::as_str);
+        let on_prefix = self.standing.on(prefix.as_slice());
+        let standing = on_subject.unwrap_or(&on_prefix);
+        let authors = rule.authors.as_slice();
+        if !on_prefix.has_curator::<AgentId>(authors)
+            || !standing.has_curator::<AgentId>(authors)
+            || (standing.admission.bar(authors, signed.received_at)).is_some()
+        {
+            return Ok(false);
+        }
+        let withdrawn = withdrawals(self.reader, (*id, authors), standing, self.as_of)?;
+        match withdrawn.damaged.first() {
+            Some(position) => Err(ContextError::Damaged(position.to_string())),
+            None => Ok(withdrawn.records.is_empty()),
+        }
+    }
+}
+
+impl ParsedList for CuratorRules {
+    const LIST: ReferenceAnchor = ALL_RULES;
+    const RECORDS_MAX: usize = 100_000;
+
+    fn parse(records: &[StoredRecord]) -> Self {
+        let mut all = Self::default();
+        for record in records {
+            let Some(rule) = record.view::<PredicateRule>() else {
+                continue;
+            };
+            for follower in &rule.terms.together {
+                let leads = all.leads.entry(follower.clone()).or_default();
+                leads.insert(rule.predicate.clone());
+            }
+            let of_predicate = all.by_predicate.entry(rule.predicate.clone());
+            of_predicate.or_default().push(SignedRule {
+                rank: rank(record, rule.timestamp),
+                received_at: record.stamp(),
+                known: Arc::new(KnownRule::new(rule)),
+            });
+        }
+        all
+    }
 }

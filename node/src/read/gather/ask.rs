@@ -180,6 +180,7 @@ impl ClaimGatherer {
                         damaged,
                         polls: polls.into_iter().collect(),
                         left_out,
+                        companions: Vec::new(),
                     };
                     bytes_left = bytes_left.saturating_sub(found.bytes());
                     // A question of which nothing is known says only how far the node looked.

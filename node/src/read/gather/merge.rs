@@ -112,6 +112,7 @@ pub(crate) fn unite(
             damaged,
             polls,
             left_out,
+            ..
         } in scanned.found
         {
             if looked_to.as_ref().is_some_and(|end| question > *end) {
@@ -199,6 +200,7 @@ impl UnitedAnswers {
             })
             .collect();
         self.found.push(ScannedQuestion {
+            companions: Vec::new(),
             question,
             claims,
             damaged,
@@ -343,6 +345,7 @@ mod tests {
             damaged: None,
             polls: BTreeMap::new(),
             left_out: 0,
+            companions: Vec::new(),
         }];
         NodeAnswer {
             node,

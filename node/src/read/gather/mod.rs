@@ -5,6 +5,7 @@ mod all_owners;
 pub(crate) mod ask;
 mod by_name;
 mod catch_up;
+pub(crate) mod companions;
 pub(crate) mod find;
 pub(crate) mod lookup;
 pub(crate) mod merge;

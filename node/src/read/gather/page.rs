@@ -1,9 +1,11 @@
 //! Gathers the questions of one page, under all their names, and fixes the time of its answers.
 
 use crate::read::curation::aliases::FollowedAliases;
+use crate::read::curation::rules::may_have_rules;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::aliased_list::{AliasedList, gather_again, gather_list};
 use crate::read::gather::by_name::{NamedThing, ThingRequest, gather_by};
+use crate::read::gather::companions::with_companions;
 use crate::read::gather::owners::{GatheredAnswers, older};
 use crate::read::plan::{WantedClaims, request};
 use crate::read::scan::ScannedQuestion;
@@ -45,13 +47,7 @@ pub(crate) async fn gather_page(
 ) -> Result<GatheredPage, ReadError> {
     gatherer.replica.must_answer()?;
     let now = gatherer.now();
-    // Elsewhere a record may bear a stamp that is ahead of this node's clock: every
-    // acknowledged write must be visible.
-    let latest = if gatherer.node.is_alone() {
-        now
-    } else {
-        gatherer.node.ahead_of(now)
-    };
+    let latest = latest_stamp(gatherer, now);
     let as_of = plan.as_of.map_or(latest, |as_of| as_of.min(latest));
     let mut now = gatherer.not_before_own_writes(now);
     let mut global_age_ms = gatherer.replica.global_age_ms();
@@ -90,16 +86,29 @@ pub(crate) async fn gather_page(
     }
     let standing = gatherer.node.standing(page.as_of);
     page.lenses = standing.lenses;
-    Ok(GatheredPage {
+    let gathered = GatheredPage {
         page,
         found,
         aliases,
         standing,
-    })
+    };
+    match may_have_rules(&gathered.standing) {
+        true => Box::pin(with_companions(gatherer, gathered, plan, Arc::default())).await,
+        false => Ok(gathered),
+    }
+}
+
+/// Elsewhere a record may bear a stamp that is ahead of this node's clock: every acknowledged write
+/// must be visible.
+pub(super) fn latest_stamp(gatherer: &ClaimGatherer, now: Stamp) -> Stamp {
+    match gatherer.node.is_alone() {
+        true => now,
+        false => gatherer.node.ahead_of(now),
+    }
 }
 
 /// The questions of one page, and the names of its subject if other names were looked for.
-async fn gather_questions(
+pub(super) async fn gather_questions(
     gatherer: &Arc<ClaimGatherer>,
     plan: &QueryPlan,
     aliases: &FollowedAliases,

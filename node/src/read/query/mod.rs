@@ -9,13 +9,14 @@ mod relayed;
 mod staleness;
 
 use crate::membership::LocalNode;
-use crate::read::curation::aliases::composed_name;
+use crate::read::curation::aliases::{FollowedAliases, composed_name};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_page;
 use crate::read::plan::{WantedClaims, votes};
 use crate::read::resolve::answer::resolve_page;
 use crate::read::resolve::answer_cache::{AnswerCache, QuestionSize};
 use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::scan::companions::CompanionFinder;
 use crate::read::views::search::must_have_length;
 use crate::replica::LocalReplica;
 use ::cluster::Millis;
@@ -25,7 +26,7 @@ use api_types::access::SubjectScope;
 use api_types::write_tokens::JoinedTokens;
 use model::lens::Rule;
 use model::search::SubjectPart;
-use model::{Home, RecordId, Stamp};
+use model::{Home, Question, RecordId, Stamp};
 use own_store::{OwnAnswer, ReadBatcher};
 use proto::VoteForm;
 use std::num::NonZeroUsize;
@@ -167,15 +168,34 @@ impl QueryCoordinator {
         };
         let now = self.gatherer.now();
         let aliases = (self.gatherer.aliases_within(&selection.within, Stamp::MAX)).await?;
-        let is_plain = aliases.changed_at() <= now
+        let mut is_plain = aliases.changed_at() <= now
             && composed_name(subject).is_none()
             && !aliases.concern(Some(&SubjectPart::One(subject.clone())), Some(predicate));
+        if is_plain && aliases.aliased_predicates().next().is_some() {
+            let (subject, predicate) = (subject.clone(), predicate.clone());
+            let question = Question { subject, predicate };
+            is_plain = !Box::pin(self.has_companions(question, aliases)).await?;
+        }
         Ok(is_plain.then(|| {
             let mut plain = plan.clone();
             plain.selection.follow_aliases = false;
             plain.selection.within = SubjectScope::Every;
             plain
         }))
+    }
+
+    /// Whether a rule takes a question together with others, which may have other names.
+    async fn has_companions(
+        &self,
+        question: Question,
+        aliases: FollowedAliases,
+    ) -> Result<bool, ReadError> {
+        let standing = self.node.standing(Stamp::MAX);
+        let found = self.gatherer.read_store(move |reader, caches| {
+            let finder = CompanionFinder::new(reader, caches, &standing, Stamp::MAX);
+            Ok(!finder.under(&aliases, &[]).of(&question)?.is_empty())
+        });
+        found.await
     }
 
     /// One page, read again with votes if the default lens of a question counts them.

@@ -11,15 +11,16 @@ use crate::read::curation::gold::gold_on;
 use crate::read::curation::judgements::under_their_targets;
 use crate::read::curation::learned::{LearnedLookup, LearnedView};
 use crate::read::curation::predicates::{DefinedTerms, defined};
-use crate::read::curation::rules::{RuleView, RulesByPrefix};
+use crate::read::curation::rules::{QuestionRules, RuleLookup, RuleView};
 use crate::read::error::ContextError;
 use crate::read::scan::{ReadCaches, ScannedQuestion, take};
 use model::editions::{ConfirmableClaim, Confirmation, KnownEdition};
 use model::lens::{
-    AuthorStanding, ClaimRetraction, DECISION_META_KEY, KnownRule, KnownSource, LensContext,
+    AuthorStanding, ClaimRetraction, DECISION_META_KEY, JointRule, KnownSource, LensContext,
     LensVersion, Millionths, SourceIdentity, StoredClaim, VoteCount, VotePoll,
 };
-use model::record::{Predicate, PredicateRule, SourceClass, Subject};
+use model::record::{Predicate, PredicateRule, SourceClass};
+use model::review::SAMPLE_META_KEY;
 use model::{AgentId, Home, Question, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::slice::from_ref;
@@ -44,7 +45,7 @@ pub(crate) struct ClaimContext<'a> {
     titles: BTreeMap<RecordId, (String, Vec<AgentId>)>,
     /// What the definition of each predicate says.
     definitions: BTreeMap<Predicate, DefinedTerms>,
-    rules: BTreeMap<Predicate, RulesByPrefix>,
+    rules: RuleLookup,
     /// Rules that count although nobody has signed them.
     trial: &'a [PredicateRule],
     /// Of agents whose trust is not that of everybody at the start.
@@ -73,7 +74,7 @@ impl<'a> ClaimContext<'a> {
             epochs: BTreeMap::new(),
             titles: BTreeMap::new(),
             definitions: BTreeMap::new(),
-            rules: BTreeMap::new(),
+            rules: RuleLookup::default(),
             trial: &[],
             trust: BTreeMap::new(),
             learned: LearnedLookup::default(),
@@ -126,6 +127,8 @@ impl<'a> ClaimContext<'a> {
         let decisions = records
             .clone()
             .filter(|record| is_decision(record, &self.standing));
+        let sampled = decisions.clone().filter(|it| has_meta(it, SAMPLE_META_KEY));
+        let sampled = sampled.map(StoredRecord::id).collect();
         let decisions = decisions.map(StoredRecord::id).collect();
         let mut judgements = under_their_targets(records, &self.standing);
         judgements.retain(counts);
@@ -147,7 +150,8 @@ impl<'a> ClaimContext<'a> {
         let standing = AuthorStanding::clone(&self.standing);
         let polls = self.polls(found, &judgements);
         let predicate = &found.question.predicate;
-        let predicate = (self.aliases).map_or(predicate, |aliases| aliases.preferred(predicate));
+        let predicate = self.preferred(predicate);
+        let rules = self.rules(&found.question)?;
         let (cardinality, policy, unit) = self.defined(predicate)?;
         let referents = self
             .aliases
@@ -156,8 +160,13 @@ impl<'a> ClaimContext<'a> {
             predicate: predicate.to_string(),
             policy,
             unit,
-            rule: self.rule(predicate, &found.question.subject)?,
+            rule: rules.own,
+            joint: rules.joint.map(|known| JointRule {
+                known,
+                choices: Vec::new(),
+            }),
             decisions,
+            sampled,
             gold: Vec::new(),
             reliability: None,
             cardinality,
@@ -171,6 +180,27 @@ impl<'a> ClaimContext<'a> {
             trust,
             polls,
         })
+    }
+
+    /// The curators' rules for a question.
+    fn rules(&mut self, question: &Question) -> Result<QuestionRules, ContextError> {
+        let view = RuleView {
+            reader: self.reader,
+            cache: &self.caches.rules,
+            standing: &self.ruled,
+            aliases: self.aliases,
+            trial: self.trial,
+            as_of: self.as_of,
+        };
+        self.rules.on(view, question)
+    }
+
+    /// The name under which a predicate is answered.
+    pub(crate) fn preferred<'p>(&self, predicate: &'p Predicate) -> &'p Predicate
+    where
+        'a: 'p,
+    {
+        (self.aliases).map_or(predicate, |aliases| aliases.preferred(predicate))
     }
 
     /// Adds the gold standards on a question and the learned run in force, which only some lenses
@@ -347,34 +377,6 @@ impl<'a> ClaimContext<'a> {
         Ok(defined)
     }
 
-    fn rule(
-        &mut self,
-        predicate: &Predicate,
-        subject: &Subject,
-    ) -> Result<Option<Arc<KnownRule>>, ContextError> {
-        let has_none = self.standing.curators.is_empty() && self.trial.is_empty();
-        if has_none || self.standing.lenses.version < LensVersion::V6 {
-            return Ok(None);
-        }
-        if !self.rules.contains_key(predicate) {
-            let view = RuleView {
-                reader: self.reader,
-                standing: &self.ruled,
-                on_subject: Some(&self.standing),
-                as_of: self.as_of,
-            };
-            let names = self.aliases.map(|aliases| aliases.predicates(predicate));
-            let rules = view.of(names.unwrap_or(from_ref(predicate)), self.trial);
-            self.rules
-                .insert(predicate.clone(), rules.map_err(ContextError::Read)?);
-        }
-        let Some(rules) = self.rules.get(predicate).filter(|rules| !rules.is_empty()) else {
-            return Ok(None);
-        };
-        let names = self.aliases.map(|aliases| aliases.subjects(subject));
-        Ok(rules.on(names.as_deref().unwrap_or(from_ref(subject))))
-    }
-
     fn source(&mut self, id: RecordId) -> Result<Option<KnownSource>, ContextError> {
         if let Some(known) = self.sources.get(&id) {
             return Ok(*known);
@@ -501,10 +503,12 @@ impl<'a> ClaimContext<'a> {
 
 /// Whether this is a curator's claim that gives the reason for a decision.
 fn is_decision(record: &StoredRecord, standing: &AuthorStanding) -> bool {
-    record.assertion().is_some_and(|signed| {
-        standing.has_curator(signed.body.authors.as_slice())
-            && (signed.body.meta.pairs()).any(|(key, _)| key == DECISION_META_KEY)
-    })
+    (record.assertion()).is_some_and(|it| standing.has_curator(it.body.authors.as_slice()))
+        && has_meta(record, DECISION_META_KEY)
+}
+
+fn has_meta(record: &StoredRecord, key: &str) -> bool {
+    (record.assertion()).is_some_and(|it| it.body.meta.pairs().any(|(name, _)| name == key))
 }
 
 /// The retraction of a claim, or of a retraction, if this is one.

@@ -12,10 +12,11 @@ use api::database::{ClaimFilter, ClaimView, PrintedAnswer, QueryPlan, ResolvedQu
 use api_types::answer::ShownConfirmation;
 use model::editions::{CellStatement, cell_statements};
 use model::lens::{
-    ExclusionReason, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim, VotePoll,
+    ExclusionReason, Lens, LensContext, LensOutcome, LensTerms, Resolution, Rule, StoredClaim,
+    VotePoll,
 };
 use model::near::SimilarityQuery;
-use model::timeline::{QuestionTimeline, TimelinePeriod, TimelineTerms};
+use model::timeline::{QuestionTimeline, TimelinePeriod, TimelineTerms, choose_joint_sources};
 use model::{Question, RecordId};
 use proto::VoteForm;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,6 +46,19 @@ impl<'a> LoadedQuestion<'a> {
         if (plan.selection.predicate.as_ref()).is_some_and(|it| *it != found.question.predicate) {
             return Ok(None); // it was found by its agent
         }
+        let mut loaded = Self::load_alone(plan, terms, found, claim_context)?;
+        if let Some(own) = loaded.as_mut().filter(|_| !found.companions.is_empty()) {
+            own.choose_joint_sources(claim_context)?;
+        }
+        Ok(loaded)
+    }
+
+    fn load_alone(
+        plan: &'a QueryPlan,
+        terms: LensTerms,
+        found: &'a ScannedQuestion,
+        claim_context: &mut ClaimContext<'_>,
+    ) -> Result<Option<Self>, ContextError> {
         if let Some(position) = &found.damaged {
             return Err(ContextError::Damaged(position.clone()));
         }
@@ -88,6 +102,38 @@ impl<'a> LoadedQuestion<'a> {
             records,
             chosen: Box::new(chosen),
         }))
+    }
+
+    /// Notes in the context which source it shares with its companions.
+    fn choose_joint_sources(&mut self, context: &mut ClaimContext<'_>) -> Result<(), ContextError> {
+        let Some(joint) = &mut self.context.joint else {
+            return Ok(());
+        };
+        let mut questions = Vec::<Self>::new();
+        for name in joint.known.rule.predicates() {
+            let is_meant =
+                |it: &Question| context.preferred(&it.predicate) == context.preferred(name);
+            let mut all = std::iter::once(self.found).chain(&self.found.companions);
+            // Two names of the rule may be aliases of each other.
+            if !questions.iter().any(|it| is_meant(it.question()))
+                && let Some(found) = all.find(|it| is_meant(&it.question))
+            {
+                questions.extend(Self::load_alone(self.plan, self.terms, found, context)?);
+            }
+        }
+        let timelines = questions.iter().map(|it| {
+            let lens = Lens {
+                rule: Rule::Evidence,
+                ..it.how().lens_in(&it.context)
+            };
+            let how = TimelineTerms {
+                lens: Some(lens),
+                ..it.how()
+            };
+            QuestionTimeline::new(&it.claims, &it.context, how)
+        });
+        joint.choices = choose_joint_sources(&Vec::from_iter(timelines));
+        Ok(())
     }
 
     pub(crate) fn question(&self) -> &Question {

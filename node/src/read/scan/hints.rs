@@ -144,6 +144,7 @@ impl KeptHints {
                 damaged: None,
                 polls: BTreeMap::new(),
                 left_out: 0,
+                companions: Vec::new(),
             }
         };
         Ok(ScanResult {

@@ -3,6 +3,7 @@
 //! The coordinator of a query requests scans from nodes, itself included, and resolves the results.
 //! This module does not choose the nodes.
 
+pub(crate) mod companions;
 pub(crate) mod hints;
 pub(crate) mod selection;
 pub(crate) mod similar;
@@ -16,6 +17,7 @@ use crate::read::curation::editions::EditionCache;
 use crate::read::curation::judgements::is_under;
 use crate::read::curation::learned::LearnedCache;
 use crate::read::curation::predicates::has_one_value;
+use crate::read::curation::rules::RuleCache;
 use crate::read::error::{to_client_error, to_search_error};
 use crate::read::scan::hints::{HINTS_READ_MAX, question_of, scan_hints};
 use crate::read::scan::similar::nearest_questions;
@@ -103,6 +105,7 @@ pub(crate) struct ReadCaches {
     pub(crate) learned: LearnedCache,
     pub(crate) aliases: AliasCache,
     pub(crate) editions: EditionCache,
+    pub(crate) rules: RuleCache,
 }
 
 impl Default for ReadCaches {
@@ -115,6 +118,7 @@ impl Default for ReadCaches {
             learned: LearnedCache::default(),
             aliases: AliasCache::default(),
             editions: EditionCache::default(),
+            rules: RuleCache::default(),
         }
     }
 }
@@ -141,6 +145,9 @@ pub(crate) struct ScannedQuestion {
     pub(crate) polls: BTreeMap<RecordId, VotePoll>,
     /// How many older claims are left out, since more is said than a scan takes.
     pub(crate) left_out: u64,
+    /// The other questions on its subject that a rule takes from the same source. No scan finds
+    /// them: see [`companions`].
+    pub(crate) companions: Vec<Self>,
 }
 
 impl ScannedQuestion {
@@ -156,7 +163,14 @@ impl ScannedQuestion {
             damaged: None,
             polls: BTreeMap::new(),
             left_out: 0,
+            companions: Vec::new(),
         }
+    }
+
+    /// Its records, and those of its companions.
+    pub(crate) fn all_records(&self) -> impl Iterator<Item = &StoredRecord> {
+        let all = std::iter::once(self).chain(&self.companions);
+        all.flat_map(|it| &it.claims).map(|held| &held.record)
     }
 
     /// Takes what is said on another question as if it was said on this one.

@@ -169,9 +169,9 @@ impl ClaimSweep<'_> {
 }
 
 /// Whether no lens can find a conflict among these claims. Lists may differ by their repeats.
-fn state_one_value(records: &[StoredRecord]) -> bool {
+pub(crate) fn state_one_value<'a>(records: impl IntoIterator<Item = &'a StoredRecord>) -> bool {
     let mut claims = records
-        .iter()
+        .into_iter()
         .filter_map(|it| Some(StoredClaim::of(it.id(), it.stamp(), it.assertion()?)));
     claims.next().is_none_or(|first| {
         claims.all(|it| {

@@ -4,6 +4,7 @@ pub(crate) mod changes;
 pub(crate) mod history;
 pub(crate) mod observation;
 pub(crate) mod registers;
+pub(crate) mod review;
 pub(crate) mod search;
 pub(crate) mod table;
 pub(crate) mod trace;

@@ -1,12 +1,15 @@
 //! Lists the definitions of predicates, their rules, and the aliases.
 
 use crate::read::curation::predicates::definitions;
-use crate::read::curation::rules::RuleView;
+use crate::read::curation::rules::{RuleLookup, RuleView};
 use crate::read::gather::ClaimGatherer;
-use api::database::{AliasPlan, AliasedNames, CountingAlias, DefinedPredicate, ReadError};
+use api::database::{
+    AliasPlan, AliasedNames, CountingAlias, DefinedPredicate, ListedRule, ReadError, RulePlan,
+};
 use api_types::access::SubjectScope;
 use model::lens::KnownRule;
 use model::{Stamp, SubjectPrefix};
+use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -27,17 +30,43 @@ pub(crate) async fn list_predicates(
 }
 
 /// The rules that count now, by predicate and prefix.
-pub(crate) async fn list_rules(gatherer: &ClaimGatherer) -> Result<Vec<KnownRule>, ReadError> {
+pub(crate) async fn list_rules(
+    gatherer: &ClaimGatherer,
+    plan: RulePlan,
+) -> Result<Vec<ListedRule>, ReadError> {
     gatherer.replica.must_answer()?;
     let standing = gatherer.node.standing(Stamp::MAX);
-    let read = gatherer.read_store(move |reader, _| {
+    let aliases = gatherer.aliases_within(&plan.within, Stamp::MAX).await?;
+    let read = gatherer.read_store(move |reader, caches| {
         let view = RuleView {
             reader,
+            cache: &caches.rules,
             standing: &standing,
-            on_subject: None,
+            aliases: Some(&aliases),
+            trial: &[],
             as_of: Stamp::MAX,
         };
-        view.all()
+        let mut lookup = RuleLookup::default();
+        let mut rules = match &plan.question {
+            Some(question) => Vec::from_iter(lookup.on(view, question)?.own),
+            None => lookup.all(view)?,
+        };
+        rules.retain(|rule| {
+            let meets =
+                |own: &SubjectPrefix| own.covers(rule.prefix()) || rule.covers(own.as_str());
+            (plan.within.prefixes()).is_none_or(|prefixes| prefixes.iter().any(meets))
+        });
+        let ids = (rules.iter()).map(|it| ((&it.rule.predicate, it.prefix()), it.id));
+        let ids = BTreeMap::from_iter(ids);
+        let listed = |known: &Arc<KnownRule>| {
+            let names = view.names(&known.rule.predicate).iter();
+            let mut better = names.take_while(|name| **name != known.rule.predicate);
+            ListedRule {
+                shadowed_by: better.find_map(|name| ids.get(&(name, known.prefix())).copied()),
+                known: Arc::clone(known),
+            }
+        };
+        Ok(rules.iter().map(listed).collect())
     });
     read.await
 }

@@ -10,6 +10,7 @@ use crate::read::query::pages::answer_page;
 use crate::read::views::changes::{changes, import_times};
 use crate::read::views::history::history;
 use crate::read::views::registers::{list_aliases, list_predicates, list_rules};
+use crate::read::views::review::review;
 use crate::read::views::search::count_claims;
 use crate::read::views::table::{count_rows, table_page};
 use crate::read::views::trace::{gold_standards, trace};
@@ -18,14 +19,14 @@ use api::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
     ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
     DatabaseReads, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed, FeedError,
-    FeedPlan, GoldPage, HistoryPage, HitPage, QueryPlan, ReadError, RecordError, RecordTrace,
-    SearchPlan, StoredEnvelope, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
+    FeedPlan, GoldPage, HistoryPage, HitPage, ListedRule, QueryPlan, ReadError, RecordError,
+    RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope, SurveyedAuthors,
+    TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
 use api_types::write_tokens::JoinedTokens;
 use model::acts::ClaimEffect;
-use model::lens::KnownRule;
 use model::record::{Source, Subject};
 use model::search::ClaimSearch;
 use model::{Question, RecordId, Stamp};
@@ -63,6 +64,11 @@ impl DatabaseReads for SharedDatabase {
     ) -> DatabaseFuture<'_, Result<(RowCounts, TableReading), ReadError>> {
         self.0.state.note_request();
         Box::pin(async move { count_rows(self.gatherer().await?, plan).await })
+    }
+
+    fn review(&self, plan: ReviewPlan) -> DatabaseFuture<'_, Result<ReviewState, ReadError>> {
+        self.0.state.note_request();
+        Box::pin(async move { review(self.gatherer().await?, plan).await })
     }
 
     fn follow_table(
@@ -173,8 +179,8 @@ impl DatabaseReads for SharedDatabase {
         Box::pin(async move { list_predicates(self.gatherer().await?, on).await })
     }
 
-    fn rules(&self) -> DatabaseFuture<'_, Result<Vec<KnownRule>, ReadError>> {
-        Box::pin(async move { list_rules(self.gatherer().await?).await })
+    fn rules(&self, plan: RulePlan) -> DatabaseFuture<'_, Result<Vec<ListedRule>, ReadError>> {
+        Box::pin(async move { list_rules(self.gatherer().await?, plan).await })
     }
 
     fn aliases(

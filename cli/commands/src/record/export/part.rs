@@ -12,7 +12,7 @@ use std::io::{BufRead as _, BufReader, Read, Write};
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 
-/// A part of all records. Sources, epochs and editions of its claims come with it, and so do
+/// A part of all records. Sources, epochs, editions and rules of its claims come with it, and so do
 /// retractions and votes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
 pub(crate) struct ExportPart {
@@ -66,17 +66,23 @@ impl ExportPart {
         let mut written = BTreeSet::new();
         let mut bases = BTreeSet::new();
         let mut authors = BTreeSet::new();
+        let mut predicates = BTreeSet::new();
         for record in records(envelopes()?) {
             let (line, record) = record?;
             if part.has(&record) {
                 bases.extend(record.source_hash.into_iter().chain(record.epoch));
                 authors.extend(record.authors);
+                predicates.extend(record.predicate);
                 write_once(line.as_bytes(), &mut written, out)?;
             }
         }
         for record in records(envelopes()?) {
             let (line, record) = record?;
-            if part.has_edition(&record) && record.authors.iter().any(|it| authors.contains(it)) {
+            let confirms = record.kind == RecordKind::Edition.as_str()
+                && record.authors.iter().any(|it| authors.contains(it));
+            let rules = record.kind == RecordKind::PredicateRule.as_str()
+                && record.predicate.iter().any(|it| predicates.contains(it));
+            if (confirms || rules) && part.meets_prefix_of(&record) {
                 bases.extend(record.source_hash);
                 write_once(line.as_bytes(), &mut written, out)?;
             }
@@ -114,11 +120,10 @@ impl ExportPart {
         })
     }
 
-    /// Whether a record is an edition that may confirm claims on its subjects.
-    fn has_edition(&self, record: &ExportedRecord) -> bool {
+    /// Whether an edition or a rule may apply to its subjects.
+    fn meets_prefix_of(&self, record: &ExportedRecord) -> bool {
         let prefix = self.prefix.as_deref().unwrap_or_default();
-        record.kind == RecordKind::Edition.as_str()
-            && (prefix.starts_with(&record.prefix) || record.prefix.starts_with(prefix))
+        prefix.starts_with(&record.prefix) || record.prefix.starts_with(prefix)
     }
 
     fn has(&self, record: &ExportedRecord) -> bool {

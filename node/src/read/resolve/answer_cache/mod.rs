@@ -12,6 +12,8 @@ use crate::read::curation::aliases::has_other_names;
 use crate::read::error::{ContextError, to_client_error};
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
+use crate::read::scan::companions::CompanionFinder;
+use crate::read::scan::sweep::ClaimSweep;
 use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, claims};
 use api::database::{
     AbridgedQuestion, ClaimFilter, ClaimView, Consistency, QueryPlan, ReadError, ResolvedQuestion,
@@ -169,7 +171,7 @@ impl AnswerCache {
             QuestionSize::Small => SMALL_BYTES_MAX,
             QuestionSize::Any => SCAN_BYTES_MAX,
         };
-        let found = match claims((reader, caches), &question, (request, &standing), bytes_max) {
+        let mut found = match claims((reader, caches), &question, (request, &standing), bytes_max) {
             Err(store::ReadError::TooLarge(_) | store::ReadError::TooMany(_)) if is_small => {
                 return Ok(CacheableAnswer::TooLarge);
             }
@@ -183,6 +185,18 @@ impl AnswerCache {
         }
         let mut claim_context =
             ClaimContext::new((reader, caches), Arc::clone(&standing), request.as_of);
+        let sweep = ClaimSweep {
+            reader,
+            caches,
+            request,
+            standing: &standing,
+        };
+        let mut companions = CompanionFinder::new(reader, caches, &standing, request.as_of);
+        match companions.read(plan, &mut found, sweep) {
+            Ok(()) => {}
+            Err(ContextError::Damaged(_)) => return Ok(CacheableAnswer::Nothing),
+            Err(ContextError::Read(error)) => return Err(error),
+        }
         let seen = found.claims.iter().map(|held| held.record.stamp()).max();
         let time = seen.map_or(now, |seen| seen.max(now));
         // The time of the answer may lie before what is seen: no claim expires early.

@@ -6,6 +6,7 @@
 use super::BATCH;
 use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
+use crate::read::gather::companions::with_companions;
 use crate::read::gather::page::{GatheredPage, gather_page};
 use crate::read::plan::WantedClaims;
 use crate::read::resolve::lens_context::ClaimContext;
@@ -77,16 +78,16 @@ impl GatheredStretch {
         plan: &ChangesPlan,
         terms: QueryPlan,
     ) -> Result<Self, ReadError> {
-        let gather = |terms: &QueryPlan, as_of| {
-            let valid_at = Some(terms.valid_at)
+        let at_time = |terms: &QueryPlan, as_of| QueryPlan {
+            as_of: Some(as_of),
+            valid_at: Some(terms.valid_at)
                 .filter(|it| *it != ValidAt::AsOf)
-                .unwrap_or(ValidAt::Each);
-            let plan = QueryPlan {
-                as_of: Some(as_of),
-                valid_at,
-                limit: BATCH,
-                ..terms.clone()
-            };
+                .unwrap_or(ValidAt::Each),
+            limit: BATCH,
+            ..terms.clone()
+        };
+        let gather = |terms: &QueryPlan, as_of| {
+            let plan = at_time(terms, as_of);
             Box::pin(async move { gather_page(gatherer, &plan, WantedClaims::ThatCount).await })
         };
         let (mut earlier, mut later) =
@@ -114,6 +115,10 @@ impl GatheredStretch {
             if !gather(&terms.on(question), plan.to).await?.found.is_empty() {
                 earlier.found.retain(|found| found.question != *question);
             }
+        }
+        if !plan.trial.is_empty() {
+            let (terms, trial) = (at_time(&terms, plan.to), Arc::clone(&plan.trial));
+            later = Box::pin(with_companions(gatherer, later, &terms, trial)).await?;
         }
         Ok(Self {
             terms,

@@ -7,12 +7,13 @@ use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
 use crate::read::scan::ReadCaches;
 use api::database::{PastAnswer, QueryPlan, ReadError, ResolvedQuestion, ValidAt, hold_the_same};
-use model::lens::HalfLife;
+use model::lens::{HalfLife, StoredClaim};
 use model::timeline::{AcceptanceStep, HistoryEvents, RetractionTimes, StepCause};
 use model::{Question, Stamp};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use storage::store::StoreReader;
+use storage::stored::StoredRecord;
 
 /// The most claims that a step shows.
 const STEP_CLAIMS_MAX: usize = 20;
@@ -59,6 +60,18 @@ impl HistorySpan {
         let flow = match load(as_of)? {
             Some((all, _)) if all.lacks_votes() => return Ok(SpanEnd::LacksVotes),
             Some((all, _)) => {
+                for companion in self.gathered.found.iter().flat_map(|it| &it.companions) {
+                    let records = || companion.all_records();
+                    let claims = records().filter_map(|record| {
+                        Some(StoredClaim::of(
+                            record.id(),
+                            record.stamp(),
+                            record.assertion()?,
+                        ))
+                    });
+                    past.add(&mut events, &companion.question, &Vec::from_iter(claims))?;
+                    events.reweighed.extend(records().map(StoredRecord::stamp));
+                }
                 past.add(&mut events, &self.question, &all.claims)?;
                 events.reweighed.sort_unstable();
                 let mut answers = SpanAnswers {

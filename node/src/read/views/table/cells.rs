@@ -7,7 +7,7 @@ use api_types::answer::{CellValue, ResolvedCell};
 use model::comparison::{Quantity, UNIT_META_KEY, unit_in_force};
 use model::lens::{
     Cardinality, ClaimValue, ConflictVerdict, LensOutcome, Resolution, Rule, StoredClaim,
-    WinningClaim,
+    WinnerSupport, WinningClaim,
 };
 use model::record::Validity;
 use model::timeline::{
@@ -32,6 +32,7 @@ pub(super) struct PeriodAnswer<'a> {
     is_exact: bool,
     is_tie: bool,
     is_contested: bool,
+    is_decided: bool,
     sources: BTreeSet<String>,
 }
 
@@ -121,6 +122,7 @@ impl<'a> CellResolver<'a, '_> {
             is_exact: question.context.comparison(&question.terms).exact,
             is_tie: false,
             is_contested: false,
+            is_decided: false,
             sources: BTreeSet::new(),
         })
     }
@@ -159,10 +161,9 @@ impl<'a> CellResolver<'a, '_> {
                 .collect(),
             has_many_values: question.context.cardinality == Cardinality::Many,
             is_exact: question.context.comparison(&question.terms).exact,
-            is_tie: summary
-                .and_then(|it| it.support.as_ref())
-                .is_some_and(|it| it.is_tie),
+            is_tie: resolution.support().is_some_and(WinnerSupport::is_tie),
             is_contested: may_be_contested && has_verdict(&skeptic(), ConflictVerdict::Contested),
+            is_decided: self.plan.details.marks && summary.is_some_and(|it| it.decision.is_some()),
             sources: decision
                 .map(|decision| self.supporters(resolution, decision, position))
                 .unwrap_or_default(),
@@ -292,6 +293,7 @@ impl PeriodAnswer<'_> {
             undated: false,
             tie: self.is_tie,
             contested: self.is_contested,
+            decided: self.is_decided,
             sources: self.sources.iter().take(SOURCES_MAX).cloned().collect(),
             sources_left_out: self
                 .sources

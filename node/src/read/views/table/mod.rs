@@ -27,3 +27,4 @@ pub(crate) use own_store::rows_for_another;
 pub(crate) use pages::table_page;
 pub(crate) use slices::{RowsBySubject, SliceSubjects, TableSlice, table_slice};
 pub(crate) use stretch::row_bytes;
+pub(crate) use walk::TableWalk;

@@ -7,13 +7,14 @@ use super::stretch::{TableStretch, TableTask};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::older;
 use crate::read::plan::{behind, request};
+use crate::read::scan::companions::CompanionFinder;
 use crate::read::scan::sweep::ClaimSweep;
 use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
-use api::database::{ReadError, TableProduct};
+use api::database::{QueryPlan, ReadError, TableProduct};
 use api_types::access::SubjectScope;
 use futures_util::future::try_join_all;
 use model::record::Subject;
-use model::{InputRefusal, RefusalCode, Stamp};
+use model::{InputRefusal, Question, RefusalCode, Stamp};
 use proto::limits::ANSWER_BYTES_MAX;
 use proto::{HomeSet, RowsReply, RowsRequest, ScanRequest};
 use std::sync::Arc;
@@ -162,13 +163,15 @@ impl StretchShare {
         }
         let mut maker = RowMaker::new(task, reader, caches);
         maker.stretch.end = listing.looked_to.map(|last| last.subject.to_string());
+        let mut companions = TableCompanions::new(task, sweep);
         let mut subjects = ListedSubjects::new();
-        for listed in listing
-            .questions
-            .into_iter()
-            .filter(|it| task.reads(&it.question.predicate))
-            .filter(|it| since.is_none_or(|time| it.may_have_claims_after(time)))
-        {
+        for listed in listing.questions {
+            let is_old = since.is_some_and(|time| !listed.may_have_claims_after(time));
+            if !task.reads(&listed.question.predicate)
+                || is_old && !companions.has_any(&listed.question)?
+            {
+                continue;
+            }
             match subjects.last_mut() {
                 Some((subject, questions)) if *subject == listed.question.subject => {
                     questions.push(listed)
@@ -177,10 +180,11 @@ impl StretchShare {
             }
         }
         if !task.plan.conditions.is_empty() {
-            subjects = candidates(subjects, task, sweep, &mut maker)?;
+            subjects = candidates(subjects, task, &mut companions, &mut maker)?;
         }
         for read in read_subjects(subjects, sweep)? {
-            let (subject, found) = read?;
+            let (subject, mut found) = read?;
+            companions.add_to(&mut found)?;
             maker.add(&subject, &found)?;
             if maker.bytes > self.bytes_full {
                 maker.stretch.end = Some(subject.to_string());
@@ -191,11 +195,51 @@ impl StretchShare {
     }
 }
 
+/// Reads the companions of questions, at each time as of which a table resolves them.
+struct TableCompanions<'a> {
+    plan: &'a QueryPlan,
+    sweep: ClaimSweep<'a>,
+    finders: Vec<CompanionFinder<'a>>,
+}
+
+impl<'a> TableCompanions<'a> {
+    fn new(task: &'a TableTask, sweep: ClaimSweep<'a>) -> Self {
+        let earlier = task
+            .earlier
+            .iter()
+            .map(|(from, standing)| (*from, standing));
+        let times = earlier.chain([(task.as_of, &task.standing)]);
+        let resolves = !matches!(task.plan.product, TableProduct::Statements { .. });
+        let finders = times.filter(|_| resolves).map(|(as_of, standing)| {
+            CompanionFinder::new(sweep.reader, sweep.caches, standing, as_of)
+        });
+        Self {
+            plan: &task.plan.terms,
+            sweep,
+            finders: finders.collect(),
+        }
+    }
+
+    fn has_any(&mut self, question: &Question) -> Result<bool, ReadError> {
+        let later = self.finders.last_mut().map(|it| it.of(question));
+        Ok(later.transpose()?.is_some_and(|all| !all.is_empty()))
+    }
+
+    fn add_to(&mut self, questions: &mut [ScannedQuestion]) -> Result<(), ReadError> {
+        for finder in &mut self.finders {
+            for found in &mut *questions {
+                finder.read(self.plan, found, self.sweep)?;
+            }
+        }
+        Ok(())
+    }
+}
+
 /// The subjects that may have a row which meets the conditions.
 fn candidates(
     subjects: ListedSubjects,
     task: &TableTask,
-    sweep: ClaimSweep<'_>,
+    companions: &mut TableCompanions<'_>,
     maker: &mut RowMaker<'_>,
 ) -> Result<ListedSubjects, StretchError> {
     let is_tested = |listed: &&ListedQuestion| {
@@ -211,8 +255,9 @@ fn candidates(
         )
     });
     let mut kept = Vec::new();
-    for (read, listed) in read_subjects(tested.collect(), sweep)?.zip(subjects) {
-        let (subject, found) = read?;
+    for (read, listed) in read_subjects(tested.collect(), companions.sweep)?.zip(subjects) {
+        let (subject, mut found) = read?;
+        companions.add_to(&mut found)?;
         if !maker.rules_out(&subject, &found)? {
             kept.push(listed);
         } else if maker.stretch.present.len() < task.names.len() {

@@ -80,8 +80,7 @@ impl<'a> RowMaker<'a> {
             }
             TableProduct::ChangeCounts { from, only_claimed } => {
                 let is_new = |it: &&ScannedQuestion| {
-                    let mut records = it.claims.iter().map(|held| &held.record);
-                    !only_claimed || records.any(|record| record.stamp() > from)
+                    !only_claimed || it.all_records().any(|record| record.stamp() > from)
                 };
                 let counts = self.changes(found.iter().filter(is_new), &mut gaps)?;
                 if counts != ChangeCounts::default() {

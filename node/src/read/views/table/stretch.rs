@@ -36,9 +36,9 @@ pub(super) struct TableTask {
 
 /// What some homes have on consecutive subjects. Nodes send it as JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(super) struct TableStretch {
+pub(crate) struct TableStretch {
     /// Those that meet the conditions, by subject and period.
-    pub(super) rows: Vec<ResolvedRow>,
+    pub(crate) rows: Vec<ResolvedRow>,
     /// By subject.
     pub(super) statements: Vec<ListedStatement>,
     /// The subjects whose answers changed.

@@ -34,7 +34,7 @@ const CLAIMS_MAX: u32 = 16_384;
 const GATHERED_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
 
 /// How far a table has been read.
-pub(super) struct TableWalk<'a> {
+pub(crate) struct TableWalk<'a> {
     gatherer: &'a Arc<ClaimGatherer>,
     pub(super) task: Arc<TableTask>,
     /// What is left of the subjects that the client may read; `None` stands for all.
@@ -56,7 +56,7 @@ struct OwnedStretch {
 
 impl<'a> TableWalk<'a> {
     /// Fixes the time of the table.
-    pub(super) async fn begin(
+    pub(crate) async fn begin(
         gatherer: &'a Arc<ClaimGatherer>,
         plan: TablePlan,
     ) -> Result<Self, ReadError> {
@@ -106,13 +106,18 @@ impl<'a> TableWalk<'a> {
         })
     }
 
+    /// The time of the table.
+    pub(crate) fn as_of(&self) -> Stamp {
+        self.task.as_of
+    }
+
     /// Whether no stretch is left.
     pub(super) fn is_over(&self) -> bool {
         self.parts.is_empty()
     }
 
     /// The next stretch, which may have no rows.
-    pub(super) async fn next(&mut self) -> Result<Option<TableStretch>, ReadError> {
+    pub(crate) async fn next(&mut self) -> Result<Option<TableStretch>, ReadError> {
         let Some(part) = self.parts.front().cloned() else {
             return Ok(None);
         };
@@ -140,7 +145,7 @@ impl<'a> TableWalk<'a> {
     }
 
     /// The rows of one subject, if the table has it.
-    pub(super) async fn only(&mut self, subject: &Subject) -> Result<TableStretch, ReadError> {
+    pub(crate) async fn only(&mut self, subject: &Subject) -> Result<TableStretch, ReadError> {
         if !self
             .parts
             .iter()
@@ -152,7 +157,7 @@ impl<'a> TableWalk<'a> {
     }
 
     /// Counts what a stretch lacks, once it is known how much of it the client gets.
-    pub(super) fn note(&mut self, stretch: &TableStretch) {
+    pub(crate) fn note(&mut self, stretch: &TableStretch) {
         for (_, gap) in &stretch.gaps {
             *self.reading.gaps.entry(*gap).or_default() += 1;
         }
@@ -161,7 +166,7 @@ impl<'a> TableWalk<'a> {
             .retain(|name| !stretch.present.contains(name));
     }
 
-    pub(super) fn end(mut self) -> TableReading {
+    pub(crate) fn end(mut self) -> TableReading {
         let node = &self.gatherer.node;
         let page = &mut self.reading.page;
         page.may_be_incomplete = node.may_lack_records(|_| true) || self.gatherer.may_miss_writes();

@@ -1,0 +1,279 @@
+//! Reads single fields of records, whatever their kind.
+
+use super::path::JsonPath;
+use super::reader::JsonReader;
+use model::canonical::number_literal;
+use model::record::{
+    BODY_VERSION, Brief, EpochSuccession, FiniteNumber, Meta, Object, Predicate, Subject, Text,
+    Validity, Vector,
+};
+use model::{InputRefusal, RecordId, RefusalCode, Timestamp, ValidTime};
+use std::borrow::Cow;
+
+pub(super) const HEX_64: &str = "64 lower-case hex digits";
+pub(super) const TIME: &str = "whole milliseconds since the Unix epoch, 0 to 2^53 - 1";
+pub(super) const TYPES: &str = "one of `Text`, `Number`, `Boolean`, `Reference`";
+
+/// Fills `slot` with what `read` reads, unless it is filled already.
+pub(super) fn once<T>(
+    slot: &mut Option<T>,
+    path: JsonPath<'_>,
+    read: impl FnOnce() -> Result<T, InputRefusal>,
+) -> Result<(), InputRefusal> {
+    if slot.is_some() {
+        return Err(path.refuse(RefusalCode::DuplicateKey, "every key once"));
+    }
+    *slot = Some(read()?);
+    Ok(())
+}
+
+pub(super) fn required<T>(
+    field: Option<T>,
+    name: &'static str,
+    expected: &'static str,
+) -> Result<T, InputRefusal> {
+    field.ok_or_else(|| InputRefusal::new(RefusalCode::MissingField, name, expected))
+}
+
+pub(super) fn version(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<u64, InputRefusal> {
+    match number(reader, path)?.get() {
+        1.0 => Ok(BODY_VERSION),
+        2.0 => Ok(Validity::EXACT_BODY_VERSION),
+        _ => Err(path.refuse(RefusalCode::UnknownValue, "1")),
+    }
+}
+
+/// A value of `object.value` before its type is known.
+enum ScalarText<'a> {
+    Text(Cow<'a, str>),
+    Number(FiniteNumber),
+    Boolean(bool),
+}
+
+pub(super) fn object(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<Object, InputRefusal> {
+    let mut kind = None;
+    let mut value = None;
+    reader.object(path, |reader, key| {
+        let path = JsonPath::Member(&path, key);
+        match key {
+            "type" => once(&mut kind, path, || reader.string(path)),
+            "value" => once(&mut value, path, || scalar(reader, path)),
+            _ => Err(path.refuse(RefusalCode::UnknownField, "`type` and `value`")),
+        }
+    })?;
+    let at = JsonPath::Member(&path, "value");
+    let missing =
+        |key, expected| JsonPath::Member(&path, key).refuse(RefusalCode::MissingField, expected);
+    let kind = kind.ok_or_else(|| missing("type", TYPES))?;
+    let value = value.ok_or_else(|| missing("value", "a value of that type"))?;
+    match (&*kind, value) {
+        ("Text", ScalarText::Text(text)) => Text::new(text).map(Object::Text),
+        ("Reference", ScalarText::Text(text)) => Subject::new(text)
+            .map(Object::Reference)
+            .map_err(|refusal| at.relocate(refusal)),
+        ("Number", ScalarText::Number(number)) => Ok(Object::Number(number)),
+        ("Boolean", ScalarText::Boolean(boolean)) => Ok(Object::Boolean(boolean)),
+        ("Text" | "Reference", ScalarText::Number(_) | ScalarText::Boolean(_)) => {
+            Err(at.refuse(RefusalCode::WrongType, "a string"))
+        }
+        ("Number", ScalarText::Text(_) | ScalarText::Boolean(_)) => {
+            Err(at.refuse(RefusalCode::WrongType, "a number"))
+        }
+        ("Boolean", ScalarText::Text(_) | ScalarText::Number(_)) => {
+            Err(at.refuse(RefusalCode::WrongType, "true or false"))
+        }
+        _ => Err(JsonPath::Member(&path, "type").refuse(RefusalCode::UnknownValue, TYPES)),
+    }
+}
+
+pub(super) fn brief(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<Brief, InputRefusal> {
+    Brief::new(reader.string(path)?).map_err(|refusal| path.relocate(refusal))
+}
+
+pub(super) fn epochs(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<Vec<RecordId>, InputRefusal> {
+    let mut epochs = Vec::new();
+    reader.array(path, |reader, position| {
+        check_count(
+            position,
+            EpochSuccession::COUNT_MAX,
+            path,
+            "at most 256 epochs",
+        )?;
+        epochs.push(hex(
+            reader,
+            JsonPath::Element(&path, position),
+            RecordId::from_hex,
+            HEX_64,
+        )?);
+        Ok(())
+    })?;
+    Ok(epochs)
+}
+
+/// A subject under another name than `subject`.
+pub(super) fn subject(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<Subject, InputRefusal> {
+    Subject::new(reader.string(path)?).map_err(|refusal| path.relocate(refusal))
+}
+
+fn scalar<'a>(
+    reader: &mut JsonReader<'a>,
+    path: JsonPath<'_>,
+) -> Result<ScalarText<'a>, InputRefusal> {
+    match reader.peek() {
+        Some(b't' | b'f') => reader.boolean(path).map(ScalarText::Boolean),
+        Some(b'-' | b'0'..=b'9') => number(reader, path).map(ScalarText::Number),
+        _ => reader.string(path).map(ScalarText::Text),
+    }
+}
+
+pub(super) fn number(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<FiniteNumber, InputRefusal> {
+    number_literal(reader.number(path)?).map_err(|refusal| path.relocate(refusal))
+}
+
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "a whole number from 0 to 2^53"
+)]
+pub(super) fn time(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<Timestamp, InputRefusal> {
+    let number = number(reader, path)?.get();
+    let whole = (number.fract() == 0.0 && (0.0..9_007_199_254_740_992.0).contains(&number))
+        .then_some(number as u64);
+    whole
+        .and_then(Timestamp::from_ms)
+        .ok_or_else(|| path.refuse(RefusalCode::OutOfRange, TIME))
+}
+
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "a whole number; one that saturates is refused"
+)]
+pub(super) fn bound(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<ValidTime, InputRefusal> {
+    let number = number(reader, path)?.get();
+    ValidTime::from_ms(number as i64)
+        .filter(|_| number.fract() == 0.0)
+        .ok_or_else(|| path.refuse(RefusalCode::OutOfRange, Validity::EXPECTED))
+}
+
+pub(super) fn vector(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<Vector, InputRefusal> {
+    let mut elements = Vec::new();
+    reader.array(path, |reader, position| {
+        check_count(position, Vector::COUNT_MAX, path, "at most 4,096 numbers")?;
+        elements.push(number(reader, JsonPath::Element(&path, position))?.get());
+        Ok(())
+    })?;
+    Vector::new(&elements)
+}
+
+pub(super) fn meta(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Meta, InputRefusal> {
+    let mut pairs: Vec<(String, String)> = Vec::new();
+    reader.object(path, |reader, key| {
+        check_count(pairs.len(), Meta::COUNT_MAX, path, "at most 32 entries")?;
+        let path = JsonPath::Member(&path, key);
+        if pairs.iter().any(|(earlier, _)| earlier == key) {
+            return Err(path.refuse(RefusalCode::DuplicateKey, "every key once"));
+        }
+        pairs.push((key.to_owned(), reader.string(path)?.into_owned()));
+        Ok(())
+    })?;
+    Meta::new(pairs)
+}
+
+/// Refuses the first field that is present and does not belong to the kind of the record. Each is
+/// given by its name, whether it is present, and whether it belongs.
+pub(super) fn refuse_foreign(
+    fields: impl IntoIterator<Item = (&'static str, bool, bool)>,
+) -> Result<(), InputRefusal> {
+    let mut fields = fields.into_iter();
+    match fields.find(|(_, is_present, belongs)| *is_present && !belongs) {
+        Some((name, ..)) => {
+            Err(JsonPath::Field(name)
+                .refuse(RefusalCode::UnknownField, "only the fields of the kind"))
+        }
+        None => Ok(()),
+    }
+}
+
+pub(super) fn word<T>(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+    parse: impl Fn(&str) -> Option<T>,
+    expected: &'static str,
+) -> Result<T, InputRefusal> {
+    parse(&reader.string(path)?).ok_or_else(|| path.refuse(RefusalCode::UnknownValue, expected))
+}
+
+pub(super) fn hex<T>(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+    parse: impl Fn(&str) -> Option<T>,
+    expected: &'static str,
+) -> Result<T, InputRefusal> {
+    parse(&reader.string(path)?).ok_or_else(|| path.refuse(RefusalCode::BadHex, expected))
+}
+
+/// Refuses the element at `position` of a list that may have `max`, before it is read.
+pub(super) fn check_count(
+    position: usize,
+    max: usize,
+    path: JsonPath<'_>,
+    expected: &'static str,
+) -> Result<(), InputRefusal> {
+    if position < max {
+        Ok(())
+    } else {
+        Err(path.refuse(RefusalCode::TooLarge, expected))
+    }
+}
+
+/// A predicate under another name than `predicate`.
+pub(super) fn predicate(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+) -> Result<Predicate, InputRefusal> {
+    Predicate::new(reader.string(path)?).map_err(|refusal| path.relocate(refusal))
+}
+
+/// An array that is not empty: an empty one is not signed, but left out.
+pub(super) fn list<T>(
+    reader: &mut JsonReader<'_>,
+    path: JsonPath<'_>,
+    expected: &'static str,
+    read: impl Fn(&mut JsonReader<'_>, JsonPath<'_>, usize) -> Result<T, InputRefusal>,
+) -> Result<Vec<T>, InputRefusal> {
+    let mut elements = Vec::new();
+    reader.array(path, |reader, position| {
+        elements.push(read(reader, JsonPath::Element(&path, position), position)?);
+        Ok(())
+    })?;
+    match elements.is_empty() {
+        true => Err(path.refuse(RefusalCode::Empty, expected)),
+        false => Ok(elements),
+    }
+}

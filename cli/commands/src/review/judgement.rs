@@ -1,0 +1,186 @@
+//! Signs the judgements of a review, and reads and prints their values.
+
+use crate::acts::decide::no_curator;
+use api_types::acts::{ActRequest, RequestedValue};
+use api_types::answer::{ClaimObject, ReviewQuestion};
+use host::clock::{NodeClock as _, SystemClock};
+use model::acts::ActKind;
+use model::record::{Brief, Meta, Retraction, RetractionScope, Subject};
+use model::review::SAMPLE_META_KEY;
+use model::{InputRefusal, RecordId, RecordKind, Timestamp};
+use signing::options::{SigningOptions, object, post_for_effect};
+use signing::{refused, signed_line, sole_author};
+use std::path::Path;
+use stemedb_client::{ClientError, NodeClient};
+use terminal::failure::CommandFailure;
+
+/// What answers give as the reason for a judgement.
+const REASON: &str = "judged in a review";
+/// What stands between the values of a list.
+const LIST_SEPARATOR: &str = "; ";
+
+/// A curator's judgements in one review.
+pub(super) struct ReviewJudge<'a> {
+    client: &'a NodeClient,
+    signing: &'a SigningOptions,
+    keys: &'a Path,
+    /// Each question with the claims that judge it, the last one last.
+    signed: Vec<(ReviewQuestion, Vec<RecordId>)>,
+}
+
+impl<'a> ReviewJudge<'a> {
+    pub(super) fn new(client: &'a NodeClient, signing: &'a SigningOptions, keys: &'a Path) -> Self {
+        Self {
+            client,
+            signing,
+            keys,
+            signed: Vec::new(),
+        }
+    }
+
+    pub(super) fn judged(&self) -> usize {
+        self.signed.len()
+    }
+
+    /// Decides a question, with the mark that it was drawn at random.
+    pub(super) fn sign(
+        &mut self,
+        question: ReviewQuestion,
+        values: Vec<RequestedValue>,
+    ) -> Result<(), CommandFailure> {
+        let (key, _) = self.signing.key_and_time(self.keys, now())?;
+        let period = question.period.as_ref();
+        let request = ActRequest {
+            predicate: Some(question.predicate.clone()),
+            values: Some(values),
+            period: Some(period.map_or("all", |it| &it.label).to_owned()),
+            valid_from: period.and_then(|it| it.valid_from),
+            valid_to: period.and_then(|it| it.valid_to),
+            reason: Some(REASON.to_owned()),
+            timestamp: self.signing.timestamp.map(Timestamp::ms),
+            ..ActRequest::new(ActKind::Decide, key.agent_id(), now(), &question.subject)
+        };
+        let done = self.client.act_with(&request, &key.secret, |claims, _| {
+            for drafted in claims {
+                let mut meta = drafted.claim.meta.as_slice().to_vec();
+                meta.push((SAMPLE_META_KEY.to_owned(), "review".to_owned()));
+                drafted.claim.meta = Meta::new(meta).expect("a draft has room for one more key");
+            }
+        });
+        let done = match done {
+            Err(ClientError::Problem {
+                code: Some(code), ..
+            }) if code == "not_curator" => {
+                return Err(no_curator("nothing is judged", &key));
+            }
+            done => done?,
+        };
+        let ids = done
+            .stated
+            .iter()
+            .filter_map(|it| RecordId::from_hex(&it.id));
+        self.signed.push((question, ids.collect()));
+        Ok(())
+    }
+
+    /// Retracts the last judgement, and returns its question.
+    pub(super) fn undo(&mut self) -> Result<Option<ReviewQuestion>, CommandFailure> {
+        let Some((question, claims)) = self.signed.pop() else {
+            return Ok(None);
+        };
+        let (key, timestamp) = self.signing.key_and_time(self.keys, now())?;
+        for target in claims {
+            let signed = || {
+                let retraction = Retraction {
+                    authors: sole_author(key.agent_id())?,
+                    timestamp,
+                    target,
+                    scope: RetractionScope::Subject(Subject::new(&question.subject)?),
+                    reason: Brief::new("undone in a review")?,
+                };
+                signed_line(retraction.into(), &key)
+            };
+            let (_, line) = signed().map_err(|why| refused(&why))?;
+            post_for_effect(self.client, RecordKind::Retraction, &line, false)?;
+        }
+        Ok(Some(question))
+    }
+}
+
+/// A review takes long, so each record has the time at which it is signed.
+pub(super) fn now() -> Timestamp {
+    Timestamp::from_ms(SystemClock::start().wall_ms()).unwrap_or(Timestamp::EPOCH)
+}
+
+/// The values that a person has typed: a choice if they read like one, else of the choices' type
+/// and unit where they can be.
+pub(super) fn typed_values(
+    text: &str,
+    question: &ReviewQuestion,
+) -> Result<Vec<RequestedValue>, InputRefusal> {
+    let choices = &question.choices;
+    if let Some(choice) = choices.iter().find(|it| choice_text(it) == text) {
+        return Ok(choice.clone());
+    }
+    let stated = || choices.iter().flatten();
+    let are_all = |is: fn(&ClaimObject) -> bool| stated().all(|it| is(&it.object));
+    let texts = are_all(|it| matches!(it, ClaimObject::Text(_))).then_some("Text");
+    let references = are_all(|it| matches!(it, ClaimObject::Reference(_))).then_some("Reference");
+    let stated_type = texts.or(references);
+    let value = |text: &str| {
+        let text = text.trim();
+        let amount = text
+            .split_once(' ')
+            .filter(|_| stated().any(|it| it.unit.is_some()));
+        if let Some((number, unit)) = amount
+            && let Ok(number) = object(number, Some("Number"))
+        {
+            return Ok(RequestedValue {
+                object: (&number).into(),
+                unit: Some(unit.trim().to_owned()),
+            });
+        }
+        Ok(RequestedValue {
+            object: (&object(text, stated_type)?).into(),
+            unit: None,
+        })
+    };
+    match choices.iter().any(|choice| choice.len() > 1) {
+        true => (text
+            .split(';')
+            .filter(|it| !it.trim().is_empty())
+            .map(value))
+        .collect(),
+        false => Ok(vec![value(text)?]),
+    }
+}
+
+/// "15.4 sq mi", or "wash; peel".
+pub(super) fn choice_text(choice: &[RequestedValue]) -> String {
+    let text = |it: &RequestedValue| {
+        let value = it.object.compared().map(|value| value.typed());
+        Vec::from_iter(value.into_iter().chain(it.unit.clone())).join(" ")
+    };
+    Vec::from_iter(choice.iter().map(text)).join(LIST_SEPARATOR)
+}
+
+/// "co://acme  revenue (2019)"
+pub(super) fn question_text(question: &ReviewQuestion) -> String {
+    let period = question
+        .period
+        .as_ref()
+        .map(|it| format!(" ({})", it.label));
+    let (subject, predicate) = (&question.subject, &question.predicate);
+    format!("{subject}  {predicate}{}", period.unwrap_or_default())
+}
+
+/// "name: Acme, country: Peru"
+pub(super) fn about_text(question: &ReviewQuestion) -> String {
+    let cells = question.about.iter().map(|(name, cell)| {
+        let values = Vec::from_iter(cell.quantities().map(|it| it.value.typed()));
+        format!("{name}: {} {}", values.join(LIST_SEPARATOR), cell.unit)
+            .trim_end()
+            .to_owned()
+    });
+    Vec::from_iter(cells).join(", ")
+}

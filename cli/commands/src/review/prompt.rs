@@ -1,0 +1,142 @@
+//! Asks a person. At a terminal one key answers; from a pipe, one line does.
+
+use super::judgement::{about_text, choice_text, question_text, typed_values};
+use api_types::acts::RequestedValue;
+use api_types::answer::ReviewQuestion;
+use console::{Key, Term};
+use signing::refused;
+use std::io::{self, IsTerminal as _};
+use terminal::console::{CommandConsole, TextTone};
+use terminal::text::harmless;
+
+/// With more choices than there are digits, Enter ends the number.
+const KEYED_CHOICES_MAX: usize = 9;
+
+/// What a person has answered.
+pub(super) enum ReviewInput {
+    Judged(Vec<RequestedValue>),
+    Skip,
+    Undo,
+    Quit,
+}
+
+/// The standard input.
+pub(super) struct ReviewPrompt {
+    /// If keys can be read one by one.
+    terminal: Option<Term>,
+    has_ended: bool,
+}
+
+impl ReviewPrompt {
+    pub(super) fn of_process() -> Self {
+        let terminal = Some(Term::stdout()).filter(|it| it.is_term() && io::stdin().is_terminal());
+        Self {
+            terminal,
+            has_ended: false,
+        }
+    }
+
+    /// Shows a question, and waits for an answer that makes sense.
+    pub(super) fn ask(
+        &mut self,
+        number: usize,
+        question: &ReviewQuestion,
+        console: &mut CommandConsole<'_>,
+    ) -> io::Result<ReviewInput> {
+        let title = harmless(&format!("{number}. {}", question_text(question)));
+        console.line(console.paint(TextTone::Strong, &title))?;
+        if !question.about.is_empty() {
+            console.line(format_args!("   {}", harmless(&about_text(question))))?;
+        }
+        let choices = &question.choices;
+        for (key, choice) in (1..).zip(choices) {
+            console.line(format_args!(
+                "   [{key}] {}",
+                harmless(&choice_text(choice))
+            ))?;
+        }
+        let keys = "   Which is true? Its number, or [t]ype another, [s]kip, [u]ndo, [q]uit: ";
+        let input = loop {
+            let Some(answer) = self.read(keys, choices.len() <= KEYED_CHOICES_MAX, console)? else {
+                break ReviewInput::Quit;
+            };
+            let place = answer
+                .parse()
+                .ok()
+                .and_then(|key: usize| key.checked_sub(1));
+            if let Some(choice) = place.and_then(|place| choices.get(place)) {
+                break ReviewInput::Judged(choice.clone());
+            }
+            match answer.to_lowercase().as_str() {
+                "s" => break ReviewInput::Skip,
+                "u" => break ReviewInput::Undo,
+                "q" => break ReviewInput::Quit,
+                "t" => {
+                    if let Some(values) = self.typed(question, console)? {
+                        break ReviewInput::Judged(values);
+                    }
+                }
+                _ => {}
+            }
+        };
+        console.line("")?;
+        Ok(input)
+    }
+
+    /// Asks whether the proposals are to be signed.
+    pub(super) fn accepts(&mut self, console: &mut CommandConsole<'_>) -> io::Result<bool> {
+        let answer = self.read("Sign these? [y/N] ", true, console)?;
+        Ok(answer.is_some_and(|it| ["y", "yes"].contains(&it.to_lowercase().as_str())))
+    }
+
+    /// `None` for an empty line, or for one that is no value.
+    fn typed(
+        &mut self,
+        question: &ReviewQuestion,
+        console: &mut CommandConsole<'_>,
+    ) -> io::Result<Option<Vec<RequestedValue>>> {
+        let text = self.read("   The true value: ", false, console)?;
+        match text
+            .filter(|it| !it.is_empty())
+            .map(|it| typed_values(&it, question))
+        {
+            Some(Err(why)) => console
+                .line(format_args!("   {}", refused(&why)))
+                .map(|()| None),
+            typed => Ok(typed
+                .and_then(Result::ok)
+                .filter(|values| !values.is_empty())),
+        }
+    }
+
+    /// A key or a line; `None` once the input has ended.
+    fn read(
+        &mut self,
+        question: &str,
+        by_key: bool,
+        console: &mut CommandConsole<'_>,
+    ) -> io::Result<Option<String>> {
+        if self.has_ended {
+            return Ok(None);
+        }
+        write!(console.out, "{question}")?;
+        console.out.flush()?;
+        let mut answer = String::new();
+        match self.terminal.as_ref().filter(|_| by_key) {
+            Some(terminal) => {
+                let key = terminal.read_key()?;
+                self.has_ended = matches!(key, Key::Char('\u{4}'));
+                if let Key::Char(letter) = key {
+                    answer.extend(Some(letter).filter(|it| !it.is_control()));
+                }
+            }
+            None => self.has_ended = io::stdin().read_line(&mut answer)? == 0,
+        }
+        let answer = answer.trim();
+        // A terminal has echoed a line itself.
+        if self.terminal.is_none() || by_key {
+            console.line(harmless(answer))?;
+        }
+        Ok((!self.has_ended).then(|| answer.to_owned()))
+    }
+}

@@ -1,0 +1,113 @@
+//! The questions of a review as a table that goes out, and comes back filled in.
+//!
+//! Spreadsheets rewrite numbers and dates, so the column `question` has each row once more as JSON.
+
+use super::judgement::{about_text, choice_text, typed_values};
+use crate::written_cell::written_cell;
+use api_types::acts::RequestedValue;
+use api_types::answer::ReviewQuestion;
+use importer::input::ImportInput;
+use intake::{Row, TableLayout};
+use serde_json::json;
+use signing::refused;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use terminal::console::tell;
+use terminal::escaping::csv_cell;
+use terminal::failure::CommandFailure;
+use terminal::file::OutputFile;
+
+/// The most judgements in a table: they are held in memory.
+const ROWS_MAX: usize = 100_000;
+
+/// A table that has come back.
+pub(super) struct FilledTable {
+    pub(super) rows: Vec<FilledRow>,
+    pub(super) empty_rows: u64,
+}
+
+/// A question, and what is true.
+pub(super) struct FilledRow {
+    pub(super) question: ReviewQuestion,
+    pub(super) values: Vec<RequestedValue>,
+}
+
+pub(super) fn write(path: &Path, questions: &[ReviewQuestion]) -> io::Result<()> {
+    let options = questions
+        .iter()
+        .map(|it| it.choices.len())
+        .max()
+        .unwrap_or(0);
+    let mut file = OutputFile::create(path, 0o644)?;
+    let mut out = csv::Writer::from_writer(&mut file);
+    let mut header = Vec::from(["subject", "predicate", "period", "about"].map(String::from));
+    header.extend((1..=options).map(|number| format!("option {number}")));
+    header.extend(["choice", "value", "question"].map(String::from));
+    out.write_record(header)?;
+    for question in questions {
+        let period = question.period.as_ref().map(|it| it.label.clone());
+        let mut cells = vec![question.subject.clone(), question.predicate.clone()];
+        cells.extend([period.unwrap_or_default(), about_text(question)]);
+        let option = |at| question.choices.get(at).map(|it: &Vec<_>| choice_text(it));
+        cells.extend((0..options).map(|at| option(at).unwrap_or_default()));
+        let whole = json!(ReviewQuestion {
+            about: BTreeMap::new(),
+            ..question.clone()
+        });
+        cells.extend([String::new(), String::new(), whole.to_string()]);
+        out.write_record(cells.iter().map(|cell| csv_cell(cell)))?;
+    }
+    out.flush()?;
+    drop(out);
+    file.finish()
+}
+
+/// Reads all rows before any is signed, so that a mistake in one stores nothing.
+pub(super) fn read(path: &Path) -> Result<FilledTable, CommandFailure> {
+    let refuse = |why: String| CommandFailure::Refused(format!("{}: {why}", path.display()));
+    let table = ImportInput::open(path)?.into_table(&TableLayout::default());
+    let (table, _) = table.map_err(|error| refuse(error.to_string()))?;
+    table.left_out.iter().for_each(tell);
+    if !(table.columns.iter()).any(|it| it.trim().eq_ignore_ascii_case("question")) {
+        let expected = "expected a table from `stemedb review --out`, with its column `question`; \
+                        `stemedb gold import` reads other true values";
+        return Err(refuse(expected.to_owned()));
+    }
+    let mut filled = FilledTable {
+        rows: Vec::new(),
+        empty_rows: 0,
+    };
+    for row in table.rows() {
+        let row = row.map_err(|error| refuse(error.to_string()))?;
+        match judged(&row).map_err(|why| refuse(format!("line {}: {why}", row.place)))? {
+            Some(row) if filled.rows.len() < ROWS_MAX => filled.rows.push(row),
+            Some(_) => return Err(refuse(format!("more than {ROWS_MAX} rows: split it"))),
+            None => filled.empty_rows += 1,
+        }
+    }
+    Ok(filled)
+}
+
+fn judged(row: &Row) -> Result<Option<FilledRow>, String> {
+    let [choice, value] = ["choice", "value"].map(|column| written_cell(row, column));
+    if choice.is_empty() && value.is_empty() {
+        return Ok(None);
+    }
+    let question: ReviewQuestion = serde_json::from_str(&written_cell(row, "question"))
+        .map_err(|error| format!("the column `question` was changed: {error}"))?;
+    let values = match (choice.as_str(), value.as_str()) {
+        ("", value) => typed_values(value, &question).map_err(|why| refused(&why).to_string())?,
+        (choice, "") => {
+            let place = choice
+                .parse()
+                .ok()
+                .and_then(|key: usize| key.checked_sub(1));
+            let options = question.choices.len();
+            let chosen = place.and_then(|place| question.choices.get(place)).cloned();
+            chosen.ok_or_else(|| format!("expected a number from 1 to {options} under `choice`"))?
+        }
+        _ => return Err("expected a `choice` or a `value`, not both".to_owned()),
+    };
+    Ok(Some(FilledRow { question, values }))
+}

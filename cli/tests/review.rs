@@ -1,0 +1,222 @@
+//! `stemedb review`, on real nodes.
+
+use crate::aliased_reads::{AliasCluster, get, gold, says};
+use crate::support::folder::NodeFolder;
+use expect_test::expect;
+use serde_json::{Value, json};
+
+const TOWNS: usize = 120;
+
+fn import(node: &NodeFolder, source: &str, table: &str, flags: &str) {
+    node.write("t.csv", table);
+    let line = format!("import t.csv --subject co://{{id}} --source {source} {flags}");
+    node.run(line.trim_end());
+}
+
+/// Only `erp` has the true city of two towns in three; in half of those the others share a mistake.
+/// Their areas differ a little, and they agree on the country.
+fn three_sources() -> NodeFolder {
+    let node = NodeFolder::start();
+    node.add_curator();
+    for (place, source) in ["erp", "crm", "web"].into_iter().enumerate() {
+        let rows = (0..TOWNS).map(|id| {
+            let city = match id % 3 {
+                1 if place > 0 => format!("Place {id}"),
+                2 if place > 0 => format!("Place {source} {id}"),
+                _ => format!("Town {id}"),
+            };
+            let area = 500 + id * 10;
+            format!("{id},{city},{area}.{},Peru\n", place * usize::from(id < 8))
+        });
+        import(
+            &node,
+            source,
+            &format!("id,city,area,country\n{}", String::from_iter(rows)),
+            "",
+        );
+    }
+    node
+}
+
+/// Fills in a table of questions. Cities are typed, and the others chosen.
+fn fill_in(node: &NodeFolder, file: &str) {
+    let mut table = csv::Reader::from_path(node.folder.path().join(file)).unwrap();
+    let header = table.headers().unwrap().clone();
+    let mut filled = csv::Writer::from_writer(Vec::new());
+    filled.write_record(&header).unwrap();
+    for row in table.records() {
+        let mut row = Vec::from_iter(row.unwrap().iter().map(str::to_owned));
+        match row[1].as_str() {
+            "city" => row[header.len() - 2] = row[0].replace("co://", "Town "),
+            _ => row[header.len() - 3] = "1".to_owned(),
+        }
+        filled.write_record(row).unwrap();
+    }
+    node.write(
+        file,
+        &String::from_utf8(filled.into_inner().unwrap()).unwrap(),
+    );
+}
+
+fn true_cities(node: &NodeFolder) -> usize {
+    node.prints("show table --predicate city --csv")
+        .matches("Town")
+        .count()
+}
+
+#[test]
+fn a_table_of_questions_comes_back_filled_in_and_its_proposals_mend_the_answers() {
+    let node = three_sources();
+    node.run("decide|co://1|city|Town 1|--reason|checked");
+    assert_eq!(true_cities(&node), 41);
+    node.run("review --out questions.csv --count 30 --seed 7");
+    fill_in(&node, "questions.csv");
+    let state = node.json("review --in questions.csv")["result"].clone();
+    let estimate = &state["estimate"];
+    let judged = ["contested", "uncontested"].map(|it| estimate[it]["judged"].clone());
+    assert_eq!(
+        (judged, &estimate["decided"]),
+        ([json!(24), json!(6)], &json!(31))
+    );
+    let wrong = (TOWNS - true_cities(&node)) as f64;
+    let [low, high] = ["low", "high"].map(|end| estimate["accuracy"][end].as_f64().unwrap());
+    assert!(
+        (low..high).contains(&(1.0 - wrong / 360.0)),
+        "{wrong} {estimate}"
+    );
+    let proposals = state["proposals"].as_array().unwrap();
+    let said = |kind: &str, predicate: &str| {
+        let is_it = |it: &&Value| it["record"]["kind"] == kind && it["predicate"] == predicate;
+        proposals.iter().find(is_it).unwrap()["explanation"]
+            .as_str()
+            .unwrap()
+    };
+    assert!(
+        said("predicate_rule", "city").starts_with("Always believe erp"),
+        "{state}"
+    );
+    assert!(said("predicate", "area").contains("within 0.1%"), "{state}");
+    assert!(true_cities(&node) < TOWNS);
+
+    // The same table again changes nothing.
+    let shown = node.given("review --in questions.csv", "y\n");
+    assert!(
+        shown.contains("from 30 judged") && shown.contains("Signed."),
+        "{shown}"
+    );
+    assert_eq!(true_cities(&node), TOWNS);
+    assert!(node.prints("predicate list").contains("tolerance 0.1%"));
+    let later = node.json("review")["result"].clone();
+    assert_eq!(later["proposals"], json!([]));
+    assert_eq!(later["estimate"]["earlier_judgements"], 30);
+    assert_eq!(later["estimate"]["accuracy"], Value::Null);
+    // Learning takes the judgements for a sample, and the correction for none.
+    assert_eq!(node.json("learn --dry-run")["gold_questions"], 30);
+}
+
+#[test]
+fn a_person_picks_types_skips_and_undoes() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    import(&node, "erp", "id,name,zip\na,Acme,01234\n", "");
+    import(&node, "crm", "id,name,zip\na,Acme,09876\n", "");
+    let keys = "7\n1\nu\nt\n55555\ns\n";
+    let shown = node.given("review --seed 1", keys);
+    // The order of choices follows the ids of their claims.
+    expect![[r#"
+        There is no estimate yet.
+        1. co://a  zip
+           name: Acme
+           [1] ZIP
+           [2] ZIP
+           Which is true? Its number, or [t]ype another, [s]kip, [u]ndo, [q]uit: 7
+           Which is true? Its number, or [t]ype another, [s]kip, [u]ndo, [q]uit: 1
+
+        There is no estimate yet.
+        2. co://a  name
+           zip: ZIP
+           [1] Acme
+           Which is true? Its number, or [t]ype another, [s]kip, [u]ndo, [q]uit: u
+
+        There is no estimate yet.
+        1. co://a  zip
+           name: Acme
+           [1] ZIP
+           [2] ZIP
+           Which is true? Its number, or [t]ype another, [s]kip, [u]ndo, [q]uit: t
+           The true value: 55555
+
+        There is no estimate yet.
+        2. co://a  name
+           zip: 55555
+           [1] Acme
+           Which is true? Its number, or [t]ype another, [s]kip, [u]ndo, [q]uit: s
+
+        There is no estimate yet.
+         Answers    Open  Judged  Right
+         contested  0     1       0
+         others     1     0       0
+    "#]].assert_eq(&shown.replace("01234", "ZIP").replace("09876", "ZIP"));
+    let answer = node.json("query co://a zip")["result"]["answers"][0].clone();
+    assert_eq!(
+        answer["winner"]["object"],
+        json!({"type": "Text", "value": "55555"})
+    );
+    node.run("identity add --name stranger --out keys/stranger.key");
+    node.run("review --out questions.csv");
+    fill_in(&node, "questions.csv");
+    let refused = node.warns("review --in questions.csv --key stranger");
+    assert!(refused.contains("not a curator"), "{refused}");
+}
+
+#[test]
+fn a_judgement_keeps_to_its_period_its_unit_and_its_list() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    for (source, mass, steps) in [("erp", "5", "wash|peel"), ("crm", "7", "peel|wash")] {
+        node.run(&format!(
+            "identity add --name {source} --out keys/{source}.key"
+        ));
+        for year in [2019, 2020] {
+            node.run(&format!(
+                "record value correct co://a mass {mass} --unit kg --period {year} --key {source}"
+            ));
+        }
+        node.run(&format!(
+            "record|value|correct|co://b|steps|{steps}|--key|{source}"
+        ));
+    }
+    let state = node.json("review --count 9")["result"].clone();
+    assert_eq!(state["estimate"]["contested"]["open"], 3, "{state}");
+    node.given("review --key cat --columns mass --count 1", "t\n6000 g\n");
+    node.given("review --key cat --columns steps", "t\npeel; cut; wash\n");
+    let table = node.prints("show table --csv");
+    assert_eq!(table.matches("6000").count(), 1, "{table}");
+    assert!(table.contains("peel; cut; wash"), "{table}");
+    let contested = node.json("review")["result"]["estimate"]["contested"].clone();
+    let counts = ["open", "judged", "right"].map(|it| contested[it].clone());
+    assert_eq!(counts, [1, 2, 0]);
+}
+
+#[test]
+fn every_node_draws_the_same_questions_and_a_key_counts_only_its_own() {
+    let cluster = AliasCluster::start();
+    let mut records = Vec::new();
+    for subject in ["hr://a/1", "hr://a/2", "hr://a/3", "hr://b/1", "hr://b/2"] {
+        let values = [(1, "one"), (2, "one"), (3, "two")];
+        records.extend(values.map(|(author, value)| says(author, subject, "is", value)));
+    }
+    records.extend([gold("hr://a/1", "is", "one"), gold("hr://b/1", "is", "two")]);
+    cluster.store(&records);
+    let review = |client| get(client, "/v1/review", "seed=3&proposals=true")["result"].clone();
+    let counts = |state: &Value| {
+        ["open", "judged", "right"].map(|it| state["estimate"]["contested"][it].clone())
+    };
+    let states = Vec::from_iter(cluster.0.clients.iter().map(review));
+    assert!(states.iter().all(|it| *it == states[0]), "{states:?}");
+    assert_eq!(counts(&states[0]), [3, 2, 1]);
+    let team = cluster.clients_with(&["read hr://b"]).remove(1);
+    let own = review(&team);
+    assert_eq!(counts(&own), [1, 1, 0]);
+    assert!(!own.to_string().contains("hr://a"), "{own}");
+}

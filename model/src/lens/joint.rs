@@ -1,0 +1,80 @@
+//! Takes a value from the source that was chosen for several predicates together.
+//!
+//! A lens sees one question. [`crate::timeline::choose_joint_sources`] has looked at all of them,
+//! and left its choice in the context.
+
+use super::evidence::WeighedEvidence;
+use super::order::OrderedClaim;
+use super::{KnownRule, LensContext};
+use crate::id::AgentId;
+use crate::record::Validity;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A rule by which a predicate comes from the same source as others.
+#[derive(Clone, Debug, PartialEq)]
+pub struct JointRule {
+    /// That of the first of these predicates.
+    pub known: Arc<KnownRule>,
+    /// For each period that claims state. Empty where there is nothing to choose.
+    pub choices: Vec<JointChoice>,
+}
+
+/// The source of several predicates of one subject, in one period.
+#[derive(Clone, Debug, PartialEq)]
+pub struct JointChoice {
+    /// The period.
+    pub validity: Validity,
+    /// The source.
+    pub author: AgentId,
+    /// The sources whose values are as good, be they the same or others.
+    pub equals: BTreeSet<AgentId>,
+}
+
+/// What the chosen source states on one question.
+pub(super) struct JointClaims {
+    /// The ranks of its claims.
+    pub ranks: BTreeSet<usize>,
+    /// The groups of the other values that its equals state.
+    pub tied_groups: BTreeSet<usize>,
+}
+
+impl JointClaims {
+    /// `None` if the answer that the question has by itself is right as it is.
+    pub(super) fn overruling(
+        alone: &WeighedEvidence,
+        candidates: &[OrderedClaim<'_, '_>],
+        context: &LensContext,
+    ) -> Option<Self> {
+        let choices = &context.joint.as_ref()?.choices;
+        let winner = candidates
+            .iter()
+            .find(|it| it.at == alone.decision.winner.claim)?;
+        let validity = winner.claim.validity;
+        let choice = choices.iter().find(|it| it.validity == validity)?;
+        let stated_by = |is_meant: &dyn Fn(AgentId) -> bool| {
+            Vec::from_iter(candidates.iter().enumerate().filter(|(_, it)| {
+                let mut authors = it.claim.authors.iter().map(AgentId::from);
+                it.claim.validity == validity && authors.any(is_meant)
+            }))
+        };
+        let own = stated_by(&|author| author == choice.author);
+        let own_groups = BTreeSet::from_iter(own.iter().map(|(_, it)| it.group));
+        let equal = stated_by(&|author| choice.equals.contains(&author));
+        let equal_groups = BTreeSet::from_iter(equal.iter().map(|(_, it)| it.group));
+        let tied_groups = &equal_groups - &own_groups;
+        // A text may be shown in a better spelling. A near number is another source's.
+        let value = |it: &OrderedClaim<'_, '_>| {
+            (it.group, it.claim.value.is_number().then_some(it.variant))
+        };
+        let standing = BTreeSet::from_iter(alone.decision.standing().map(|it| it.claim));
+        let holding = candidates.iter().filter(|it| standing.contains(&it.at));
+        let holds_already = alone.tied == tied_groups.len()
+            && BTreeSet::from_iter(holding.map(value))
+                == own.iter().map(|(_, it)| value(it)).collect();
+        (!own.is_empty() && !holds_already).then(|| Self {
+            ranks: own.into_iter().map(|(rank, _)| rank).collect(),
+            tied_groups,
+        })
+    }
+}

@@ -1,0 +1,82 @@
+//! Draws questions with equal chances, in bounded memory. The same seed gives the same order.
+
+use std::collections::BTreeMap;
+
+/// A random sample of the questions that it is offered: those with the smallest lots.
+#[derive(Debug)]
+pub struct QuestionLottery<Entry> {
+    seed: u64,
+    size: usize,
+    kept: BTreeMap<u64, Entry>,
+    offered: u64,
+}
+
+impl<Entry> QuestionLottery<Entry> {
+    /// One that keeps at most `size` questions.
+    pub fn new(seed: u64, size: usize) -> Self {
+        Self {
+            seed,
+            size,
+            kept: BTreeMap::new(),
+            offered: 0,
+        }
+    }
+
+    /// Offers a question, by the parts of its name.
+    pub fn offer(&mut self, name: &[&str], entry: impl FnOnce() -> Entry) {
+        self.offered += 1;
+        let lot = lot(self.seed, name);
+        let last = self.kept.last_key_value().map(|(last, _)| *last);
+        if self.kept.len() < self.size || Some(lot) < last {
+            self.kept.insert(lot, entry());
+        }
+        if self.kept.len() > self.size {
+            self.kept.pop_last();
+        }
+    }
+
+    /// How many questions it was offered.
+    pub fn offered(&self) -> u64 {
+        self.offered
+    }
+
+    /// The sample, in random order.
+    pub fn drawn(&self) -> impl Iterator<Item = &Entry> + Clone {
+        self.kept.values()
+    }
+}
+
+/// Reorders a sample so that every beginning of it has each predicate in proportion, together with
+/// the questions that were `judged` before. This is systematic sampling: chances stay equal, and a
+/// few questions cover more predicates than by luck.
+pub fn spread_over_predicates<'e, Entry>(
+    lottery: &'e QuestionLottery<Entry>,
+    predicate_of: impl Fn(&Entry) -> &str,
+    judged: &BTreeMap<&str, u32>,
+) -> Vec<&'e Entry> {
+    let mut by_predicate = BTreeMap::<_, Vec<_>>::new();
+    for entry in lottery.drawn() {
+        let entries = by_predicate.entry(predicate_of(entry)).or_default();
+        entries.push(entry);
+    }
+    let mut turns = Vec::new();
+    for (predicate, entries) in by_predicate {
+        let judged = judged.get(predicate).copied().map_or(0.0, f64::from);
+        let offset = lot(lottery.seed, &[predicate]) as f64 / u64::MAX as f64;
+        let all = judged + entries.len() as f64;
+        let turn = |(place, entry)| ((judged + place as f64 + offset) / all, entry);
+        turns.extend(entries.into_iter().enumerate().map(turn));
+    }
+    turns.sort_by(|(one, _), (other, _)| one.total_cmp(other));
+    turns.into_iter().map(|(_, entry)| entry).collect()
+}
+
+pub(super) fn lot(seed: u64, name: &[&str]) -> u64 {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(&seed.to_le_bytes());
+    for part in name {
+        hasher.update(part.as_bytes()).update(&[0]);
+    }
+    let first = hasher.finalize().as_bytes().first_chunk().copied();
+    u64::from_le_bytes(first.unwrap_or_default())
+}

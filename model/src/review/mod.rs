@@ -1,0 +1,22 @@
+//! A review: a curator judges questions that were drawn at random, which tells how often the
+//! answers are right and which sources to believe.
+//!
+//! A **judgement** is a decision that is marked with [`SAMPLE_META_KEY`], or a gold standard. Other
+//! decisions are corrections: people make them where an answer is wrong, so they are no sample.
+//!
+//! Nothing of a review is stored but its judgements. `docs/review.md` has the method.
+
+mod draw;
+mod estimate;
+mod proposals;
+mod question;
+#[cfg(test)]
+mod tests;
+
+pub use draw::{QuestionLottery, spread_over_predicates};
+pub use estimate::{AccuracyInterval, ReviewAdvice, ReviewTally, Stratum, StratumTally};
+pub use proposals::{ProposedOrder, SourceRecords};
+pub use question::{JudgedAnswer, ReviewedQuestion, SourceVerdict};
+
+/// The meta key that marks a decision on a question which was drawn at random.
+pub const SAMPLE_META_KEY: &str = "sample";

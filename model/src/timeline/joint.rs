@@ -1,0 +1,114 @@
+//! Chooses one source for the predicates that a rule takes together, like latitude and longitude.
+//!
+//! The sources that state the most of them contend. Predicate by predicate, `evidence` picks among
+//! the values of those that are left, and the others drop out. So where the answers already come
+//! from one source, they stay. Only claims of the very same period are joined.
+
+use super::{QuestionTimeline, TimelinePeriod};
+use crate::id::AgentId;
+use crate::lens::{JointChoice, LensOutcome, Resolution};
+use crate::record::Validity;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The claims that count on one of the predicates, in one period.
+struct JointQuestion<'q, 't> {
+    timeline: &'q QuestionTimeline<'t>,
+    claims: Vec<usize>,
+    /// Of all these claims.
+    resolution: Resolution,
+}
+
+/// The source for each period. The timelines are under `evidence`, in the order of the rule.
+pub fn choose_joint_sources(timelines: &[QuestionTimeline<'_>]) -> Vec<JointChoice> {
+    let mut periods = BTreeMap::<_, (Validity, Vec<JointQuestion<'_, '_>>)>::new();
+    for timeline in timelines {
+        for TimelinePeriod { validity, claims } in timeline.stated_periods() {
+            let period = periods.entry((validity.from(), validity.to()));
+            let (_, questions) = period.or_insert((validity, Vec::new()));
+            questions.push(JointQuestion {
+                timeline,
+                resolution: timeline.resolve(&claims),
+                claims,
+            });
+        }
+    }
+    let choices = periods.into_values();
+    choices
+        .filter_map(|(validity, questions)| choose(validity, questions))
+        .collect()
+}
+
+fn choose(validity: Validity, mut questions: Vec<JointQuestion<'_, '_>>) -> Option<JointChoice> {
+    let mut stated = BTreeMap::<AgentId, usize>::new();
+    for question in &questions {
+        let authors = question.claims.iter().flat_map(|at| question.authors(*at));
+        for author in BTreeSet::from_iter(authors) {
+            *stated.entry(author).or_default() += 1;
+        }
+    }
+    let most = *stated.values().max().filter(|most| **most > 1)?;
+    stated.retain(|_, count| *count == most);
+    let mut left = BTreeSet::from_iter(stated.into_keys());
+    // What a curator has decided holds in any case, and the other predicates follow it.
+    questions.sort_by_key(|question| !question.is_decided());
+    let mut first_ranking = Vec::new();
+    for question in &questions {
+        let best = question.best_among(&left);
+        if !best.is_empty() {
+            left = best.iter().copied().collect();
+        }
+        if first_ranking.is_empty() {
+            first_ranking = best;
+        }
+    }
+    let author = first_ranking.into_iter().find(|it| left.contains(it))?;
+    left.remove(&author);
+    Some(JointChoice {
+        validity,
+        author,
+        equals: left,
+    })
+}
+
+impl JointQuestion<'_, '_> {
+    fn authors(&self, claim: usize) -> impl Iterator<Item = AgentId> {
+        let claim = self.timeline.claims.get(claim);
+        claim.into_iter().flat_map(|it| it.authors).map(Into::into)
+    }
+
+    fn is_decided(&self) -> bool {
+        (self.resolution.summary.as_ref()).is_some_and(|it| it.decision.is_some())
+    }
+
+    /// Those of the contenders whose value wins or ties, the best first.
+    fn best_among(&self, contenders: &BTreeSet<AgentId>) -> Vec<AgentId> {
+        let claims = match self.is_decided() {
+            true => self.claims.clone(),
+            false => self.agreeing_with(contenders),
+        };
+        let resolution = self.timeline.resolve(&claims);
+        let (LensOutcome::Decision(Some(decision)), Some(support)) =
+            (&resolution.outcome, resolution.support())
+        else {
+            return Vec::new();
+        };
+        let ranked = decision.standing().chain(&decision.runners_up);
+        ranked
+            .filter(|it| support.row(it.claim).is_some_and(|row| support.leads(row)))
+            .filter_map(|it| claims.get(it.claim))
+            .flat_map(|at| self.authors(*at))
+            .filter(|author| contenders.contains(author))
+            .collect()
+    }
+
+    /// The claims of the values that contenders state. Whoever agrees adds weight to them.
+    fn agreeing_with(&self, contenders: &BTreeSet<AgentId>) -> Vec<usize> {
+        let row = |number| self.resolution.support()?.row(number);
+        let numbered = || self.claims.iter().copied().enumerate();
+        let stated =
+            numbered().filter(|(_, at)| self.authors(*at).any(|it| contenders.contains(&it)));
+        let rows = BTreeSet::from_iter(stated.map(|(number, _)| row(number)));
+        let agreeing = numbered().filter(|(number, _)| rows.contains(&row(*number)));
+        agreeing.map(|(_, at)| at).collect()
+    }
+}

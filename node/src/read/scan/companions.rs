@@ -1,0 +1,102 @@
+//! The **companions** of a question: the others on its subject that a rule takes from the same
+//! source. Whoever has found a question adds them before it is resolved.
+//!
+//! A question whose claims all agree needs none, since any source gives the same answer.
+
+use super::sweep::{ClaimSweep, state_one_value};
+use super::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion, claims};
+use crate::read::curation::aliases::FollowedAliases;
+use crate::read::curation::rules::{RuleLookup, RuleView};
+use crate::read::error::ContextError;
+use api::database::QueryPlan;
+use model::lens::{AuthorStanding, Rule};
+use model::record::{Predicate, PredicateRule};
+use model::{Question, Stamp};
+use storage::store::StoreReader;
+
+/// Names the companions of questions, by the rules of one time.
+pub(crate) struct CompanionFinder<'a> {
+    view: RuleView<'a>,
+    rules: RuleLookup,
+}
+
+/// Whether the answer to a question could depend on companions. It looks nothing up.
+pub(crate) fn may_need_companions(plan: &QueryPlan, found: &ScannedQuestion) -> bool {
+    plan.rule().is_none_or(|rule| rule == Rule::Evidence)
+        && !state_one_value(found.claims.iter().map(|held| &held.record))
+}
+
+impl<'a> CompanionFinder<'a> {
+    /// One that follows no aliases.
+    pub(crate) fn new(
+        reader: &'a StoreReader,
+        caches: &'a ReadCaches,
+        standing: &'a AuthorStanding,
+        as_of: Stamp,
+    ) -> Self {
+        let view = RuleView {
+            reader,
+            cache: &caches.rules,
+            standing,
+            aliases: None,
+            trial: &[],
+            as_of,
+        };
+        let rules = RuleLookup::default();
+        Self { view, rules }
+    }
+
+    /// The same with aliases, and as if curators had just signed some rules.
+    pub(crate) fn under(
+        mut self,
+        aliases: &'a FollowedAliases,
+        trial: &'a [PredicateRule],
+    ) -> Self {
+        (self.view.aliases, self.view.trial) = (Some(aliases), trial);
+        self
+    }
+
+    /// The companions that a question has if its claims differ, under their preferred predicates.
+    pub(crate) fn of(&mut self, question: &Question) -> Result<Vec<Question>, ContextError> {
+        let Some(joint) = self.rules.on(self.view, question)?.joint else {
+            return Ok(Vec::new());
+        };
+        let others = (joint.rule.predicates()).filter_map(|name| self.view.names(name).first());
+        let own = self.view.names(&question.predicate);
+        let on_subject = |predicate: &Predicate| Question {
+            subject: question.subject.clone(),
+            predicate: predicate.clone(),
+        };
+        let others = others.filter(|name| !own.contains(name));
+        Ok(others.map(on_subject).collect())
+    }
+
+    /// Those that a question needs, and has yet to get.
+    pub(crate) fn missing(
+        &mut self,
+        plan: &QueryPlan,
+        found: &ScannedQuestion,
+    ) -> Result<Vec<Question>, ContextError> {
+        let mut missing = self.of(&found.question)?;
+        missing.retain(|it| found.companions.iter().all(|known| known.question != *it));
+        if !missing.is_empty() && !may_need_companions(plan, found) {
+            missing.clear();
+        }
+        Ok(missing)
+    }
+
+    /// Adds them from this node's own store, where they have no other names.
+    pub(crate) fn read(
+        &mut self,
+        plan: &QueryPlan,
+        found: &mut ScannedQuestion,
+        sweep: ClaimSweep<'_>,
+    ) -> Result<(), ContextError> {
+        let store = (sweep.reader, sweep.caches);
+        for question in self.missing(plan, found)? {
+            let terms = (sweep.request, sweep.standing);
+            (found.companions).push(claims(store, &question, terms, SCAN_BYTES_MAX)?);
+        }
+        Ok(())
+    }
+}

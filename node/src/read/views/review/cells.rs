@@ -1,0 +1,70 @@
+//! Reads the claims behind some cells of a table.
+
+use super::census::TableCell;
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::page::gather_page;
+use crate::read::plan::WantedClaims;
+use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::resolve::question::LoadedQuestion;
+use api::database::{QueryPlan, ReadError, ValidAt};
+use futures_util::future::try_join_all;
+use model::Question;
+use model::record::{Predicate, Subject};
+use std::sync::Arc;
+
+/// How many cells are gathered at once.
+const CELLS_IN_FLIGHT_MAX: usize = 32;
+
+/// Takes in cells, on a thread that may block.
+pub(super) trait CellObserver: Send + 'static {
+    /// One cell, with its claims at a moment of its period.
+    fn take(&mut self, cell: &TableCell, question: &LoadedQuestion<'_>, sources: &ClaimContext<'_>);
+}
+
+/// Shows an observer these cells in their order, under the terms of their table, and gives it back.
+/// It does not see those with more claims than can be read whole.
+pub(super) async fn observe_cells<Observer: CellObserver>(
+    gatherer: &Arc<ClaimGatherer>,
+    terms: &QueryPlan,
+    cells: &[&TableCell],
+    mut observer: Observer,
+) -> Result<Observer, ReadError> {
+    for cells in cells.chunks(CELLS_IN_FLIGHT_MAX) {
+        let gather = async |cell: &TableCell| {
+            let plan = plan_for(cell, terms).ok_or(ReadError::Fault)?;
+            let page = Box::pin(gather_page(gatherer, &plan, WantedClaims::ThatCount)).await?;
+            Ok::<_, ReadError>((cell.clone(), plan, page))
+        };
+        let gathered = try_join_all(Vec::from_iter(cells.iter().map(|it| gather(it)))).await?;
+        let shown = gatherer.read_store(move |reader, caches| {
+            for (cell, plan, gathered) in &gathered {
+                let (standing, as_of) = (Arc::clone(&gathered.standing), gathered.page.as_of);
+                let sources = ClaimContext::new((reader, caches), standing, as_of);
+                let mut sources = sources.following(&gathered.aliases);
+                let mut terms = plan.terms(as_of);
+                let period = cell.period.as_ref().and_then(|it| it.validity());
+                terms.valid_at = period.and_then(|it| it.moment()).or(Some(as_of.into()));
+                if let Some(found) = gathered.found.first().filter(|it| it.left_out == 0)
+                    && let Some(question) = LoadedQuestion::load(plan, terms, found, &mut sources)?
+                {
+                    observer.take(cell, &question, &sources);
+                }
+            }
+            Ok(observer)
+        });
+        observer = shown.await?;
+    }
+    Ok(observer)
+}
+
+fn plan_for(cell: &TableCell, terms: &QueryPlan) -> Option<QueryPlan> {
+    let question = Question {
+        subject: Subject::new(&cell.subject).ok()?,
+        predicate: Predicate::new(&cell.predicate).ok()?,
+    };
+    Some(QueryPlan {
+        valid_at: ValidAt::Each,
+        reads_votes: true,
+        ..terms.on(&question)
+    })
+}

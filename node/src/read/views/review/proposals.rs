@@ -1,0 +1,197 @@
+//! Proposes rules from the judged disputes, and tolerances from a sample of the open ones.
+
+use super::cells::{CellObserver, observe_cells};
+use super::census::{CellCensus, TableCell};
+use crate::read::gather::ClaimGatherer;
+use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::resolve::question::LoadedQuestion;
+use crate::read::views::registers::list_predicates;
+use api::database::{ListedRule, ProposedDefinition, ProposedRule, QueryPlan, ReadError};
+use api_types::access::SubjectScope;
+use model::comparison::{Tolerance, ValueComparison};
+use model::learning::{LearningMethod, ReliabilityLearner};
+use model::lens::{self, Cardinality, PredicatePolicy};
+use model::record::{
+    Authors, Brief, Predicate, PredicateDefinition, PredicateRule, RuleTerms, Subject,
+};
+use model::review::{JudgedAnswer, ReviewedQuestion, SourceRecords, Stratum};
+use model::{AgentId, SubjectPrefix, Timestamp};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The most open disputes that are read, of one predicate and of all.
+const PREDICATE_DISPUTES_MAX: usize = 100;
+const DISPUTES_MAX: usize = 2_000;
+/// The memory of the learner that finds the tolerances.
+const LEARNER_BYTES_MAX: usize = 32 << 20;
+
+/// What a sample of the open disputes shows.
+pub(super) struct OpenDisputes {
+    learner: ReliabilityLearner,
+    predicates: BTreeMap<Predicate, DisputedPredicate>,
+    names: BTreeMap<AgentId, String>,
+}
+
+#[derive(Default)]
+struct DisputedPredicate {
+    authors: BTreeSet<AgentId>,
+    /// Whether a curator has said how its values are compared, or that they are many.
+    is_defined: bool,
+}
+
+impl OpenDisputes {
+    pub(super) async fn read(
+        gatherer: &Arc<ClaimGatherer>,
+        terms: &QueryPlan,
+        census: &CellCensus,
+    ) -> Result<Self, ReadError> {
+        let mut counts = BTreeMap::<_, usize>::new();
+        let sample = census.open(Stratum::Contested).drawn().filter(|cell| {
+            let count = counts.entry(cell.predicate.clone()).or_default();
+            *count += 1;
+            *count <= PREDICATE_DISPUTES_MAX
+        });
+        let mut sample = Vec::from_iter(sample.take(DISPUTES_MAX));
+        sample.sort_by_key(|cell| (&cell.subject, &cell.predicate));
+        let disputes = Self {
+            learner: ReliabilityLearner::new(LearningMethod::Agreement3, LEARNER_BYTES_MAX),
+            predicates: BTreeMap::new(),
+            names: BTreeMap::new(),
+        };
+        observe_cells(gatherer, terms, &sample, disputes).await
+    }
+
+    /// An order for each predicate where it does better than the answers, or would break ties.
+    pub(super) fn rules(
+        &self,
+        judged: &[(String, JudgedAnswer)],
+        census: &CellCensus,
+        in_force: &[ListedRule],
+        prefix: Option<&Subject>,
+    ) -> Vec<ProposedRule> {
+        let mut records = SourceRecords::default();
+        for (predicate, answer) in judged {
+            if answer.stratum == Stratum::Contested {
+                records.add(predicate, answer.clone());
+            }
+        }
+        let proposal = |(predicate, disputed): (&Predicate, &DisputedPredicate)| {
+            let order = records.order(predicate.as_str(), &disputed.authors)?;
+            let present = present_terms(predicate, prefix, in_force);
+            let breaks_ties =
+                census.tied_predicates.contains(predicate.as_str()) && !present.chooses();
+            let is_new = (&order.sources, order.is_strict) != (&present.sources, present.is_strict);
+            let name = |author: &AgentId| match self.names.get(author) {
+                Some(name) => name.clone(),
+                None => format!("{:.8}", author.to_string()),
+            };
+            let rule = PredicateRule {
+                authors: nobody()?,
+                timestamp: Timestamp::EPOCH,
+                predicate: predicate.clone(),
+                prefix: prefix.cloned(),
+                terms: RuleTerms {
+                    sources: order.sources.clone(),
+                    is_strict: order.is_strict,
+                    ..present
+                },
+            };
+            (is_new && (breaks_ties || order.right > order.right_at_present)).then(|| {
+                ProposedRule {
+                    names: order.sources.iter().map(name).collect(),
+                    rule,
+                    order,
+                }
+            })
+        };
+        self.predicates.iter().filter_map(proposal).collect()
+    }
+
+    /// A tolerance for each predicate whose numbers look like measurements, and that has none.
+    pub(super) async fn tolerances(
+        self,
+        gatherer: &Arc<ClaimGatherer>,
+        terms: &QueryPlan,
+    ) -> Result<Vec<ProposedDefinition>, ReadError> {
+        let learner = self.learner;
+        let learned = gatherer.read_store(move |_, _| Ok(learner.finish().tolerances));
+        let selection = &terms.selection;
+        let prefix = (selection.prefix.as_ref()).and_then(|it| SubjectPrefix::parse(it.as_str()));
+        let scope = prefix.map(|prefix| SubjectScope::of([&prefix]));
+        let scope = scope.filter(|it| selection.within.includes(it));
+        let defined =
+            list_predicates(gatherer, scope.unwrap_or_else(|| selection.within.clone())).await?;
+        let proposal = |(name, tolerance): (String, Tolerance)| {
+            let predicate = Predicate::new(name).ok()?;
+            self.predicates
+                .get(&predicate)
+                .filter(|it| !it.is_defined)?;
+            let mut present = defined.iter().map(|it| &it.definition);
+            let present = present.find(|it| it.predicate == predicate).cloned();
+            let mut definition = present.or_else(|| undefined(predicate))?;
+            definition.policy.comparison.tolerance = Some(tolerance);
+            Some(ProposedDefinition {
+                definition,
+                tolerance,
+            })
+        };
+        Ok(learned.await?.into_iter().filter_map(proposal).collect())
+    }
+}
+
+impl CellObserver for OpenDisputes {
+    fn take(
+        &mut self,
+        cell: &TableCell,
+        question: &LoadedQuestion<'_>,
+        sources: &ClaimContext<'_>,
+    ) {
+        let LoadedQuestion {
+            claims,
+            context,
+            terms,
+            ..
+        } = question;
+        let observed = lens::observe(&cell.subject, &cell.predicate, claims, terms, context);
+        self.learner.add(&observed);
+        let predicate = question.question().predicate.clone();
+        let disputed = self.predicates.entry(predicate).or_default();
+        disputed.is_defined |= context.policy.comparison != ValueComparison::default()
+            || context.cardinality == Cardinality::Many;
+        for (author, stated) in ReviewedQuestion::new(claims, context, question.how()).statements()
+        {
+            disputed.authors.insert(author);
+            let source = stated.first().and_then(|at| claims.get(*at)?.source);
+            let title = sources.title(source, std::iter::once(author));
+            self.names.extend(title.map(|title| (author, title)));
+        }
+    }
+}
+
+/// What the rule says that applies to a predicate on a whole prefix.
+fn present_terms(predicate: &Predicate, prefix: Option<&Subject>, all: &[ListedRule]) -> RuleTerms {
+    let prefix = prefix.map_or("", Subject::as_str);
+    let applying = (all.iter().map(|it| &it.known))
+        .filter(|it| it.rule.predicate == *predicate && it.covers(prefix));
+    let narrowest = applying.max_by_key(|it| it.prefix().len());
+    narrowest
+        .map(|it| it.rule.terms.clone())
+        .unwrap_or_default()
+}
+
+fn undefined(predicate: Predicate) -> Option<PredicateDefinition> {
+    Some(PredicateDefinition {
+        authors: nobody()?,
+        timestamp: Timestamp::EPOCH,
+        predicate,
+        cardinality: Cardinality::One,
+        description: Brief::new("").ok()?,
+        object_type: None,
+        unit: Brief::new("").ok()?,
+        policy: PredicatePolicy::default(),
+    })
+}
+
+fn nobody() -> Option<Authors> {
+    Authors::new(vec![AgentId([0; 32])]).ok()
+}
