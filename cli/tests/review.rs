@@ -4,13 +4,15 @@ use crate::aliased_reads::{AliasCluster, get, gold, says};
 use crate::support::folder::NodeFolder;
 use expect_test::expect;
 use serde_json::{Value, json};
+use stemedb_client::NodeClient;
 
 const TOWNS: usize = 120;
 
-fn import(node: &NodeFolder, source: &str, table: &str, flags: &str) {
+fn import(node: &NodeFolder, source: &str, table: &str) -> String {
     node.write("t.csv", table);
-    let line = format!("import t.csv --subject co://{{id}} --source {source} {flags}");
-    node.run(line.trim_end());
+    node.run(&format!(
+        "import t.csv --subject co://{{id}} --source {source}"
+    ))
 }
 
 /// Only `erp` has the true city of two towns in three; in half of those the others share a mistake.
@@ -28,12 +30,12 @@ fn three_sources() -> NodeFolder {
             let area = 500 + id * 10;
             format!("{id},{city},{area}.{},Peru\n", place * usize::from(id < 8))
         });
-        import(
+        let said = import(
             &node,
             source,
             &format!("id,city,area,country\n{}", String::from_iter(rows)),
-            "",
         );
+        assert_eq!(said.contains("`stemedb review`"), place > 0, "{said}");
     }
     node
 }
@@ -118,8 +120,8 @@ fn a_table_of_questions_comes_back_filled_in_and_its_proposals_mend_the_answers(
 fn a_person_picks_types_skips_and_undoes() {
     let node = NodeFolder::start();
     node.add_curator();
-    import(&node, "erp", "id,name,zip\na,Acme,01234\n", "");
-    import(&node, "crm", "id,name,zip\na,Acme,09876\n", "");
+    import(&node, "erp", "id,name,zip\na,Acme,01234\n");
+    import(&node, "crm", "id,name,zip\na,Acme,09876\n");
     let keys = "7\n1\nu\nt\n55555\ns\n";
     let shown = node.given("review --seed 1", keys);
     // The order of choices follows the ids of their claims.
@@ -156,7 +158,8 @@ fn a_person_picks_types_skips_and_undoes() {
          Answers    Open  Judged  Right
          contested  0     1       0
          others     1     0       0
-    "#]].assert_eq(&shown.replace("01234", "ZIP").replace("09876", "ZIP"));
+    "#]]
+    .assert_eq(&shown.replace("01234", "ZIP").replace("09876", "ZIP"));
     let answer = node.json("query co://a zip")["result"]["answers"][0].clone();
     assert_eq!(
         answer["winner"]["object"],
@@ -219,4 +222,55 @@ fn every_node_draws_the_same_questions_and_a_key_counts_only_its_own() {
     let own = review(&team);
     assert_eq!(counts(&own), [1, 1, 0]);
     assert!(!own.to_string().contains("hr://a"), "{own}");
+    let decisions = get(&team, "/v1/decisions", "")["result"].clone();
+    assert_eq!(
+        (&decisions["total"], &decisions["decisions"][0]["subject"]),
+        (&json!(1), &json!("hr://b/1"))
+    );
+}
+
+#[test]
+fn decisions_are_listed_newest_first_and_each_is_undone_by_its_records() {
+    let node = three_sources();
+    node.run("gold add co://4 city Gold");
+    node.run("decide|co://2|city|One|Two|--reason|both");
+    node.run("decide co://1 area 7 --period 2020 --reason survey");
+    let client = NodeClient::new(&node.node.url).unwrap();
+    let first = get(&client, "/v1/decisions", "limit=2");
+    let cursor = first["meta"]["cursor"].as_str().unwrap();
+    let second = get(
+        &client,
+        "/v1/decisions",
+        &format!("limit=2&cursor={cursor}"),
+    );
+    assert_eq!(
+        (&first["result"]["total"], &second["meta"]["cursor"]),
+        (&json!(3), &Value::Null)
+    );
+    let rows = [&first, &second].map(|page| page["result"]["decisions"].as_array().unwrap());
+    let rows = Vec::from_iter(rows.into_iter().flatten());
+    let shown = |it: &&Value| {
+        let fields = [
+            &it["subject"],
+            &it["period"]["label"],
+            &it["decision"]["reason"],
+        ];
+        format!(
+            "{} {}",
+            json!(fields),
+            it["records"].as_array().unwrap().len()
+        )
+    };
+    assert_eq!(
+        Vec::from_iter(rows.iter().map(shown)),
+        [
+            r#"["co://1","2020","survey"] 1"#,
+            r#"["co://2",null,"both"] 2"#,
+            r#"["co://4",null,"a gold standard"] 1"#,
+        ]
+    );
+    for record in rows.iter().flat_map(|it| it["records"].as_array().unwrap()) {
+        node.run(&format!("retract {}", record["id"].as_str().unwrap()));
+    }
+    assert_eq!(get(&client, "/v1/decisions", "")["result"]["total"], 0);
 }

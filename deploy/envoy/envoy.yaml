@@ -152,8 +152,8 @@ static_resources:
                               "@type": "type.googleapis.com/envoy.extensions.filters.http.buffer.\
                                 v3.BufferPerRoute"
                               disabled: true
-                        # A count, a sorted page or a file begins only after a pass over all rows.
-                        - match: {prefix: /v1/table}
+                        # These begin only after a pass over all rows.
+                        - match: {safe_regex: {regex: "/v1/(table.*|review|decisions)"}}
                           route:
                             cluster: stemedb
                             timeout: 0s

@@ -2,9 +2,9 @@
 
 use super::guard::GuardedDatabase;
 use crate::database::{
-    AuthorsPlan, ChangesPage, ChangesPlan, ContestedPage, ContestedPlan, Feed, HistoryPage,
-    QueryPlan, ReviewPlan, ReviewState, SurveyedAuthors, TableFeedPlan, TablePage, TablePlan,
-    TableReading,
+    AuthorsPlan, ChangesPage, ChangesPlan, ContestedPage, ContestedPlan, DecisionPage, Feed,
+    HistoryPage, QueryPlan, ReviewPlan, ReviewState, SurveyedAuthors, TableFeedPlan, TablePage,
+    TablePlan, TableReading,
 };
 use crate::problem::RequestFault;
 use api_types::answer::RowCounts;
@@ -45,6 +45,12 @@ impl GuardedDatabase<'_> {
     pub(crate) async fn review(self, mut plan: ReviewPlan) -> Result<ReviewState, RequestFault> {
         plan.table.terms.selection.within = self.reads()?.clone();
         Ok(self.database.review(plan).await?)
+    }
+
+    /// As [`crate::database::DatabaseReads::decisions`].
+    pub(crate) async fn decisions(self, mut plan: TablePlan) -> Result<DecisionPage, RequestFault> {
+        plan.terms.selection.within = self.reads()?.clone();
+        Ok(self.database.decisions(plan).await?)
     }
 
     /// As [`crate::database::DatabaseReads::follow_table`].

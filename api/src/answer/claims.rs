@@ -4,7 +4,7 @@ use super::{explain, values};
 use crate::database::{AnswerDetail, ClaimView, ClaimWindow, ResolvedQuestion};
 use api_types::answer::{
     Claim, ClaimObject, Conflict, Constraint, Decimal, Excluded, HeldList, ListedValue, Position,
-    ShownPeriod, ShownStatement, Tier, Votes, Word, conflict_weight,
+    ShownPeriod, ShownStatement, Tier, Votes, Word,
 };
 use model::comparison::{UNIT_META_KEY, unit_in_force};
 use model::lens::{
@@ -212,8 +212,7 @@ impl<'a> NumberedClaims<'a> {
     }
 
     pub(super) fn severity(&self, shown: &Conflict) -> Option<u64> {
-        let score = shown.score.map_or(0.0, Decimal::get);
-        Some(conflict_weight(self.summary?.kind?, score, shown.spread()))
+        Some(shown.weight(self.summary?.kind?))
     }
 
     pub(super) fn conflict(&self, conflict: &lens::LensConflict) -> Conflict {

@@ -1,9 +1,13 @@
 //! Renders the conflict of a question for lists of disputes.
 
 use super::claims::NumberedClaims;
+use super::held_answer;
 use super::values;
 use crate::database::{AnswerDetail, ResolvedQuestion};
+use crate::database::{ClaimView, DecidedCell};
 use api_types::answer::{Conflict, SupportedValue};
+use api_types::answer::{DecidingRecord, ListedDecision};
+use model::lens::DECISION_META_KEY;
 use model::lens::{LensConflict, LensOutcome};
 
 /// The most values whose support a contested question shows.
@@ -40,4 +44,28 @@ pub(crate) fn values_left_out(answer: &ResolvedQuestion) -> Option<usize> {
     let rows = &answer.resolution.summary.as_ref()?.support.as_ref()?.rows;
     let left_out = rows.len().checked_sub(SUPPORTED_VALUES_MAX)?;
     (left_out > 0).then_some(left_out)
+}
+
+/// A decided cell, with the records of the curators' statement that counts.
+pub(crate) fn listed_decision(cell: &DecidedCell) -> Option<ListedDecision> {
+    let answer = &cell.answer;
+    let decision = values::decision(NumberedClaims::of(answer, AnswerDetail::Brief))?;
+    let newest = (cell.statements.iter()).find(|it| it.id.to_string() == decision.id)?;
+    let is_decision = |it: &ClaimView| it.assertion.meta.get(DECISION_META_KEY).is_some();
+    let own = cell.statements.iter().filter(|it| {
+        it.assertion.authors == newest.assertion.authors && is_decision(it) == is_decision(newest)
+    });
+    let record = |it: &ClaimView| DecidingRecord {
+        id: it.id.to_string(),
+        subject: is_decision(it).then(|| it.assertion.subject.to_string()),
+    };
+    Some(ListedDecision {
+        subject: answer.question.subject.to_string(),
+        predicate: answer.question.predicate.to_string(),
+        period: cell.period.clone(),
+        holds: held_answer(Some(answer)),
+        decided_at: newest.received_at.ms(),
+        records: own.map(record).collect(),
+        decision,
+    })
 }

@@ -78,7 +78,7 @@ pub struct WorstConflict {
     pub score: f64,
     /// How far numbers lie apart, 0 to 1.
     pub spread: f64,
-    /// As [`api_types::answer::conflict_weight`].
+    /// As [`api_types::answer::Conflict::weight`].
     pub weight: u64,
     /// None if the claims that differ have none.
     pub period: Option<Validity>,

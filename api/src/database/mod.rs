@@ -35,7 +35,9 @@ pub use read::{
     QueryPlan, QuestionSelection, ReadError, RecordError, RelayedAnswer, ResolvedQuestion,
     RulePlan, StoredEnvelope, ValidAt, VoteTarget, WholeList,
 };
-pub use review::{ProposedDefinition, ProposedRule, ReviewPlan, ReviewState};
+pub use review::{
+    DecidedCell, DecisionPage, ProposedDefinition, ProposedRule, ReviewPlan, ReviewState,
+};
 pub use roles::*;
 pub use search::{AnsweredMatch, CountPage, CountPlan, HitPage, SearchPage, SearchPlan};
 pub use status::{HttpObservation, NodeIdentity};

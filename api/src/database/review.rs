@@ -1,7 +1,7 @@
-//! Types of a review.
+//! Types of a review, and of the list of decisions.
 
-use super::{TablePlan, TableReading};
-use api_types::answer::ReviewQuestion;
+use super::{ClaimView, ResolvedQuestion, TablePlan, TableReading};
+use api_types::answer::{ReviewQuestion, ShownPeriod};
 use model::comparison::Tolerance;
 use model::record::{PredicateDefinition, PredicateRule};
 use model::review::{ProposedOrder, ReviewTally};
@@ -58,4 +58,28 @@ pub struct ProposedDefinition {
     pub definition: PredicateDefinition,
     /// The tolerance.
     pub tolerance: Tolerance,
+}
+
+/// Some of the cells that curators have decided, the newest first.
+#[derive(Debug)]
+pub struct DecisionPage {
+    /// The cells.
+    pub cells: Vec<DecidedCell>,
+    /// How many there are on all pages.
+    pub total: u64,
+    /// The place at which they end, if more follow. Only a node can read it.
+    pub next: Option<Vec<u8>>,
+    /// How the table was read.
+    pub reading: TableReading,
+}
+
+/// A question that is decided in one period.
+#[derive(Debug)]
+pub struct DecidedCell {
+    /// None for all time.
+    pub period: Option<ShownPeriod>,
+    /// The answer then.
+    pub answer: ResolvedQuestion,
+    /// The decisions and gold standards on it that stand, by any curator.
+    pub statements: Vec<ClaimView>,
 }

@@ -119,6 +119,8 @@ parameters_of! {
         "compare" "tolerance" "consistency" "limit";
     /// The parameters of `GET /v1/review`.
     ReviewQuery: "prefix" "columns" "questions" "seed" "proposals";
+    /// The parameters of `GET /v1/decisions`.
+    DecisionsQuery: "prefix" "columns" "limit" "cursor";
     /// The parameters of `GET /v1/statements`.
     StatementsQuery: "prefix" "agent" "values" "as_of" "cursor";
     /// The parameters of `GET /v1/changes/count`.

@@ -23,9 +23,9 @@ pub(crate) use constraints::{Binding, CONSTRAINTS_LENS, ConstraintsRequest, cons
 pub(crate) use cursor::{QueryCursor, QueryDigest, RankedCursor, SearchCursor};
 pub(crate) use describe::{
     AccessQuery, AuthorQuery, AuthorsQuery, ChangeCountQuery, ChangesQuery, ConstraintsQuery,
-    ContestedQuery, CountQuery, HistoryQuery, LensedQuery, Query, QueryBody, ReviewQuery,
-    RowCountQuery, RulePreviewQuery, SearchBody, SearchQuery, SkepticQuery, StatementsQuery,
-    TableFileQuery, TableQuery,
+    ContestedQuery, CountQuery, DecisionsQuery, HistoryQuery, LensedQuery, Query, QueryBody,
+    ReviewQuery, RowCountQuery, RulePreviewQuery, SearchBody, SearchQuery, SkepticQuery,
+    StatementsQuery, TableFileQuery, TableQuery,
 };
 pub(crate) use disputes::{authors, contested, named_agent};
 pub(crate) use feed::{FeedQuery, TableFeedQuery, feed, table_feed};
@@ -36,7 +36,7 @@ pub(crate) use redaction::{named_prefix, without_cursor};
 pub use redaction::{named_subjects, without_words};
 pub(crate) use search::{SearchRequest, count, search};
 pub use table::relayed_table;
-pub(crate) use table::{TableRequest, change_counts, review, statements, table};
+pub(crate) use table::{TableRequest, change_counts, decisions, review, statements, table};
 
 use crate::database::{
     AnswerDetail, ClaimFilter, ClaimWindow, ConflictFilter, Consistency, OpenConflicts, QueryPlan,

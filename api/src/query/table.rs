@@ -4,9 +4,9 @@ use super::cursor::{TABLE_VERSION, parsed, printed};
 use super::parameters::decoded;
 use super::past::only_claimed;
 use super::{
-    ChangeCountQuery, QueryDigest, QueryParameters, ReviewQuery, RowCountQuery, StatementsQuery,
-    TableFileQuery, TableQuery, describe, filter, limit_within, named_lens, plan, refuse,
-    selection,
+    ChangeCountQuery, DecisionsQuery, QueryDigest, QueryParameters, ReviewQuery, RowCountQuery,
+    StatementsQuery, TableFileQuery, TableQuery, describe, filter, limit_within, named_lens, plan,
+    refuse, selection,
 };
 use crate::database::{ReviewPlan, TablePlan, TableProduct, ValidAt};
 use crate::problem::RequestFault;
@@ -20,6 +20,8 @@ const ROWS_DEFAULT: usize = 100;
 /// How many questions a review draws unless it is told, and at most.
 const QUESTIONS_DEFAULT: usize = 10;
 const QUESTIONS_MAX: usize = 1_000;
+/// The most decisions on a page.
+const DECISIONS_MAX: usize = 1_000;
 /// What [`TablePlan::query`] begins with, unless it asks for rows.
 const STATEMENTS: &str = "statements?";
 const CHANGE_COUNTS: &str = "changes?";
@@ -132,12 +134,6 @@ pub(crate) fn change_counts(query: Option<String>) -> Result<TableRequest, Reque
 /// Reads the query string of `GET /v1/review`.
 pub(crate) fn review(query: Option<&str>) -> Result<(ReviewPlan, QueryParameters), RequestFault> {
     let parameters = QueryParameters::parse(query, ReviewQuery::NAMES)?;
-    let is_of_table = |pair: &&str| {
-        let name = pair.split('=').next().and_then(decoded);
-        name.is_some_and(|name| TableQuery::NAMES.contains(&name.as_str()))
-    };
-    let pairs = query.unwrap_or_default().split('&').filter(is_of_table);
-    let of_table = Vec::from_iter(pairs.chain(["marks=true"])).join("&");
     let count = |text: &str| text.parse().ok().filter(|count| *count <= QUESTIONS_MAX);
     let out_of_range = RefusalCode::OutOfRange;
     let questions = parameters.get(
@@ -148,12 +144,31 @@ pub(crate) fn review(query: Option<&str>) -> Result<(ReviewPlan, QueryParameters
     )?;
     let seed = parameters.get("seed", out_of_range, "a whole number", |it| it.parse().ok())?;
     let plan = ReviewPlan {
-        table: table(Some(of_table), TableQuery::NAMES)?.plan,
+        table: marked_table(query)?.plan,
         seed: seed.unwrap_or_default(),
         questions: questions.unwrap_or(QUESTIONS_DEFAULT),
         proposes: parameters.is_wanted("proposals")?,
     };
     Ok((plan, parameters))
+}
+
+/// Reads the query string of `GET /v1/decisions`.
+pub(crate) fn decisions(query: Option<&str>) -> Result<TableRequest, RequestFault> {
+    let parameters = QueryParameters::parse(query, DecisionsQuery::NAMES)?;
+    let mut request = marked_table(query)?;
+    request.plan.terms.limit = limit_within(&parameters, ROWS_DEFAULT, DECISIONS_MAX)?;
+    Ok(request)
+}
+
+/// The table with its marks, under those parameters of a query string that a table takes.
+fn marked_table(query: Option<&str>) -> Result<TableRequest, RequestFault> {
+    let is_of_table = |pair: &&str| {
+        let name = pair.split('=').next().and_then(decoded);
+        name.is_some_and(|name| TableQuery::NAMES.contains(&name.as_str()))
+    };
+    let pairs = query.unwrap_or_default().split('&').filter(is_of_table);
+    let query = Vec::from_iter(pairs.chain(["marks=true"])).join("&");
+    table(Some(query), TableQuery::NAMES)
 }
 
 /// Reads [`TablePlan::query`] at an owner; `None` if it is of a later release.

@@ -144,16 +144,22 @@ pub(crate) fn value_lines(decided: &Decided) -> Vec<ValueLine<'_>> {
     lines
 }
 
-/// Why some claims have no part in the shares, if they have none.
-pub(crate) fn deciding_tier(decided: &Decided) -> Option<String> {
-    let tier = &decided.winner.as_ref()?.effective_tier;
-    let has_shares = values(decided).iter().any(|row| row.share.is_some());
-    let has_others = placed(decided).any(|(claim, _)| claim.effective_tier != *tier);
-    // Under a strict rule all tiers count.
-    let is_ruled =
-        decided.support.rule.is_some() && values(decided).iter().all(|row| row.share.is_some());
-    (has_shares && has_others && !is_ruled && decided.support.decision.is_none())
-        .then(|| format!("Only the strongest tier counts for shares: {tier}."))
+/// A share or a probability. Beside opposing claims it never reads as a bare 100 %.
+pub(crate) fn certain_to(millionths: u64, decided: &Decided) -> String {
+    let text = percent(millionths);
+    if text != percent(1_000_000) || decided.support.opposing.unwrap_or(0) == 0 {
+        text
+    } else if has_outranked_value(decided) && millionths == 1_000_000 {
+        format!("{text} of its tier")
+    } else {
+        "over 99.9 %".to_owned()
+    }
+}
+
+/// Whether some value has no part in the shares, since only weaker tiers state it.
+fn has_outranked_value(decided: &Decided) -> bool {
+    let mut shares = values(decided).iter().map(|row| row.share);
+    shares.clone().any(|it| it.is_some()) && shares.any(|it| it.is_none())
 }
 
 /// How many claims are for and against what holds, if there is more than one.
@@ -209,13 +215,22 @@ pub fn certainty(decided: &Decided, name: impl Fn(&str) -> String) -> Vec<String
 
 fn confidence(decided: &Decided) -> Option<String> {
     let confidence = millionths(decided.confidence?.get());
-    let part = percent(confidence);
+    let part = certain_to(confidence, decided);
     Some(match decided.support.confidence_kind.as_deref()? {
         "decided" => return None,
-        "probability" => format!("Confidence: a probability of {part}, calibrated by gold."),
+        "probability" => {
+            let part = certain_to(confidence.min(999_999), decided);
+            format!("Confidence: a probability of {part}, calibrated by gold.")
+        }
         "stated" => format!(
             "Confidence: {}, from what its authors state.",
             fraction(confidence)
+        ),
+        _ if has_outranked_value(decided) => format!(
+            "Confidence: a share of {} of the evidence in the strongest tier, {}, which alone \
+             counts.",
+            percent(confidence),
+            decided.winner.as_ref()?.effective_tier
         ),
         _ => format!("Confidence: a share of {part} of the evidence."),
     })

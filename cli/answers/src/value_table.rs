@@ -1,15 +1,13 @@
 //! What a lens decided, as a table with a row for each value.
 
-use super::decided::{
-    ClaimPlace, ValueLine, certainty, deciding_tier, placed, tally, track_record, value_lines,
-};
+use super::decided::{ClaimPlace, certain_to, certainty, placed, tally, track_record, value_lines};
 use super::labels::labelled;
 use super::tables::{ShowOptions, alignment, show_column, tier};
 use api_types::answer::{Claim, ClaimObject, Decided, Decimal};
 use comfy_table::{Attribute, Cell, CellAlignment, Color};
 use std::collections::BTreeSet;
 use std::io;
-use terminal::text::{fraction, grouped, millionths, percent};
+use terminal::text::{fraction, grouped, millionths};
 
 /// The most sources that a row names.
 const NAMED_MAX: usize = 5;
@@ -20,7 +18,7 @@ impl ShowOptions<'_, '_> {
     /// The table, why the winner won, and how sure that is.
     pub(crate) fn decided(&mut self, decided: &Decided) -> io::Result<()> {
         match self.is_by_value {
-            true => self.value_table(&value_lines(decided))?,
+            true => self.value_table(decided)?,
             false => self.claims(placed(decided).map(|(claim, place)| (claim, Some(place))))?,
         }
         // A value has one row, however often its list has it.
@@ -37,19 +35,19 @@ impl ShowOptions<'_, '_> {
     /// What is said of an answer besides why it won, a sentence each.
     pub fn remarks(&self, decided: &Decided) -> Vec<String> {
         let certainty = certainty(decided, |agent| self.agent(agent));
-        let remarks = tally(decided).into_iter().chain(certainty);
-        remarks.chain(deciding_tier(decided)).collect()
+        tally(decided).into_iter().chain(certainty).collect()
     }
 
     /// Tier, time and id are those of the strongest claim of a value.
-    fn value_table(&mut self, lines: &[ValueLine<'_>]) -> io::Result<()> {
+    fn value_table(&mut self, decided: &Decided) -> io::Result<()> {
+        let lines = value_lines(decided);
         let header = [
             "", "Value", "Share", "Weight", "Who", "Tier", "When", "Claim",
         ];
         let mut table = self.console.table(&header);
-        for line in lines {
+        for line in &lines {
             let best = line.claims.first().copied();
-            let figure = |figure: Option<Decimal>, print: fn(u64) -> String| {
+            let figure = |figure: Option<Decimal>, print: &dyn Fn(u64) -> String| {
                 let text =
                     figure.map_or_else(String::new, |figure| print(millionths(figure.get())));
                 Cell::new(text).set_alignment(CellAlignment::Right)
@@ -58,8 +56,8 @@ impl ShowOptions<'_, '_> {
                 Cell::new(line.place.mark()),
                 Cell::new(self.with_variants(line.object, line.variants, &line.claims))
                     .set_alignment(alignment(line.object)),
-                figure(line.share, percent),
-                figure(line.weight, fraction),
+                figure(line.share, &|share| certain_to(share, decided)),
+                figure(line.weight, &fraction),
                 Cell::new(self.sources_of(&line.claims, line.sources)),
                 Cell::new(best.map_or_else(String::new, tier)),
                 Cell::new(best.map_or_else(String::new, |claim| self.when(claim))),

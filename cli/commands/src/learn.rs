@@ -92,8 +92,8 @@ fn print(report: &LearningReport, console: &mut CommandConsole<'_>) -> io::Resul
     if needs_gold(report) {
         console.line(format_args!(
             "\nAgreement cannot tell so few sources apart, so only gold standards weigh them.\n\
-             Learning wants about {GOLD_ADVISED}, drawn at random, and has {}: see `stemedb gold \
-             import`.\nOr name the best source with `stemedb predicate rule set`.",
+             Learning wants about {GOLD_ADVISED}, drawn at random, and has {}: `stemedb review` \
+             draws them.\nOr name the best source with `stemedb predicate rule set`.",
             report.gold_questions
         ))?;
     }

@@ -11,6 +11,8 @@ use terminal::text::{counted, grouped};
 const SUBJECTS_MAX: usize = 16;
 /// The count may take as long as the import did, and at least so long.
 const TIME_MIN: Duration = Duration::from_secs(2);
+/// Fewer ties than these are sooner decided one by one.
+const TIES_WORTH_A_REVIEW: u64 = 10;
 
 /// The subjects of the claims that an import signs.
 #[derive(Debug, Default)]
@@ -95,11 +97,17 @@ impl ImportedSubjects {
 impl ChangedAnswers {
     /// For a program.
     pub(super) fn json(&self) -> serde_json::Value {
-        let ChangeCounts { new, changed, gone } = self.counts;
+        let ChangeCounts {
+            new,
+            changed,
+            gone,
+            ties,
+        } = self.counts;
         serde_json::json!({
             "new": new,
             "changed": changed,
             "gone": gone,
+            "ties": ties.unwrap_or(0),
             "complete": !self.is_partial,
             "from": self.since,
         })
@@ -107,8 +115,22 @@ impl ChangedAnswers {
 
     /// For a person.
     pub(super) fn note(&self) -> String {
+        match self.counts.ties.filter(|ties| *ties >= TIES_WORTH_A_REVIEW) {
+            Some(ties) => format!(
+                "{}\n{} are ties, which the newer claim wins: `stemedb review` finds out which \
+                 source to believe",
+                self.changes(),
+                counted(ties, "answer")
+            ),
+            None => self.changes(),
+        }
+    }
+
+    fn changes(&self) -> String {
         let since = &self.since;
-        let ChangeCounts { new, changed, gone } = self.counts;
+        let ChangeCounts {
+            new, changed, gone, ..
+        } = self.counts;
         let line = match (new + changed + gone, self.is_partial) {
             (0, false) => return "no answer changed".to_owned(),
             (0, true) => "the changed answers were not counted to the end".to_owned(),

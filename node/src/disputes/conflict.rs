@@ -4,7 +4,6 @@
 use api::database::{
     QueryPlan, ResolvedQuestion, ValidAt, WorstConflict, is_settled, needs_no_verdict,
 };
-use api_types::answer::conflict_weight;
 use model::comparison::ConflictKind;
 use model::lens::{ConflictVerdict, Lens, LensOutcome};
 use model::record::Validity;
@@ -41,7 +40,7 @@ fn conflict_in(answer: &ResolvedQuestion, moment: Option<ValidTime>) -> Option<W
         is_settled: is_settled(&answer.resolution),
         score,
         spread,
-        weight: conflict_weight(kind, score, spread),
+        weight: shown.weight(kind),
         period: answer.period,
         moment,
         other_periods: 0,

@@ -3,10 +3,10 @@
 use crate::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
     ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
-    DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed, FeedError, FeedPlan, GoldPage,
-    HistoryPage, HitPage, ListedRule, QueryPlan, ReadError, RecordError, RecordTrace, ReviewPlan,
-    ReviewState, RulePlan, SearchPlan, StoredEnvelope, SurveyedAuthors, TableFeedPlan, TablePage,
-    TablePlan, TableReading,
+    DecisionPage, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed, FeedError,
+    FeedPlan, GoldPage, HistoryPage, HitPage, ListedRule, QueryPlan, ReadError, RecordError,
+    RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope, SurveyedAuthors,
+    TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
@@ -50,6 +50,11 @@ pub trait DatabaseReads: Send + Sync {
 
     /// Draws questions from the resolved table, and sums up those that were judged.
     fn review(&self, _plan: ReviewPlan) -> DatabaseFuture<'_, Result<ReviewState, ReadError>> {
+        Box::pin(async { Err(ReadError::Fault) })
+    }
+
+    /// The cells of the resolved table that curators have decided.
+    fn decisions(&self, _plan: TablePlan) -> DatabaseFuture<'_, Result<DecisionPage, ReadError>> {
         Box::pin(async { Err(ReadError::Fault) })
     }
 

@@ -8,10 +8,11 @@ use super::audit::{AnswerFacts, AuditedQuestion, note};
 use super::describe::QueryProblems;
 use super::served::Requester;
 use super::{App, DescribedRoutes, reply};
+use crate::answer::listed_decision;
 use crate::database::TableReading;
 use crate::problem::RequestFault;
-use crate::query::{self, RowCountQuery, TableQuery, TableRequest};
-use api_types::answer::{RowCountAnswer, TableAnswer, TableResult};
+use crate::query::{self, DecisionsQuery, RowCountQuery, TableQuery, TableRequest};
+use api_types::answer::{DecisionList, DecisionsResult, RowCountAnswer, TableAnswer, TableResult};
 use axum::body::Bytes;
 use axum::extract::RawQuery;
 use axum::response::Response;
@@ -23,6 +24,7 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(table))
         .routes(routes!(count_rows))
         .routes(routes!(review::review))
+        .routes(routes!(decisions))
         .routes(routes!(imports::statements))
         .routes(routes!(imports::count_changes))
 }
@@ -75,6 +77,31 @@ async fn count_rows(
     let (question, facts) = audited("/v1/table/count", &request, &reading);
     note(&app, who, &question, facts, result.clone());
     reply::json(&result, &reading.into_meta(None))
+}
+
+/// List the cells that curators have decided, the newest first.
+///
+/// Gold standards and the judgements of reviews are among them. Each page goes over the whole
+/// table.
+#[utoipa::path(
+    get, path = "/v1/decisions", tag = "read", params(DecisionsQuery),
+    responses((status = 200, description = "One page.", body = DecisionList), QueryProblems),
+)]
+async fn decisions(
+    app: App,
+    who: Requester,
+    RawQuery(query): RawQuery,
+) -> Result<Response, RequestFault> {
+    let request = query::decisions(query.as_deref())?;
+    let page = app.database()?.decisions(request.plan.clone()).await?;
+    let cursor = (page.next).map(|place| request.cursor(page.reading.page.as_of, &place));
+    let result = printed(&DecisionsResult {
+        decisions: page.cells.iter().filter_map(listed_decision).collect(),
+        total: page.total,
+    })?;
+    let (question, facts) = audited("/v1/decisions", &request, &page.reading);
+    note(&app, who, &question, facts, result.clone());
+    reply::json(&result, &page.reading.into_meta(cursor))
 }
 
 fn printed(result: &impl Serialize) -> Result<Vec<Bytes>, RequestFault> {

@@ -100,12 +100,12 @@ fn rule(ProposedRule { rule, order, names }: ProposedRule) -> Result<ReviewPropo
     } else {
         "In ties,"
     };
-    let evidence = match order.judged {
-        0 => "That is how they did on other predicates".to_owned(),
-        judged => format!(
-            "That is right in {} of {judged} judged here, and the present answer in {}",
-            order.right, order.right_at_present
+    let evidence = match order.right > order.right_at_present {
+        true => format!(
+            "That is right in {} of the {} disputes judged here, and the present answer in {}",
+            order.right, order.judged, order.right_at_present
         ),
+        false => "That is how they did in the review; now the newer claim wins".to_owned(),
     };
     Ok(ReviewProposal {
         predicate: rule.predicate.to_string(),

@@ -1,18 +1,12 @@
-//! Lists of contested questions and of authors, and the order of conflicts.
+//! Lists of contested questions and of authors.
 
 use super::{
-    Answer, ClaimObject, Conflict, Decimal, HeldAnswer, NamedSource, Position, ShownPeriod,
-    ShownReliability, SupportedValue, Word,
+    Answer, Decimal, HeldAnswer, NamedSource, ShownPeriod, ShownReliability, SupportedValue, Word,
 };
-use model::comparison::{ConflictKind, UNIT_META_KEY};
-use model::units::{UnitConversion, WrittenUnit};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use utoipa::ToSchema;
-
-/// What a stronger kind of conflict adds to the weight: more than any score, in billionths.
-const KIND_WEIGHT: u64 = 2_000_000_000;
 
 /// One page of the contested questions.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
@@ -204,58 +198,4 @@ pub struct SimilarAuthor {
     pub agreed: u64,
     /// On how many they agree on a value that loses, which independent sources rarely do.
     pub agreed_losing: u64,
-}
-
-impl Conflict {
-    /// How far the values lie apart, as a share of the largest; 1 unless all are numbers whose
-    /// units convert.
-    pub fn spread(&self) -> f64 {
-        let common = self.values.first().map_or("", unit_of);
-        let converted = |object: &ClaimObject, unit: &str| {
-            let number = object.number()?;
-            if unit == common {
-                return Some(number);
-            }
-            let [from, to] = [unit, common].map(WrittenUnit::read);
-            UnitConversion::between(&from, &to, "")?.apply(number)
-        };
-        let stated = self.values.iter().flat_map(|value| {
-            let unit = unit_of(value);
-            let units = value
-                .variant_units
-                .iter()
-                .map(String::as_str)
-                .chain(std::iter::repeat(unit));
-            std::iter::once((&value.object, unit)).chain(value.variants.iter().zip(units))
-        });
-        let numbers: Option<Vec<_>> = stated
-            .map(|(object, unit)| converted(object, unit))
-            .collect();
-        let numbers = numbers.unwrap_or_default();
-        let ends = |ends: (f64, f64), number: &f64| (ends.0.min(*number), ends.1.max(*number));
-        let (least, most) = (numbers.iter()).fold((f64::INFINITY, f64::NEG_INFINITY), ends);
-        let largest = least.abs().max(most.abs());
-        if numbers.is_empty() || largest == 0.0 {
-            return 1.0;
-        }
-        ((most - least) / largest).min(1.0)
-    }
-}
-
-/// Under lens version 4, only the `meta` of its claims tells the unit of a value.
-fn unit_of(value: &Position) -> &str {
-    let stated = || value.claims.first()?.meta.get(UNIT_META_KEY);
-    value
-        .unit
-        .as_ref()
-        .or_else(stated)
-        .map_or("", String::as_str)
-}
-
-/// The place of a conflict in a list, the greatest first: by its kind, and then the more contested
-/// the further its values lie apart.
-#[expect(clippy::cast_possible_truncation, reason = "both factors are 0 to 1")]
-pub fn conflict_weight(kind: ConflictKind, score: f64, spread: f64) -> u64 {
-    let weaker_kinds = ConflictKind::ALL.iter().filter(|other| **other < kind);
-    weaker_kinds.count() as u64 * KIND_WEIGHT + (score * spread * 1e9) as u64
 }

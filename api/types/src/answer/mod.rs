@@ -11,6 +11,7 @@ mod receipt;
 mod review;
 mod rules;
 mod search;
+mod severity;
 mod shape;
 mod statements;
 mod table;

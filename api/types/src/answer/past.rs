@@ -103,6 +103,10 @@ pub struct ChangeCounts {
     pub changed: u64,
     /// Nothing holds any more.
     pub gone: u64,
+    /// How many of the compared answers are ties at the later time; omitted if none is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub ties: Option<u64>,
 }
 
 impl std::ops::AddAssign for ChangeCounts {
@@ -110,6 +114,11 @@ impl std::ops::AddAssign for ChangeCounts {
         self.new += other.new;
         self.changed += other.changed;
         self.gone += other.gone;
+        self.ties = self
+            .ties
+            .into_iter()
+            .chain(other.ties)
+            .reduce(u64::saturating_add);
     }
 }
 

@@ -1,6 +1,7 @@
-//! A review: the questions to judge next, and what the judgements so far show.
+//! A review: the questions to judge next, and what the judgements so far show. Also the list of
+//! all decisions.
 
-use super::{Decimal, ResolvedCell, ShownPeriod, TableMeta, Word};
+use super::{Decimal, HeldAnswer, ResolvedCell, ShownDecision, ShownPeriod, TableMeta, Word};
 use crate::acts::RequestedValue;
 use model::review::{AccuracyInterval, ReviewTally, StratumTally};
 use serde::{Deserialize, Serialize};
@@ -146,4 +147,54 @@ impl From<AccuracyInterval> for ShownAccuracy {
             high: rounded(interval.high),
         }
     }
+}
+
+/// One page of decisions.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct DecisionList {
+    /// The decisions.
+    pub result: DecisionsResult,
+    /// How the table was read, and where the next page begins.
+    pub meta: TableMeta,
+}
+
+/// The decisions of a page.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct DecisionsResult {
+    /// The newest first.
+    pub decisions: Vec<ListedDecision>,
+    /// How many there are on all pages.
+    pub total: u64,
+}
+
+/// A cell of the table that a curator has decided.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct ListedDecision {
+    /// The subject, under its preferred name.
+    pub subject: String,
+    /// The predicate.
+    pub predicate: String,
+    /// Omitted for all time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub period: Option<ShownPeriod>,
+    /// What holds by it.
+    pub holds: HeldAnswer,
+    /// Who decided, and why.
+    pub decision: ShownDecision,
+    /// When it was accepted, in milliseconds since the Unix epoch.
+    pub decided_at: u64,
+    /// Retract all of these to undo it.
+    pub records: Vec<DecidingRecord>,
+}
+
+/// A claim or a gold standard that is part of a decision.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
+pub struct DecidingRecord {
+    /// Its id.
+    pub id: String,
+    /// The subject that its retraction names; omitted for a gold standard.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub subject: Option<String>,
 }

@@ -67,9 +67,11 @@ pub struct ResolvedCell {
     /// With `marks=true`: true if `/v1/contested` would list the question for this period.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub contested: bool,
-    /// With `marks=true`: true if it holds by a curator's decision or gold standard.
-    #[serde(default, skip_serializing_if = "Not::not")]
-    pub decided: bool,
+    /// With `marks=true`, if a curator's decision or gold standard holds: when that was accepted,
+    /// in milliseconds since the Unix epoch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub decided_at: Option<u64>,
     /// With `sources=true`, the first twenty that support it: by title, or else by agent id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<String>,

@@ -13,7 +13,7 @@ use crate::tables::with_claims;
 use crate::tables::{ShowOptions, show_column};
 use crate::value_table::more;
 use crate::{AliasTerms, ComparisonTerms};
-use api_types::answer::{Answer, Conflict, Contested, Decimal, conflict_weight};
+use api_types::answer::{Answer, Conflict, Contested, Decimal};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use comfy_table::{Cell, CellAlignment};
@@ -130,7 +130,7 @@ impl ContestedQuestion {
         let kind = kind(conflict)?;
         let score = conflict.score.map_or(0.0, Decimal::get);
         let spread = conflict.spread();
-        let weight = Reverse(conflict_weight(kind, score, spread));
+        let weight = Reverse(conflict.weight(kind));
         Some(Self {
             kind,
             score,
@@ -141,6 +141,11 @@ impl ContestedQuestion {
             answer: *answer,
             json,
         })
+    }
+
+    fn is_of_numbers(&self) -> bool {
+        let mut values = self.answer.conflict.values.iter();
+        self.kind != ConflictKind::Spelling && values.all(|it| it.object.number().is_some())
     }
 
     /// Whether one of these agents claims something there.
@@ -268,11 +273,9 @@ impl ContestedCommand {
                 ..
             } = question;
             let values = values(&answer.conflict, &show);
-            let apart = match kind {
-                ConflictKind::Spelling => String::new(),
-                ConflictKind::NearNumbers | ConflictKind::Substance => {
-                    format!("{:.1} %", spread * 100.0)
-                }
+            let apart = match question.is_of_numbers() {
+                true => format!("{:.1} %", spread * 100.0),
+                false => String::new(),
             };
             let since = is_challenged(answer).map_or("", |_| "\nagainst a decision");
             table.add_row([
@@ -292,6 +295,11 @@ impl ContestedCommand {
             .iter()
             .any(|it| !it.period.is_empty() || it.other_periods > 0);
         show_column(&mut table, "Period", has_periods);
+        show_column(
+            &mut table,
+            "Apart",
+            top.iter().any(ContestedQuestion::is_of_numbers),
+        );
         show.console.line(table.trim_fmt())?;
         let more = cursor.map_or_else(String::new, |next| {
             format!("; for more, ask the same with --cursor {next}")

@@ -42,13 +42,21 @@ impl CommandHints {
                 ),
                 command(
                     "query geo://country/KZ capital",
-                    "the capital of Kazakhstan, and what earlier releases said",
+                    "the capital of Kazakhstan, as a curator has decided it",
                 ),
                 command(
                     &format!("query geo://country/KZ capital --as-of {past}"),
                     "the same, when only the oldest release was known",
                 ),
+                command(
+                    "query geo://country/VA area_km2",
+                    "the area of the Vatican, where a rule breaks the tie",
+                ),
                 command("contested", "where the sources disagree in substance"),
+                command(
+                    "review --columns capital",
+                    "judge some answers, and see how many are right",
+                ),
                 command(
                     "query geo://country/FR population --lens skeptic",
                     "how contested the population of France is",

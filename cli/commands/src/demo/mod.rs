@@ -5,6 +5,7 @@
 //! HTTP. The kill is a SIGKILL, and the report's figures are measured from outside.
 
 mod check;
+mod curator;
 mod ground;
 mod hints;
 mod history;

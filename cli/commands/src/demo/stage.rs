@@ -2,6 +2,7 @@
 //! the node.
 
 use super::check::most_shown;
+use super::curator::DECISIONS;
 use super::ground::{DemoGround, DemoNodePlace};
 use super::history::DemoHistory;
 use super::nodes::DemoNodes;
@@ -86,6 +87,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         let begun = self.clock.monotonic();
         let releases = self.import_releases()?;
         let imported = self.import(&releases, begun)?;
+        self.curate()?;
         let answer = self.ask()?;
         let written = self.write_and_kill(Duration::from_secs(seconds.into()))?;
         let WrittenClaims {
@@ -323,7 +325,11 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         let shown = |done: usize| bar.set_position(u64::try_from(done).unwrap_or(u64::MAX));
         let stop = self.stop;
         let (checked, imported) = std::thread::scope(|scope| {
-            let counting = scope.spawn(|| most_shown(&left, SUBJECTS, imported.claims, stop));
+            // The decisions are claims on the same subjects.
+            let counting = scope.spawn(|| {
+                let wanted = imported.claims + DECISIONS.len();
+                most_shown(&left, SUBJECTS, wanted, stop).saturating_sub(DECISIONS.len())
+            });
             let checked = read_back(&history.acknowledged, &left, stop, shown);
             (checked, counting.join())
         });

@@ -1,4 +1,5 @@
-//! `stemedb record quarantine`: claims that a curator has set aside, until somebody has looked at them.
+//! `stemedb record quarantine`: claims that a curator has set aside, until somebody has looked at
+//! them.
 
 mod copies;
 mod mark;

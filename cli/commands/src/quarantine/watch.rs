@@ -1,4 +1,5 @@
-//! `stemedb record quarantine watch`: a curator that reads incoming claims, and sets aside the odd ones.
+//! `stemedb record quarantine watch`: a curator that reads incoming claims, and sets aside the odd
+//! ones.
 //!
 //! It keeps no file. After a start it reads the last days again and comes to the same marks, which
 //! are the same records. It leaves alone a claim that it marked before and that was then released.

@@ -10,7 +10,7 @@ use crate::read::query::pages::answer_page;
 use crate::read::views::changes::{changes, import_times};
 use crate::read::views::history::history;
 use crate::read::views::registers::{list_aliases, list_predicates, list_rules};
-use crate::read::views::review::review;
+use crate::read::views::review::{list_decisions, review};
 use crate::read::views::search::count_claims;
 use crate::read::views::table::{count_rows, table_page};
 use crate::read::views::trace::{gold_standards, trace};
@@ -18,10 +18,10 @@ use crate::table_feed::follow_table;
 use api::database::{
     ActError, ActPlan, ActRound, AliasPlan, AnswerPage, AuthorsPlan, ChangesPage, ChangesPlan,
     ContestedPage, ContestedPlan, CountPage, CountPlan, CountingAlias, Database, DatabaseFuture,
-    DatabaseReads, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed, FeedError,
-    FeedPlan, GoldPage, HistoryPage, HitPage, ListedRule, QueryPlan, ReadError, RecordError,
-    RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope, SurveyedAuthors,
-    TableFeedPlan, TablePage, TablePlan, TableReading,
+    DatabaseReads, DecisionPage, DefinedPredicate, EffectPlan, ExportPage, ExportPosition, Feed,
+    FeedError, FeedPlan, GoldPage, HistoryPage, HitPage, ListedRule, QueryPlan, ReadError,
+    RecordError, RecordTrace, ReviewPlan, ReviewState, RulePlan, SearchPlan, StoredEnvelope,
+    SurveyedAuthors, TableFeedPlan, TablePage, TablePlan, TableReading,
 };
 use api_types::access::SubjectScope;
 use api_types::answer::RowCounts;
@@ -69,6 +69,11 @@ impl DatabaseReads for SharedDatabase {
     fn review(&self, plan: ReviewPlan) -> DatabaseFuture<'_, Result<ReviewState, ReadError>> {
         self.0.state.note_request();
         Box::pin(async move { review(self.gatherer().await?, plan).await })
+    }
+
+    fn decisions(&self, plan: TablePlan) -> DatabaseFuture<'_, Result<DecisionPage, ReadError>> {
+        self.0.state.note_request();
+        Box::pin(async move { list_decisions(self.gatherer().await?, plan).await })
     }
 
     fn follow_table(

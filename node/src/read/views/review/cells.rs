@@ -1,19 +1,75 @@
-//! Reads the claims behind some cells of a table.
+//! The cells of a table, and the claims behind them.
 
-use super::census::TableCell;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::page::gather_page;
 use crate::read::plan::WantedClaims;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
 use api::database::{QueryPlan, ReadError, ValidAt};
+use api_types::answer::{ResolvedCell, ResolvedRow, ShownPeriod};
 use futures_util::future::try_join_all;
 use model::Question;
 use model::record::{Predicate, Subject};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// How many cells are gathered at once.
 const CELLS_IN_FLIGHT_MAX: usize = 32;
+
+/// A question in one period.
+#[derive(Clone, Debug)]
+pub(super) struct TableCell {
+    pub(super) subject: String,
+    pub(super) predicate: String,
+    pub(super) period: Option<ShownPeriod>,
+}
+
+/// A cell where it stands in its row.
+#[derive(Clone, Copy)]
+pub(super) struct RowCell<'r> {
+    subject: &'r str,
+    pub(super) predicate: &'r str,
+    period: Option<&'r ShownPeriod>,
+    pub(super) resolved: &'r ResolvedCell,
+}
+
+/// The cells of rows that stand by subject. One without a period comes once, however many rows
+/// repeat it.
+pub(super) fn cells_of(rows: &[ResolvedRow]) -> impl Iterator<Item = RowCell<'_>> {
+    let subjects = rows.chunk_by(|one, next| one.subject == next.subject);
+    subjects.flat_map(|rows| {
+        let cells = rows.iter().flat_map(|row| {
+            row.cells.iter().map(|(predicate, resolved)| RowCell {
+                subject: &row.subject,
+                predicate,
+                period: row.period.as_ref().filter(|_| !resolved.undated),
+                resolved,
+            })
+        });
+        let mut undated = BTreeSet::new();
+        cells.filter(move |it| {
+            it.period.is_some() || rows.len() == 1 || undated.insert(it.predicate)
+        })
+    })
+}
+
+impl<'r> RowCell<'r> {
+    /// What tells it from all other cells.
+    pub(super) fn name(self) -> [&'r str; 3] {
+        let moment = self.period.map_or("", |it| &it.valid_at);
+        [self.subject, self.predicate, moment]
+    }
+}
+
+impl From<RowCell<'_>> for TableCell {
+    fn from(cell: RowCell<'_>) -> Self {
+        Self {
+            subject: cell.subject.to_owned(),
+            predicate: cell.predicate.to_owned(),
+            period: cell.period.cloned(),
+        }
+    }
+}
 
 /// Takes in cells, on a thread that may block.
 pub(super) trait CellObserver: Send + 'static {

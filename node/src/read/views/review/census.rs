@@ -1,8 +1,8 @@
 //! Counts the cells of a table by stratum, and keeps a random sample of each.
 
+use super::cells::{RowCell, TableCell, cells_of};
 use crate::read::views::table::TableWalk;
 use api::database::ReadError;
-use api_types::answer::{ResolvedRow, ShownPeriod};
 use model::review::{QuestionLottery, Stratum};
 use std::collections::BTreeSet;
 
@@ -11,14 +11,6 @@ const SAMPLE_CELLS: usize = 4_096;
 const DECIDED_CELLS_MAX: usize = 2_000;
 /// The most predicates with ties that are noted.
 const TIED_PREDICATES_MAX: usize = 4_096;
-
-/// A question in one period.
-#[derive(Clone, Debug)]
-pub(super) struct TableCell {
-    pub(super) subject: String,
-    pub(super) predicate: String,
-    pub(super) period: Option<ShownPeriod>,
-}
 
 /// What one pass over a table has found.
 pub(super) struct CellCensus {
@@ -39,10 +31,7 @@ impl CellCensus {
         };
         while let Some(stretch) = walk.next().await? {
             walk.note(&stretch);
-            let subjects = stretch
-                .rows
-                .chunk_by(|one, next| one.subject == next.subject);
-            subjects.for_each(|rows| census.count(rows));
+            cells_of(&stretch.rows).for_each(|cell| census.count(cell));
         }
         Ok(census)
     }
@@ -55,30 +44,15 @@ impl CellCensus {
         }
     }
 
-    /// Counts the rows of one subject. A cell without a period counts once, however many repeat it.
-    fn count(&mut self, rows: &[ResolvedRow]) {
-        let mut undated = BTreeSet::new();
-        for row in rows {
-            for (predicate, cell) in &row.cells {
-                let period = row.period.as_ref().filter(|_| !cell.undated);
-                if period.is_none() && rows.len() > 1 && !undated.insert(predicate) {
-                    continue;
-                }
-                if cell.tie && self.tied_predicates.len() < TIED_PREDICATES_MAX {
-                    self.tied_predicates.insert(predicate.clone());
-                }
-                let lottery = match (cell.decided, cell.contested) {
-                    (true, _) => &mut self.decided,
-                    (false, true) => &mut self.contested,
-                    (false, false) => &mut self.uncontested,
-                };
-                let moment = period.map_or("", |it| &it.valid_at);
-                lottery.offer(&[&row.subject, predicate, moment], || TableCell {
-                    subject: row.subject.clone(),
-                    predicate: predicate.clone(),
-                    period: period.cloned(),
-                });
-            }
+    fn count(&mut self, cell: RowCell<'_>) {
+        if cell.resolved.tie && self.tied_predicates.len() < TIED_PREDICATES_MAX {
+            self.tied_predicates.insert(cell.predicate.to_owned());
         }
+        let lottery = match (cell.resolved.decided_at, cell.resolved.contested) {
+            (Some(_), _) => &mut self.decided,
+            (None, true) => &mut self.contested,
+            (None, false) => &mut self.uncontested,
+        };
+        lottery.offer(&cell.name(), || cell.into());
     }
 }

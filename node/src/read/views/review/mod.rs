@@ -3,8 +3,11 @@
 
 mod cells;
 mod census;
+mod decisions;
 mod proposals;
 mod questions;
+
+pub(crate) use decisions::list_decisions;
 
 use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
@@ -16,8 +19,8 @@ use crate::read::views::table::TableWalk;
 use api::database::{
     ListedRule, QueryPlan, ReadError, ReviewPlan, ReviewState, RulePlan, TablePlan,
 };
-use cells::{CellObserver, observe_cells};
-use census::{CellCensus, TableCell};
+use cells::{CellObserver, TableCell, observe_cells};
+use census::CellCensus;
 use model::Stamp;
 use model::record::Subject;
 use model::review::{JudgedAnswer, ReviewTally, ReviewedQuestion, Stratum};

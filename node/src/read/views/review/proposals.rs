@@ -1,7 +1,7 @@
 //! Proposes rules from the judged disputes, and tolerances from a sample of the open ones.
 
-use super::cells::{CellObserver, observe_cells};
-use super::census::{CellCensus, TableCell};
+use super::cells::{CellObserver, TableCell, observe_cells};
+use super::census::CellCensus;
 use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
@@ -76,7 +76,9 @@ impl OpenDisputes {
             }
         }
         let proposal = |(predicate, disputed): (&Predicate, &DisputedPredicate)| {
-            let order = records.order(predicate.as_str(), &disputed.authors)?;
+            let mut order = records.order(predicate.as_str(), &disputed.authors)?;
+            let is_better = order.right > order.right_at_present;
+            order.is_strict &= is_better;
             let present = present_terms(predicate, prefix, in_force);
             let breaks_ties =
                 census.tied_predicates.contains(predicate.as_str()) && !present.chooses();
@@ -96,12 +98,10 @@ impl OpenDisputes {
                     ..present
                 },
             };
-            (is_new && (breaks_ties || order.right > order.right_at_present)).then(|| {
-                ProposedRule {
-                    names: order.sources.iter().map(name).collect(),
-                    rule,
-                    order,
-                }
+            (is_new && (breaks_ties || is_better)).then(|| ProposedRule {
+                names: order.sources.iter().map(name).collect(),
+                rule,
+                order,
             })
         };
         self.predicates.iter().filter_map(proposal).collect()

@@ -1,7 +1,7 @@
 //! Draws the next questions of a review, each with its choices.
 
-use super::cells::{CellObserver, observe_cells};
-use super::census::{CellCensus, TableCell};
+use super::cells::{CellObserver, TableCell, observe_cells};
+use super::census::CellCensus;
 use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;

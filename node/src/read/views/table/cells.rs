@@ -13,7 +13,7 @@ use model::record::Validity;
 use model::timeline::{
     HeldInPeriod, PERIOD_META_KEY, QuestionTimeline, TimelinePeriod, TimelineTerms,
 };
-use model::{AgentId, RecordId};
+use model::{AgentId, RecordId, Stamp};
 use std::cell::LazyCell;
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -32,7 +32,7 @@ pub(super) struct PeriodAnswer<'a> {
     is_exact: bool,
     is_tie: bool,
     is_contested: bool,
-    is_decided: bool,
+    decided_at: Option<Stamp>,
     sources: BTreeSet<String>,
 }
 
@@ -122,7 +122,7 @@ impl<'a> CellResolver<'a, '_> {
             is_exact: question.context.comparison(&question.terms).exact,
             is_tie: false,
             is_contested: false,
-            is_decided: false,
+            decided_at: None,
             sources: BTreeSet::new(),
         })
     }
@@ -163,11 +163,24 @@ impl<'a> CellResolver<'a, '_> {
             is_exact: question.context.comparison(&question.terms).exact,
             is_tie: resolution.support().is_some_and(WinnerSupport::is_tie),
             is_contested: may_be_contested && has_verdict(&skeptic(), ConflictVerdict::Contested),
-            is_decided: self.plan.details.marks && summary.is_some_and(|it| it.decision.is_some()),
+            decided_at: (summary.and_then(|it| it.decision.as_ref()))
+                .filter(|_| self.plan.details.marks)
+                .and_then(|it| self.received_at(it.id)),
             sources: decision
                 .map(|decision| self.supporters(resolution, decision, position))
                 .unwrap_or_default(),
         })
+    }
+
+    /// Of a claim or a gold standard.
+    fn received_at(&self, id: RecordId) -> Option<Stamp> {
+        let claims = self
+            .question
+            .claims
+            .iter()
+            .map(|it| (it.id, it.received_at));
+        let gold = (self.question.context.gold.iter()).map(|it| (it.id, it.received_at));
+        (claims.chain(gold)).find_map(|(other, stamp)| (other == id).then_some(stamp))
     }
 
     fn label(&self, period: &TimelinePeriod) -> Option<&'a str> {
@@ -293,7 +306,7 @@ impl PeriodAnswer<'_> {
             undated: false,
             tie: self.is_tie,
             contested: self.is_contested,
-            decided: self.is_decided,
+            decided_at: self.decided_at.map(Stamp::ms),
             sources: self.sources.iter().take(SOURCES_MAX).cloned().collect(),
             sources_left_out: self
                 .sources

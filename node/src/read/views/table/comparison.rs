@@ -2,6 +2,7 @@
 
 use crate::read::resolve::question::LoadedQuestion;
 use api_types::answer::ChangeCounts;
+use model::lens::{Resolution, WinnerSupport};
 use model::timeline::{HeldValues, QuestionTimeline, changed_periods};
 
 /// Without an earlier one, the question had no claims.
@@ -28,6 +29,8 @@ pub(super) fn count_changes(
         (false, true) => counts.gone += 1,
         (false, false) => counts.changed += 1,
     };
+    let is_tie = |it: Resolution| u64::from(it.support().is_some_and(WinnerSupport::is_tie));
+    let mut ties = 0;
     if later.is_dated() {
         let no_claims = || QuestionTimeline::new(&[], &later.context, later.how());
         let one = earlier.map_or_else(no_claims, LoadedQuestion::timeline);
@@ -35,6 +38,10 @@ pub(super) fn count_changes(
         for change in changed_periods(&one, &other, None) {
             count(&one.held(&change.before), &other.held(&change.after));
         }
+        ties += other
+            .periods()
+            .map(|it| is_tie(other.resolve(&it.claims)))
+            .sum::<u64>();
     } else {
         let before = earlier.map(|it| it.how().held(&it.claims, &it.context));
         let before = before.unwrap_or_default();
@@ -42,6 +49,8 @@ pub(super) fn count_changes(
         if !before.are_the_same(&after) {
             count(&before, &after);
         }
+        ties += is_tie(later.how().resolve(&later.claims, &later.context));
     }
+    counts.ties = (ties > 0).then_some(ties);
     counts
 }

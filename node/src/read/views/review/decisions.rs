@@ -1,0 +1,75 @@
+//! Lists the cells that curators have decided, the newest first. Each page goes over the table.
+
+use super::cells::{CellObserver, TableCell, cells_of, observe_cells};
+use crate::read::curation::gold;
+use crate::read::gather::ClaimGatherer;
+use crate::read::resolve::lens_context::ClaimContext;
+use crate::read::resolve::question::LoadedQuestion;
+use crate::read::views::table::TableWalk;
+use api::database::{DecidedCell, DecisionPage, QueryPlan, ReadError, TablePlan};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// When a cell was decided, and its name.
+type DecisionPlace = (Reverse<u64>, [String; 3]);
+
+/// One page of decisions.
+pub(crate) async fn list_decisions(
+    gatherer: &Arc<ClaimGatherer>,
+    mut plan: TablePlan,
+) -> Result<DecisionPage, ReadError> {
+    let after = plan.after.take();
+    let after: Option<DecisionPlace> = after.and_then(|it| serde_json::from_slice(&it).ok());
+    let _turn = gatherer.whole_table_turns.acquire().await;
+    let mut walk = TableWalk::begin(gatherer, plan.clone()).await?;
+    let mut newest = BTreeMap::<DecisionPlace, TableCell>::new();
+    let (mut total, mut has_more) = (0, false);
+    while let Some(stretch) = walk.next().await? {
+        walk.note(&stretch);
+        for cell in cells_of(&stretch.rows) {
+            let Some(decided_at) = cell.resolved.decided_at else {
+                continue;
+            };
+            total += 1;
+            let place = (Reverse(decided_at), cell.name().map(str::to_owned));
+            if Some(&place) > after.as_ref() {
+                newest.insert(place, cell.into());
+                has_more |= newest.len() > plan.terms.limit.get() && newest.pop_last().is_some();
+            }
+        }
+    }
+    let terms = QueryPlan {
+        as_of: Some(walk.as_of()),
+        ..plan.terms
+    };
+    let last = newest.keys().next_back().filter(|_| has_more);
+    let next = last.map(serde_json::to_vec).transpose();
+    let cells = Vec::from_iter(newest.values());
+    Ok(DecisionPage {
+        cells: observe_cells(gatherer, &terms, &cells, Vec::new()).await?,
+        total,
+        next: next.or(Err(ReadError::Fault))?,
+        reading: walk.end(),
+    })
+}
+
+impl CellObserver for Vec<DecidedCell> {
+    fn take(
+        &mut self,
+        cell: &TableCell,
+        question: &LoadedQuestion<'_>,
+        sources: &ClaimContext<'_>,
+    ) {
+        let answer = question.answer(sources);
+        let context = &question.context;
+        let mut decisions = Vec::from_iter(answer.candidates().cloned());
+        decisions.retain(|claim| context.decisions.contains(&claim.id));
+        let gold = context.gold.iter().filter_map(gold::as_claim);
+        self.push(DecidedCell {
+            period: cell.period.clone(),
+            statements: decisions.into_iter().chain(gold).collect(),
+            answer,
+        });
+    }
+}
