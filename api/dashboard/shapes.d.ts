@@ -103,11 +103,13 @@ export interface RuleTerms {
   fallback?: string;
   order?: string;
   synonyms?: string[][];
+  together?: string[];
 }
 
 export interface Rule extends RuleTerms {
   id: string;
   timestamp: number;
+  shadowed_by?: string;
 }
 
 export interface Position extends Stated {
@@ -328,4 +330,68 @@ export interface TableCell {
   units?: string[];
   tie?: boolean;
   contested?: boolean;
+  decided_at?: number;
+}
+
+export interface TableMeta {
+  cursor: string | null;
+  may_be_incomplete?: boolean;
+  stale?: boolean;
+  gaps?: { count: number; explanation: string }[];
+  absent?: string[];
+}
+
+/** A record to retract. A gold standard, a rule or an alias has no subject. */
+export interface Retractable {
+  id: string;
+  subject?: string;
+}
+
+export interface Decision extends Dated {
+  holds: Held;
+  decision: { kind: string; reason: string; curators: string[]; challenged: boolean };
+  decided_at: number;
+  records: Retractable[];
+}
+
+export interface ReviewQuestion extends Dated {
+  about?: Record<string, TableCell>;
+  choices: Stated[][];
+}
+
+export interface Accuracy {
+  estimate: number;
+  low: number;
+  high: number;
+}
+
+export interface Stratum {
+  open: number;
+  judged: number;
+  right: number;
+}
+
+export interface Proposal {
+  predicate: string;
+  explanation: string;
+  record: Record<string, unknown>;
+}
+
+export interface ReviewReply {
+  result: {
+    questions: ReviewQuestion[];
+    questions_left_out: number;
+    estimate: {
+      accuracy?: Accuracy;
+      contested: Stratum;
+      uncontested: Stratum;
+      decided: number;
+      decided_left_out: number;
+      earlier_judgements: number;
+    };
+    advice: string;
+    explanation: string;
+    proposals: Proposal[];
+  };
+  meta: TableMeta;
 }

@@ -11,6 +11,7 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+import curating
 import operating
 import pictures
 import reading
@@ -64,6 +65,13 @@ CHECKS: tuple[Callable[[Stage, Tab], None], ...] = (
     writing.the_queue_offers_whole_lists,
     writing.an_ambiguous_period_is_asked_for,
     writing.a_curator_prefers_a_source_sees_its_effect_and_undoes_it,
+    curating.the_queue_reads_on_and_takes_a_value_that_nobody_states,
+    curating.decisions_are_listed_in_pages_and_undone,
+    curating.a_review_is_judged_by_keys_and_ends_with_a_rule,
+    curating.typed_values_take_the_form_of_the_choices,
+    curating.a_preferred_source_keeps_predicates_together,
+    curating.an_alias_takes_a_subject_by_the_name_that_is_shown,
+    curating.a_share_beside_an_opposing_source_is_never_a_bare_100,
     reading.who_only_cites_a_source_is_named,
     writing.learning_begins,
     operating.it_works_under_the_path_of_a_proxy,

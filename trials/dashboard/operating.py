@@ -47,8 +47,7 @@ def the_cluster_is_shown_with_its_quarantine(stage: Stage, tab: Tab) -> None:
     expect(tab.card("Nodes").get_by_role("heading", name="Zone")).to_have_count(3)
     expect(tab.card("This node")).to_contain_text("Free on disk")
     rumour = stage.answer("geo://country/LK", "capital")["runners_up"][-1]["id"]
-    stage.command("agent", "curator", "add", stage.cluster.processes.work / "keys/default.key")
-    stage.command("quarantine", "add", rumour, "--reason", "a rumour")
+    stage.command("record", "quarantine", "add", rumour, "--reason", "a rumour")
     tab.page.get_by_role("link", name="Quarantine").click()
     expect(tab.card("Claims in quarantine")).to_contain_text("a rumour")
 

@@ -20,6 +20,8 @@ def an_empty_database_says_how_to_fill_it(stage: Stage, tab: Tab) -> None:
     expect(tab.main).to_contain_text(f"stemedb import services.csv --url {tab.base[:-1]}")
     for view, text in (
         ("contested", "Nothing is contested"),
+        ("review", "Nothing to judge"),
+        ("decisions", "No decisions"),
         ("sources", "No sources yet"),
         ("changes", "No answer changed"),
         ("nowhere", "There is no such page"),
@@ -45,7 +47,7 @@ def the_first_load_is_small_and_every_file_is_served(stage: Stage, tab: Tab) -> 
     for file in files:
         name = f"dashboard/{file.relative_to(FILES)}"
         status = tab.page.evaluate("async name => (await fetch(name)).status", name)
-        require(status == 200, f"api/src/routes/console.rs lists {name}")
+        require(status == 200, f"cli/src/pages.rs lists {name}")
 
 
 def find_shows_what_is_here_and_narrows_by_facets(stage: Stage, tab: Tab) -> None:
@@ -213,6 +215,7 @@ def text_that_tries_to_be_markup_stays_text(stage: Stage, tab: Tab) -> None:
         ("", {}),
         ("", {"q": MARKUP, "predicate": MARKUP}),
         ("contested", {}),
+        ("review", {"prefix": "web://"}),
         ("sources", {}),
         ("table", {}),
         ("source", {"id": author["authors"][0]}),

@@ -192,7 +192,6 @@ def a_curator_prefers_a_source_sees_its_effect_and_undoes_it(stage: Stage, tab: 
     expect(tab.main).to_contain_text("prefers Gazette")
     tab.page.get_by_role("link", name="With a curator").click()
     expect(tab.card("Rules")).to_contain_text("Gazette, then Almanac")
-    look_at(tab, "rules", stage.pictures)
     tab.press("Undo")
     expect(tab.card("Rules")).to_contain_text("in ties")
     require(tree() == "Oak", "the rule before it counts again")

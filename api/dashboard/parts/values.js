@@ -6,7 +6,7 @@ import { badge } from "./blocks.js";
 import { icon } from "./icons.js";
 
 /** @import { Answer, Author, Claim, ClaimObject, Held, Meta, Stated } from "../shapes.d.ts" */
-/** @import { ValueRow } from "../shapes.d.ts" */
+/** @import { TableCell, ValueRow } from "../shapes.d.ts" */
 
 /** The strongest first. */
 export const TIERS = [
@@ -41,6 +41,14 @@ export function value(stated) {
 /** The values that hold. @param {Held} held */
 export function heldValues({ values, unit, units }) {
   return valueList(values.map((object, at) => ({ object, unit: units?.[at] ?? unit })));
+}
+
+/** A cell does not tell the types of its values. @param {TableCell} cell @returns {Stated[]} */
+export function cellValues({ value, unit, units }) {
+  return [value].flat().map((one, at) => ({
+    object: { type: "Text", value: one },
+    unit: units?.[at] ?? unit,
+  }));
 }
 
 /** @param {Stated[]} values */

@@ -4,13 +4,14 @@ import { fill, h } from "../dom.js";
 import { command, words } from "../format.js";
 import { copyable, field, notice } from "../parts/blocks.js";
 import { openDialog, openForm, toast } from "../parts/dialog.js";
-import { nameOf } from "../parts/subjects.js";
-import { TIERS, valueList, valueText } from "../parts/values.js";
+import { levelsOf, nameOf } from "../parts/subjects.js";
+import { TIERS, valueList } from "../parts/values.js";
 import { access, covers, renewAccess } from "../session.js";
 import { ownKey } from "./key.js";
-import { acting, alias, retract } from "./records.js";
+import { acting, alias, decide, retract, valueOf } from "./records.js";
+import { objectOf, typedValues, typingHint } from "./typed.js";
 
-/** @import { Answer, Choice, ClaimObject, Dated, Held, Period, Stated } from "../shapes.d.ts" */
+/** @import { Answer, Choice, Dated, Held, Period, Stated } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
 
 /**
@@ -56,7 +57,8 @@ export async function correct(question, like) {
 }
 
 /**
- * Has a curator pick a value or a list, or several values where they hold side by side.
+ * Has a curator pick a value or a list, or several values where they hold side by side, or type
+ * another. If no choice is chosen, the form begins with that.
  *
  * @param {Dated & { holds: Held }} question
  * @param {Choice[]} choices
@@ -74,26 +76,42 @@ export async function pick(question, choices, { title, reason }) {
       h("span.muted", choice.who),
     )
   );
-  const why = { name: "reason", value: reason, required: true, autofocus: true, maxlength: 500 };
+  const isTyped = !choices.some((choice) => choice.isChosen);
+  const why = h("input", { name: "reason", value: reason, required: true, maxlength: 500 });
+  why.autofocus = !isTyped;
+  const other = h("input", { type, name: "choice", value: "typed", checked: isTyped });
+  other.ariaLabel = "None of these";
+  const typed = h("input", { name: "typed", autofocus: isTyped, autocomplete: "off" });
+  typed.ariaLabel = typed.placeholder = "Another value";
+  typed.oninput = () => {
+    other.checked = true;
+    // The suggested reason speaks of a stated value.
+    if (why.value === reason) why.value = "";
+  };
+  const stated = choices.map((choice) => choice.values);
+  const hint = typingHint(stated);
   const when = periodChoice(question);
   const content = [
     about(question),
-    h("fieldset", h("legend", "Value"), options),
+    h(
+      "fieldset",
+      h("legend", "Value"),
+      options,
+      h("div.choice.other", other, typed),
+      hint && h("small", hint),
+    ),
     when.element,
-    field("Reason", h("input", why), "Answers show it. A decision wins regardless of tiers."),
+    field("Reason", why, "Answers show it. A decision wins regardless of tiers."),
   ];
-  return await openForm({ title, submit: "Sign the decision", content }, async (given) => {
-    const chosen = given.getAll("choice").map((at) => choices[Number(at)]);
-    if (!chosen.length) throw new Error("Pick a value.");
-    if (chosen[0].values_left_out) throw new Error("This list is too long: use `stemedb decide`.");
-    const stated = chosen.flatMap((choice) => choice.values);
-    const values = stated.length > 1 ? stated.map(valueOf) : valueOf(stated[0]);
-    const meta = stated.length > 1 && !chosen[0].ordered ? { order: "any" } : undefined;
-    const fields = { reason: textIn(given, "reason"), unit: stated.map((one) => one.unit), meta };
-    const { subject, predicate } = question;
-    return (await when.ask((period) =>
-      acting((memory) => memory.decide(subject, predicate, values, { ...fields, period }))
-    )).ids;
+  return await openForm({ title, submit: "Sign the decision", content }, (given) => {
+    const chosen = given.getAll("choice").flatMap((at) => choices[Number(at)] ?? []);
+    if (chosen[0]?.values_left_out) throw new Error("This list is too long: use `stemedb decide`.");
+    const values = chosen.flatMap((choice) => choice.values);
+    if (other.checked) values.push(...typedValues(typed.value.trim().normalize(), stated));
+    if (!values.length) throw new Error("Pick a value.");
+    const isSet = values.length > 1 && !(chosen[0] ?? choices[0]).ordered;
+    const fields = { reason: textIn(given, "reason"), meta: isSet ? { order: "any" } : undefined };
+    return when.ask((period) => decide(question, values, { ...fields, period }));
   });
 }
 
@@ -107,7 +125,7 @@ export async function pick(question, choices, { title, reason }) {
 export async function addAlias(visit, subject) {
   if (!await mayCurate(subject)) return undefined;
   const suggestions = h("datalist", { id: "namesakes" });
-  namesakes(visit, subject).then((all) => {
+  nameOf(visit, subject).then((name) => namesakes(visit, name, subject)).then((all) => {
     suggestions.append(...all.map((other) => h("option", { value: other })));
   }, () => {});
   const to = { name: "to", list: "namesakes", required: true, autofocus: true };
@@ -118,7 +136,17 @@ export async function addAlias(visit, subject) {
     h("p.muted", h("code", "stemedb alias propose"), " finds likely aliases in bulk."),
   ];
   const form = { title: "Accept an alias", submit: "Sign the alias", content };
-  return await openForm(form, (given) => alias(subject, textIn(given, "to")));
+  let warnedOf = "";
+  return await openForm(form, async (given) => {
+    const text = textIn(given, "to");
+    const meant = await subjectsCalled(visit, text, subject);
+    if (meant.length > 1) throw new Error(`Several subjects have this name: ${meant.join(", ")}`);
+    if (meant.length || text === warnedOf) return await alias(subject, meant[0] ?? text);
+    warnedOf = text;
+    throw new Error(
+      `“${text}” has no claims, so this merges nothing. Sign again to rename the subject.`,
+    );
+  });
 }
 
 /** Retracts a claim, and says whether that was done. @param {string} id @param {string} subject */
@@ -192,41 +220,39 @@ function periodChoice({ period }) {
   return { element, ask };
 }
 
-/** @param {Stated} stated */
-function valueOf({ object: { type, value } }) {
-  return type === "Reference" ? { subject: String(value) } : value;
+/**
+ * The subjects with claims that a text may mean: itself, or else those that the views call so.
+ *
+ * @param {Visit} visit
+ * @param {string} text
+ * @param {string} subject the one that gets the alias
+ */
+async function subjectsCalled(visit, text, subject) {
+  /** @param {string} other */
+  const hasClaims = async (other) => {
+    const terms = { subject: other, aliases: "follow", valid_at: "latest", detail: "brief" };
+    return (await visit.peek("v1/query", { ...terms, limit: 1 })).result.answers.length > 0;
+  };
+  if (await hasClaims(text)) return [text];
+  const sibling = levelsOf(subject).slice(0, -1).join("") + text;
+  if (sibling !== subject && await hasClaims(sibling)) return [sibling];
+  const found = await namesakes(visit, text, subject);
+  const names = await Promise.all(found.map((other) => nameOf(visit, other)));
+  return found.filter((_, at) => names[at] === text);
 }
 
 /**
- * Other subjects in whose claims this one's name occurs.
+ * The subjects in whose claims a name occurs.
  *
  * @param {Visit} visit
- *
- * @param {string} subject
+ * @param {string} name
+ * @param {string} subject is left out
  */
-async function namesakes(visit, subject) {
-  const terms = { q: await nameOf(visit, subject), detail: "brief", claims: 1, limit: 50 };
+async function namesakes(visit, name, subject) {
+  const terms = { q: name, detail: "brief", claims: 1, limit: 50 };
   /** @type {{ answer: Answer }[]} */
   const hits = (await visit.peek("v1/search", { ...terms, valid_at: "each" })).result.hits;
   return [...new Set(hits.map((hit) => hit.answer.subject))].filter((other) => other !== subject);
-}
-
-/**
- * Reads a value as `stemedb assert` does, but keeps the type of the question's other values.
- *
- * @param {string} text
- * @param {string} [type]
- * @returns {ClaimObject}
- */
-function objectOf(text, type) {
-  if (type === "Text" || type === "Reference") return { type, value: text };
-  if (text === "true" || text === "false") return { type: "Boolean", value: text === "true" };
-  const number = { type: "Number", value: Number(text.replaceAll(",", "")) };
-  const spellings = [String(number.value), valueText({ object: number })];
-  const isNumber = spellings.includes(text) || (type === "Number" && /^-?\d*\.\d+$/.test(text));
-  if (isNumber && Number.isFinite(number.value)) return number;
-  if (type === "Number") throw new Error("The other values here are numbers, like 1250.5.");
-  return { type: "Text", value: text };
 }
 
 /** @param {FormData} given @param {string} name */

@@ -4,7 +4,11 @@ import { ask, heldKey, heldWriteToken, holdWriteToken } from "../login.js";
 import { joinTokens, Memory, sign } from "../stemedb.js";
 import { ownKey } from "./key.js";
 
-/** @import { Receipt, RuleTerms } from "../shapes.d.ts" */
+/** @import { Period, Question, Receipt, Retractable, RuleTerms } from "../shapes.d.ts" */
+/** @import { Stated } from "../shapes.d.ts" */
+
+/** The routes of what a review may propose. Nothing else is signed unseen. */
+const PROPOSED = new Map([["predicate_rule", "rules"], ["predicate", "predicates"]]);
 
 let latestMs = 0;
 
@@ -15,6 +19,30 @@ export async function acting(act) {
   memory.addWriteToken(heldWriteToken());
   const remember = () => holdWriteToken(joinTokens(heldWriteToken(), memory.writeToken));
   return await act(memory).finally(remember);
+}
+
+/**
+ * Decides for a value or a list, and returns the ids of the claims.
+ *
+ * @param {Question} question
+ * @param {Stated[]} stated
+ * @param {{ reason: string, period: Period | string | null, meta?: Record<string, string> }} fields
+ */
+export async function decide({ subject, predicate }, stated, fields) {
+  const values = stated.length > 1 ? stated.map(valueOf) : valueOf(stated[0]);
+  const all = { ...fields, unit: stated.map((one) => one.unit) };
+  return (await acting((memory) => memory.decide(subject, predicate, values, all))).ids;
+}
+
+/** A value as the JavaScript module takes it. @param {Stated} stated */
+export function valueOf({ object: { type, value } }) {
+  return type === "Reference" ? { subject: String(value) } : value;
+}
+
+/** Retracts records, and fails if that has no effect.
+ * @param {Retractable[]} records @param {string} reason */
+export async function undo(records, reason) {
+  for (const { id, subject } of records) counting(await retract(id, subject, reason));
 }
 
 /** @param {string} name */
@@ -51,12 +79,19 @@ export async function alias(from, to) {
 }
 
 /** @param {RuleTerms} terms */
-export async function setRule(terms) {
-  const { id, effect } = await send("rules", {
-    kind: "predicate_rule",
-    ...terms,
-    timestamp: now(),
-  });
+export function setRule(terms) {
+  return accept({ kind: "predicate_rule", ...terms });
+}
+
+/** Signs a rule or a predicate's definition. @param {Record<string, unknown>} record */
+export async function accept(record) {
+  const route = PROPOSED.get(String(record.kind));
+  if (!route) throw new Error("The node proposes an unknown kind of record.");
+  return counting(await send(route, { ...record, timestamp: now() }));
+}
+
+/** The id of a record, if it counts. @param {Receipt} receipt */
+function counting({ id, effect }) {
   if (effect?.counts === false) throw new Error(effect.explanation);
   return id;
 }

@@ -30,11 +30,15 @@ const CHANGES_SHOWN = 5;
  */
 export async function prefer(visit, { subject, predicate }, claims, meta) {
   if (!await mayCurate(subject)) return undefined;
-  /** @type {Rule[]} */
-  const all = (await visit.peek("v1/rules")).rules;
-  const rules = all.filter((rule) => rule.predicate === predicate);
-  const prefix = prefixFor(subject, rules);
-  const before = rules.find((rule) => rule.prefix === prefix);
+  /** @type {{ rules: Rule[] }[]} */
+  const [{ rules: [before] }, { rules: all }] = await Promise.all([
+    visit.peek("v1/rules", { subject, predicate }),
+    visit.peek("v1/rules"),
+  ]);
+  const prefix = prefixFor(subject, before);
+  // The rule that applies may be under another name of the predicate.
+  const ruled = before?.predicate ?? predicate;
+  const partners = partnersOf([predicate, ruled], all);
   const firsts = new Map(claims.toReversed().map((claim) => [claim.authors[0], claim]));
   const options = [...firsts].reverse().map(([author, claim], at) =>
     h(
@@ -55,8 +59,8 @@ export async function prefer(visit, { subject, predicate }, claims, meta) {
     const first = String(given.get("source"));
     const sources = [first, ...before?.sources?.filter((other) => other !== first) ?? []];
     const order = given.get("order") ? "strict" : undefined;
-    const { fallback, synonyms } = before ?? {};
-    return { predicate, prefix, sources, order, fallback, synonyms };
+    const { fallback, synonyms, together } = before ?? {};
+    return { predicate: ruled, prefix, sources, order, fallback, synonyms, together };
   };
   const preview = h("div.stack", { role: "status" }, h("p.muted", "Pick one to see what changes."));
   let trial = new AbortController();
@@ -65,7 +69,7 @@ export async function prefer(visit, { subject, predicate }, claims, meta) {
     if (!given.has("source")) return;
     trial.abort();
     const { signal } = trial = new AbortController();
-    showChanges(visit, termsIn(given), preview, signal)
+    showChanges(visit, termsIn(given), [predicate, ...partners], preview, signal)
       .catch((error) => signal.aborted || fill(preview, failure(error)));
   };
   const where = prefix ? ["under ", h("code", prefix)] : "of all subjects";
@@ -75,6 +79,8 @@ export async function prefer(visit, { subject, predicate }, claims, meta) {
     h("p", "For ", h("strong", h("bdi", words(predicate))), " ", where, ", believe:"),
     h("fieldset", h("legend", "Source"), options),
     field("When", when),
+    partners.length > 0 &&
+      h("p.muted", `A rule takes it from one source with ${partners.map(words).join(", ")}.`),
     preview,
   );
   const form = { title: "Prefer a source", submit: "Sign the rule", content };
@@ -85,14 +91,20 @@ export async function prefer(visit, { subject, predicate }, claims, meta) {
  * The prefix of the rule that applies to a subject, unless the curator's own is narrower.
  *
  * @param {string} subject
- * @param {Rule[]} rules
+ * @param {Rule} [applying]
  */
-function prefixFor(subject, rules) {
-  const covering = (/** @type {string[]} */ all) =>
-    all.filter((prefix) => covers([prefix], subject)).map((one) => one === "*" ? "" : one).sort();
-  const [widestOwn] = covering(access().curates);
-  const ruled = covering(rules.map((rule) => rule.prefix ?? "*"));
-  return [widestOwn, ...ruled].sort().at(-1) || undefined;
+function prefixFor(subject, applying) {
+  const { curates } = access();
+  if (covers(curates, applying?.prefix ?? "*")) return applying?.prefix;
+  return curates.filter((prefix) => covers([prefix], subject)).sort()[0];
+}
+
+/** The predicates that rules take together with one. @param {string[]} names @param {Rule[]} all */
+function partnersOf(names, all) {
+  const groups = all.filter((rule) => !rule.shadowed_by)
+    .map((rule) => [rule.predicate, ...rule.together ?? []])
+    .filter((group) => group.some((name) => names.includes(name)));
+  return [...new Set(groups.flat())].filter((name) => !names.includes(name));
 }
 
 /**
@@ -100,38 +112,34 @@ function prefixFor(subject, rules) {
  *
  * @param {Visit} visit
  * @param {RuleTerms} terms
+ * @param {string[]} predicates those whose answers it may change
  * @param {HTMLElement} into
  * @param {AbortSignal} signal
  */
-async function showChanges(visit, terms, into, signal) {
+async function showChanges(visit, terms, predicates, into, signal) {
   const rule = { kind: "predicate_rule", authors: [(await ownKey()).id], timestamp: 0, ...terms };
   const headers = { "content-type": "application/x-ndjson" };
   const request = { method: "POST", headers, body: JSON.stringify(rule), signal };
-  const asked = {
-    predicate: terms.predicate,
-    prefix: terms.prefix,
-    aliases: "follow",
-    limit: 1000,
-  };
+  const asked = { prefix: terms.prefix, aliases: "follow", limit: 1000 };
   /** @type {HTMLElement[]} */
   const rows = [];
   let count = 0;
-  let cursor;
   fill(into, h("p.muted", "Comparing…"));
-  do {
-    const { result, meta } = await ask(
-      withQuery("v1/rules/preview", { ...asked, cursor }),
-      request,
-    );
-    signal.throwIfAborted();
-    /** @type {Change[]} */
-    const changes = [...result.changes, ...result.periods];
-    for (const change of changes.slice(0, CHANGES_SHOWN - rows.length)) {
-      rows.push(h("p", questionTitle(visit, change), " ", transition(change.before, change.after)));
-    }
-    count += changes.length;
-    cursor = meta.cursor;
-    const total = `${counted(count, "answer")} would change${cursor ? " so far…" : "."}`;
-    fill(into, h("p", h("strong", total)), rows);
-  } while (cursor);
+  for (const predicate of predicates) {
+    let cursor;
+    do {
+      const address = withQuery("v1/rules/preview", { ...asked, predicate, cursor });
+      const { result, meta } = await ask(address, request);
+      signal.throwIfAborted();
+      /** @type {Change[]} */
+      const changes = [...result.changes, ...result.periods];
+      for (const one of changes.slice(0, CHANGES_SHOWN - rows.length)) {
+        rows.push(h("p", questionTitle(visit, one), " ", transition(one.before, one.after)));
+      }
+      count += changes.length;
+      cursor = meta.cursor;
+      const end = cursor || predicate !== predicates.at(-1) ? " so far…" : ".";
+      fill(into, h("p", h("strong", `${counted(count, "answer")} would change${end}`)), rows);
+    } while (cursor);
+  }
 }

@@ -2,7 +2,7 @@
 
 import { addressOf } from "../address.js";
 import { h, joined } from "../dom.js";
-import { command, counted, day, moment, msOf, percent, shortId } from "../format.js";
+import { command, counted, day, moment, msOf, shortId } from "../format.js";
 import { badge, copyable, facts, notice, outerLink } from "../parts/blocks.js";
 import { openDialog, toast, toastFailure } from "../parts/dialog.js";
 import { later } from "../parts/loading.js";
@@ -65,7 +65,7 @@ async function content(visit, id, answer, meta) {
         ["Accepted", moment(msOf(received_at))],
         ["Valid", (weighed ?? exclusion?.claim)?.period?.label],
         ["Tier", tier(weighed?.effective_tier ?? envelope.source_class ?? "")],
-        ["Confidence", percent(envelope.confidence ?? 0)],
+        ["Confidence", String(envelope.confidence ?? 0)],
         ["Weight", weighed?.weight?.toFixed(2)],
         ...Object.entries(envelope.meta ?? {}),
       ]),

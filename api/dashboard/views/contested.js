@@ -3,7 +3,8 @@
 import { addressOf } from "../address.js";
 import { h } from "../dom.js";
 import { command, grouped } from "../format.js";
-import { empty, field, heading, tabs } from "../parts/blocks.js";
+import { empty, heading, tabs } from "../parts/blocks.js";
+import { filters } from "../parts/filters.js";
 import { more, surveyed } from "../parts/loading.js";
 import { Queue } from "./queue.js";
 
@@ -19,6 +20,7 @@ const KINDS = { substance: "Substance", near_numbers: "Near numbers", spelling: 
 const SHORTCUTS = [
   ["j k", "move"],
   ["1–9", "decide"],
+  ["t", "type a value"],
   ["p", "prefer a source"],
   ["m", "merge spellings"],
   ["a", "alias"],
@@ -56,18 +58,28 @@ export async function show(visit) {
       kindTabs(visit, await visit.peek("v1/contested", { ...terms, limit: 1 })),
     );
   };
+  queue.onNearEnd = () => {
+    const button = list.querySelector(".more button");
+    if (button instanceof HTMLElement) button.click();
+  };
+  const cleared = h("p.nothing.cleared", "You have settled all of these.");
   const shortcuts = SHORTCUTS.map(([keys, action]) =>
     h("span", keys.split(" ").map((key) => h("kbd", key)), action)
   );
   return [
     heading(
       "Contested",
-      "Questions on which sources disagree, those of substance first. A bar shows a value’s " +
+      "Questions on which sources disagree, the widest differences first. A bar shows a value’s " +
         "share in the answer; it is empty if a stronger tier outranks the value.",
-      h("a.button", { href: addressOf("rules") }, "Rules"),
+      h(
+        "a.button",
+        { href: addressOf("review", { prefix, columns: predicate }) },
+        "Review a sample",
+      ),
+      h("a.button", { href: addressOf("decisions") }, "Decisions and rules"),
     ),
-    h("div.toolbar", kinds, filters(visit)),
-    h("section.card.queue", { "aria-label": "Queue" }, h("p.shortcuts", shortcuts), list),
+    h("div.toolbar", kinds, filters(visit, { prefix: "Subject prefix", predicate: "Predicate" })),
+    h("section.card.queue", { "aria-label": "Queue" }, h("p.shortcuts", shortcuts), list, cleared),
   ];
 }
 
@@ -84,22 +96,4 @@ function kindTabs(visit, { result: { counts, total } }) {
     tab(undefined, "All contested", chosen ? undefined : total),
     ...Object.entries(KINDS).map(([kind, label]) => tab(kind, label, counts[kind])),
   ]);
-}
-
-/** @param {Visit} visit */
-function filters(visit) {
-  const prefix = h("input", { value: visit.terms.prefix, placeholder: "Subject prefix" });
-  const predicate = h("input", { value: visit.terms.predicate, placeholder: "Predicate" });
-  /** @param {Event} event */
-  const onsubmit = (event) => {
-    event.preventDefault();
-    location.hash = visit.link({ prefix: prefix.value.trim(), predicate: predicate.value.trim() });
-  };
-  return h(
-    "form.filters.terse",
-    { onsubmit },
-    field("Subject prefix", prefix),
-    field("Predicate", predicate),
-    h("button.button", "Filter"),
-  );
 }

@@ -25,6 +25,8 @@ const CLAIMS_MAX = 200;
 const CLAIMS_SHOWN = 5;
 /** From this length on, a value is set in smaller type. */
 const LONG_CHARS = 48;
+/** The most that is shown of what may be wrong. */
+const NEARLY_ALL = 0.999;
 
 /** @param {Visit} visit @returns {Promise<Child>} */
 export async function show(visit) {
@@ -136,15 +138,16 @@ function sentence(answer, name, period) {
 }
 
 /** @param {Answer} answer */
-function confidence({ confidence = 0, confidence_kind = "", lens, rule }) {
+function confidence({ confidence = 0, confidence_kind = "", lens, rule, decision }) {
   const meaning = {
-    probability: `${percent(confidence)} likely`,
-    stated: `${percent(confidence)} stated confidence`,
+    probability: `${percent(Math.min(confidence, NEARLY_ALL))} likely`,
+    stated: `Stated confidence ${confidence.toFixed(2)}`,
   }[confidence_kind];
   return [
     meaning && h("span", meaning),
     lens && h("span", "By the lens ", h("strong", words(lens))),
     rule && h("a.link", { href: addressOf("rules") }, "With a curator’s rule"),
+    decision && h("a.link", { href: addressOf("decisions") }, "All decisions"),
   ];
 }
 
@@ -184,7 +187,6 @@ function valuesCard(visit, answer, rows, meta) {
     );
   const shown = rows.map((row) => {
     const tone = row.stance === "opposed" ? "opposes" : answer.decision ? "decided" : "holds";
-    const share = shareOf(row, rows);
     const spellings = row.variants?.map((object, at) =>
       value({ object, unit: row.variant_units?.[at] })
     );
@@ -197,11 +199,8 @@ function valuesCard(visit, answer, rows, meta) {
         h("h3", row.object.type === "Reference" ? reference(row) : value(row)),
         badge(tone, row.stance === "opposed" ? "opposes" : "holds"),
         h("span.muted", counted(row.sources, "source")),
-        h(
-          "span.share",
-          bar(tone, share ?? 0),
-          share === undefined ? h("span.muted", "weaker tier") : h("strong", percent(share)),
-        ),
+        !answer.decision &&
+          h("span.share", bar(tone, shareOf(row, rows) ?? 0), shareText(row, rows)),
       ),
       spellings && h("p.spellings", "Also written ", joined(spellings, " · ")),
       row.claims.slice(0, CLAIMS_SHOWN).map(line),
@@ -209,7 +208,20 @@ function valuesCard(visit, answer, rows, meta) {
     );
   });
   const measure = isWeighed ? "Share of the evidence in the strongest tier" : "Share of sources";
-  return card("Who says what", measure, shown);
+  // Beside a decision, shares could make another value look the winner.
+  return card("Who says what", answer.decision ? "A decision overrules shares" : measure, shown);
+}
+
+/** Beside an opposing value, a share never reads as a bare 100%.
+ * @param {Row} row @param {Row[]} rows */
+function shareText(row, rows) {
+  const share = shareOf(row, rows);
+  if (share === undefined) return h("span.muted", "weaker tier");
+  if (share === 1 && rows.some((one) => shareOf(one, rows) === undefined)) {
+    return h("span", h("strong", percent(share)), " ", h("small", "of its tier"));
+  }
+  const isOpposed = rows.some((one) => one.stance === "opposed");
+  return h("strong", percent(isOpposed ? Math.min(share, NEARLY_ALL) : share));
 }
 
 /** @param {Row} row */

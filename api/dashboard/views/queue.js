@@ -15,6 +15,8 @@ import { tier, valueList, valueText } from "../parts/values.js";
 /** @typedef {{ dispute: Dispute, options: Choice[], meta: Meta, element: HTMLElement }} Entry */
 
 const OPTIONS_SHOWN = 6;
+/** The next page is read when fewer rows than these follow the selected one. */
+const ROWS_AHEAD = 5;
 const SURVEY_WAIT_MS = 5000;
 
 export class Queue {
@@ -30,6 +32,8 @@ export class Queue {
   #isSigning = false;
   /** Called after a row has left or come back. */
   onSettled = async () => {};
+  /** Called when the rows are about to run out. */
+  onNearEnd = () => {};
 
   /** @param {Visit} visit */
   constructor(visit) {
@@ -76,7 +80,7 @@ export class Queue {
     ];
     const element = h(
       "article.dispute",
-      { tabindex: -1, onfocusin: () => this.#mark(entry) },
+      { tabindex: -1, onfocusin: () => this.#select(entry) },
       h(
         "div.about",
         h("a", { href: questionAddress(dispute) }, questionTitle(this.#visit, dispute)),
@@ -104,6 +108,7 @@ export class Queue {
     else if (!entry) return;
     else if (event.key === "j" || event.key === "k") this.#move(entry, event.key === "j" ? 1 : -1);
     else if (/^[1-9]$/.test(event.key)) this.#decide(entry, Number(event.key) - 1);
+    else if (event.key === "t") this.#type(entry);
     else if (event.key === "p") this.#prefer(entry);
     else if (event.key === "m") this.#merge(entry);
     else if (event.key === "a") this.#alias(entry);
@@ -128,6 +133,13 @@ export class Queue {
     for (const entry of this.#entries) entry.element.classList.toggle("selected", entry === chosen);
   }
 
+  /** @param {Entry} entry */
+  #select(entry) {
+    this.#mark(entry);
+    const open = this.#open();
+    if (open.length - open.indexOf(entry) <= ROWS_AHEAD) this.onNearEnd();
+  }
+
   /** @param {Entry} from @param {number} by */
   #move(from, by) {
     const open = this.#open();
@@ -141,6 +153,14 @@ export class Queue {
     const choices = options.map((option, at) => ({ ...option, isChosen: at === chosen }));
     const reason = `As stated by ${options[chosen].who}`;
     const wording = { title: "Decide", reason };
+    this.#settle(entry, "Decided.", dispute.subject, ({ pick }) => pick(dispute, choices, wording));
+  }
+
+  /** Decides for a value that no source states. @param {Entry} entry */
+  #type(entry) {
+    const { dispute, options } = entry;
+    const choices = options.map((option) => ({ ...option, isChosen: false }));
+    const wording = { title: "Decide", reason: "" };
     this.#settle(entry, "Decided.", dispute.subject, ({ pick }) => pick(dispute, choices, wording));
   }
 
@@ -195,6 +215,7 @@ export class Queue {
     // The node may list the same period again, if the form decided another.
     if (next) next.element.hidden = false;
     (open[at + 1] ?? open[at - 1])?.element.focus();
+    if (open.length <= ROWS_AHEAD) this.onNearEnd();
     const undo = this.#undo = async () => {
       this.#undo = undefined;
       const { retract } = await import("../signing/records.js");

@@ -2,12 +2,13 @@
 
 import { addressOf, questionAddress, withQuery } from "../address.js";
 import { fill, h } from "../dom.js";
-import { command, counted, grouped } from "../format.js";
+import { command, counted } from "../format.js";
 import { askForStream, Refusal } from "../login.js";
-import { badge, field, heading, nothing, notice } from "../parts/blocks.js";
+import { badge, field, heading, nothing } from "../parts/blocks.js";
 import { toastFailure } from "../parts/dialog.js";
+import { gapNotices } from "../parts/gaps.js";
 import { failure, more } from "../parts/loading.js";
-import { valueList } from "../parts/values.js";
+import { cellValues, valueList } from "../parts/values.js";
 
 /** @import { TableRow, Terms } from "../shapes.d.ts" */
 /** @import { Visit } from "../visit.js" */
@@ -76,13 +77,7 @@ async function sheet(visit, terms, chosen) {
 /** How many rows there are in all, and what they lack. @param {Visit} visit @param {Terms} terms */
 async function total(visit, terms) {
   const { result, meta } = await visit.get("v1/table/count", terms);
-  const warnings = meta.may_be_incomplete ? ["Records are lost, so this may be incomplete."] : [];
-  for (const gap of meta.gaps ?? []) warnings.push(`${gap.explanation}: ${grouped(gap.count)}.`);
-  for (const name of meta.absent ?? []) warnings.push(`No value holds for ${name}.`);
-  return [
-    warnings.map((text) => notice("opposes", "info", text)),
-    h("p.footnote", counted(result.rows, "row")),
-  ];
+  return [gapNotices(meta), h("p.footnote", counted(result.rows, "row"))];
 }
 
 /** @param {Visit} visit @param {TableRow[]} rows @param {string[]} chosen */
@@ -126,17 +121,15 @@ function header(visit, label, column) {
 /** @param {Visit} visit @param {TableRow} row @param {string} predicate */
 function cell({ terms: { as_of, valid_at } }, { subject, period, cells }, predicate) {
   if (!Object.hasOwn(cells, predicate)) return h("td");
-  const { value, unit, units, tie, contested } = cells[predicate];
-  const values = [value].flat().map((one, at) => ({
-    object: { type: "Text", value: one },
-    unit: units?.[at] ?? unit,
-  }));
+  const { tie, contested, decided_at } = cells[predicate];
   const href = questionAddress({ subject, predicate, period, valid_at }, { as_of });
-  const mark = tie ? "tie" : contested && "contested";
+  // A decision that a later claim challenges is contested again.
+  const mark = decided_at && !contested ? "decided" : tie ? "tie" : contested && "contested";
+  const tone = mark === "decided" ? mark : "opposes";
   return h(
     "td",
-    { class: mark && "opposes" },
-    h("a", { href }, valueList(values), mark && badge("opposes", mark)),
+    { class: mark && tone },
+    h("a", { href }, valueList(cellValues(cells[predicate])), mark && badge(tone, mark)),
   );
 }
 
