@@ -21,8 +21,8 @@ class OwnNode:
     url: str
     admin_url: str
 
-    def curate(self, **body: str) -> None:
-        """Have a curator sign a record."""
+    def curate(self, **body: object) -> str:
+        """Have a curator sign a record, and return its id."""
         key = AgentKey.create()
         appoint = [self.program, "--admin-url", self.admin_url, "curator", "add", key.id]
         subprocess.run(appoint, check=True, capture_output=True)
@@ -30,6 +30,7 @@ class OwnNode:
         headers = {"content-type": "application/x-ndjson"}
         said = httpx.post(f"{self.url}/v1/records", content=record, headers=headers).json()
         assert said["status"] == "created", said
+        return str(said["id"])
 
     def alias(self, name: str, preferred: str, kind: str = "alias") -> None:
         """Join two names."""

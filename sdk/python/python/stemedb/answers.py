@@ -40,6 +40,12 @@ def _quantity(stated: Claim | Position) -> str:
     return f"{stated.value} {stated.unit}" if stated.unit else f"{stated.value}"
 
 
+def _percent(share: float, *, is_certain: bool) -> str:
+    """Return a share that reads as 100% only if nothing speaks against it."""
+    text = f"{share:.0%}"
+    return "over 99%" if text == "100%" and not is_certain else text
+
+
 @dataclass(frozen=True, slots=True)
 class Period:
     """A period of validity. An act takes it as its `period`."""
@@ -91,6 +97,8 @@ class Claim:
     """The subject as the claim names it, if that is an alias of `subject`."""
     stated_predicate: str = ""
     """The same for `predicate`."""
+    checked: tuple[int, int] | None = None
+    """If gold standards have checked its author: it was right so often, of so many."""
 
     def __str__(self) -> str:
         """Return the value, who says so and when."""
@@ -162,7 +170,11 @@ class Answer:
     """In a timeline or a search, when it holds; none for the answer of the undated claims."""
     ordered: bool = False
     """Whether the order of `values` counts, or they are a set."""
+    rule: str = ""
+    """The id of the curators' rule, if that has chosen the winner or joined synonyms."""
     _listed: tuple[Claim, ...] = field(default=(), repr=False)
+    _outranks: bool = field(default=False, repr=False)
+    """Whether some value has no part in the shares, since only weaker tiers state it."""
 
     @property
     def value(self) -> Value | None:
@@ -209,7 +221,11 @@ class Answer:
         if self.spread:
             yield f"the middle half: {self.spread.lower_quartile} to {self.spread.upper_quartile}"
         if self.confidence is not None and self.confidence_kind in {"share", "probability"}:
-            yield f"confidence: a {self.confidence_kind} of {self.confidence:.0%}"
+            is_share = self.confidence_kind == "share"
+            is_certain = is_share and (self._outranks or not self.overruled)
+            part = _percent(self.confidence, is_certain=is_certain and self.confidence == 1)
+            scope = " in the strongest tier" if is_share and self._outranks else ""
+            yield f"confidence: a {self.confidence_kind} of {part}{scope}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -243,7 +259,11 @@ class Conflict:
 
     def __str__(self) -> str:
         """Return the values with their shares."""
-        values = ", ".join(f"{_quantity(one)} ({one.share:.0%})" for one in self.positions)
+        is_alone = len(self.positions) == 1
+        values = ", ".join(
+            f"{_quantity(one)} ({_percent(one.share, is_certain=is_alone)})"
+            for one in self.positions
+        )
         return _line(f"{_question(self)}: {values}")
 
 
@@ -337,6 +357,7 @@ class Reader:
         agents = tuple(claim["authors"])
         source = self._sources.get(claim.get("source_hash", ""), {})
         record = claim.get("reliability")
+        checked = record and record.get("checked")
         return Claim(
             id=claim["id"],
             subject=about["subject"],
@@ -359,6 +380,7 @@ class Reader:
             valid_to=_time(claim.get("period", claim).get("valid_to")),
             stated_subject=claim.get("stated_subject", ""),
             stated_predicate=claim.get("stated_predicate", ""),
+            checked=(checked["right"], checked["of"]) if checked else None,
         )
 
     def answer(self, answer: Mapping[str, Any]) -> Answer:
@@ -377,6 +399,7 @@ class Reader:
         for claim in [*held, *others]:
             rows[claim.get("value_row")].append(read[claim["id"]])
         spread = answer.get("spread")
+        weighed = [value.get("share") is not None for value in answer.get("values", ())]
         return Answer(
             subject=answer["subject"],
             predicate=answer["predicate"],
@@ -396,7 +419,9 @@ class Reader:
             spread=Spread(*(spread[one.name] for one in fields(Spread))) if spread else None,
             period=read_period(answer),
             ordered=answer.get("ordered", False),
+            rule=answer.get("rule", ""),
             _listed=tuple(read[claim["id"]] for claim in held),
+            _outranks=any(weighed) and not all(weighed),
         )
 
     def hit(self, hit: Mapping[str, Any]) -> Answer:
