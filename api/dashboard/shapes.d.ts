@@ -355,6 +355,8 @@ export interface Decision extends Dated {
 }
 
 export interface ReviewQuestion extends Dated {
+  sample: string;
+  list?: boolean;
   about?: Record<string, TableCell>;
   choices: Stated[][];
 }

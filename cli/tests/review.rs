@@ -100,7 +100,6 @@ fn a_table_of_questions_comes_back_filled_in_and_its_proposals_mend_the_answers(
     assert!(said("predicate", "area").contains("within 0.1%"), "{state}");
     assert!(true_cities(&node) < TOWNS);
 
-    // The same table again changes nothing.
     let shown = node.given("review --in questions.csv", "y\n");
     assert!(
         shown.contains("from 30 judged") && shown.contains("Signed."),
@@ -112,6 +111,8 @@ fn a_table_of_questions_comes_back_filled_in_and_its_proposals_mend_the_answers(
     assert_eq!(later["proposals"], json!([]));
     assert_eq!(later["estimate"]["earlier_judgements"], 30);
     assert_eq!(later["estimate"]["accuracy"], Value::Null);
+    node.run("review --in questions.csv");
+    assert_eq!(node.json("review")["result"]["estimate"], later["estimate"]);
     // Learning takes the judgements for a sample, and the correction for none.
     assert_eq!(node.json("learn --dry-run")["gold_questions"], 30);
 }
@@ -196,9 +197,47 @@ fn a_judgement_keeps_to_its_period_its_unit_and_its_list() {
     let table = node.prints("show table --csv");
     assert_eq!(table.matches("6000").count(), 1, "{table}");
     assert!(table.contains("peel; cut; wash"), "{table}");
-    let contested = node.json("review")["result"]["estimate"]["contested"].clone();
-    let counts = ["open", "judged", "right"].map(|it| contested[it].clone());
-    assert_eq!(counts, [1, 2, 0]);
+    // A sample of one column is none of the table.
+    assert_eq!(counts(&node, "review --columns mass"), [1, 1, 0]);
+    assert_eq!(counts(&node, "review"), [1, 0, 0]);
+}
+
+/// How many contested cells are open, judged and right.
+fn counts(node: &NodeFolder, line: &str) -> [Value; 3] {
+    let contested = node.json(line)["result"]["estimate"]["contested"].clone();
+    ["open", "judged", "right"].map(|it| contested[it].clone())
+}
+
+#[test]
+fn a_judgement_counts_once_and_against_its_own_signer_too() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("identity add --name bob --out keys/bob.key");
+    for (key, value) in [("bob", "1.25"), ("cat", "2")] {
+        node.run(&format!("assert co://a area {value} --key {key}"));
+        for period in ["2018", "2019", "2019-Q1"] {
+            node.run(&format!(
+                "record value correct co://b sales {value} --period {period} --key {key}"
+            ));
+        }
+    }
+    // The year 2019 cannot be decided without its quarter.
+    let state = node.json("review --columns sales --count 9")["result"].clone();
+    let asked = state["questions"].as_array().unwrap().iter();
+    let mut asked = Vec::from_iter(asked.map(|it| it["period"]["label"].as_str().unwrap()));
+    asked.sort_unstable();
+    assert_eq!(
+        (asked, &state["questions_left_out"]),
+        (vec!["2018", "2019-Q1"], &json!(1))
+    );
+    // A gold standard says nothing of past years.
+    node.run("gold add co://b sales 2 --key cat");
+    node.given("review --key cat", "t\n1,25\nt\n1.250\n");
+    assert_eq!(
+        node.json("query co://a area")["result"]["answers"][0]["winner"]["object"]["value"],
+        1.25
+    );
+    assert_eq!(counts(&node, "review"), [0, 1, 0]);
 }
 
 #[test]
@@ -273,4 +312,31 @@ fn decisions_are_listed_newest_first_and_each_is_undone_by_its_records() {
         node.run(&format!("retract {}", record["id"].as_str().unwrap()));
     }
     assert_eq!(get(&client, "/v1/decisions", "")["result"]["total"], 0);
+}
+
+#[test]
+fn lists_that_merge_get_a_strict_order_which_covers_the_reviewed_subjects() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.run("predicate set tags --many");
+    for (source, other) in [("good", "true"), ("bad", "false")] {
+        let rows = (0..16)
+            .map(|id| json!({"id": format!("item{id}"), "tags": ["all", format!("{other} {id}")]}));
+        node.write("t.json", &json!(Vec::from_iter(rows)).to_string());
+        node.run(&format!(
+            "import t.json --subject co://{{id}} --source {source}"
+        ));
+    }
+    let state = node.json("review --prefix co://item --count 12 --seed 1");
+    let asked = state["result"]["questions"].as_array().unwrap().iter();
+    let typed = asked.map(|it| format!("t\nall; true {}\n", &it["subject"].as_str().unwrap()[9..]));
+    let shown = node.given(
+        "review --prefix co://item --count 12 --seed 1 --accept",
+        &String::from_iter(typed),
+    );
+    assert!(
+        shown.contains("Always believe good, then bad, under co://."),
+        "{shown}"
+    );
+    assert!(!node.prints("show table --csv").contains("false"));
 }

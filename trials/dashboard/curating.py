@@ -94,7 +94,7 @@ def a_review_is_judged_by_keys_and_ends_with_a_rule(stage: Stage, tab: Tab) -> N
     pick_the_truth()
     skipped = asked()
     meta = stage.answer(first, "mayor")["winner"]["meta"]
-    require(meta == {"decision": "judged in a review", "sample": "review"}, f"{meta} marks it")
+    require(meta["sample"].startswith("review") and meta["decision"], f"{meta} marks it")
     keys.press("u")
     require(asked() == first != skipped, "an undo asks again")
     require("decision" not in stage.answer(first, "mayor"), "and retracts the judgement")

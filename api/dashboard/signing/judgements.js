@@ -60,7 +60,8 @@ export class Review {
 
   /** @param {ReviewQuestion} question @param {Stated[]} values */
   async judge(question, values) {
-    const fields = { reason: REASON, period: question.period ?? "all", meta: { sample: "review" } };
+    const { period = "all", sample } = question;
+    const fields = { reason: REASON, period, meta: { sample } };
     this.judgements.push({ question, values, ids: await decide(question, values, fields) });
   }
 

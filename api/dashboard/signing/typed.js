@@ -9,16 +9,17 @@ import { valueText } from "../parts/values.js";
  *
  * @param {string} text
  * @param {Stated[][]} choices
+ * @param {boolean} [isList]
  * @returns {Stated[]}
  */
-export function typedValues(text, choices) {
+export function typedValues(text, choices, isList = hasLists(choices)) {
   const same = choices.find((choice) => choice.map(valueText).join("; ") === text);
   if (same) return same;
   const stated = choices.flat();
   const types = new Set(stated.map((one) => one.object.type));
   const type = types.size === 1 ? stated[0].object.type : undefined;
   const hasUnits = stated.some((one) => one.unit);
-  const parts = hasLists(choices) ? text.split(";") : [text];
+  const parts = isList ? text.split(";") : [text];
   const values = parts.map((part) => part.trim()).filter(Boolean).map((part) => {
     const [, number, unit] = hasUnits && /^(-?[\d,.]+) +(.+)$/.exec(part) || [];
     return unit ? { object: objectOf(number, "Number"), unit } : { object: objectOf(part, type) };

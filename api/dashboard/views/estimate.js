@@ -18,7 +18,7 @@ export function estimate({ result, meta }) {
   const omissions = [
     [result.questions_left_out, "drawn question", "cannot be judged here."],
     [left.decided_left_out, "decided answer", "went unread: the rest is a random sample."],
-    [left.earlier_judgements, "earlier judgement", "may have shaped rules or weights: left out."],
+    [left.earlier_judgements, "earlier judgement", "shaped the rules, or sampled other cells."],
   ];
   return card(
     "Accuracy",

@@ -187,7 +187,7 @@ class Desk {
       )
     );
     const cells = Object.entries(about);
-    this.#typing = this.#typingForm(choices);
+    this.#typing = this.#typingForm(question);
     this.#put(card(
       "Which is true?",
       this.#progress(),
@@ -208,8 +208,8 @@ class Desk {
     ));
   }
 
-  /** @param {Stated[][]} choices */
-  #typingForm(choices) {
+  /** @param {ReviewQuestion} question */
+  #typingForm({ choices, list }) {
     const input = h("input", { required: true, autocomplete: "off" });
     const sign = h("button.button.primary", "Sign");
     const form = h("form.filters", field("The true value", input), sign);
@@ -217,7 +217,7 @@ class Desk {
     const whole = h("div", { hidden: true }, form, hint && h("small", hint));
     form.onsubmit = (event) => {
       event.preventDefault();
-      this.#judge(() => typedValues(input.value.trim().normalize(), choices));
+      this.#judge(() => typedValues(input.value.trim().normalize(), choices, list));
     };
     form.onkeydown = ({ key }) => {
       if (key !== "Escape") return;

@@ -30,7 +30,8 @@ pub struct ReviewState {
     pub tally: ReviewTally,
     /// How many decided cells were not read.
     pub decided_left_out: u64,
-    /// How many judgements came before the present rules or weights.
+    /// How many judgements came before the present rules or weights, or were drawn from other
+    /// cells.
     pub earlier_judgements: u64,
     /// By predicate.
     pub rules: Vec<ProposedRule>,

@@ -108,18 +108,27 @@ fn among_rules(id: RecordId, rule: &PredicateRule, all: &[ListedRule]) -> Option
         )));
     }
     let joins = |rule: &PredicateRule| !rule.terms.together.is_empty();
-    let (other, shared) = others()
+    let overlap = others()
         .filter(|it| joins(rule) && joins(&it.rule) && it.rule.predicate != rule.predicate)
         .filter(|it| it.covers(own.prefix()) || own.covers(it.prefix()))
         .find_map(|it| {
             let is_shared = |name: &&Predicate| it.rule.predicates().any(|it| it == *name);
-            Some((&it.rule.predicate, rule.predicates().find(is_shared)?))
-        })?;
-    let explanation = format!(
-        "It counts, but the rule for {other} also takes {shared} together with other predicates, \
-         and {shared} can follow only one: name them all in one rule."
-    );
-    Some(WriteEffect::of(true, explanation))
+            let (other, shared) = (&it.rule.predicate, rule.predicates().find(is_shared)?);
+            Some(format!(
+                "It counts, but the rule for {other} also takes {shared} together with other \
+                 predicates, and {shared} can follow only one: name them all in one rule."
+            ))
+        });
+    let narrower = || {
+        let mut of_predicate = others().filter(|it| it.rule.predicate == rule.predicate);
+        let prefix = of_predicate
+            .find(|it| it.id != id && own.covers(it.prefix()))?
+            .prefix();
+        Some(format!(
+            "It counts, except where a narrower rule replaces it, as under {prefix}."
+        ))
+    };
+    Some(WriteEffect::of(true, overlap.or_else(narrower)?))
 }
 
 /// Whether a curator of all subjects that a record names signed it.

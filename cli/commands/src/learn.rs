@@ -193,7 +193,7 @@ fn verdict(report: &LearningReport, console: &CommandConsole<'_>) -> String {
 }
 
 /// A text as one word of a POSIX shell.
-fn shell_word(text: &str) -> String {
+pub(crate) fn shell_word(text: &str) -> String {
     let is_plain = |letter: char| letter.is_alphanumeric() || "_-.:/".contains(letter);
     if text.chars().all(is_plain) {
         text.to_owned()

@@ -18,8 +18,14 @@ static STEPS: LazyLock<Vec<Tolerance>> = LazyLock::new(|| {
 const NEAR_MIN: usize = 5;
 /// Whole numbers that all have one length, of so many digits, are years or codes.
 const CODE_DIGITS: std::ops::RangeInclusive<u8> = 4..=6;
-/// A predicate with one of these words in its name is not a measurement.
-const NAMING_WORDS: [&str; 14] = [
+/// A predicate with one of these words in its name is no amount, so a percentage of it means
+/// nothing.
+const NAMING_WORDS: [&str; 19] = [
+    "lat",
+    "latitude",
+    "lon",
+    "lng",
+    "longitude",
     "year",
     "date",
     "id",

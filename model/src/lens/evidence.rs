@@ -13,7 +13,7 @@ use super::decay::WeightDecay;
 use super::decisions::{DecidedQuestion, DecidedValue};
 use super::median::{NumberSpread, WeighedNumber, weighted_median};
 use super::order::{OrderedClaim, tie};
-use super::preference::RuleRanking;
+use super::preference::{RuleRanking, variant_places};
 use super::resolution::{DecidingReason, ListedClaims, WinningClaim};
 use super::summary::{ConfidenceKind, ValueWeight};
 use super::testimony::{HeardQuestion, VoiceSpeaker, hear};
@@ -181,6 +181,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
                 *known = Some(known.map_or(own, |known| own.min(known)));
             }
         }
+        let variant_places = variant_places(&self.heard.claims, context);
         let keyed = ranked().map(|(rank, (candidate, weight))| {
             let support = self.support(candidate.group);
             let value = (
@@ -194,6 +195,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
                 first_synonym == Some(candidate.claim.value),
                 form_rank(candidate, context),
                 at(&variant_weights, candidate.variant),
+                variant_places.get(&candidate.variant).map(Reverse),
                 candidate.variant,
             );
             (value, candidate.tier(), Reverse((variant, *weight)), rank)

@@ -6,7 +6,7 @@ use super::voices::HeldClaim;
 use super::{Cardinality, LensContext};
 use crate::id::AgentId;
 use crate::record::RuleTerms;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The place of a value that a rule says nothing of.
 const LAST: usize = usize::MAX;
@@ -126,6 +126,22 @@ pub(super) fn preferred_claims(
     let preferred =
         |one: &&HeldClaim<'_, '_, '_>| first.is_some() && source_place(terms, one) == first;
     held.iter().filter(preferred).map(|one| one.rank).collect()
+}
+
+/// By exact value, the best place of its sources in the rule. Among near numbers or spellings of
+/// equal weight, it tells which one is shown.
+pub(super) fn variant_places(
+    held: &[HeldClaim<'_, '_, '_>],
+    context: &LensContext,
+) -> BTreeMap<usize, usize> {
+    let mut places = BTreeMap::new();
+    for one in held {
+        if let Some(place) = context.rule_terms().and_then(|it| source_place(it, one)) {
+            let best = places.entry(one.candidate.variant).or_insert(place);
+            *best = place.min(*best);
+        }
+    }
+    places
 }
 
 fn source_place(terms: &RuleTerms, held: &HeldClaim<'_, '_, '_>) -> Option<usize> {

@@ -18,5 +18,6 @@ pub use estimate::{AccuracyInterval, ReviewAdvice, ReviewTally, Stratum, Stratum
 pub use proposals::{ProposedOrder, SourceRecords};
 pub use question::{JudgedAnswer, ReviewedQuestion, SourceVerdict};
 
-/// The meta key that marks a decision on a question which was drawn at random.
+/// The meta key that marks a decision on a question which was drawn at random. Its value names
+/// the cells that it was drawn from.
 pub const SAMPLE_META_KEY: &str = "sample";

@@ -2,27 +2,28 @@
 
 use super::Stratum;
 use super::draw::lot;
-use crate::id::AgentId;
+use crate::id::{AgentId, ArchivedAgentId, RecordId};
 use crate::lens::{
     Cardinality, ConflictVerdict, KnownRule, Lens, LensContext, LensOutcome, Resolution, Rule,
     StoredClaim,
 };
-use crate::record::{PredicateRule, RuleTerms};
+use crate::record::{PredicateRule, RuleTerms, Validity};
 use crate::time::Stamp;
 use crate::timeline::TimelineTerms;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The claims on a question at one moment, resolved with and without the word of curators.
+/// Stands for the curators, so that a decision does not replace what its signer said as a source.
+static JUDGE: [ArchivedAgentId; 1] = [ArchivedAgentId([u8::MAX; 32])];
+
+/// The claims on a question in one period, resolved with and without the word of curators.
 #[derive(Debug)]
 pub struct ReviewedQuestion<'q> {
-    claims: &'q [StoredClaim<'q>],
-    context: &'q LensContext,
+    claims: Vec<StoredClaim<'q>>,
+    context: LensContext,
     how: TimelineTerms<'q>,
     /// Under `evidence`, with decisions. Its rows tell which values agree.
     decided: Resolution,
-    /// The context if no curator had decided.
-    undecided: LensContext,
 }
 
 /// How an answer and its sources compare with a judgement.
@@ -30,7 +31,9 @@ pub struct ReviewedQuestion<'q> {
 pub struct JudgedAnswer {
     /// That of the question before it was judged.
     pub stratum: Stratum,
-    /// When a node accepted the judgement.
+    /// The decision or the gold standard.
+    pub judgement: RecordId,
+    /// When a node accepted it.
     pub judged_at: Stamp,
     /// Whether the answer would be right without it.
     pub is_right: bool,
@@ -45,7 +48,7 @@ pub struct SourceVerdict {
     pub author: AgentId,
     /// Whether it states what is true.
     pub is_right: bool,
-    /// Whether its value wins or ties by the evidence, whatever a rule prefers.
+    /// Whether all that it states wins or ties by the evidence, whatever a rule prefers.
     pub leads: bool,
 }
 
@@ -57,33 +60,44 @@ struct StatedRows {
 }
 
 impl<'q> ReviewedQuestion<'q> {
-    /// Of claims in any order, with distinct ids.
+    /// Of claims in any order, with distinct ids. `how` names a moment of the period.
     pub fn new(
-        claims: &'q [StoredClaim<'q>],
-        context: &'q LensContext,
+        claims: &[StoredClaim<'q>],
+        context: &LensContext,
         how: TimelineTerms<'q>,
+        period: Validity,
     ) -> Self {
-        let lens = Some(Rule::Evidence.into());
-        let mut undecided = LensContext {
-            gold: Vec::new(),
-            ..context.clone()
+        let is_decision = |claim: &StoredClaim<'_>| context.decisions.contains(&claim.id);
+        let exact = (claims.iter()).filter(|it| it.validity == period && !is_decision(it));
+        let exact = BTreeSet::from_iter(exact.map(|it| it.authors));
+        let reviewed = |claim: &StoredClaim<'q>| {
+            if is_decision(claim) {
+                let barred = (context.standing.admission).bar(claim.authors, claim.received_at);
+                let authors = &JUDGE;
+                return barred
+                    .is_none()
+                    .then_some(StoredClaim { authors, ..*claim });
+            }
+            // Who has a figure for the quarter does not mean that for the year.
+            (claim.validity == period || !exact.contains(claim.authors)).then_some(*claim)
         };
-        // The choice of a common source has followed the decision.
-        if let Some(joint) = &mut undecided.joint {
-            joint.choices.clear();
-        }
+        let claims = Vec::from_iter(claims.iter().filter_map(reviewed));
+        let mut context = context.clone();
+        let judge = JUDGE.iter().map(AgentId::from);
+        context.standing.curators.extend(judge.clone());
+        context.standing.admission.admitted.extend(judge);
+        let lens = Some(Rule::Evidence.into());
         Self {
+            decided: TimelineTerms { lens, ..how }.resolve(&claims, &context),
             claims,
             context,
             how,
-            decided: TimelineTerms { lens, ..how }.resolve(claims, context),
-            undecided,
         }
     }
 
     /// The different things that sources state, and the answer if none states just that. Each is a
-    /// list of claims by their positions. Their order tells nothing of which one holds.
-    pub fn choices(&self) -> Vec<Vec<usize>> {
+    /// list of claims. Their order tells nothing of which one holds.
+    pub fn choices(&self) -> Vec<Vec<&StoredClaim<'q>>> {
         let stated = self.statements().into_values().map(|it| self.rows_of(&it));
         let all = BTreeSet::from_iter(stated.chain([self.held_in(&self.decided)]));
         // A set agrees with its orders.
@@ -92,19 +106,12 @@ impl<'q> ReviewedQuestion<'q> {
         };
         let rows = self.decided.support().map_or(&[][..], |it| &it.rows);
         let claims = |stated: &StatedRows| {
-            Vec::from_iter(
-                stated
-                    .rows
-                    .iter()
-                    .filter_map(|at| Some(rows.get(*at)?.claim)),
-            )
+            let best = |at: &usize| self.claims.get(rows.get(*at)?.claim);
+            Vec::from_iter(stated.rows.iter().filter_map(best))
         };
         let mut choices = Vec::from_iter(all.iter().filter(is_own).map(claims));
         choices.retain(|claims| !claims.is_empty());
-        choices.sort_by_cached_key(|claims| {
-            let first = claims.first().and_then(|at| self.claims.get(*at));
-            first.map(|claim| lot(0, &[&claim.id.to_string()]))
-        });
+        choices.sort_by_cached_key(|it| it.first().map(|first| lot(0, &[&first.id.to_string()])));
         choices
     }
 
@@ -116,18 +123,20 @@ impl<'q> ReviewedQuestion<'q> {
             .filter(|it| it.id == decision.id && self.context.sampled.contains(&it.id));
         let judged_at = gold.chain(sampled.map(|it| it.received_at)).min()?;
         let truth = self.held_in(&self.decided);
-        let evidence = self.without_decisions(Some(Rule::Evidence.into()), &self.unruled());
-        let leads = |claim: &usize| {
-            let support = evidence.support();
+        let undecided = self.undecided();
+        let evidence = self.without_decisions(Some(Rule::Evidence.into()), &unruled(&undecided));
+        let by_evidence = self.held_in(&evidence);
+        let is_tied = |claim: &usize| {
+            let support = evidence.support().filter(|it| it.is_tie());
             support.is_some_and(|it| it.row(*claim).is_some_and(|row| it.leads(row)))
         };
         let verdict = |(author, claims): (AgentId, Vec<usize>)| SourceVerdict {
             author,
             is_right: self.rows_of(&claims).agrees_with(&truth),
-            leads: claims.iter().any(leads),
+            leads: self.rows_of(&claims).agrees_with(&by_evidence) || claims.iter().any(is_tied),
         };
-        let skeptic = self.without_decisions(Some(Rule::Skeptic.into()), &self.undecided);
-        let answer = self.without_decisions(self.how.lens, &self.undecided);
+        let skeptic = self.without_decisions(Some(Rule::Skeptic.into()), &undecided);
+        let answer = self.without_decisions(self.how.lens, &undecided);
         let sources = Vec::from_iter(self.statements().into_iter().map(verdict));
         (!sources.is_empty()).then(|| JudgedAnswer {
             stratum: match matches!(
@@ -137,14 +146,21 @@ impl<'q> ReviewedQuestion<'q> {
                 true => Stratum::Contested,
                 false => Stratum::Uncontested,
             },
+            judgement: decision.id,
             judged_at,
             is_right: self.held_in(&answer).agrees_with(&truth),
             sources,
         })
     }
 
+    /// Each source, with one of its claims.
+    pub fn sources(&self) -> impl Iterator<Item = (AgentId, &StoredClaim<'q>)> {
+        let statements = self.statements().into_iter();
+        statements.filter_map(|(author, own)| Some((author, self.claims.get(*own.first()?)?)))
+    }
+
     /// The positions of each source's claims that count, in the order of its list.
-    pub fn statements(&self) -> BTreeMap<AgentId, Vec<usize>> {
+    fn statements(&self) -> BTreeMap<AgentId, Vec<usize>> {
         let mut counting = Vec::from_iter(self.claims.iter().enumerate());
         counting.retain(|(at, claim)| self.row(*at).is_some() && !self.is_decision(claim));
         counting.sort_by_key(|(_, claim)| claim.list_order());
@@ -163,23 +179,17 @@ impl<'q> ReviewedQuestion<'q> {
             terms: self.how.terms,
             chosen: &|claim| !self.is_decision(claim),
         };
-        how.resolve(self.claims, context)
+        how.resolve(&self.claims, context)
     }
 
-    /// The context without decisions, and with only the synonyms of its rule.
-    fn unruled(&self) -> LensContext {
-        let synonyms = |known: &Arc<KnownRule>| PredicateRule {
-            terms: RuleTerms {
-                synonyms: known.rule.terms.synonyms.clone(),
-                ..RuleTerms::default()
-            },
-            ..known.rule.clone()
-        };
-        let rule = self.context.rule.as_ref().map(synonyms);
-        LensContext {
-            rule: rule.map(|rule| Arc::new(KnownRule::new(rule))),
-            ..self.undecided.clone()
+    fn undecided(&self) -> LensContext {
+        let mut context = self.context.clone();
+        context.gold.clear();
+        // The choice of a common source has followed the decision.
+        if let Some(joint) = &mut context.joint {
+            joint.choices.clear();
         }
+        context
     }
 
     fn is_decision(&self, claim: &StoredClaim<'_>) -> bool {
@@ -218,5 +228,21 @@ impl StatedRows {
             true => self.rows == other.rows,
             false => BTreeSet::from_iter(&self.rows) == BTreeSet::from_iter(&other.rows),
         }
+    }
+}
+
+/// A context with only the synonyms of its rule.
+fn unruled(context: &LensContext) -> LensContext {
+    let synonyms = |known: &Arc<KnownRule>| PredicateRule {
+        terms: RuleTerms {
+            synonyms: known.rule.terms.synonyms.clone(),
+            ..RuleTerms::default()
+        },
+        ..known.rule.clone()
+    };
+    let rule = context.rule.as_ref().map(synonyms);
+    LensContext {
+        rule: rule.map(|rule| Arc::new(KnownRule::new(rule))),
+        ..context.clone()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::draw::lot;
 use super::*;
-use crate::{AgentId, Stamp};
+use crate::{AgentId, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A table of five predicates, whose answers differ in how often they are right.
@@ -175,6 +175,7 @@ fn order(disputes: &[(&str, usize)], predicate: &str) -> Option<(Vec<u8>, bool)>
             });
         let dispute = JudgedAnswer {
             stratum: Stratum::Contested,
+            judgement: RecordId([0; 32]),
             judged_at: Stamp::ZERO,
             is_right: letters.contains('L'),
             sources: sources.collect(),

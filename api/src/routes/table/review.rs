@@ -79,8 +79,8 @@ fn explanation(state: &ReviewState) -> String {
         (Some(all), _) => about(all, "the answers"),
         (None, Some(contested)) => about(contested, "the contested answers"),
         (None, None) if state.earlier_judgements > 0 => {
-            "There is no estimate yet: earlier judgements have shaped the rules or weights, so \
-             they cannot test them."
+            "There is no estimate yet: earlier judgements were of other cells, or have shaped the \
+             rules or weights and so cannot test them."
                 .to_owned()
         }
         (None, None) => "There is no estimate yet.".to_owned(),
@@ -100,6 +100,8 @@ fn rule(ProposedRule { rule, order, names }: ProposedRule) -> Result<ReviewPropo
     } else {
         "In ties,"
     };
+    let under = rule.prefix.as_ref().map(|it| format!(", under {it}"));
+    let under = under.unwrap_or_default();
     let evidence = match order.right > order.right_at_present {
         true => format!(
             "That is right in {} of the {} disputes judged here, and the present answer in {}",
@@ -109,7 +111,7 @@ fn rule(ProposedRule { rule, order, names }: ProposedRule) -> Result<ReviewPropo
     };
     Ok(ReviewProposal {
         predicate: rule.predicate.to_string(),
-        explanation: format!("{when} believe {sources}. {evidence}."),
+        explanation: format!("{when} believe {sources}{under}. {evidence}."),
         record: unsigned(rule)?,
     })
 }
@@ -118,7 +120,7 @@ fn tolerance(proposed: ProposedDefinition) -> Result<ReviewProposal, RequestFaul
     Ok(ReviewProposal {
         predicate: proposed.definition.predicate.to_string(),
         explanation: format!(
-            "Let numbers agree within {}: many differ by no more.",
+            "Let its numbers agree within {}, on all subjects: many differ by no more.",
             proposed.tolerance
         ),
         record: unsigned(proposed.definition)?,

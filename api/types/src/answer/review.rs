@@ -23,8 +23,8 @@ pub struct ReviewAnswer {
 pub struct ReviewResult {
     /// The next questions, in the order in which to judge them.
     pub questions: Vec<ReviewQuestion>,
-    /// How many more were drawn that cannot be judged: they have too many claims or choices, or
-    /// claims both with and without a period.
+    /// How many more were drawn that cannot be judged: they have too many claims or choices, or a
+    /// decision would also overrule a shorter period.
     pub questions_left_out: u64,
     /// How often the answers are right.
     pub estimate: ReviewEstimate,
@@ -38,7 +38,7 @@ pub struct ReviewResult {
 }
 
 /// A question that was drawn at random. To judge it, carry out the act `decide` for its period, and
-/// give each claim `"sample": "review"` in its `meta`.
+/// give each claim its `sample` in `meta`.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReviewQuestion {
     /// The subject, under its preferred name.
@@ -49,6 +49,12 @@ pub struct ReviewQuestion {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
+    /// Names the cells that it was drawn from: `review` for all.
+    #[schema(examples("review"))]
+    pub sample: String,
+    /// True if its predicate has many values, or a source states a list.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub list: bool,
     /// A few other cells of its row, by which a person can tell what the subject is.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub about: BTreeMap<String, ResolvedCell>,
@@ -72,7 +78,8 @@ pub struct ReviewEstimate {
     pub decided: u64,
     /// How many of these were not read, since there are too many. The rest is a random sample.
     pub decided_left_out: u64,
-    /// How many judgements do not count, since they may have shaped the present rules or weights.
+    /// How many judgements do not count: they may have shaped the present rules or weights, or were
+    /// drawn from other cells.
     pub earlier_judgements: u64,
 }
 

@@ -30,6 +30,7 @@ impl DemoStage<'_, '_> {
         )?;
         let rules = self.write_file("rules.toml", RULES)?.display().to_string();
         self.type_in(&["identity", "add", "--name", CURATOR])?;
+        self.type_in(&["identity", "publish", CURATOR])?;
         self.type_in(&["agent", "curator", "add", CURATOR])?;
         self.type_in(&["predicate", "rule", "apply", &rules, "--key", CURATOR])?;
         for [country, city, reason] in DECISIONS {
@@ -51,6 +52,9 @@ impl DemoStage<'_, '_> {
         quiet.is_json = true;
         match (typed.command, admins.first()) {
             (CliCommand::Identity(IdentityCommand::Add(it)), _) => it.run(&keys, quiet),
+            (CliCommand::Identity(IdentityCommand::Manage(it)), _) => {
+                it.run(|| Ok(client.clone()), &keys, quiet)
+            }
             (CliCommand::Agent(AgentRoleCommand::Curator(it)), Some(admin)) => {
                 it.run(admin, &keys, quiet)
             }

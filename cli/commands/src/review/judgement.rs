@@ -2,7 +2,7 @@
 
 use crate::acts::decide::no_curator;
 use api_types::acts::{ActRequest, RequestedValue};
-use api_types::answer::{ClaimObject, ReviewQuestion};
+use api_types::answer::{Answer, Claim, ClaimObject, QueryAnswer, ReviewQuestion};
 use host::clock::{NodeClock as _, SystemClock};
 use model::acts::ActKind;
 use model::record::{Brief, Meta, Retraction, RetractionScope, Subject};
@@ -11,6 +11,7 @@ use model::{InputRefusal, RecordId, RecordKind, Timestamp};
 use signing::options::{SigningOptions, object, post_for_effect};
 use signing::{refused, signed_line, sole_author};
 use std::path::Path;
+use stemedb_client::typed::understood;
 use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 
@@ -60,10 +61,12 @@ impl<'a> ReviewJudge<'a> {
             timestamp: self.signing.timestamp.map(Timestamp::ms),
             ..ActRequest::new(ActKind::Decide, key.agent_id(), now(), &question.subject)
         };
+        let mark = (SAMPLE_META_KEY.to_owned(), question.sample.clone());
+        Meta::new(vec![mark.clone()]).map_err(|why| refused(&why))?;
         let done = self.client.act_with(&request, &key.secret, |claims, _| {
             for drafted in claims {
                 let mut meta = drafted.claim.meta.as_slice().to_vec();
-                meta.push((SAMPLE_META_KEY.to_owned(), "review".to_owned()));
+                meta.push(mark.clone());
                 drafted.claim.meta = Meta::new(meta).expect("a draft has room for one more key");
             }
         });
@@ -81,6 +84,33 @@ impl<'a> ReviewJudge<'a> {
             .filter_map(|it| RecordId::from_hex(&it.id));
         self.signed.push((question, ids.collect()));
         Ok(())
+    }
+
+    /// Whether a review has already judged a question so.
+    pub(super) fn stands(
+        &self,
+        question: &ReviewQuestion,
+        values: &[RequestedValue],
+    ) -> Result<bool, CommandFailure> {
+        let mut terms = vec![
+            ("subject", question.subject.clone()),
+            ("predicate", question.predicate.clone()),
+            ("aliases", "follow".to_owned()),
+        ];
+        terms.extend((question.period.iter()).map(|it| ("valid_at", it.valid_at.clone())));
+        let page: QueryAnswer = understood(self.client.get_in_turn("/v1/query", &terms)?.taken()?)?;
+        let Some(Answer::Decision(answer)) = page.result.answers.first() else {
+            return Ok(false);
+        };
+        let is_held = |(claim, value): (&Claim, &RequestedValue)| {
+            claim.object == value.object
+                && value.unit.iter().all(|it| Some(it) == claim.unit.as_ref())
+        };
+        Ok(
+            (answer.support.decision.iter()).any(|it| it.reason == REASON)
+                && answer.held().count() == values.len()
+                && answer.held().zip(values).all(is_held),
+        )
     }
 
     /// Retracts the last judgement, and returns its question.
@@ -129,23 +159,20 @@ pub(super) fn typed_values(
     let stated_type = texts.or(references);
     let value = |text: &str| {
         let text = text.trim();
-        let amount = text
-            .split_once(' ')
-            .filter(|_| stated().any(|it| it.unit.is_some()));
-        if let Some((number, unit)) = amount
-            && let Ok(number) = object(number, Some("Number"))
-        {
-            return Ok(RequestedValue {
-                object: (&number).into(),
-                unit: Some(unit.trim().to_owned()),
-            });
-        }
+        let has_units = stated().any(|it| it.unit.is_some());
+        let amount = text.split_once(' ').filter(|_| has_units);
+        let (number, unit) = amount.map_or((text, None), |(number, unit)| (number, Some(unit)));
+        // Taken for a text, 4,500 would stand beside the number that it means.
+        let (object, unit) = match are_all(|it| it.number().is_some()) {
+            true => (object(number, Some("Number"))?, unit),
+            false => (object(text, stated_type)?, None),
+        };
         Ok(RequestedValue {
-            object: (&object(text, stated_type)?).into(),
-            unit: None,
+            object: (&object).into(),
+            unit: unit.map(|unit| unit.trim().to_owned()),
         })
     };
-    match choices.iter().any(|choice| choice.len() > 1) {
+    match question.list {
         true => (text
             .split(';')
             .filter(|it| !it.trim().is_empty())

@@ -4,6 +4,7 @@ mod judgement;
 mod prompt;
 mod table;
 
+use crate::learn::shell_word;
 use api_types::answer::{Receipt, ReviewAnswer, ReviewProposal, ReviewResult};
 use api_types::json::parse_body;
 use host::text_input::composed;
@@ -94,6 +95,18 @@ impl ReviewCommand {
         }
         session.conclude(&mut prompt, console)
     }
+
+    /// The flags that name the reviewed cells, as they are typed.
+    fn part_flags(&self) -> String {
+        let flags = [("prefix", &self.prefix), ("columns", &self.columns)];
+        let typed = |(flag, value): (&str, &Option<String>)| {
+            Some(format!(
+                " --{flag} {}",
+                shell_word(&harmless(value.as_ref()?))
+            ))
+        };
+        flags.into_iter().filter_map(typed).collect()
+    }
 }
 
 impl ReviewSession<'_> {
@@ -164,8 +177,9 @@ impl ReviewSession<'_> {
         }
         Ok(console.line(format_args!(
             "{name} has {}. In each row, put the number of the true option under `choice`, or \
-             type the truth under `value`.\nThen run `stemedb review --in {name}`.",
-            counted(written, "question")
+             type the truth under `value`.\nThen run `stemedb review{} --in {name}`.",
+            counted(written, "question"),
+            self.command.part_flags()
         ))?)
     }
 
@@ -176,12 +190,16 @@ impl ReviewSession<'_> {
     ) -> Result<(), CommandFailure> {
         let filled = table::read(path)?;
         let mut judge = self.judge();
+        let rows = filled.rows.len();
         for table::FilledRow { question, values } in filled.rows {
-            judge.sign(question, values)?;
+            if !judge.stands(&question, &values)? {
+                judge.sign(question, values)?;
+            }
         }
         console.note(format_args!(
-            "{} signed, and {} left empty.",
+            "{} signed, {} known before, and {} left empty.",
             counted(judge.judged() as u64, "judgement"),
+            grouped((rows - judge.judged()) as u64),
             counted(filled.empty_rows, "row")
         ));
         Ok(())
@@ -223,7 +241,10 @@ impl ReviewSession<'_> {
                  the new answers.",
             )?,
             false if proposals.is_empty() => {}
-            false => console.line("Not signed: `stemedb review --count 0 --accept` signs them.")?,
+            false => console.line(format_args!(
+                "Not signed: `stemedb review{} --count 0 --accept` signs them.",
+                self.command.part_flags()
+            ))?,
         }
         Ok(())
     }

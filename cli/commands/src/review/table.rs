@@ -2,7 +2,7 @@
 //!
 //! Spreadsheets rewrite numbers and dates, so the column `question` has each row once more as JSON.
 
-use super::judgement::{about_text, choice_text, typed_values};
+use super::judgement::{about_text, choice_text, question_text, typed_values};
 use crate::written_cell::written_cell;
 use api_types::acts::RequestedValue;
 use api_types::answer::ReviewQuestion;
@@ -78,12 +78,20 @@ pub(super) fn read(path: &Path) -> Result<FilledTable, CommandFailure> {
         rows: Vec::new(),
         empty_rows: 0,
     };
+    let mut answers = BTreeMap::new();
     for row in table.rows() {
         let row = row.map_err(|error| refuse(error.to_string()))?;
-        match judged(&row).map_err(|why| refuse(format!("line {}: {why}", row.place)))? {
-            Some(row) if filled.rows.len() < ROWS_MAX => filled.rows.push(row),
-            Some(_) => return Err(refuse(format!("more than {ROWS_MAX} rows: split it"))),
-            None => filled.empty_rows += 1,
+        let in_line = |why: String| refuse(format!("line {}: {why}", row.place));
+        let Some(judged) = judged(&row).map_err(in_line)? else {
+            filled.empty_rows += 1;
+            continue;
+        };
+        let answer = choice_text(&judged.values);
+        match answers.insert(question_text(&judged.question), answer.clone()) {
+            None if filled.rows.len() < ROWS_MAX => filled.rows.push(judged),
+            None => return Err(refuse(format!("more than {ROWS_MAX} rows: split it"))),
+            Some(earlier) if earlier == answer => {}
+            Some(_) => return Err(in_line("an earlier line has another answer".to_owned())),
         }
     }
     Ok(filled)

@@ -34,13 +34,14 @@ pub(super) fn print(
     let (mut changed, mut checked, mut may_be_incomplete) = (0, 0, false);
     for (predicate, prefixes) in prefixes {
         let mut terms = vec![
-            ("predicate", predicate),
+            ("predicate", predicate.clone()),
             ("aliases", "follow".to_owned()),
             ("limit", "1000".to_owned()),
         ];
         if let [Some(prefix)] = Vec::from_iter(prefixes).as_slice() {
             terms.push(("prefix", prefix.to_string()));
         }
+        let checked_before = checked;
         let mut cursor = None;
         loop {
             let terms =
@@ -60,6 +61,12 @@ pub(super) fn print(
             if cursor.is_none() {
                 break;
             }
+        }
+        if checked == checked_before {
+            warn(&format!(
+                "no claim there has the predicate {}",
+                harmless(&predicate)
+            ));
         }
     }
     if may_be_incomplete {

@@ -2,7 +2,7 @@
 
 use super::evidence::{answer, gold, summary};
 use super::scene::{LensScene, agent};
-use crate::comparison::ConflictKind;
+use crate::comparison::{ConflictKind, Tolerance};
 use crate::id::AgentId;
 use crate::lens::*;
 use crate::record::{Authors, Brief, Predicate, PredicateRule, RuleFallback, RuleTerms};
@@ -215,4 +215,15 @@ fn the_confidence_of_a_strict_fallback_is_the_share_of_its_own_value() {
     };
     assert!(resolution.support().unwrap().is_tie());
     assert_eq!(decision.confidence, 250_000);
+}
+
+#[test]
+fn of_near_numbers_that_weigh_the_same_the_preferred_source_has_the_one_shown() {
+    let shown = |rule| {
+        let mut scene = ruled(rule, "a@10 ann 100 0.5; b@20 bob 101 0.5; c@30 cyd 102 0.5");
+        scene.context.policy.comparison.tolerance = Tolerance::from_word("5%");
+        answer(&scene, Rule::Evidence)
+    };
+    let expected = ["100: unanimous", "101: unanimous", "102: unanimous"];
+    assert_eq!(["ann bob", "dan bob", "cyd ann"].map(shown), expected);
 }

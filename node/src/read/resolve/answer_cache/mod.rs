@@ -199,6 +199,10 @@ impl AnswerCache {
         }
         let seen = found.claims.iter().map(|held| held.record.stamp()).max();
         let time = seen.map_or(now, |seen| seen.max(now));
+        // The time of a cached answer follows from its own claims alone.
+        if found.all_records().any(|it| it.stamp() > time) {
+            return Ok(CacheableAnswer::Nothing);
+        }
         // The time of the answer may lie before what is seen: no claim expires early.
         let terms = LensTerms {
             as_of: request.as_of,

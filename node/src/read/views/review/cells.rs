@@ -9,7 +9,8 @@ use api::database::{QueryPlan, ReadError, ValidAt};
 use api_types::answer::{ResolvedCell, ResolvedRow, ShownPeriod};
 use futures_util::future::try_join_all;
 use model::Question;
-use model::record::{Predicate, Subject};
+use model::record::{Predicate, Subject, Validity};
+use model::review::ReviewedQuestion;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -55,9 +56,27 @@ pub(super) fn cells_of(rows: &[ResolvedRow]) -> impl Iterator<Item = RowCell<'_>
 
 impl<'r> RowCell<'r> {
     /// What tells it from all other cells.
-    pub(super) fn name(self) -> [&'r str; 3] {
-        let moment = self.period.map_or("", |it| &it.valid_at);
-        [self.subject, self.predicate, moment]
+    pub(super) fn name(self) -> [&'r str; 4] {
+        let period = self.period.map(|it| [&*it.valid_at, &*it.label]);
+        let [moment, label] = period.unwrap_or_default();
+        [self.subject, self.predicate, moment, label]
+    }
+}
+
+impl TableCell {
+    pub(super) fn validity(&self) -> Validity {
+        let period = self.period.as_ref().and_then(ShownPeriod::validity);
+        period.unwrap_or_default()
+    }
+
+    /// Its question, as a review sees it.
+    pub(super) fn reviewed<'q>(&self, question: &'q LoadedQuestion<'_>) -> ReviewedQuestion<'q> {
+        ReviewedQuestion::new(
+            &question.claims,
+            &question.context,
+            question.how(),
+            self.validity(),
+        )
     }
 }
 
@@ -98,8 +117,7 @@ pub(super) async fn observe_cells<Observer: CellObserver>(
                 let sources = ClaimContext::new((reader, caches), standing, as_of);
                 let mut sources = sources.following(&gathered.aliases);
                 let mut terms = plan.terms(as_of);
-                let period = cell.period.as_ref().and_then(|it| it.validity());
-                terms.valid_at = period.and_then(|it| it.moment()).or(Some(as_of.into()));
+                terms.valid_at = cell.validity().moment().or(Some(as_of.into()));
                 if let Some(found) = gathered.found.first().filter(|it| it.left_out == 0)
                     && let Some(question) = LoadedQuestion::load(plan, terms, found, &mut sources)?
                 {

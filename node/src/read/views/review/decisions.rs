@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// When a cell was decided, and its name.
-type DecisionPlace = (Reverse<u64>, [String; 3]);
+type DecisionPlace = (Reverse<u64>, [String; 4]);
 
 /// One page of decisions.
 pub(crate) async fn list_decisions(

@@ -2,6 +2,8 @@
 
 use super::cells::{CellObserver, TableCell, observe_cells};
 use super::census::CellCensus;
+use super::judgements::JudgedCell;
+use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
@@ -12,10 +14,10 @@ use model::comparison::{Tolerance, ValueComparison};
 use model::learning::{LearningMethod, ReliabilityLearner};
 use model::lens::{self, Cardinality, PredicatePolicy};
 use model::record::{
-    Authors, Brief, Predicate, PredicateDefinition, PredicateRule, RuleTerms, Subject,
+    Authors, Brief, Edition, Predicate, PredicateDefinition, PredicateRule, RuleTerms, Subject,
 };
-use model::review::{JudgedAnswer, ReviewedQuestion, SourceRecords, Stratum};
-use model::{AgentId, SubjectPrefix, Timestamp};
+use model::review::{SourceRecords, SourceVerdict, Stratum};
+use model::{AgentId, Stamp, SubjectPrefix, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -25,8 +27,11 @@ const DISPUTES_MAX: usize = 2_000;
 /// The memory of the learner that finds the tolerances.
 const LEARNER_BYTES_MAX: usize = 32 << 20;
 
-/// What a sample of the open disputes shows.
-pub(super) struct OpenDisputes {
+/// What the judged disputes and a sample of the open ones show.
+pub(super) struct SampledDisputes {
+    /// That of the proposed rules.
+    prefix: Option<Subject>,
+    aliases: FollowedAliases,
     learner: ReliabilityLearner,
     predicates: BTreeMap<Predicate, DisputedPredicate>,
     names: BTreeMap<AgentId, String>,
@@ -39,11 +44,12 @@ struct DisputedPredicate {
     is_defined: bool,
 }
 
-impl OpenDisputes {
+impl SampledDisputes {
     pub(super) async fn read(
         gatherer: &Arc<ClaimGatherer>,
         terms: &QueryPlan,
         census: &CellCensus,
+        judged: &[JudgedCell],
     ) -> Result<Self, ReadError> {
         let mut counts = BTreeMap::<_, usize>::new();
         let sample = census.open(Stratum::Contested).drawn().filter(|cell| {
@@ -52,8 +58,12 @@ impl OpenDisputes {
             *count <= PREDICATE_DISPUTES_MAX
         });
         let mut sample = Vec::from_iter(sample.take(DISPUTES_MAX));
+        sample.extend(disputed(judged).map(|it| &it.cell));
         sample.sort_by_key(|cell| (&cell.subject, &cell.predicate));
+        let selection = &terms.selection;
         let disputes = Self {
+            prefix: (selection.prefix.as_ref()).and_then(|it| rule_prefix(it, &sample)),
+            aliases: (gatherer.aliases_within(&selection.within, Stamp::MAX)).await?,
             learner: ReliabilityLearner::new(LearningMethod::Agreement3, LEARNER_BYTES_MAX),
             predicates: BTreeMap::new(),
             names: BTreeMap::new(),
@@ -64,22 +74,19 @@ impl OpenDisputes {
     /// An order for each predicate where it does better than the answers, or would break ties.
     pub(super) fn rules(
         &self,
-        judged: &[(String, JudgedAnswer)],
+        judged: &[JudgedCell],
         census: &CellCensus,
         in_force: &[ListedRule],
-        prefix: Option<&Subject>,
     ) -> Vec<ProposedRule> {
         let mut records = SourceRecords::default();
-        for (predicate, answer) in judged {
-            if answer.stratum == Stratum::Contested {
-                records.add(predicate, answer.clone());
-            }
+        for JudgedCell { cell, answer, .. } in disputed(judged) {
+            records.add(&cell.predicate, answer.clone());
         }
         let proposal = |(predicate, disputed): (&Predicate, &DisputedPredicate)| {
             let mut order = records.order(predicate.as_str(), &disputed.authors)?;
             let is_better = order.right > order.right_at_present;
             order.is_strict &= is_better;
-            let present = present_terms(predicate, prefix, in_force);
+            let present = self.present_terms(predicate, in_force);
             let breaks_ties =
                 census.tied_predicates.contains(predicate.as_str()) && !present.chooses();
             let is_new = (&order.sources, order.is_strict) != (&present.sources, present.is_strict);
@@ -91,7 +98,7 @@ impl OpenDisputes {
                 authors: nobody()?,
                 timestamp: Timestamp::EPOCH,
                 predicate: predicate.clone(),
-                prefix: prefix.cloned(),
+                prefix: self.prefix.clone(),
                 terms: RuleTerms {
                     sources: order.sources.clone(),
                     is_strict: order.is_strict,
@@ -105,6 +112,17 @@ impl OpenDisputes {
             })
         };
         self.predicates.iter().filter_map(proposal).collect()
+    }
+
+    /// What the rule says that applies to a predicate, under any of its names, on the whole prefix.
+    fn present_terms(&self, predicate: &Predicate, all: &[ListedRule]) -> RuleTerms {
+        let prefix = self.prefix.as_ref().map_or("", Subject::as_str);
+        let names = self.aliases.predicates(predicate);
+        let applying = (all.iter().filter(|it| it.shadowed_by.is_none()))
+            .map(|it| &it.known)
+            .filter(|it| names.contains(&it.rule.predicate) && it.covers(prefix));
+        let narrowest = applying.max_by_key(|it| it.prefix().len());
+        narrowest.map_or_else(RuleTerms::default, |it| it.rule.terms.clone())
     }
 
     /// A tolerance for each predicate whose numbers look like measurements, and that has none.
@@ -126,9 +144,11 @@ impl OpenDisputes {
             self.predicates
                 .get(&predicate)
                 .filter(|it| !it.is_defined)?;
-            let mut present = defined.iter().map(|it| &it.definition);
-            let present = present.find(|it| it.predicate == predicate).cloned();
-            let mut definition = present.or_else(|| undefined(predicate))?;
+            let of_name =
+                |name: &Predicate| defined.iter().find(|it| it.definition.predicate == *name);
+            let present = self.aliases.predicates(&predicate).iter().find_map(of_name);
+            let present = present.map(|it| it.definition.clone());
+            let mut definition = present.or_else(|| undefined(predicate.clone()))?;
             definition.policy.comparison.tolerance = Some(tolerance);
             Some(ProposedDefinition {
                 definition,
@@ -139,7 +159,7 @@ impl OpenDisputes {
     }
 }
 
-impl CellObserver for OpenDisputes {
+impl CellObserver for SampledDisputes {
     fn take(
         &mut self,
         cell: &TableCell,
@@ -158,25 +178,31 @@ impl CellObserver for OpenDisputes {
         let disputed = self.predicates.entry(predicate).or_default();
         disputed.is_defined |= context.policy.comparison != ValueComparison::default()
             || context.cardinality == Cardinality::Many;
-        for (author, stated) in ReviewedQuestion::new(claims, context, question.how()).statements()
-        {
+        for (author, claim) in cell.reviewed(question).sources() {
             disputed.authors.insert(author);
-            let source = stated.first().and_then(|at| claims.get(*at)?.source);
-            let title = sources.title(source, std::iter::once(author));
+            let title = sources.title(claim.source, std::iter::once(author));
             self.names.extend(title.map(|title| (author, title)));
         }
     }
 }
 
-/// What the rule says that applies to a predicate on a whole prefix.
-fn present_terms(predicate: &Predicate, prefix: Option<&Subject>, all: &[ListedRule]) -> RuleTerms {
-    let prefix = prefix.map_or("", Subject::as_str);
-    let applying = (all.iter().map(|it| &it.known))
-        .filter(|it| it.rule.predicate == *predicate && it.covers(prefix));
-    let narrowest = applying.max_by_key(|it| it.prefix().len());
-    narrowest
-        .map(|it| it.rule.terms.clone())
-        .unwrap_or_default()
+/// The cells on which sources differ. Those of a predicate with many values are not contested for
+/// that, and yet tell the sources apart.
+fn disputed(judged: &[JudgedCell]) -> impl Iterator<Item = &JudgedCell> {
+    judged.iter().filter(|JudgedCell { answer, .. }| {
+        let differ = |[one, next]: &[SourceVerdict; 2]| one.is_right != next.is_right;
+        answer.stratum == Stratum::Contested || answer.sources.array_windows().any(differ)
+    })
+}
+
+/// A table's prefix may end anywhere, but a rule's covers whole segments only.
+fn rule_prefix(prefix: &Subject, cells: &[&TableCell]) -> Option<Subject> {
+    let text = prefix.as_str();
+    let whole = SubjectPrefix::parse(text);
+    if whole.is_some_and(|whole| cells.iter().all(|it| whole.covers(&it.subject))) {
+        return Some(prefix.clone());
+    }
+    Subject::new(text.trim_end_matches(|it| !Edition::SEPARATORS.contains(&it))).ok()
 }
 
 fn undefined(predicate: Predicate) -> Option<PredicateDefinition> {

@@ -2,19 +2,23 @@
 
 use super::cells::{CellObserver, TableCell, observe_cells};
 use super::census::CellCensus;
+use super::judgements::{JudgedCell, sample_name};
 use crate::read::gather::ClaimGatherer;
 use crate::read::resolve::lens_context::ClaimContext;
 use crate::read::resolve::question::LoadedQuestion;
 use crate::read::views::table::TableWalk;
-use api::database::{QueryPlan, ReadError};
+use api::database::{ReadError, TablePlan};
 use api_types::acts::RequestedValue;
 use api_types::answer::{CellValue, ResolvedCell, ResolvedRow, ReviewQuestion};
 use model::comparison::unit_in_force;
-use model::record::Subject;
-use model::review::{JudgedAnswer, ReviewTally, ReviewedQuestion, Stratum, spread_over_predicates};
+use model::lens::{Cardinality, StoredClaim};
+use model::record::{Subject, Validity};
+use model::review::{ReviewTally, Stratum, spread_over_predicates};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// A draw ends after so many cells that cannot be judged.
+const LEFT_OUT_MAX: usize = 1_000;
 /// The most values in all choices of a question, and about their most bytes.
 const VALUES_MAX: usize = 200;
 const VALUES_BYTES_MAX: usize = 16 << 10;
@@ -24,16 +28,16 @@ const ABOUT_BYTES_MAX: usize = 200;
 /// A predicate with one of these in its name tells best what a subject is.
 const NAMING_WORDS: [&str; 3] = ["name", "title", "label"];
 
-/// The next cells to judge, given the judged ones that count, with their predicates.
+/// The next cells to judge, given the judged ones that count.
 pub(super) fn draw<'c>(
     census: &'c CellCensus,
     tally: ReviewTally,
-    judged: &[(String, JudgedAnswer)],
+    judged: &[JudgedCell],
 ) -> impl Iterator<Item = &'c TableCell> + use<'c> {
     let queue = |stratum| {
         let mut counts = BTreeMap::new();
-        for (predicate, _) in judged.iter().filter(|(_, it)| it.stratum == stratum) {
-            *counts.entry(predicate.as_str()).or_default() += 1;
+        for judged in judged.iter().filter(|it| it.answer.stratum == stratum) {
+            *counts.entry(judged.cell.predicate.as_str()).or_default() += 1;
         }
         spread_over_predicates(census.open(stratum), |it| &it.predicate, &counts).into_iter()
     };
@@ -44,57 +48,96 @@ pub(super) fn draw<'c>(
     })
 }
 
-/// The questions of those cells that can be judged.
-pub(super) async fn questions(
-    gatherer: &Arc<ClaimGatherer>,
-    terms: &QueryPlan,
-    cells: &[&TableCell],
-    whole_rows: &mut TableWalk<'_>,
-) -> Result<Vec<ReviewQuestion>, ReadError> {
-    let mut questions = observe_cells(gatherer, terms, cells, Vec::<ReviewQuestion>::new()).await?;
-    for question in &mut questions {
-        let subject = Subject::new(&question.subject).or(Err(ReadError::Fault))?;
-        question.about = about(question, &whole_rows.only(&subject).await?.rows);
-    }
-    Ok(questions)
+/// The first questions of a draw.
+pub(super) struct DrawnQuestions {
+    pub(super) questions: Vec<ReviewQuestion>,
+    /// How many cells before the last of them cannot be judged.
+    pub(super) left_out: usize,
+    /// The preferred name of the predicate of each question.
+    predicates: Vec<String>,
+    sample: String,
 }
 
-impl CellObserver for Vec<ReviewQuestion> {
+impl DrawnQuestions {
+    /// Up to `count` of them, from cells in the order in which they were drawn.
+    pub(super) async fn of(
+        gatherer: &Arc<ClaimGatherer>,
+        table: &TablePlan,
+        mut cells: &[&TableCell],
+        count: usize,
+    ) -> Result<Self, ReadError> {
+        let mut drawn = Self {
+            questions: Vec::new(),
+            left_out: 0,
+            predicates: Vec::new(),
+            sample: sample_name(table),
+        };
+        while drawn.questions.len() < count && drawn.left_out < LEFT_OUT_MAX && !cells.is_empty() {
+            let known = drawn.questions.len();
+            let next;
+            (next, cells) = cells.split_at(cells.len().min(count - known));
+            drawn = observe_cells(gatherer, &table.terms, next, drawn).await?;
+            drawn.left_out += known + next.len() - drawn.questions.len();
+        }
+        let whole_rows = TablePlan {
+            columns: Vec::new(),
+            ..table.clone()
+        };
+        let mut whole_rows = TableWalk::begin(gatherer, whole_rows).await?;
+        for (question, predicate) in drawn.questions.iter_mut().zip(&drawn.predicates) {
+            let subject = Subject::new(&question.subject).or(Err(ReadError::Fault))?;
+            question.about = about(question, predicate, &whole_rows.only(&subject).await?.rows);
+        }
+        Ok(drawn)
+    }
+}
+
+impl CellObserver for DrawnQuestions {
     fn take(&mut self, cell: &TableCell, question: &LoadedQuestion<'_>, _: &ClaimContext<'_>) {
-        // A decision for all time would also overrule the periods.
-        if cell.period.is_none() && question.is_dated() {
+        let period = cell.validity();
+        // A decision for a year would also overrule its quarters.
+        if (question.claims.iter()).any(|it| is_shorter_part(it.validity, period)) {
             return;
         }
-        let LoadedQuestion {
-            claims, context, ..
-        } = question;
-        let choices = ReviewedQuestion::new(claims, context, question.how()).choices();
-        let stated = || choices.iter().flatten().filter_map(|at| claims.get(*at));
+        let reviewed = cell.reviewed(question);
+        let choices = reviewed.choices();
+        let stated = || choices.iter().flatten();
         let bytes: usize = stated().map(|it| it.value.typed().len()).sum();
         if choices.is_empty() || stated().count() > VALUES_MAX || bytes > VALUES_BYTES_MAX {
             return;
         }
-        let value = |at: &usize| {
-            let claim = claims.get(*at)?;
+        let context = &question.context;
+        let value = |claim: &&StoredClaim<'_>| {
             let unit = unit_in_force(claim.unit, &context.unit);
-            Some(RequestedValue {
+            RequestedValue {
                 object: claim.value.into(),
                 unit: (claim.value.is_number() && !unit.is_empty()).then(|| unit.to_owned()),
-            })
+            }
         };
-        let values = |choice: &Vec<usize>| choice.iter().filter_map(value).collect();
-        self.push(ReviewQuestion {
+        self.predicates.push(context.predicate.clone());
+        self.questions.push(ReviewQuestion {
             subject: cell.subject.clone(),
             predicate: cell.predicate.clone(),
             period: cell.period.clone(),
+            sample: self.sample.clone(),
+            list: context.cardinality == Cardinality::Many || choices.iter().any(|it| it.len() > 1),
             about: BTreeMap::new(),
-            choices: choices.iter().map(values).collect(),
+            choices: (choices.iter().map(|it| it.iter().map(value).collect())).collect(),
         });
     }
 }
 
+fn is_shorter_part(part: Validity, whole: Validity) -> bool {
+    let ends_within = |end| part.to().is_some_and(|own| own <= end);
+    part != whole && part.from() >= whole.from() && whole.to().is_none_or(ends_within)
+}
+
 /// Some other cells of a question's row: names first, then other texts.
-fn about(question: &ReviewQuestion, rows: &[ResolvedRow]) -> BTreeMap<String, ResolvedCell> {
+fn about(
+    question: &ReviewQuestion,
+    predicate: &str,
+    rows: &[ResolvedRow],
+) -> BTreeMap<String, ResolvedCell> {
     let row = rows.iter().find(|row| row.period == question.period);
     let cells = row.or(rows.last()).into_iter().flat_map(|row| &row.cells);
     let is_name = |name: &str| {
@@ -109,7 +152,7 @@ fn about(question: &ReviewQuestion, rows: &[ResolvedRow]) -> BTreeMap<String, Re
             CellValue::List(_) => false,
         };
         // Any wording of its name tells what a subject is.
-        **name != question.predicate && is_short && (!cell.contested || is_name(name))
+        *name != predicate && is_short && (!cell.contested || is_name(name))
     }));
     cells.sort_by_key(|(name, cell)| (!is_name(name), !matches!(cell.value, CellValue::Text(_))));
     let first = cells.into_iter().take(ABOUT_CELLS_MAX);

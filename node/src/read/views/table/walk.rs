@@ -8,6 +8,7 @@ use super::own_store::{SUBJECT_BYTES_MAX, own_stretch, too_large};
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
 use crate::read::gather::ClaimGatherer;
+use crate::read::gather::companions::with_companions;
 use crate::read::gather::owners::older;
 use crate::read::gather::page::{empty_page, gather_page};
 use crate::read::plan::{WantedClaims, behind};
@@ -321,8 +322,14 @@ impl<'a> TableWalk<'a> {
         }
         let mut found = Vec::new();
         loop {
-            let gathered =
+            let mut gathered =
                 Box::pin(gather_page(self.gatherer, &terms, WantedClaims::ThatCount)).await?;
+            // Answers are also resolved as of then, under the rules of then.
+            if let Some((from, standing)) = &self.task.earlier {
+                (gathered.page.as_of, gathered.standing) = (*from, Arc::clone(standing));
+                let completed = with_companions(self.gatherer, gathered, &terms, Arc::default());
+                gathered = Box::pin(completed).await?;
+            }
             self.count_in(gathered.page.freshness_ms, gathered.page.stable_at);
             found.extend(gathered.found);
             let next = gathered.page.next;
