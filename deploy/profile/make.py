@@ -43,11 +43,7 @@ def main():
     argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     ).parse_args()
-    library = Path(output("rustc", "--print", "target-libdir"))
-    merge = shutil.which("llvm-profdata", path=library.parent / "bin")
-    merge = merge or shutil.which("llvm-profdata")
-    if not merge:
-        fail("there is no llvm-profdata: `rustup component add llvm-tools`")
+    merge = profile_merger()
     program = Path(
         os.environ.get("STEMEDB") or output(FOLDER / "build.sh", "--counting")
     ).absolute()
@@ -90,6 +86,22 @@ def main():
         output("rustc", "--version") + "\n" + output("sha256sum", "Cargo.lock") + "\n"
     )
     say(f"{PROFILE.relative_to(ROOT)}: {PROFILE.stat().st_size >> 10} KiB")
+
+
+def profile_merger() -> str:
+    """An llvm-profdata that reads what this compiler's programs write. Another one would fail only
+    after the build."""
+    major = output("rustc", "-vV").split("LLVM version: ")[1].split(".")[0]
+    own = Path(output("rustc", "--print", "target-libdir")).parent / "bin"
+    for folder in [own, *os.get_exec_path()]:
+        for name in ("llvm-profdata", f"llvm-profdata-{major}"):
+            if found := shutil.which(name, path=folder):
+                said = subprocess.run(
+                    [found, "merge", "--version"], capture_output=True, text=True, check=False
+                )
+                if f"LLVM version {major}." in said.stdout:
+                    return found
+    fail(f"there is no llvm-profdata of LLVM {major}: `rustup component add llvm-tools`")
 
 
 def merge_tables(program: Path, processes: Processes) -> None:
