@@ -80,6 +80,7 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
         get /v1/cluster: 200 401 403 500 503
         get /v1/constraints: 200 400 401 403 422 429 500 503
         get /v1/contested: 200 400 401 403 422 429 500 503
+        get /v1/decisions: 200 400 401 403 422 429 500 503
         post /v1/epoch: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
         get /v1/feed: 200 400 401 403 429 500 503
         get /v1/gold: 200 400 401 403 422 429 500 503
@@ -101,6 +102,7 @@ async fn the_document_describes_every_route_and_the_docs_need_no_network() {
         post /v1/records: 200 400 401 403 415 429 500 503 507
         get /v1/records/{id}: 200 400 401 403 404 410 429 500 503
         post /v1/retract: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
+        get /v1/review: 200 400 401 403 422 429 500 503
         get /v1/rules: 200 400 401 403 422 429 500 503
         post /v1/rules: 200 201 400 401 403 408 410 413 415 422 429 500 503 507
         post /v1/rules/preview: 200 400 401 403 408 413 415 422 429 500 503
