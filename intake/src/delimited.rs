@@ -38,7 +38,7 @@ pub(crate) fn table(
         true => line.map(split_dimensions),
         false => line,
     });
-    let mut table = headed(lines, layout.header)?;
+    let mut table = headed(lines, layout)?;
     table.separator = Some(separator);
     Ok(table)
 }

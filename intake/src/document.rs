@@ -2,20 +2,19 @@
 
 use crate::json_fault::json_fault;
 use crate::lines::numbered;
+use crate::members::MemberTable;
 use crate::rdf::json_ld::{self, CONTEXT};
 use crate::table::{Row, Table, TableError, TableLayout, some_of};
 use crate::wikidata::{self, EntityClaims};
-use crate::{MemoryBudget, whole};
+use crate::{ReadBudget, whole};
 use serde::de::IgnoredAny;
 use serde_json::{Map, Value, json};
 use std::io::{Cursor, Read};
 
 /// The path of a document itself.
-const WHOLE: &str = ".";
-/// The column for the name of a record that is a member of an object.
-const KEY: &str = "key";
+pub(crate) const WHOLE: &str = ".";
 /// An object with a longer path is not split into columns, each of which would repeat the path.
-const PATH_BYTES_MAX: usize = 256;
+pub(crate) const PATH_BYTES_MAX: usize = 256;
 /// From here on, a claim's number cannot hold every whole number.
 const INEXACT_FROM: u64 = 1 << 53;
 
@@ -67,7 +66,7 @@ pub(crate) fn of_value(mut document: Value, layout: &TableLayout) -> Result<Tabl
         }
     }
     clear_contexts(&mut document, layout.is_mapped);
-    let (records, left_out) = records(document, layout.sheet.as_deref())?;
+    let (records, left_out) = records(document, layout)?;
     let rows = (1..).zip(records);
     let mut table = Table::of(Box::new(rows.map(|(place, record)| Ok(row(place, record)))))?;
     table.left_out.extend(not_rdf.into_iter().chain(left_out));
@@ -131,12 +130,12 @@ fn marked_strings(text: &[u8]) -> impl Iterator<Item = (u8, bool)> {
 
 fn fits_into_memory(text: &[u8]) -> Result<(), TableError> {
     let bytes = marked_strings(text).map(|marked| match marked {
-        (b'{', false) => MemoryBudget::OBJECT_BYTES,
-        (b'[', false) => MemoryBudget::LIST_BYTES,
-        (b',', false) => MemoryBudget::VALUE_BYTES,
+        (b'{', false) => ReadBudget::OBJECT_BYTES,
+        (b'[', false) => ReadBudget::LIST_BYTES,
+        (b',', false) => ReadBudget::VALUE_BYTES,
         _ => 1,
     });
-    MemoryBudget::default().spend(bytes.sum())
+    ReadBudget::of_file(text.len()).spend(bytes.sum())
 }
 
 /// Removes every `@context`, which describes the data and is none. With `keeps_columns` only its
@@ -220,12 +219,14 @@ fn lines(text: impl Read + 'static, is_mapped: bool) -> Result<Table, TableError
     Table::of(Box::new(rows))
 }
 
-/// The records in the list at the path `wanted`, or else in the longest one. Without a list the
-/// document is the one record. A note says what is left out.
+/// The records in the list at the path `wanted`, or else in the longest one; an object
+/// of like members counts as a list. Without any, the document is the one record. A note says what
+/// is left out.
 fn records(
     document: Value,
-    wanted: Option<&str>,
+    layout: &TableLayout,
 ) -> Result<(Vec<Value>, Option<String>), TableError> {
+    let wanted = layout.sheet.as_deref();
     let mut fields = match document {
         Value::Array(mut all) => {
             // Some services answer with the numbers of the page, and then its records.
@@ -244,6 +245,7 @@ fn records(
         | Value::String(_)
         | Value::Object(_)) => return Ok((vec![one], None)),
     };
+    let keyed = MemberTable::find(&fields, layout);
     let mut members = Vec::new();
     leaves("", &mut fields, &mut members);
     let length = |value: &Value| {
@@ -254,6 +256,10 @@ fn records(
     };
     let lists = members.iter().enumerate();
     let mut lists = lists.filter_map(|(at, (path, value))| Some((length(value)?, at, path)));
+    let longest = lists.clone().map(|(length, ..)| length).max();
+    if let Some(keyed) = keyed.filter(|keyed| wanted.is_some() || keyed.outweighs(longest)) {
+        return Ok(keyed.records(fields));
+    }
     let chosen = match wanted {
         None => lists.max(),
         Some(wanted) => {
@@ -263,7 +269,7 @@ fn records(
         }
     };
     let Some((_, at, _)) = chosen else {
-        return Ok(keyed_records(fields));
+        return Ok((vec![fields.into()], None));
     };
     let (path, list) = members.remove(at);
     let others: Vec<_> = members.iter().map(|(path, _)| path.as_str()).collect();
@@ -278,34 +284,6 @@ fn records(
         unreachable!("only lists have a length")
     };
     Ok((records, note))
-}
-
-/// The members of an object as records, if they are alike; otherwise the object itself.
-fn keyed_records(fields: Map<String, Value>) -> (Vec<Value>, Option<String>) {
-    let first = fields.values().next().and_then(Value::as_object);
-    let is_like_first = |record: &Value| {
-        record
-            .as_object()
-            .zip(first)
-            .is_some_and(|(record, first)| {
-                let shared = record.keys().filter(|name| first.contains_key(*name));
-                shared.count() >= 2 && !record.contains_key(KEY)
-            })
-    };
-    if fields.len() < 2 || !fields.values().all(is_like_first) {
-        return (vec![fields.into()], None);
-    }
-    let with_key = |(key, mut record): (String, Value)| {
-        if let Some(record) = record.as_object_mut() {
-            record.insert(KEY.to_owned(), key.into());
-        }
-        record
-    };
-    let note = format!(
-        "each member is a record, with its name as `{KEY}`; --records {WHOLE} reads the document \
-         as one"
-    );
-    (fields.into_iter().map(with_key).collect(), Some(note))
 }
 
 /// What is no object in an object or in those below it, each with its path.

@@ -265,3 +265,69 @@ fn only_the_best_statements_of_wikidata_hold_now() {
         ["_ _ _", gone]
     );
 }
+
+#[test]
+fn like_members_are_rows_wherever_they_are_and_whatever_one_of_them_holds() {
+    let member = |at| (format!("item-{at}"), json!({"price": at}));
+    let mut items: Value = (0..50).map(member).collect();
+    items["item-7"]["steps"] = json!([{"cost": 2}, {"cost": 1}]);
+    items["version"] = json!(3);
+    let count = |document: &Value, layout: &TableLayout| {
+        let table = read(document.to_string(), layout).unwrap();
+        (table.left_out.concat(), table.rows().count())
+    };
+    let (note, rows) = count(&items, &TableLayout::default());
+    assert!(rows == 50 && note.contains("left out: version"), "{note}");
+    assert_eq!(count(&items, &part("item-7.steps")).1, 2);
+    let saved = TableLayout {
+        named: vec!["cost".to_owned()],
+        ..TableLayout::default()
+    };
+    assert_eq!(count(&items, &saved).1, 2, "a mapping keeps its list");
+    let wrapped = json!({"data": items, "few": {"a": {"key": 1}, "b": {"key": 2}}});
+    let (note, rows) = count(&wrapped, &TableLayout::default());
+    assert!(rows == 50 && note.contains("of `data`"), "{note}");
+    let few = records(read(wrapped.to_string(), &part("few")).unwrap());
+    assert_eq!(few[1], json!({"key": 2, "member": "b"}));
+}
+
+#[test]
+fn a_small_file_cannot_stand_for_much_data() {
+    let level = |at: u32| {
+        format!(
+            "a{}: &a{} [{}]\n",
+            at + 1,
+            at + 1,
+            format!("*a{at},").repeat(9)
+        )
+    };
+    let long = "x".repeat(1000);
+    let yaml = format!("a0: &a0 {long}\n{}", (0..9).map(level).collect::<String>());
+    let html = format!(
+        "<table>{}",
+        format!("<tr><td colspan=1000>{long}").repeat(90)
+    );
+    let turtle = format!(
+        "@prefix p: <a:{}> . p:s p:p {}1 .",
+        long.repeat(50),
+        "1,".repeat(9000)
+    );
+    for file in [yaml, html, turtle] {
+        let refusal = refusal(file);
+        assert!(refusal.contains("a file of its size"), "{refusal}");
+    }
+}
+
+#[test]
+fn an_entity_in_a_comment_or_a_quotation_is_not_declared() {
+    let file = "<!DOCTYPE a [<!-- <!ENTITY e 'old'> --><?pi <!ENTITY e 'pi'> ?>\
+        <!ENTITY q \"<!ENTITY e 'quoted'>\"><!ENTITY e 'new'>]><a v='&e;'/>";
+    assert_eq!(rows(file), json!([{"v": "new"}]));
+}
+
+#[test]
+fn an_element_fills_the_same_columns_whether_it_repeats_or_not() {
+    let file = "<all><b><by>A</by></b><b><by>B</by><by role='ed'>C</by></b></all>";
+    let expected = json!([{"by": "A"}, {"by": ["B", "C"], "by.role": [null, "ed"]}]);
+    assert_eq!(rows(file), expected);
+}

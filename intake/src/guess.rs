@@ -411,11 +411,12 @@ fn likely_subject(table: &Table) -> Option<&str> {
 /// Whether the first column has no name and only numbers the rows, as data frames write it.
 fn counts_rows(table: &Table) -> bool {
     let numbers = || table.first.iter().map(|row| cell(row, UNNAMED).map(plain));
-    [0, 1].into_iter().any(|first: u32| {
-        numbers()
-            .zip(first..)
-            .all(|(cell, number)| cell == Some(number.to_string()))
-    })
+    table.has_header
+        && [0, 1].into_iter().any(|first: u32| {
+            numbers()
+                .zip(first..)
+                .all(|(cell, number)| cell == Some(number.to_string()))
+        })
 }
 
 /// What subjects begin with that have no scheme: the name of the file.

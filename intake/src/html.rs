@@ -1,7 +1,7 @@
 //! The tables of an HTML page. End tags may be missing, as HTML allows.
 
 use crate::table::{Table, TableError, TableLayout};
-use crate::{MemoryBudget, delimited, whole_text};
+use crate::{ReadBudget, delimited, whole_text};
 use quick_xml::events::attributes::Attributes;
 use std::io::{Cursor, Read};
 
@@ -87,14 +87,14 @@ struct HtmlTable {
 }
 
 impl HtmlTable {
-    fn close_cell(&mut self, budget: &mut MemoryBudget) -> Result<(), TableError> {
+    fn close_cell(&mut self, budget: &mut ReadBudget) -> Result<(), TableError> {
         let Some((text, columns, rows)) = self.cell.take() else {
             return Ok(());
         };
         let text = text.split_ascii_whitespace().collect::<Vec<_>>().join(" ");
         self.fill_spanned(false, budget)?;
         // The text is copied twice more on its way to the rows.
-        budget.spend(columns * 3 * (MemoryBudget::VALUE_BYTES + text.len()))?;
+        budget.spend(columns * 3 * (ReadBudget::VALUE_BYTES + text.len()))?;
         if let Some(row) = self.rows.last_mut() {
             let start = row.len();
             row.resize(start + columns, text.clone());
@@ -115,13 +115,13 @@ impl HtmlTable {
     }
 
     /// Continues the last row with the cells that reach into it: the next ones, or all.
-    fn fill_spanned(&mut self, is_end: bool, budget: &mut MemoryBudget) -> Result<(), TableError> {
+    fn fill_spanned(&mut self, is_end: bool, budget: &mut ReadBudget) -> Result<(), TableError> {
         let Some(row) = self.rows.last_mut() else {
             return Ok(());
         };
         let rest = self.spanning.iter_mut().skip(row.len());
         for (text, rows_left) in rest.take_while(|(_, rows_left)| is_end || *rows_left > 0) {
-            budget.spend(MemoryBudget::VALUE_BYTES + 2 * text.len())?;
+            budget.spend(ReadBudget::VALUE_BYTES + 2 * text.len())?;
             row.push(if *rows_left > 0 {
                 text.clone()
             } else {
@@ -132,7 +132,7 @@ impl HtmlTable {
         Ok(())
     }
 
-    fn close_row(&mut self, budget: &mut MemoryBudget) -> Result<(), TableError> {
+    fn close_row(&mut self, budget: &mut ReadBudget) -> Result<(), TableError> {
         self.close_cell(budget)?;
         self.fill_spanned(true, budget)
     }
@@ -140,7 +140,7 @@ impl HtmlTable {
 
 /// All tables of a page, in the order in which they end.
 fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
-    let mut budget = MemoryBudget::default();
+    let mut budget = ReadBudget::of_file(page.len());
     let mut open: Vec<HtmlTable> = Vec::new();
     let mut closed = Vec::new();
     let mut rest = page;
@@ -169,7 +169,7 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
                 rest = end.and_then(|(at, _)| rest.get(at..)).unwrap_or_default();
             }
             ("table", _) => {
-                budget.spend(MemoryBudget::OBJECT_BYTES)?;
+                budget.spend(ReadBudget::OBJECT_BYTES)?;
                 open.push(HtmlTable::default());
             }
             ("/table", Some(table)) => {
@@ -177,7 +177,7 @@ fn tables(page: &str) -> Result<Vec<HtmlTable>, TableError> {
                 closed.extend(open.pop());
             }
             ("tr", Some(table)) => {
-                budget.spend(MemoryBudget::LIST_BYTES)?;
+                budget.spend(ReadBudget::LIST_BYTES)?;
                 table.close_row(&mut budget)?;
                 table.rows.push(Vec::new());
             }

@@ -24,6 +24,7 @@ mod mapper;
 mod mapping;
 mod markdown;
 mod marks;
+mod members;
 mod moment;
 mod pattern;
 mod plan;
@@ -56,7 +57,7 @@ pub use table::{Row, Table, TableError, TableLayout};
 pub use template::Template;
 pub use text::{TextReader, from_windows_1252};
 
-use budget::MemoryBudget;
+use budget::ReadBudget;
 use std::io::{Cursor, Read};
 
 /// The longest file that is read as a whole, in bytes: a workbook, or one JSON document.
@@ -112,9 +113,9 @@ fn read_text(
         Some(_) if yaml::is_named(layout) => yaml::table(text, layout),
         Some(_) if is_wrapped(head) => document_in(text, layout),
         Some(b'{' | b'[') => document::table(head, text, layout),
-        Some(b'|') => markdown::table(text, layout.header),
+        Some(b'|') => markdown::table(text, layout),
         Some(_) if wikidata::is_quick(head) => wikidata::quick(text),
-        Some(_) if markdown::has_table(head) => markdown::table(text, layout.header),
+        Some(_) if markdown::has_table(head) => markdown::table(text, layout),
         Some(_) if may_be_yaml() => yaml::table(text, layout),
         Some(_) => delimited::table(head, text, layout),
     }

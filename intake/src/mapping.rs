@@ -176,6 +176,13 @@ impl Mapping {
         rule
     }
 
+    /// The columns that it names, without patterns.
+    pub fn named_columns(&self) -> impl Iterator<Item = &str> {
+        let ruled = self.columns.keys().chain(&self.only).map(String::as_str);
+        let ruled = ruled.filter(|name| !is_pattern(name));
+        self.used().chain(self.value.as_deref()).chain(ruled)
+    }
+
     /// The columns that fill in its templates.
     pub(crate) fn used(&self) -> impl Iterator<Item = &str> {
         let templates = [

@@ -2,7 +2,7 @@
 
 use crate::header::headed;
 use crate::lines::numbered;
-use crate::table::{Row, Table, TableError};
+use crate::table::{Row, Table, TableError, TableLayout};
 use serde_json::Value;
 use std::cell::Cell;
 use std::io::Read;
@@ -37,8 +37,9 @@ fn uncoloured(mut line: String) -> String {
     line
 }
 
-/// Reads the first table, or the one whose names are on the line `header`.
-pub(crate) fn table(text: impl Read + 'static, header: Option<u64>) -> Result<Table, TableError> {
+/// Reads the first table, or the one whose names are on the line that `layout` gives.
+pub(crate) fn table(text: impl Read + 'static, layout: &TableLayout) -> Result<Table, TableError> {
+    let header = layout.header;
     let is_row = |line: &str| line.trim_start().starts_with('|');
     let mut lines = numbered(text)
         .map(|line| line.map(|(place, line)| (place, uncoloured(line))))
@@ -59,7 +60,7 @@ pub(crate) fn table(text: impl Read + 'static, header: Option<u64>) -> Result<Ta
         .fuse()
         .filter(|line| !matches!(line, Ok((_, line)) if is_rule(line.trim().as_bytes())))
         .map(|line| line.map(|(place, line)| (place, cells(&line))));
-    let table = headed(rows, header)?;
+    let table = headed(rows, layout)?;
     Ok(table.with_last_note(move || {
         let (place, _) = next_table.take()?;
         let note = format!(

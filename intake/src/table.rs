@@ -89,6 +89,8 @@ pub struct TableLayout {
     pub sheet: Option<String>,
     /// The line with the names of the columns, from 1.
     pub header: Option<u64>,
+    /// Whether no line has them.
+    pub has_no_header: bool,
     /// What parts the cells of a text.
     pub separator: Option<u8>,
     /// The name of the file. Its ending decides where the content leaves the format open.
@@ -97,6 +99,9 @@ pub struct TableLayout {
     pub base: Option<String>,
     /// Whether a person said what the columns mean, so that JSON-LD is read as a table.
     pub is_mapped: bool,
+    /// The columns that a person or a saved mapping names. Where a file can be read in two ways,
+    /// the one that has them is taken.
+    pub named: Vec<String>,
 }
 
 impl TableLayout {
@@ -110,6 +115,11 @@ impl TableLayout {
             .as_ref()
             .and_then(|name| name.trim_end_matches(".gz").rsplit_once('.'));
         ending.is_some_and(|(_, ending)| endings.contains(&ending))
+    }
+
+    /// Whether a column is one of [`Self::named`], in any case.
+    pub(crate) fn names(&self, column: &str) -> bool {
+        self.named.iter().any(|name| is_same_name(name, column))
     }
 
     pub(crate) fn is_named_as_table(&self) -> bool {
@@ -128,6 +138,10 @@ pub enum TableError {
     Unreadable(io::Error),
     /// It is none of the formats, or not well-formed; why.
     Malformed(String),
+    /// Reading it would take too much memory or time; how much.
+    OverBudget(String),
+    /// Another program has changed it meanwhile.
+    Changed,
     /// It has, or unpacks to, more bytes than this.
     TooLarge(u64),
     /// It has more cells than this.
@@ -147,6 +161,12 @@ impl std::fmt::Display for TableError {
             Self::NoRows(line) => write!(f, "line {line} names the columns, and no row follows"),
             Self::Unreadable(error) => write!(f, "{error}"),
             Self::Malformed(why) => f.write_str(why),
+            Self::OverBudget(what) => write!(
+                f,
+                "{what}: split it, or convert it to CSV, JSON Lines or N-Triples, which may have \
+                 any length"
+            ),
+            Self::Changed => f.write_str("it changed while it was read: import it again"),
             Self::TooLarge(bytes) => write!(
                 f,
                 "it has more than {} MiB, which this format needs in memory; as CSV or JSON Lines \
@@ -206,6 +226,8 @@ pub struct Table {
     pub renamed: Vec<RenamedPredicate>,
     /// What parts the cells of a text.
     pub(crate) separator: Option<u8>,
+    /// Whether the file names its columns.
+    pub(crate) has_header: bool,
     rest: Rows,
 }
 
@@ -243,6 +265,7 @@ impl Table {
             left_out,
             renamed: Vec::new(),
             separator: None,
+            has_header: true,
             rest: rows,
         })
     }
@@ -310,6 +333,12 @@ pub(crate) fn is_empty(cell: &Value) -> bool {
         Value::Array(all) => all.iter().all(is_empty),
         Value::Bool(_) | Value::Number(_) | Value::Object(_) => false,
     }
+}
+
+/// Whether two names differ at most in case.
+pub(crate) fn is_same_name(one: &str, other: &str) -> bool {
+    let lower = char::to_lowercase;
+    (one.chars().flat_map(lower)).eq(other.chars().flat_map(lower))
 }
 
 /// The first of some names, for a note.

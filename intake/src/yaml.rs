@@ -2,7 +2,7 @@
 
 use crate::document;
 use crate::table::{Table, TableError, TableLayout};
-use crate::{DEPTH_MAX, HEAD_BYTES, MemoryBudget, whole_text};
+use crate::{DEPTH_MAX, HEAD_BYTES, ReadBudget, whole_text};
 use saphyr_parser::{Event, Parser, ScalarStyle, StrInput};
 use serde_json::{Map, Number, Value};
 use std::collections::BTreeMap;
@@ -52,7 +52,7 @@ pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, Tabl
     let mut reader = YamlReader {
         events: Parser::new_from_str(&text),
         anchors: BTreeMap::new(),
-        budget: MemoryBudget::default(),
+        budget: ReadBudget::of_file(text.len()),
         line: 1,
     };
     let mut documents = Vec::new();
@@ -80,7 +80,7 @@ pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, Tabl
 struct YamlReader<'a> {
     events: Parser<'a, StrInput<'a>>,
     anchors: BTreeMap<usize, Value>,
-    budget: MemoryBudget,
+    budget: ReadBudget,
     line: usize,
 }
 
@@ -111,7 +111,7 @@ impl<'a> YamlReader<'a> {
                     !tag.is_yaml_core_schema() || !types.contains(&tag.suffix.as_str())
                 });
                 let typed = (style == ScalarStyle::Plain && !is_text).then(|| scalar(&text));
-                self.budget.spend(MemoryBudget::VALUE_BYTES + text.len())?;
+                self.budget.spend(ReadBudget::VALUE_BYTES + text.len())?;
                 (typed.flatten().unwrap_or_else(|| text.into()), anchor)
             }
             Event::SequenceStart(anchor, _) => (self.sequence(depth)?, anchor),
@@ -142,7 +142,7 @@ impl<'a> YamlReader<'a> {
     }
 
     fn sequence(&mut self, depth: usize) -> Result<Value, TableError> {
-        self.budget.spend(MemoryBudget::LIST_BYTES)?;
+        self.budget.spend(ReadBudget::LIST_BYTES)?;
         let mut all = Vec::new();
         loop {
             let event = self.next()?;
@@ -154,7 +154,7 @@ impl<'a> YamlReader<'a> {
     }
 
     fn mapping(&mut self, depth: usize) -> Result<Value, TableError> {
-        self.budget.spend(MemoryBudget::OBJECT_BYTES)?;
+        self.budget.spend(ReadBudget::OBJECT_BYTES)?;
         let mut fields = Map::new();
         let mut merged = Vec::new();
         loop {
@@ -220,16 +220,14 @@ fn measure(value: &Value) -> (usize, usize) {
         Value::Array(all) => all
             .iter()
             .map(measure)
-            .fold((MemoryBudget::LIST_BYTES, 1), add),
+            .fold((ReadBudget::LIST_BYTES, 1), add),
         Value::Object(fields) => {
-            let keys = fields
-                .keys()
-                .map(|key| MemoryBudget::VALUE_BYTES + key.len());
-            let own = MemoryBudget::OBJECT_BYTES + keys.sum::<usize>();
+            let keys = fields.keys().map(|key| ReadBudget::VALUE_BYTES + key.len());
+            let own = ReadBudget::OBJECT_BYTES + keys.sum::<usize>();
             fields.values().map(measure).fold((own, 1), add)
         }
-        Value::String(text) => (MemoryBudget::VALUE_BYTES + text.len(), 0),
-        Value::Null | Value::Bool(_) | Value::Number(_) => (MemoryBudget::VALUE_BYTES, 0),
+        Value::String(text) => (ReadBudget::VALUE_BYTES + text.len(), 0),
+        Value::Null | Value::Bool(_) | Value::Number(_) => (ReadBudget::VALUE_BYTES, 0),
     }
 }
 

@@ -9,7 +9,7 @@ use host::text_input::without_mark;
 use intake::{RenamedPredicate, RowRefusal, Table, TableError, TableLayout};
 use serde::de::IgnoredAny;
 use serde_json::Value;
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
@@ -93,9 +93,14 @@ impl ImportInput {
         let mut head = [0; 4];
         let is_parquet = file.read_exact_at(&mut head, 0).is_ok() && intake::is_parquet(&head);
         let parquet = is_parquet.then(|| file.try_clone()).transpose();
+        let bytes_total = metadata.is_file().then_some(metadata.len());
+        let file = WatchedFile {
+            file,
+            opened: metadata,
+        };
         Ok(Self {
             parquet: parquet.map_err(unreadable)?,
-            ..Self::new(file, metadata.is_file().then_some(metadata.len())).map_err(unreadable)?
+            ..Self::new(file, bytes_total).map_err(unreadable)?
         })
     }
 
@@ -365,6 +370,30 @@ impl Read for LineFeedReader {
     }
 }
 
+/// A file whose end is an error if it was rewritten meanwhile. A log that only grows is not.
+struct WatchedFile {
+    file: File,
+    opened: Metadata,
+}
+
+impl Read for WatchedFile {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let count = self.file.read(buffer)?;
+        if count == 0 && !buffer.is_empty() && self.opened.is_file() && self.opened.len() > 0 {
+            let now = self.file.metadata()?;
+            let is_rewritten = match now.len().cmp(&self.opened.len()) {
+                std::cmp::Ordering::Less => true,
+                std::cmp::Ordering::Equal => now.modified()? != self.opened.modified()?,
+                std::cmp::Ordering::Greater => false,
+            };
+            if is_rewritten {
+                return Err(io::Error::other(TableError::Changed));
+            }
+        }
+        Ok(count)
+    }
+}
+
 struct CountedInput<R> {
     source: R,
     consumed: Arc<AtomicU64>,
@@ -461,6 +490,16 @@ mod tests {
         assert_eq!(lines(gzip.finish().unwrap()), expected);
         assert_eq!(lines(Vec::new()), []);
         assert_eq!(lines(b"a\rb\r".to_vec()), [line(1, "a"), line(2, "b")]);
+    }
+
+    #[test]
+    fn a_file_that_is_cut_while_it_is_read_does_not_just_end() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "a\nb\n").unwrap();
+        let mut input = ImportInput::open(file.path()).unwrap();
+        std::fs::write(&file, "").unwrap();
+        let error = (0..3).find_map(|_| input.next_line().err()).unwrap();
+        assert!(error.to_string().contains("changed while it was read"));
     }
 
     #[test]

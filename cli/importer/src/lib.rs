@@ -58,7 +58,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use stemedb_client::NodeClient;
-pub use table::TableOptions;
+pub use table::{HeaderLine, TableOptions};
 use terminal::console::{CommandConsole, TextTone, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::grouped;

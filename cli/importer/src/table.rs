@@ -55,9 +55,9 @@ pub struct TableOptions {
     /// The decimal mark, if 1,250 is ambiguous: point or comma
     #[arg(long = "decimal", value_name = "MARK", value_parser = is_comma)]
     pub decimal_comma: Option<bool>,
-    /// The line with the column names [default: detected]
-    #[arg(long, value_name = "LINE")]
-    pub header: Option<u64>,
+    /// The line with the column names, or none [default: detected]
+    #[arg(long, value_name = "LINE", value_parser = header)]
+    pub header: Option<HeaderLine>,
     /// The cell separator [default: comma, semicolon, tab or bar]
     #[arg(long, value_name = "CHARACTER", value_parser = separator)]
     pub separator: Option<u8>,
@@ -104,6 +104,18 @@ pub struct TableOptions {
     /// What became of the cells that were read. Clones share the counts.
     #[arg(skip)]
     pub cells: Arc<Mutex<CellCounts>>,
+}
+
+/// The number of the line that names the columns, if one does.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HeaderLine(Option<u64>);
+
+fn header(text: &str) -> Result<HeaderLine, String> {
+    match text.parse() {
+        Ok(line) => Ok(HeaderLine(Some(line))),
+        Err(_) if text == "none" => Ok(HeaderLine(None)),
+        Err(_) => Err("expected the number of a line, or none".to_owned()),
+    }
 }
 
 fn template(text: &str) -> Result<Template, String> {
@@ -192,9 +204,12 @@ impl TableOptions {
             return Ok(Some(input));
         }
         let refused = |error: TableError| CommandFailure::Refused(format!("{file}: {error}"));
+        let saved = self.saved_mapping()?;
         let layout = TableLayout {
+            has_no_header: self.header == Some(HeaderLine(None)),
+            named: self.named_columns(saved.as_ref()),
             sheet: self.sheet.clone(),
-            header: self.header,
+            header: self.header.and_then(|HeaderLine(line)| line),
             separator: self.separator,
             file: super::places::named(path).map(Path::to_owned),
             base: self.base.clone().or_else(|| super::places::url_of(path)),
@@ -213,7 +228,7 @@ impl TableOptions {
         if table.has_claims() {
             self.refuse_shaping(path, false)?;
         }
-        let mut mapping = self.mapping(&table, path, name)?;
+        let mut mapping = self.mapping(saved, &table, path, name)?;
         let mapper =
             || RowMapper::new(&mapping, &table, is_unit).map_err(|why| unfit(why, &table, path));
         let mut claims = TableClaims {
@@ -287,16 +302,40 @@ impl TableOptions {
         self.subject.is_some() || self.predicate.is_some() || self.mapping.is_some()
     }
 
+    fn saved_mapping(&self) -> Result<Option<Mapping>, CommandFailure> {
+        let Some(path) = &self.mapping else {
+            return Ok(None);
+        };
+        let file = path.display();
+        let text = text_input::read(path)
+            .map_err(|error| CommandFailure::of(format!("cannot read {file}"), &error))?;
+        let mapping = Mapping::from_toml(&text).map(Some);
+        mapping.map_err(|why| CommandFailure::Usage(format!("{file}: {why}")))
+    }
+
+    /// The columns that the flags and a saved mapping name, without patterns.
+    fn named_columns(&self, saved: Option<&Mapping>) -> Vec<String> {
+        let templates = [&self.subject, &self.predicate, &self.source, &self.date];
+        let filled = templates.into_iter().flatten().flat_map(Template::columns);
+        let pairs = self.column.iter().chain(&self.list);
+        let ruled = pairs.map(|(column, _)| column).chain(&self.only);
+        let ruled = ruled.chain(&self.skip).chain(&self.value);
+        let ruled = ruled.filter(|name| !name.contains(['*', '?']));
+        let names = saved.into_iter().flat_map(Mapping::named_columns);
+        let names = names.chain(filled).map(str::to_owned);
+        names.chain(ruled.cloned()).collect()
+    }
+
     /// What was kept or seems so, corrected by what is said now.
-    fn mapping(&self, table: &Table, file: &Path, name: &str) -> Result<Mapping, CommandFailure> {
-        let mut mapping = match &self.mapping {
-            Some(path) => {
-                let file = path.display();
-                let text = text_input::read(path)
-                    .map_err(|error| CommandFailure::of(format!("cannot read {file}"), &error))?;
-                Mapping::from_toml(&text)
-                    .map_err(|why| CommandFailure::Usage(format!("{file}: {why}")))?
-            }
+    fn mapping(
+        &self,
+        saved: Option<Mapping>,
+        table: &Table,
+        file: &Path,
+        name: &str,
+    ) -> Result<Mapping, CommandFailure> {
+        let mut mapping = match saved {
+            Some(saved) => saved,
             None if self.is_gold => guess_gold(table, name),
             None => Mapping::guess(table, name),
         };

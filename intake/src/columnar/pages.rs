@@ -1,6 +1,7 @@
 //! The pages of a Parquet file, within limits: the library allocates whatever a page asks for.
 
 use crate::WHOLE_BYTES_MAX;
+use crate::budget::MEMORY_BYTES_MAX;
 use crate::table::TableError;
 use bytes::Bytes;
 use parquet::column::page::{Page, PageMetadata, PageReader};
@@ -12,8 +13,9 @@ use std::io::{self, BufRead as _, BufReader, Read, Seek, SeekFrom};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The most that the largest pages of all columns of a row group may unpack to, together.
-const PAGES_BYTES_MAX: u64 = 1 << 30;
+/// The most that the largest pages of all columns of a row group may unpack to, together. Their
+/// decoded values take the other half of the budget.
+const PAGES_BYTES_MAX: u64 = MEMORY_BYTES_MAX as u64 / 2;
 /// The most values in a dictionary, or in a page of lists, which may all belong to one row.
 const PAGE_VALUES_MAX: u32 = 1 << 24;
 /// The most that the header of a dictionary takes.

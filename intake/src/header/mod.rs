@@ -1,11 +1,13 @@
 //! Makes a table of lines: a header names the columns, and titles and notes are left out.
 
+mod absence;
 mod names;
 mod position;
 mod units;
 
+use self::absence::FirstLine;
 use self::position::HeaderSearch;
-use crate::table::{Row, Table, TableError, cell_bytes, is_empty, take_sample};
+use crate::table::{Row, Rows, Table, TableError, TableLayout, cell_bytes, is_empty, take_sample};
 use serde_json::Value;
 use std::cmp::Ordering;
 use std::ops::RangeInclusive;
@@ -33,31 +35,32 @@ pub(crate) struct MergedArea {
     pub(crate) is_wide: bool,
 }
 
-/// The table in some lines. `header` is the number of the line with the names, if that is known.
+/// The table in some lines.
 pub(crate) fn headed(
     lines: impl Iterator<Item = Result<CellLine, TableError>> + 'static,
-    header: Option<u64>,
+    layout: &TableLayout,
 ) -> Result<Table, TableError> {
-    table(Box::new(lines), header, &SheetFacts::default(), false)
+    table(Box::new(lines), layout, &SheetFacts::default(), false)
 }
 
 /// The same for the lines of a sheet, whose cells have types.
 pub(crate) fn headed_sheet(
     lines: impl Iterator<Item = Result<CellLine, TableError>> + 'static,
-    header: Option<u64>,
+    layout: &TableLayout,
     facts: &SheetFacts,
 ) -> Result<Table, TableError> {
-    table(Box::new(lines), header, facts, true)
+    table(Box::new(lines), layout, facts, true)
 }
 
 fn table(
     lines: Box<dyn Iterator<Item = Result<CellLine, TableError>>>,
-    header: Option<u64>,
+    layout: &TableLayout,
     facts: &SheetFacts,
     is_typed: bool,
 ) -> Result<Table, TableError> {
     let lines = lines.filter(|line| !matches!(line, Ok((_, cells)) if filled(cells) == 0));
     let mut lines = lines.peekable();
+    let header = layout.header;
     let mut unit = None;
     let is_above = |line: &Result<CellLine, _>| matches!(line, Ok((at, _)) if Some(*at) < header);
     while let Some(title) = lines.next_if(is_above) {
@@ -70,6 +73,31 @@ fn table(
         Some(_) => search.at_first_line(),
         None => search.find(),
     };
+    let first_line = match header {
+        Some(_) => FirstLine::Names,
+        None => FirstLine::of(&first, found.clone(), layout),
+    };
+    if let FirstLine::Row(start) = first_line {
+        let rows = first.split_off(start);
+        let width = rows.iter().map(|(_, cells)| cells.len()).max();
+        let names = names::of_header(&[(0, vec![Value::Null; width.unwrap_or(0)])], facts);
+        let place = rows.first().map_or(1, |(place, _)| *place);
+        let rest = rows.into_iter().map(Ok).chain(lines);
+        let mut table = Table::of(body(rest, Vec::new(), names, is_typed))?;
+        table.has_header = false;
+        let titles = if start > 0 {
+            ", the lines above it are left out"
+        } else {
+            ""
+        };
+        table.left_out.extend((!layout.has_no_header).then(|| {
+            format!(
+                "line {place} is read as a row{titles}, and the columns are numbered; --header \
+                 {place} takes it for their names"
+            )
+        }));
+        return Ok(table);
+    }
     let rows = first.split_off(found.end.min(first.len()));
     let head = first.split_off(found.start);
     let unit = first.iter().rev().find_map(units::note).or(unit);
@@ -82,9 +110,28 @@ fn table(
     let merged = facts.merged.iter().any(is_merged);
     let merged = merged.then(|| "a merged cell holds for each row and column that it spans".into());
     let names = names::of_header(&head, facts);
+    let doubt = (first_line == FirstLine::Doubtful).then(|| {
+        format!("line {bottom} names the columns, but has numbers; --header none makes it a row")
+    });
+    let rest = rows.into_iter().map(Ok).chain(lines);
+    let mut table = match Table::of(body(rest, head, names, is_typed)) {
+        Err(TableError::Empty) => return Err(TableError::NoRows(bottom)),
+        table => table?,
+    };
+    let notes = [position, doubt, unit, merged];
+    table.left_out.extend(notes.into_iter().flatten());
+    Ok(table)
+}
+
+/// The rows in the lines below `head`.
+fn body(
+    rest: impl Iterator<Item = Result<CellLine, TableError>> + 'static,
+    head: Vec<CellLine>,
+    names: Vec<Arc<str>>,
+    is_typed: bool,
+) -> Rows {
     let mut notes = 0;
     let mut has_repeated = false;
-    let rest = rows.into_iter().map(Ok).chain(lines);
     let rest = rest.filter_map(move |line| match line {
         // Files that were joined, and printed pages, repeat the names.
         Ok((place, cells)) if head.iter().any(|(_, names)| *names == cells) => {
@@ -101,14 +148,7 @@ fn table(
             ..row(&names, line)
         })),
     });
-    let mut table = match Table::of(Box::new(rest)) {
-        Err(TableError::Empty) => return Err(TableError::NoRows(bottom)),
-        table => table?,
-    };
-    table
-        .left_out
-        .extend([position, unit, merged].into_iter().flatten());
-    Ok(table)
+    Box::new(rest)
 }
 
 /// Says where the header is, unless it is just the first line.

@@ -183,7 +183,7 @@ impl<'a> HeaderSearch<'a> {
 }
 
 /// A cell as a number, whatever its marks mean: only its kind counts here.
-fn number(cell: &Value) -> Option<f64> {
+pub(super) fn number(cell: &Value) -> Option<f64> {
     let Some(text) = cell.as_str() else {
         return cell.as_f64();
     };
@@ -191,13 +191,13 @@ fn number(cell: &Value) -> Option<f64> {
     number.filter(|number: &f64| number.is_finite())
 }
 
-fn is_year(cell: &Value) -> bool {
+pub(super) fn is_year(cell: &Value) -> bool {
     let year = plain(cell).parse::<u16>();
     year.is_ok_and(|year| (1800..=2100).contains(&year))
 }
 
 /// Whether a cell is a text, but no mark for a missing value.
-fn is_word(cell: &Value) -> bool {
+pub(super) fn is_word(cell: &Value) -> bool {
     let is_word = |text: &str| {
         text.contains(|one: char| one.is_alphanumeric() || "%‰$€£¥".contains(one))
             && !crate::marks::may_be_missing(text)

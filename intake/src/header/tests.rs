@@ -122,3 +122,58 @@ fn limits_count_cells() {
         3
     );
 }
+
+#[test]
+fn a_first_line_that_is_like_the_others_is_a_row() {
+    for text in [
+        "1,Alder Field,XAL,1.25,130\n2,Birch Field,XBI,2.25,260\n3,Elm Field,XEL,3.25,390\n",
+        "5.1,3.5,setosa\n4.9,3.0,setosa\n7.0,3.2,versicolor\n",
+        "Ada,36,London\nAlan,41,Wilmslow\nKurt,71,Princeton\n",
+        "Ada,1815-12-10\nAlan,1912-06-23\nKurt,1906-04-28\n",
+        "Ada,en\nAlan,en\nMary,en\n",
+        "1,a,,,\n2,b,7,8,9\n3,c,7,8,9\n4,d,6,8,9\n",
+    ] {
+        let table = read(text, None).unwrap();
+        assert_eq!(
+            (&*table.columns[1], table.first.len()),
+            ("column 2", text.lines().count()),
+            "{text}"
+        );
+        assert!(table.left_out[0].contains("--header 1"), "{text}");
+        assert_eq!(read(text, Some(1)).unwrap().first[0].place, 2, "{text}");
+    }
+}
+
+#[test]
+fn numbers_may_name_columns() {
+    for (header, is_doubted) in [
+        ("Land,2019,2020,2021", false),
+        ("name,size,10,20", false),
+        ("name,10,25,50", true),
+        ("0,1,2,3", true),
+        ("name,700,400,500", true),
+    ] {
+        let table = read(format!("{header}\na,5,40,30\nb,20,9,60\n"), None).unwrap();
+        assert_eq!(table.columns.join(","), header);
+        assert_eq!(
+            table.left_out.concat().contains("--header none"),
+            is_doubted
+        );
+    }
+}
+
+#[test]
+fn a_flag_or_the_columns_of_a_mapping_say_whether_there_is_a_header() {
+    let rows = |text: &'static str, named: &str, has_no_header| {
+        let layout = TableLayout {
+            named: vec![named.to_owned()],
+            has_no_header,
+            ..TableLayout::default()
+        };
+        crate::read(text.as_bytes(), &layout).unwrap().first.len()
+    };
+    let words = "Ada,London\nAlan,Wilmslow\nKurt,Princeton\n";
+    assert_eq!([rows(words, "", false), rows(words, "", true)], [2, 3]);
+    assert_eq!(rows(words, "column 1", false), 3);
+    assert_eq!(rows("Ada,36\nAlan,41\nKurt,71\n", "Ada", false), 2);
+}

@@ -38,7 +38,7 @@ pub(crate) fn table(
     let base = layout.base.as_deref().unwrap_or(NO_BASE);
     let parser = JsonLdParser::new().with_base_iri(base).map_err(bad_base)?;
     let text = document.to_string();
-    let mut dataset = RdfDataset::default();
+    let mut dataset = RdfDataset::of_file(text.len());
     for quad in quads(parser.clone(), &text) {
         match quad {
             Ok(quad) if super::iris(&quad).any(|iri| iri.starts_with(NO_BASE)) => {

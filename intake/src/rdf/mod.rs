@@ -14,7 +14,7 @@ pub(crate) mod xml;
 pub use predicate::RenamedPredicate;
 
 use crate::table::{Row, Table, TableError, TableLayout};
-use crate::{HEAD_BYTES, MemoryBudget, whole};
+use crate::{HEAD_BYTES, ReadBudget, whole};
 use blank::BlankNames;
 use nanopublication::{HAS_ASSERTION, Nanopublications};
 use oxrdf::{NamedOrBlankNode, Quad, Term};
@@ -134,7 +134,7 @@ fn turtle(text: &[u8], layout: &TableLayout) -> Result<RdfDataset, TableError> {
         None => TriGParser::new(),
     };
     let mut parser = parser.for_slice(text);
-    let mut dataset = RdfDataset::default();
+    let mut dataset = RdfDataset::of_file(text.len());
     for quad in parser.by_ref() {
         let error = match quad {
             Ok(quad) => {
@@ -220,10 +220,18 @@ struct RdfDataset {
     broken: Vec<Row>,
     /// The prefixes of a Turtle or TriG file.
     prefixes: BTreeMap<String, String>,
-    budget: MemoryBudget,
+    budget: ReadBudget,
 }
 
 impl RdfDataset {
+    /// An empty one for a file of this size, whose prefixes may be of any length.
+    fn of_file(file_bytes: usize) -> Self {
+        Self {
+            budget: ReadBudget::of_file(file_bytes),
+            ..Self::default()
+        }
+    }
+
     fn add(&mut self, quad: Quad) -> Result<(), TableError> {
         self.add_at(self.quads.len() as u64 + 1, quad)
     }

@@ -41,7 +41,7 @@ pub(crate) fn table(
         language: None,
     };
     let mut reader = RdfXmlReader {
-        dataset: RdfDataset::default(),
+        dataset: RdfDataset::of_file(text.len()),
         text,
         blank_nodes: 0,
     };

@@ -1,6 +1,7 @@
 //! The formats of Excel: xlsx, xlsb and xls.
 
 use super::excel_95::with_padded_formats;
+use super::expansion::check_expansion;
 use super::grid::{CellPosition, SheetGrid, number};
 use super::{SheetEntry, has_password};
 use crate::moment::{at_time, clock, written_time};
@@ -49,6 +50,7 @@ impl ExcelBook {
 
     /// Opens xls, or says what else the compound file is.
     pub(super) fn compound(file: Bytes) -> Result<Self, TableError> {
+        check_expansion(&file)?;
         let file = with_padded_formats(file);
         let mut options = XlsOptions::default();
         options.max_cells = XLS_CELLS_MAX;
@@ -85,8 +87,11 @@ impl ExcelBook {
         entries.collect()
     }
 
-    pub(super) fn grid(&mut self, name: &str) -> Result<SheetGrid, TableError> {
-        let mut grid = SheetGrid::default();
+    pub(super) fn grid(
+        &mut self,
+        name: &str,
+        mut grid: SheetGrid,
+    ) -> Result<SheetGrid, TableError> {
         let merged = match &mut self.sheets {
             Sheets::Xlsx(book) => read_xlsx(book, name, self.awaits_calculation, &mut grid)?,
             Sheets::Xlsb(book) => read_xlsb(book, name, &mut grid)?,

@@ -1,12 +1,11 @@
 //! The filled cells of a sheet. Empty rows and columns between them cost nothing.
 
+use crate::ReadBudget;
 use crate::header::{MergedArea, SheetFacts, headed_sheet};
-use crate::table::{COLUMNS_MAX, Table, TableError, cell_bytes, is_empty};
+use crate::table::{COLUMNS_MAX, Table, TableError, TableLayout, cell_bytes, is_empty};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the cells of a sheet may take in memory.
-const GRID_BYTES_MAX: u64 = 1 << 30;
 /// The most rows times columns, of those that are not empty.
 const AREA_CELLS_MAX: u64 = 200_000_000;
 /// Below it every whole number has a double of its own.
@@ -24,10 +23,17 @@ pub(super) struct SheetGrid {
     merged: Vec<(CellPosition, CellPosition)>,
     /// The first formula without a saved result, and how many there are.
     uncalculated: Option<(CellPosition, u64)>,
-    bytes: u64,
+    budget: ReadBudget,
 }
 
 impl SheetGrid {
+    pub(super) fn new(budget: ReadBudget) -> Self {
+        Self {
+            budget,
+            ..Self::default()
+        }
+    }
+
     /// Fills a cell, unless it is filled already.
     pub(super) fn set(
         &mut self,
@@ -37,7 +43,7 @@ impl SheetGrid {
         if is_empty(&cell) {
             return Ok(());
         }
-        self.bytes = self.with_room_for(1, &cell)?;
+        self.budget.spend(held_bytes(&cell))?;
         if self.columns.insert(column) && self.columns.len() > COLUMNS_MAX {
             return Err(TableError::TooWide);
         }
@@ -48,14 +54,10 @@ impl SheetGrid {
         Ok(())
     }
 
-    /// What the sheet would take with `count` more such cells, if that is within the limit.
-    pub(super) fn with_room_for(&self, count: u64, cell: &Value) -> Result<u64, TableError> {
-        let bytes = count.saturating_mul(cell_bytes(cell) as u64);
-        let bytes = bytes.saturating_add(self.bytes);
-        if bytes > GRID_BYTES_MAX {
-            return Err(TableError::TooLarge(GRID_BYTES_MAX));
-        }
-        Ok(bytes)
+    /// Fails if `count` more such cells are too many.
+    pub(super) fn check_room(&self, count: u64, cell: &Value) -> Result<(), TableError> {
+        let count = usize::try_from(count).unwrap_or(usize::MAX);
+        self.budget.check(count.saturating_mul(held_bytes(cell)))
     }
 
     pub(super) fn merge(
@@ -63,7 +65,7 @@ impl SheetGrid {
         first: CellPosition,
         last: CellPosition,
     ) -> Result<(), TableError> {
-        self.bytes = self.with_room_for(1, &Value::Null)?;
+        self.budget.spend(held_bytes(&Value::Null))?;
         if first != last && first.0 <= last.0 && first.1 <= last.1 {
             self.merged.push((first, last));
         }
@@ -76,7 +78,7 @@ impl SheetGrid {
         *all = all.saturating_add(count);
     }
 
-    pub(super) fn into_table(mut self, header: Option<u64>) -> Result<Table, TableError> {
+    pub(super) fn into_table(mut self, layout: &TableLayout) -> Result<Table, TableError> {
         if self.rows.len() as u64 * self.columns.len() as u64 > AREA_CELLS_MAX {
             return Err(TableError::TooManyCells(AREA_CELLS_MAX));
         }
@@ -106,7 +108,7 @@ impl SheetGrid {
                 .map(|column| cell(column).unwrap_or_default().1);
             Ok((u64::from(row) + 1, line.collect()))
         });
-        match (headed_sheet(lines, header, &facts), formulas) {
+        match (headed_sheet(lines, layout, &facts), formulas) {
             (Err(TableError::Empty | TableError::NoRows(_)), Some(why)) => {
                 Err(TableError::Malformed(why))
             }
@@ -138,7 +140,7 @@ impl SheetGrid {
                 ..columns.partition_point(|column| *column <= right);
             let inside = columns.get(inside).unwrap_or_default();
             let rows: Vec<_> = self.rows.range(top..=bottom).map(|(row, _)| *row).collect();
-            self.with_room_for(rows.len() as u64 * inside.len() as u64, &value)?;
+            self.check_room(rows.len() as u64 * inside.len() as u64, &value)?;
             for row in rows {
                 for column in inside {
                     self.set((row, *column), value.clone())?;
@@ -151,6 +153,11 @@ impl SheetGrid {
         }
         Ok(filled)
     }
+}
+
+/// What a cell takes, with room for its row to grow.
+fn held_bytes(cell: &Value) -> usize {
+    2 * cell_bytes(cell)
 }
 
 /// A sheet has one kind of numbers; whole ones are written without a fraction.

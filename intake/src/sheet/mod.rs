@@ -2,14 +2,15 @@
 
 mod excel;
 mod excel_95;
+mod expansion;
 mod grid;
 mod open_document;
 
 use self::excel::ExcelBook;
 use self::grid::SheetGrid;
-use crate::WHOLE_BYTES_MAX;
 use crate::contained::contained;
 use crate::table::{Table, TableError, TableLayout, some_of};
+use crate::{ReadBudget, WHOLE_BYTES_MAX};
 use bytes::Bytes;
 use std::io::{Cursor, Read as _};
 
@@ -48,9 +49,13 @@ pub(crate) fn is_workbook(head: &[u8]) -> bool {
 
 /// Reads one sheet: the one that is named, or else the first visible one with a table.
 pub(crate) fn table(file: Vec<u8>, layout: &TableLayout) -> Result<Table, TableError> {
+    let budget = ReadBudget::of_file(file.len());
     let mut book = contained(|| Workbook::open(file.into()))?;
     let sheets = book.sheets()?;
-    let mut read = |name: &str| contained(|| book.grid(name))?.into_table(layout.header);
+    let mut read = |name: &str| {
+        let empty = SheetGrid::new(budget.clone());
+        contained(|| book.grid(name, empty))?.into_table(layout)
+    };
     if let Some(wanted) = &layout.sheet {
         return match sheets.iter().any(|sheet| sheet.name == *wanted) {
             true => read(wanted),
@@ -141,10 +146,10 @@ impl Workbook {
         }
     }
 
-    fn grid(&mut self, name: &str) -> Result<SheetGrid, TableError> {
+    fn grid(&mut self, name: &str, empty: SheetGrid) -> Result<SheetGrid, TableError> {
         match self {
-            Self::Excel(book) => book.grid(name),
-            Self::Open(archive) => open_document::grid(archive, name),
+            Self::Excel(book) => book.grid(name, empty),
+            Self::Open(archive) => open_document::grid(archive, name, empty),
         }
     }
 }

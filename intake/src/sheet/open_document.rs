@@ -47,7 +47,11 @@ pub(super) fn sheets(archive: &mut Archive) -> Result<Vec<SheetEntry>, TableErro
     Ok(sheets)
 }
 
-pub(super) fn grid(archive: &mut Archive, name: &str) -> Result<SheetGrid, TableError> {
+pub(super) fn grid(
+    archive: &mut Archive,
+    name: &str,
+    mut grid: SheetGrid,
+) -> Result<SheetGrid, TableError> {
     let mut content = SheetXml::open(archive)?;
     while let Some(element) = content.next_child_of("")? {
         match element.name.as_str() {
@@ -56,7 +60,6 @@ pub(super) fn grid(archive: &mut Archive, name: &str) -> Result<SheetGrid, Table
             _ => {}
         }
     }
-    let mut grid = SheetGrid::default();
     let mut row = 0_u32;
     while let Some(element) = content.next_child_of("table")? {
         match element.name.as_str() {
@@ -96,7 +99,7 @@ fn read_row(
         if columns.len() > COLUMNS_MAX {
             return Err(TableError::TooWide);
         }
-        grid.with_room_for(count, &value)?;
+        grid.check_room(count, &value)?;
         let height = element.count("number-rows-spanned")?;
         let width = element.count("number-columns-spanned")?;
         for row in rows.clone() {

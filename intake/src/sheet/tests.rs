@@ -210,7 +210,10 @@ fn a_far_cell_costs_no_more_than_a_near_one() {
     assert_eq!(cells(&table), json!([["a", 1, null], [null, null, 7]]));
     let repeated = "<table-row number-rows-repeated='1000000'>\
         <table-cell number-columns-repeated='99' value='1'/></table-row>";
-    assert!(matches!(read(ods(repeated)), Err(TableError::TooLarge(_))));
+    assert!(matches!(
+        read(ods(repeated)),
+        Err(TableError::OverBudget(_))
+    ));
 }
 
 #[test]

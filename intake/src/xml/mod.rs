@@ -5,7 +5,7 @@ mod tree;
 pub(crate) use tree::{XML_NAMESPACE, XmlElement, XmlName};
 
 use crate::table::{Row, Table, TableError, TableLayout, some_of};
-use crate::{MemoryBudget, foreign, rdf, whole_text};
+use crate::{ReadBudget, foreign, rdf, whole_text};
 use serde_json::{Map, Value};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
@@ -16,6 +16,8 @@ const SCHEMA_INSTANCE: &str = "http://www.w3.org/2001/XMLSchema-instance";
 const FIELDS: [&str; 5] = ["field", "column", "col", "cell", "property"];
 /// The longest path of an element, in bytes.
 const PATH_BYTES_MAX: usize = 4096;
+/// Among so many repeated elements, one that lacks a cell leaves a gap in that cell's list.
+const ALIGNED_ELEMENTS_MAX: usize = 32;
 
 /// Whether a text begins like XML.
 pub(crate) fn is_xml(head: &[u8], layout: &TableLayout) -> bool {
@@ -44,8 +46,11 @@ pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, Tabl
     if rdf::xml::is_root(&root) || layout.has_ending(&["rdf"]) {
         return rdf::xml::table(&root, &text, layout);
     }
+    let mut paths = ElementPaths {
+        budget: ReadBudget::of_file(text.len()),
+        ..ElementPaths::default()
+    };
     drop(text);
-    let mut paths = ElementPaths::default();
     paths.survey(&root, column(&root), false, false)?;
     let chosen = paths.choose(layout.sheet.as_deref())?;
     let mut records = RecordCollector {
@@ -54,7 +59,8 @@ pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, Tabl
         left_out: BTreeSet::new(),
         budget: paths.budget.clone(),
     };
-    let note = paths.note_on_lists_within(&chosen);
+    let spread = paths.spread_within(&chosen, layout);
+    let note = paths.note_on_lists_within(&chosen, &spread);
     records.collect(root, "", &Arc::default(), false)?;
     let left_out: Vec<_> = records.left_out.iter().map(String::as_str).collect();
     let left_out = (layout.sheet.is_none() && !left_out.is_empty()).then(|| {
@@ -64,11 +70,14 @@ pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, Tabl
             some_of(&left_out)
         )
     });
-    let rows = records.records.into_iter().map(|(element, inherited)| {
-        let mut cells = Vec::clone(&inherited);
-        add_cells("", &element, &mut cells);
-        Ok(Row::of_cells(element.line, distinct(cells)))
-    });
+    let rows = records
+        .records
+        .into_iter()
+        .map(move |(element, inherited)| {
+            let mut cells = Vec::clone(&inherited);
+            add_cells("", &element, &spread, &mut cells);
+            Ok(Row::of_cells(element.line, distinct(cells)))
+        });
     let mut table = Table::of(Box::new(rows))?;
     table.left_out.extend(left_out.into_iter().chain(note));
     Ok(table)
@@ -82,13 +91,16 @@ struct PathCount {
     order: usize,
     is_repeated: bool,
     is_within_repeated: bool,
+    has_text: bool,
 }
 
 /// The paths of the elements that have cells, such as `towns.town`.
 #[derive(Debug, Default)]
 struct ElementPaths {
     counts: BTreeMap<String, PathCount>,
-    budget: MemoryBudget,
+    /// The paths, with cells or without, of the elements that stand alone in some parent.
+    single: BTreeSet<String>,
+    budget: ReadBudget,
 }
 
 impl ElementPaths {
@@ -113,12 +125,16 @@ impl ElementPaths {
             ..PathCount::default()
         });
         count.elements += 1;
+        count.has_text |= element.has_own_text();
         count.is_repeated |= is_repeated;
         count.is_within_repeated |= is_within_repeated;
         for (name, group) in groups(element)
             .into_iter()
             .filter(|_| !element.has_own_text())
         {
+            if group.len() == 1 {
+                self.single.insert(format!("{path}.{name}"));
+            }
             for child in group.iter().filter(|child| has_cells(child)) {
                 let is_within = is_repeated || is_within_repeated;
                 self.survey(child, &format!("{path}.{name}"), group.len() > 1, is_within)?;
@@ -148,14 +164,43 @@ impl ElementPaths {
         Ok(path.clone())
     }
 
-    fn note_on_lists_within(&self, chosen: &str) -> Option<String> {
+    /// The paths within a record of the elements with cells that repeat.
+    fn lists_within(&self, chosen: &str) -> impl Iterator<Item = &str> {
         let repeated = self.counts.iter().filter(|(_, count)| count.is_repeated);
-        let inner = repeated.filter_map(|(path, _)| path.strip_prefix(chosen)?.strip_prefix('.'));
-        let inner: Vec<_> = inner.collect();
+        repeated.filter_map(move |(path, _)| path.strip_prefix(chosen)?.strip_prefix('.'))
+    }
+
+    /// Those of them that stand alone elsewhere: they fill the same columns in every record. One
+    /// that a mapping names without any of its parts is wanted as a column.
+    fn spread_within(&self, chosen: &str, layout: &TableLayout) -> BTreeSet<String> {
+        let is_wanted_whole = |inner: &str| {
+            let part = format!("{inner}.");
+            layout.names(inner) && !layout.named.iter().any(|name| name.starts_with(&part))
+        };
+        let is_spread = |inner: &&str| {
+            let path = format!("{chosen}.{inner}");
+            let has_text = self.counts.get(&path).is_some_and(|count| count.has_text);
+            self.single.contains(&path) && (has_text || !is_wanted_whole(inner))
+        };
+        let spread = self.lists_within(chosen).filter(is_spread);
+        spread.map(str::to_owned).collect()
+    }
+
+    fn note_on_lists_within(&self, chosen: &str, spread: &BTreeSet<String>) -> Option<String> {
+        let inner: Vec<_> = self.lists_within(chosen).collect();
         let first = inner.first()?;
+        let form = match inner
+            .iter()
+            .filter(|inner| spread.contains(**inner))
+            .count()
+        {
+            0 => "JSON text",
+            lists if lists == inner.len() => "lists",
+            _ => "lists, or as JSON text if they always repeat",
+        };
         Some(format!(
-            "elements that repeat within a record are kept as JSON text: {}; --records {first} \
-             reads those as rows",
+            "elements that repeat within a record are kept as {form}: {}; --records {first} reads \
+             those as rows",
             some_of(&inner)
         ))
     }
@@ -168,7 +213,7 @@ struct RecordCollector<'a> {
     path: &'a str,
     records: Vec<(XmlElement, Arc<Cells>)>,
     left_out: BTreeSet<String>,
-    budget: MemoryBudget,
+    budget: ReadBudget,
 }
 
 impl RecordCollector<'_> {
@@ -204,7 +249,7 @@ impl RecordCollector<'_> {
             if is_on_the_way(child) {
                 repeated.extend((group.len() > 1).then(|| child.to_owned()));
             } else if is_repeated {
-                add_group(&joined(name, child), &group, &mut cells);
+                add_group(&joined(name, child), &group, &BTreeSet::new(), &mut cells);
             } else {
                 self.left_out.insert(joined(&path, child));
             }
@@ -266,7 +311,7 @@ fn groups(element: &XmlElement) -> Vec<(&str, Vec<&XmlElement>)> {
 }
 
 /// Adds the cells of an element, whose own text is the column `path`.
-fn add_cells(path: &str, element: &XmlElement, cells: &mut Cells) {
+fn add_cells(path: &str, element: &XmlElement, spread: &BTreeSet<String>, cells: &mut Cells) {
     let is_text = element.has_own_text() || !has_cells(element);
     if is_text {
         let name = if path.is_empty() {
@@ -280,26 +325,50 @@ fn add_cells(path: &str, element: &XmlElement, cells: &mut Cells) {
         cells.push((joined(path, name).into(), value.into()));
     }
     for (name, group) in groups(element).into_iter().filter(|_| !is_text) {
-        add_group(&joined(path, name), &group, cells);
+        add_group(&joined(path, name), &group, spread, cells);
     }
 }
 
-fn add_group(path: &str, group: &[&XmlElement], cells: &mut Cells) {
+fn add_group(path: &str, group: &[&XmlElement], spread: &BTreeSet<String>, cells: &mut Cells) {
     if let [only] = group {
-        return add_cells(path, only, cells);
+        return add_cells(path, only, spread, cells);
+    }
+    if spread.contains(path) {
+        return add_lists(path, group, spread, cells);
     }
     let items = group.iter().map(|element| {
         if !has_cells(element) {
             return Value::from(element.all_text().trim());
         }
         let mut cells = Vec::new();
-        add_cells("", element, &mut cells);
+        add_cells("", element, &BTreeSet::new(), &mut cells);
         let fields = distinct(cells)
             .into_iter()
             .map(|(name, cell)| (name.to_string(), cell));
         fields.collect::<Map<_, _>>().into()
     });
     cells.push((path.into(), items.collect()));
+}
+
+/// Adds the columns that one such element would fill, each with a list in the elements' order.
+fn add_lists(path: &str, group: &[&XmlElement], spread: &BTreeSet<String>, cells: &mut Cells) {
+    let mut lists = BTreeMap::<_, Vec<_>>::new();
+    for (place, element) in group.iter().enumerate() {
+        let mut own = Vec::new();
+        add_cells(path, element, spread, &mut own);
+        for (name, cell) in distinct(own) {
+            let list = lists.entry(name).or_default();
+            if place < ALIGNED_ELEMENTS_MAX && list.len() < place {
+                list.resize(place, Value::Null);
+            }
+            if let Value::Array(inner) = cell {
+                list.extend(inner);
+            } else {
+                list.push(cell);
+            }
+        }
+    }
+    cells.extend(lists.into_iter().map(|(name, list)| (name, list.into())));
 }
 
 /// Numbers the cells that share a name, as an attribute and a child may.

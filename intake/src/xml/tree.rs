@@ -2,7 +2,7 @@
 //! document is ever read.
 
 use crate::table::TableError;
-use crate::{DEPTH_MAX, MemoryBudget};
+use crate::{DEPTH_MAX, ReadBudget};
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
@@ -50,7 +50,10 @@ impl XmlElement {
     pub(crate) fn parse(text: &str) -> Result<Self, TableError> {
         let mut reader = Reader::from_str(text);
         reader.config_mut().expand_empty_elements = true;
-        let mut tree = TreeBuilder::default();
+        let mut tree = TreeBuilder {
+            budget: ReadBudget::of_file(text.len()),
+            ..TreeBuilder::default()
+        };
         tree.namespaces
             .insert("xml".to_owned(), vec![XML_NAMESPACE.into()]);
         let position = |reader: &Reader<_>| usize::try_from(reader.buffer_position()).unwrap_or(0);
@@ -113,7 +116,7 @@ struct TreeBuilder {
     no_namespace: Rc<str>,
     entities: BTreeMap<String, String>,
     lines_before: u64,
-    budget: MemoryBudget,
+    budget: ReadBudget,
 }
 
 impl TreeBuilder {
@@ -207,7 +210,7 @@ impl TreeBuilder {
 
     /// Notes the entities whose text a document type declaration gives.
     fn declare(&mut self, declarations: &str) -> Result<(), TableError> {
-        for declaration in declarations.split("<!ENTITY").skip(1) {
+        for declaration in entity_declarations(declarations) {
             let parts = declaration.trim_start().split_once(char::is_whitespace);
             let entity = parts.and_then(|(name, rest)| {
                 let (quote, rest) = rest.trim_start().split_at_checked(1)?;
@@ -254,4 +257,22 @@ impl TreeBuilder {
     fn invalid(&self, why: impl Display) -> TableError {
         TableError::Malformed(format!("XML at line {}: {why}", self.lines_before + 1))
     }
+}
+
+/// The text behind each `<!ENTITY` that is not in a comment, an instruction or a quotation.
+fn entity_declarations(mut rest: &str) -> impl Iterator<Item = &str> {
+    const SKIPPED: [(&str, &str); 4] = [("<!--", "-->"), ("<?", "?>"), ("\"", "\""), ("'", "'")];
+    std::iter::from_fn(move || {
+        loop {
+            rest = rest.get(rest.find(['<', '"', '\''])?..)?;
+            if let Some(declaration) = rest.strip_prefix("<!ENTITY") {
+                rest = declaration;
+                return Some(declaration);
+            }
+            rest = match SKIPPED.iter().find(|(begin, _)| rest.starts_with(begin)) {
+                Some((begin, end)) => rest.get(begin.len()..)?.split_once(end)?.1,
+                None => rest.get(1..)?,
+            };
+        }
+    })
 }
