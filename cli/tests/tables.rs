@@ -652,3 +652,69 @@ fn tables_and_reports_name_more_sources_than_a_node_does() {
         "{error_text}"
     );
 }
+
+#[test]
+fn namesakes_stay_apart_and_an_earlier_import_keeps_its_subjects() {
+    let import = TableImport::start();
+    let told = |name: &str, rows: &str| {
+        let file = import.file(name, format!("id,name,size\n{rows}").as_bytes());
+        let output = import.run(&["import", file.to_str().unwrap(), "--yes"]);
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    };
+    let namesakes = "a,Mill,1\nb,Mill,2\nc,Oak,3\n";
+    assert!(told("ids.csv", namesakes).contains("ids://Mill in lines 2 and 3"));
+    assert_eq!(import.answer("ids://b", "size"), 2);
+    assert!(told("ids.csv", "a,Mill,1\nc,Oak,4\n").contains("as in an earlier import"));
+    assert_eq!(import.answer("ids://c", "size"), 4);
+
+    told("names.csv", "a,Mill,1\nc,Oak,4\n");
+    let kept = told("names.csv", namesakes);
+    assert!(kept.contains("1 row will be merged"), "{kept}");
+    assert!(kept.contains("--subject 'names://{id}'"), "{kept}");
+    assert_eq!(import.answer("names://Oak", "size"), 3);
+}
+
+#[test]
+fn codes_are_text_unless_a_mapping_or_the_node_has_them_as_numbers() {
+    let import = TableImport::start();
+    let shops = import.file("shops.csv", b"shop,zip\na,01234\nb,56789\n");
+    let shown: Value = import.import(&shops, &["--json"]).parse().unwrap();
+    assert_eq!(shown["types"]["zip"], "text", "{shown}");
+    import.import(&shops, &["--subject", "new://{Shop}"]);
+    assert_eq!(import.answer("new://b", "zip"), "56789");
+    let west = import.file("west.csv", b"shop,zip\nc,98765\n");
+    import.import(&west, &["--subject", "new://{shop}"]);
+    assert_eq!(import.answer("new://c", "zip"), "98765");
+
+    let saved = import.file("old.toml", b"subject = 'old://{shop}'\nsource = 'shops'\n");
+    import.import(&shops, &["--mapping", saved.to_str().unwrap()]);
+    assert_eq!(import.answer("old://b", "zip"), 56789);
+    let subject = ["--subject", "old://{shop}"];
+    assert!(import.import(&shops, &subject).starts_with("0 created"));
+    import.import(&shops, &[&subject[..], &["--type", "zip=text"]].concat());
+    assert_eq!(import.answer("old://b", "zip"), "56789");
+}
+
+#[test]
+fn the_end_of_a_name_is_a_unit_unless_the_stored_numbers_have_none() {
+    let import = TableImport::start();
+    let metres = import.file("m.csv", b"name,height (m)\na,1\n");
+    import.import(&metres, &["--yes"]);
+    let feet = import.file("ft.csv", b"name,height_ft\na,10000\n");
+    import.import(&feet, &["--yes", "--column", "height_ft=height"]);
+    assert_eq!(import.answer("ft://a", "height"), 3048);
+    import.import(&feet, &["--yes", "--unit", "height_ft="]);
+    assert!(import.import(&feet, &["--yes"]).starts_with("0 created"));
+}
+
+#[test]
+fn a_table_without_a_header_keeps_its_first_row() {
+    let import = TableImport::start();
+    let file = import.file("t.csv", b"Ada,London\nAlan,Wilmslow\n");
+    import.import(
+        &file,
+        &["--yes", "--header", "none", "--column", "column 2=town"],
+    );
+    assert_eq!(import.answer("t://Ada", "town"), "London");
+}

@@ -1,11 +1,14 @@
 //! Reads one cell in the light of its column: as a value, a number with a flag, or a missing value.
 
-use crate::mapping::Mapping;
+use crate::mapping::{ColumnType, Mapping};
 use crate::marks::{ValueKinds, may_be_missing, split_flag};
 use crate::quantity::{UnitTest, split_unit};
 use crate::table::is_empty;
 use crate::template::plain;
-use crate::value::{AmbiguousCell, CellStyle, any_number, sole_number, typed, without_spaces};
+use crate::value::{
+    AmbiguousCell, CellStyle, any_number, is_digits, lenient_number, sole_number, typed,
+    without_spaces,
+};
 use serde_json::Value;
 use std::borrow::Cow;
 
@@ -27,6 +30,8 @@ pub(crate) enum CellReading {
 pub(crate) struct CellContext<'a> {
     pub(crate) mapping: &'a Mapping,
     pub(crate) style: CellStyle,
+    /// What a person, or a look at the whole column, has decided.
+    pub(crate) column_type: Option<ColumnType>,
     /// Whether its file says that a text is a text.
     pub(crate) is_typed: bool,
     /// Whether a period, a unit or a factor shows that it is meant to be a number.
@@ -48,6 +53,44 @@ impl CellContext<'_> {
         if let Some(mark) = self.named_mark(cell) {
             return Ok(CellReading::Missing(mark.to_owned()));
         }
+        match self.column_type {
+            Some(ColumnType::Text) => Ok(self.read_text(cell, kinds)),
+            Some(ColumnType::Number) => self.read_number(cell),
+            Some(ColumnType::Mixed) | None => self.read_any(cell, kinds),
+        }
+    }
+
+    fn read_text(self, cell: &Value, kinds: &ValueKinds) -> CellReading {
+        // A column of floats has 56789.0 for the code 56789.
+        let float = cell.as_f64().filter(|_| cell.is_f64());
+        let text = float.map_or_else(|| plain(cell), |number| number.to_string());
+        match kinds.is_missing_text(&text) && !self.is_kept(&text) {
+            true => CellReading::Missing(text),
+            false => CellReading::Value(text.into(), None),
+        }
+    }
+
+    fn read_number(self, cell: &Value) -> Result<CellReading, AmbiguousCell> {
+        let numbers = ValueKinds {
+            numbers: 1,
+            ..ValueKinds::default()
+        };
+        let text = plain(cell);
+        let reading = self.read_any(cell, &numbers)?;
+        if !matches!(&reading, CellReading::Value(value, _) if !value.is_number())
+            || self.is_kept(&text)
+        {
+            return Ok(reading);
+        }
+        let number = lenient_number(&text, self.style).ok_or_else(|| AmbiguousCell {
+            expected: "a number, as --type says (--missing names a mark for none)",
+            found: format!("{text:?}"),
+        })?;
+        Ok(CellReading::Value(number.into(), None))
+    }
+
+    /// Reads a cell as what it looks like.
+    fn read_any(self, cell: &Value, kinds: &ValueKinds) -> Result<CellReading, AmbiguousCell> {
         let text = match cell {
             Value::String(text) => text.trim(),
             Value::Array(_) | Value::Object(_) => {
@@ -98,7 +141,7 @@ impl CellContext<'_> {
         parts.filter(|(digits, _)| any_number(digits, self.style).is_some())
     }
 
-    /// Notes what one of the first cells shows of its column.
+    /// Notes what a cell shows of its column.
     pub(crate) fn survey(self, cell: &Value, kinds: &mut ValueKinds) {
         if is_empty(cell) || self.named_mark(cell).is_some() {
             return;
@@ -122,7 +165,10 @@ impl CellContext<'_> {
         }
         match !self.is_typed && (is_number || self.is_measured && self.quantity(text).is_some()) {
             true => kinds.numbers += 1,
-            false => kinds.note_text(text, 0),
+            false => {
+                kinds.note_text(text, 0);
+                kinds.digit_texts += u64::from(is_digits(text));
+            }
         }
     }
 
@@ -132,7 +178,7 @@ impl CellContext<'_> {
     }
 
     /// The mark that a person named, if the cell is one. -999 is also -999.0.
-    fn named_mark(&self, cell: &Value) -> Option<&str> {
+    pub(crate) fn named_mark(&self, cell: &Value) -> Option<&str> {
         if self.mapping.missing.is_empty() {
             return None;
         }

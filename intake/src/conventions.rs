@@ -1,22 +1,38 @@
-//! How a table writes numbers and days, as far as its first rows show it beyond doubt.
+//! How a table writes numbers and days, as far as it shows that beyond doubt.
 //!
-//! If the first rows leave doubt, a cell with two readings is refused: 1,250 may be a thousand
-//! times off.
+//! The first rows decide, and where they have a cell with two readings, all that were read ahead.
+//! If doubt is left, such a cell is refused: 1,250 may be a thousand times off.
 
 use crate::heading::snake_case;
 use crate::mapping::Mapping;
 use crate::marks::split_flag;
-use crate::table::Table;
+use crate::table::{Row, Table};
 use crate::value::{holds_names, readings};
-use dates::{DateOrder, day};
+use dates::{DateOrder, ReadDay, day};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Mapping {
     /// Fills in the decimal mark and the order of dates, where the mapping leaves them open.
     pub fn read_conventions(&mut self, table: &Table) {
-        self.decimal_comma = self.decimal_comma.or_else(|| decimal_comma(table));
-        self.date_order = self.date_order.or_else(|| date_order(table));
+        let first = || table.first.iter().flat_map(texts);
+        let all = || {
+            table
+                .scan()
+                .flat_map(|row| Vec::from_iter(texts(&row).map(str::to_owned)))
+        };
+        let has_two_numbers = |text| matches!(readings(text), [Some(one), Some(two)] if one != two);
+        let has_two_days = |text| matches!(day(text, None), Some(ReadDay::Either(..)));
+        self.decimal_comma = (self.decimal_comma)
+            .or_else(|| decimal_comma(first(), table.separator))
+            .or_else(|| {
+                first()
+                    .any(has_two_numbers)
+                    .then(|| decimal_comma(all(), table.separator))?
+            });
+        self.date_order = (self.date_order)
+            .or_else(|| date_order(first()))
+            .or_else(|| first().any(has_two_days).then(|| date_order(all()))?);
     }
 
     /// Names the columns that would else be one property, like `Weight (kg)` and `Weight (lb)`.
@@ -51,18 +67,22 @@ impl Mapping {
     }
 }
 
-/// The texts of the first rows, but for versions and the like.
-fn texts(table: &Table) -> impl Iterator<Item = &str> {
-    let cells = table.first.iter().flat_map(|row| &row.cells);
+/// The texts of a row, but for versions and the like.
+fn texts(row: &Row) -> impl Iterator<Item = &str> {
+    let cells = row.cells.iter();
     let cells = cells.filter(|(column, _)| !holds_names(column));
     cells.filter_map(|(_, value)| value.as_str())
 }
 
-fn decimal_comma(table: &Table) -> Option<bool> {
+fn decimal_comma(
+    texts: impl Iterator<Item = impl AsRef<str>>,
+    separator: Option<u8>,
+) -> Option<bool> {
     let mut has_point = false;
     let mut has_comma = false;
     let mut has_open_comma = false;
-    for text in texts(table) {
+    for text in texts {
+        let text = text.as_ref();
         let text = split_flag(text).map_or(text, |(number, _)| number);
         match readings(text) {
             [Some(_), None] => has_point |= text.contains(['.', ',']),
@@ -71,7 +91,7 @@ fn decimal_comma(table: &Table) -> Option<bool> {
             [None, None] => {}
         }
     }
-    match (has_point, has_comma, table.separator) {
+    match (has_point, has_comma, separator) {
         (true, false, _) => Some(false),
         // Spreadsheets part cells by semicolons where the comma is taken. Elsewhere 1,2 may be a
         // list.
@@ -83,15 +103,16 @@ fn decimal_comma(table: &Table) -> Option<bool> {
     }
 }
 
-fn date_order(table: &Table) -> Option<DateOrder> {
-    let shows = |order, other| {
-        texts(table)
-            .any(|text| day(text, Some(order)).is_some() && day(text, Some(other)).is_none())
-    };
-    match (
-        shows(DateOrder::Dmy, DateOrder::Mdy),
-        shows(DateOrder::Mdy, DateOrder::Dmy),
-    ) {
+fn date_order(texts: impl Iterator<Item = impl AsRef<str>>) -> Option<DateOrder> {
+    let mut shows_dmy = false;
+    let mut shows_mdy = false;
+    for text in texts {
+        let is_day = |order| day(text.as_ref(), Some(order)).is_some();
+        let [is_dmy, is_mdy] = [DateOrder::Dmy, DateOrder::Mdy].map(is_day);
+        shows_dmy |= is_dmy && !is_mdy;
+        shows_mdy |= is_mdy && !is_dmy;
+    }
+    match (shows_dmy, shows_mdy) {
         (true, false) => Some(DateOrder::Dmy),
         (false, true) => Some(DateOrder::Mdy),
         (true, true) | (false, false) => None,

@@ -2,7 +2,7 @@
 
 use crate::mapping::MappingFault;
 use crate::pattern::matches;
-use crate::table::Row;
+use crate::table::{Row, spelled};
 use crate::template::{cell, plain};
 use crate::value::{CellStyle, any_number};
 use dates::{PeriodStyle, period};
@@ -20,14 +20,14 @@ const OPERATORS: [(&str, FilterTest); 7] = [
 ];
 
 /// All conditions on the rows of a table.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct RowFilter {
     /// A row must meet one condition of each group. Those with `=` on one column are one group.
     groups: Vec<Vec<RowCondition>>,
     style: CellStyle,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct RowCondition {
     column: String,
     test: FilterTest,
@@ -77,7 +77,11 @@ impl RowCondition {
             let (column, rest) = text.split_at_checked(at)?;
             let mut operators = OPERATORS.iter();
             operators.find_map(|(sign, test)| {
-                Some((column.trim(), *test, rest.strip_prefix(sign)?.trim()))
+                Some((
+                    spelled(column.trim(), columns),
+                    *test,
+                    rest.strip_prefix(sign)?.trim(),
+                ))
             })
         });
         let Some((first, ..)) = readings.clone().next() else {

@@ -42,6 +42,8 @@ const PERIODS: [&str; 5] = [
 const YEARS: [&str; 11] = [
     "year", "years", "year(s)", "yr", "jahr", "année", "año", "quarter", "month", "time", "date",
 ];
+/// Columns that make a table with titles a bibliography.
+const CITATIONS: [&str; 5] = ["author", "authors", "journal", "booktitle", "doi"];
 const UNITS: [&str; 5] = ["unit", "units", "unit of measure", "unit measure", "uom"];
 /// Words for what statistics are kept about.
 const PLACES: [&str; 12] = [
@@ -67,7 +69,7 @@ const COLUMN_YEARS: RangeInclusive<i16> = 1500..=2200;
 pub(crate) const COLUMNS_EXAMINED_MAX: usize = 500;
 
 /// A first column without a name.
-const UNNAMED: &str = "column 1";
+pub(crate) const UNNAMED: &str = "column 1";
 
 impl Mapping {
     /// What a table seems to mean; `file` is what its file is called, without the ending.
@@ -94,6 +96,7 @@ impl Mapping {
             conditions: Vec::new(),
             missing: Vec::new(),
             keep: Vec::new(),
+            types: Some(BTreeMap::new()),
             columns: BTreeMap::new(),
         };
         if counts_rows(table) && !mapping.uses(UNNAMED) {
@@ -171,7 +174,7 @@ impl Mapping {
     }
 
     /// Whether nothing is said of a column yet.
-    fn is_spare(&self, column: &str) -> bool {
+    pub(crate) fn is_spare(&self, column: &str) -> bool {
         let has_rule =
             self.columns.contains_key(column) || self.only.iter().any(|one| one == column);
         !self.uses(column) && self.value.as_deref() != Some(column) && !has_rule
@@ -248,18 +251,40 @@ impl Mapping {
             texts.all(|text| day(&text, None).is_none()) && self.is_series(table, template)
         };
         let mut of_series = within_year.chain(named(&YEARS));
+        let fits = |template: &Template| {
+            is_period(template)
+                && (is_mostly_filled(table, template) || self.is_needed(table, template))
+        };
         let stated = named(&PERIODS).find(is_period);
-        stated.or_else(|| of_series.find(is_period).filter(is_series))
+        stated.or_else(|| of_series.find(fits).filter(is_series))
+    }
+
+    /// Whether the rows that have a period are told apart by its last part, as those of a monthly
+    /// series with yearly totals are.
+    fn is_needed(&self, table: &Table, period: &Template) -> bool {
+        let coarse = period.columns().take(period.columns().count() - 1);
+        let coarse: Vec<_> = coarse.collect();
+        let keys = table.sample().filter_map(|row| {
+            let cells = coarse.iter().map(|name| cell(row, name).map(plain));
+            let question = (self.question(row), cells.collect::<Vec<_>>());
+            Some((question, period.fill(row)?))
+        });
+        let keys: BTreeSet<_> = keys.collect();
+        let without: BTreeSet<_> = keys.iter().map(|(question, _)| question).collect();
+        without.len() * 4 <= keys.len() * 3
+    }
+
+    /// The subject, predicate and source of a row.
+    fn question(&self, row: &Row) -> [Option<String>; 3] {
+        let predicate = self.predicate.as_ref().and_then(|one| one.fill(row));
+        [self.subject.fill(row), predicate, self.source.fill(row)]
     }
 
     /// Whether rows are observations over time: they are about places, or of one period, or their
     /// subjects repeat with other periods.
     fn is_series(&self, table: &Table, period: &Template) -> bool {
         let rows: Vec<_> = table.sample().collect();
-        let question = |row: &&Row| {
-            let predicate = self.predicate.as_ref().and_then(|one| one.fill(row));
-            (self.subject.fill(row), predicate, self.source.fill(row))
-        };
+        let question = |row: &&Row| self.question(row);
         let questions: BTreeSet<_> = rows.iter().map(question).collect();
         let periods: BTreeSet<_> = rows.iter().map(|row| period.fill(row)).collect();
         let both: BTreeSet<_> = rows
@@ -277,8 +302,19 @@ impl Mapping {
         let is_series = questions.len() * 4 <= both.len() * 3
             || self.subject.columns().any(|name| has_word(name, &PLACES))
             || periods.len() == 1 && rows.len() > 1 && !is_of_works;
-        is_series && has_values()
+        let is_bibliography = find(table, &["title"])
+            .and(find(table, &CITATIONS))
+            .is_some();
+        is_series && !is_bibliography && has_values()
     }
+}
+
+/// Whether four of five rows fill in a template.
+fn is_mostly_filled(table: &Table, template: &Template) -> bool {
+    let rows = table.scan().map(|row| template.fill(&row).is_some());
+    let count = |(filled, all), is_filled| (filled + u64::from(is_filled), all + 1);
+    let (filled, all) = rows.fold((0, 0), count);
+    filled * 5 >= all * 4
 }
 
 /// Whether a column of dates has months or quarters, or the years of places: nothing is published
@@ -305,13 +341,13 @@ pub(crate) fn is_one_of(column: &str, names: &[&str]) -> bool {
     names.contains(&&*column.trim().to_lowercase().replace('_', " "))
 }
 
-fn has_word(column: &str, words: &[&str]) -> bool {
+pub(crate) fn has_word(column: &str, words: &[&str]) -> bool {
     let name = snake_case(column);
     name.split(['_', '.']).any(|word| words.contains(&word))
 }
 
 /// Whether most values in the first rows of a column are numbers.
-fn has_numbers(table: &Table, column: &str) -> bool {
+pub(crate) fn has_numbers(table: &Table, column: &str) -> bool {
     let texts = table
         .sample()
         .filter_map(|row| cell(row, column).map(plain));
@@ -332,6 +368,12 @@ fn subject(table: &Table, file: &str) -> Template {
     let Some(column) = find(table, &SUBJECTS).or_else(|| likely_subject(table)) else {
         return constant(&format!("{scheme}://{file}"));
     };
+    subject_in(table, file, column)
+}
+
+/// The subject that a column gives.
+pub(crate) fn subject_in(table: &Table, file: &str, column: &str) -> Template {
+    let scheme = scheme(file);
     let has_scheme = |row: &Row| {
         let cell = cell(row, column).and_then(Value::as_str);
         cell.is_some_and(|text| text.contains("://"))

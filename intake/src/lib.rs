@@ -1,8 +1,8 @@
 //! Tables and documents as people keep them, turned into claims as `stemedb import` takes them.
 //!
 //! The way of a file: [`TextReader`] makes UTF-8 of it, [`read`] finds the [`Table`] in it,
-//! [`Mapping::guess`] proposes what its columns mean, and a [`RowMapper`] makes claims of each
-//! row. Nothing here signs, sends or knows a node.
+//! [`Table::read_ahead`] lets all its rows be seen, [`Mapping::guess`] proposes what its columns
+//! mean, and a [`RowMapper`] makes claims of each row. Nothing here signs, sends or knows a node.
 
 mod budget;
 mod cell;
@@ -17,6 +17,7 @@ mod foreign;
 mod guess;
 mod header;
 mod heading;
+mod held_rows;
 mod html;
 mod json_fault;
 mod lines;
@@ -30,6 +31,7 @@ mod pattern;
 mod plan;
 mod quantity;
 mod rdf;
+mod row_key;
 mod row_time;
 mod scale;
 mod sheet;
@@ -37,6 +39,7 @@ mod sqlite;
 mod table;
 mod template;
 mod text;
+mod unit_suffix;
 mod value;
 mod wikidata;
 mod xml;
@@ -46,16 +49,20 @@ pub use cell_counts::{CellCounts, PeriodSpan};
 pub use columnar::{is_parquet, read_parquet};
 pub use dates::{DateOrder, ReadDay, day as read_day, day_start_ms};
 pub use json_fault::json_fault;
-pub use mapper::RowMapper;
-pub use mapping::{ColumnRule, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal};
+pub use mapper::{RowMapper, TextProposal, TextReason};
+pub use mapping::{
+    ColumnRule, ColumnType, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal,
+};
 pub use marks::ValueKinds;
 pub use quantity::UnitTest;
 pub use rdf::RenamedPredicate;
+pub use row_key::{RepeatedSubjects, SubjectChoice};
 pub use row_time::PERIOD_META_KEY;
 pub use scale::ScaleFactor;
 pub use table::{Row, Table, TableError, TableLayout};
 pub use template::Template;
 pub use text::{TextReader, from_windows_1252};
+pub use unit_suffix::NamedUnit;
 
 use budget::ReadBudget;
 use std::io::{Cursor, Read};

@@ -2,6 +2,7 @@
 
 use crate::pattern::{is_pattern, matches};
 use crate::scale::ScaleFactor;
+use crate::table::spelled;
 use crate::template::Template;
 use crate::value::AmbiguousCell;
 use dates::DateOrder;
@@ -54,6 +55,10 @@ pub struct Mapping {
     /// Texts that are values, though they look like such marks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keep: Vec<String>,
+    /// The types that were decided, by predicate. Without this table none is decided, and only the
+    /// first rows show what marks mean: so mappings were read before they had it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub types: Option<BTreeMap<String, ColumnType>>,
     /// What other columns mean, by name or pattern.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub columns: BTreeMap<String, ColumnRule>,
@@ -88,9 +93,24 @@ pub struct ColumnRule {
     /// The unit of its numbers, once they are multiplied; an empty text for none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unit: Option<Template>,
+    /// What its cells are read as.
+    #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
+    pub column_type: Option<ColumnType>,
     /// Whether nothing is claimed by it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip: bool,
+}
+
+/// What the cells of a column are read as.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ColumnType {
+    /// Texts, as they are written.
+    Text,
+    /// Numbers, also with leading zeros. A row with anything else is refused.
+    Number,
+    /// Each cell as what it looks like.
+    Mixed,
 }
 
 /// A claim as `stemedb import` takes it: one JSON object.
@@ -149,10 +169,54 @@ impl Mapping {
         columns: &[Arc<str>],
         change: impl Fn(&mut ColumnRule),
     ) {
+        let wanted = spelled(wanted, columns);
         self.columns.entry(wanted.to_owned()).or_default();
         let rules = self.columns.iter_mut();
         let rules = rules.filter(|(name, _)| selects(wanted, name, columns));
         rules.for_each(|(_, rule)| change(rule));
+    }
+
+    /// Sets the type of a column or a pattern; in a table whose rows name their predicates, also of
+    /// one of those.
+    pub fn set_type(&mut self, wanted: &str, columns: &[Arc<str>], column_type: ColumnType) {
+        let name = spelled(wanted, columns);
+        let is_column = columns.iter().any(|column| matches(name, column));
+        if is_column || self.predicate.is_none() {
+            self.change_rule(name, columns, |rule| rule.column_type = Some(column_type));
+        } else {
+            let types = self.types.get_or_insert_default();
+            types.insert(wanted.to_owned(), column_type);
+        }
+    }
+
+    /// Spells the names of columns as the table does, where they differ only in case.
+    pub fn respell(&mut self, columns: &[Arc<str>]) {
+        let period = self.period.as_mut().and_then(|period| match period {
+            PeriodRule::Rows(template) => Some(template),
+            PeriodRule::None | PeriodRule::Columns => None,
+        });
+        let templates = [
+            Some(&mut self.subject),
+            Some(&mut self.source),
+            self.predicate.as_mut(),
+            self.date.as_mut(),
+            period,
+            self.unit.as_mut(),
+        ];
+        let units = self.columns.values_mut().map(|rule| rule.unit.as_mut());
+        for template in templates.into_iter().chain(units).flatten() {
+            template.respell(columns);
+        }
+        for name in self.value.iter_mut().chain(&mut self.only) {
+            *name = spelled(name, columns).to_owned();
+        }
+        for name in Vec::from_iter(self.columns.keys().cloned()) {
+            let column = spelled(&name, columns);
+            if !self.columns.contains_key(column) {
+                let rule = self.columns.remove(&name).unwrap_or_default();
+                self.columns.insert(column.to_owned(), rule);
+            }
+        }
     }
 
     /// The rule of one of these columns: its own, completed by those of the patterns that match it,
@@ -168,6 +232,7 @@ impl Mapping {
             separator: rule.separator.clone().or(general.separator),
             scale: rule.scale.clone().or(general.scale),
             unit: rule.unit.clone().or(general.unit),
+            column_type: rule.column_type.or(general.column_type),
             skip: rule.skip || general.skip,
         };
         let mut rule = rules.into_iter().fold(ColumnRule::default(), merge);

@@ -52,6 +52,9 @@ pub struct ValueKinds {
     /// Whether there is a `12 b` or a `602 123 456`, which is a text unless others are numbers.
     #[serde(skip)]
     pub(crate) has_doubtful: bool,
+    /// How many of the texts that were surveyed are digits alone.
+    #[serde(skip)]
+    pub(crate) digit_texts: u64,
 }
 
 impl ValueKinds {
@@ -94,6 +97,16 @@ impl ValueKinds {
         ANYWHERE.contains(&text)
             || is_outside_texts && is_mark_outside_texts(text)
             || self.are_numbers() && is_mark_among_numbers(text)
+    }
+
+    /// Whether a text says that there is no value in a column that is read as text. Among codes of
+    /// digits, all marks of numbers do.
+    pub(crate) fn is_missing_text(&self, text: &str) -> bool {
+        let are_digits = (self.numbers + self.digit_texts) * 2 > self.numbers + self.texts;
+        match DASHES.contains(&text) {
+            true => !self.has_signs,
+            false => ANYWHERE.contains(&text) || are_digits && may_be_missing(text),
+        }
     }
 }
 

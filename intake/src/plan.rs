@@ -39,7 +39,7 @@ pub(crate) struct ValueColumn {
 }
 
 /// The roles of a table's columns.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct TablePlan {
     pub(crate) mapping: Mapping,
     columns: Vec<Arc<str>>,

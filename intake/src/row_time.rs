@@ -40,7 +40,10 @@ impl ClaimPeriod {
                 field: field.to_owned(),
                 expected: match text.parse::<i32>() {
                     Ok(..0) => "a year from 0 on (--where leaves out earlier rows)",
-                    Ok(_) | Err(_) => "a period as in 2019, 2019-Q1, 2019-03 or 2015-2020",
+                    Ok(_) | Err(_) => {
+                        "a period as in 2019, 2019-Q1, 2019-03 or 2015-2020 (--period none imports \
+                         without periods)"
+                    }
                 },
                 found: Some(format!("{text:?}")),
             },

@@ -1,12 +1,15 @@
 //! A table: named cells, row by row.
 
+use crate::held_rows::HeldRows;
 use crate::lines::LINE_BYTES_MAX;
 use crate::mapping::RowRefusal;
 use crate::rdf::RenamedPredicate;
 use serde_json::Value;
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::sync::Arc;
 
 /// How many rows tell where a table begins, and what its columns mean.
@@ -228,6 +231,10 @@ pub struct Table {
     pub(crate) separator: Option<u8>,
     /// Whether the file names its columns.
     pub(crate) has_header: bool,
+    /// Whether no row follows those that were read ahead.
+    pub(crate) is_whole: bool,
+    /// The rows after the first ones that were read ahead.
+    held: Rc<HeldRows>,
     rest: Rows,
 }
 
@@ -266,6 +273,8 @@ impl Table {
             renamed: Vec::new(),
             separator: None,
             has_header: true,
+            is_whole: false,
+            held: Rc::default(),
             rest: rows,
         })
     }
@@ -287,9 +296,52 @@ impl Table {
         self.first.iter().filter(|row| row.fault.is_none())
     }
 
+    /// Reads up to so many further rows, from which the meaning of the columns is then guessed.
+    /// Returns the table, and how many of its rows have been read.
+    ///
+    /// # Errors
+    ///
+    /// [`TableError`] if no row of the file should be used. A fault further down is left for
+    /// [`Table::rows`] to report in its place.
+    pub fn read_ahead(mut self, rows_max: u64) -> Result<(Self, u64), TableError> {
+        let mut held = HeldRows::default();
+        let mut has_room = !self.has_claims();
+        // Rows that are held already come first.
+        self.rest = Box::new(self.held.rows().chain(self.rest));
+        while has_room && held.count < rows_max {
+            match self.rest.next() {
+                Some(Ok(row)) => has_room = held.push(row),
+                Some(Err(error @ (TableError::OverBudget(_) | TableError::Changed))) => {
+                    return Err(error);
+                }
+                end => {
+                    self.rest = Box::new(end.into_iter());
+                    self.is_whole = true;
+                    break;
+                }
+            }
+        }
+        let count = self.first.len() as u64 + held.count;
+        self.held = Rc::new(held);
+        Ok((self, count))
+    }
+
+    /// The rows after the first ones that were read ahead, and have cells.
+    pub(crate) fn later(&self) -> impl Iterator<Item = Row> {
+        let held = self.held.rows().map_while(Result::ok);
+        held.filter(|row| row.fault.is_none() && row.left_out.is_none())
+    }
+
+    /// The sample, and the later rows.
+    pub(crate) fn scan(&self) -> impl Iterator<Item = Cow<'_, Row>> {
+        let sample = self.sample().map(Cow::Borrowed);
+        sample.chain(self.later().map(Cow::Owned))
+    }
+
     /// All rows, in order.
     pub fn rows(self) -> impl Iterator<Item = Result<Row, TableError>> {
-        self.first.into_iter().map(Ok).chain(self.rest)
+        let first = self.first.into_iter().map(Ok);
+        first.chain(self.held.rows()).chain(self.rest)
     }
 }
 
@@ -339,6 +391,16 @@ pub(crate) fn is_empty(cell: &Value) -> bool {
 pub(crate) fn is_same_name(one: &str, other: &str) -> bool {
     let lower = char::to_lowercase;
     (one.chars().flat_map(lower)).eq(other.chars().flat_map(lower))
+}
+
+/// The column that a name stands for: the one that is spelled so, or else the only one that differs
+/// in case. If there is none, the name itself.
+pub(crate) fn spelled<'a>(name: &'a str, columns: &'a [Arc<str>]) -> &'a str {
+    let mut alike = columns.iter().filter(|column| is_same_name(column, name));
+    match (alike.next(), alike.next()) {
+        (Some(only), None) => only,
+        _ => name,
+    }
 }
 
 /// The first of some names, for a note.

@@ -1,8 +1,9 @@
 //! Texts with the names of columns in braces: `drug://{Name}`.
 
-use crate::table::{Row, is_empty};
+use crate::table::{Row, is_empty, spelled};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use serde_json::Value;
+use std::sync::Arc;
 
 /// A text that each row fills in.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,6 +54,25 @@ impl Template {
         is_whole.then_some(template)
     }
 
+    /// Spells its columns as the table does.
+    pub(crate) fn respell(&mut self, columns: &[Arc<str>]) {
+        if self.columns().all(|name| spelled(name, columns) == name) {
+            return;
+        }
+        let parts = self.parts.iter().map(|part| match part {
+            TemplatePart::Text(text) => text.clone(),
+            TemplatePart::Column(name) => format!("{{{}}}", spelled(name, columns)),
+        });
+        if let Some(respelled) = Self::parse(&parts.collect::<String>()) {
+            *self = respelled;
+        }
+    }
+
+    /// The text before its first column.
+    pub fn prefix(&self) -> &str {
+        self.text.split('{').next().unwrap_or_default()
+    }
+
     /// The text of a row with its empty cells left out; nothing if no text is left.
     pub(crate) fn fill_partly(&self, row: &Row) -> Option<String> {
         let parts = self.parts.iter().map(|part| match part {
@@ -64,7 +84,7 @@ impl Template {
     }
 
     /// The text of a row; nothing if a cell is empty that it names.
-    pub(crate) fn fill(&self, row: &Row) -> Option<String> {
+    pub fn fill(&self, row: &Row) -> Option<String> {
         let mut text = String::new();
         for part in &self.parts {
             match part {

@@ -189,7 +189,7 @@ fn a_mapping_corrects_the_guess_and_is_kept_as_text() {
         Ok(&mapping)
     );
     let ambiguous = "{Seen}: \"3/4/2026\", which may be 2026-04-03 or 2026-03-04";
-    let unnamed = "drug://{Drug}: a non-empty cell";
+    let unnamed = "drug://{Drug}: a non-empty cell (--subject names another column)";
     assert_eq!(claim_lines(&mapping, table()), [ambiguous, unnamed]);
     mapping.date_order = Some(crate::DateOrder::Dmy);
     assert_eq!(

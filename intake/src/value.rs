@@ -9,6 +9,9 @@ use std::fmt::Display;
 /// Spaces in groups of digits. Without a fraction behind them they may be those of a phone number.
 const SPACES: [char; 4] = [' ', '\u{a0}', '\u{202f}', '\u{2009}'];
 
+/// The most digits that a number keeps.
+const DIGITS_MAX: usize = 15;
+
 /// How cells are written.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CellStyle {
@@ -123,6 +126,13 @@ pub(crate) fn sole_number(text: &str, style: CellStyle) -> Result<Option<Number>
 
 /// A text as a number to compare with, which may have a flag or spaces between its digits.
 pub(crate) fn any_number(text: &str, style: CellStyle) -> Option<f64> {
+    // Most cells are told at a glance, and this is asked for all of them.
+    if !text.contains(char::is_numeric) {
+        return None;
+    }
+    if is_digits(text) && !text.starts_with('0') && text.len() <= DIGITS_MAX {
+        return text.parse().ok();
+    }
     let text = split_flag(text).map_or(text, |(number, _)| number);
     let joined = without_spaces(text);
     let text = joined.as_deref().unwrap_or(text);
@@ -135,9 +145,21 @@ pub(crate) fn any_number(text: &str, style: CellStyle) -> Option<f64> {
     number?.as_f64()
 }
 
+/// Whether a text has digits and nothing else.
+pub(crate) fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// A number in a spelling that only a person's word makes one: `007`, `+5`, `.5`, `1e5`.
+pub(crate) fn lenient_number(text: &str, style: CellStyle) -> Option<Number> {
+    let (comma, group) = style.marks();
+    let is_plain = !text.contains(group) && text.matches(char::is_numeric).count() <= DIGITS_MAX;
+    let value: f64 = text.replace(comma, ".").parse().ok().filter(|_| is_plain)?;
+    Number::from_f64(value).and_then(|exact| format!("{value}").parse().ok().or(Some(exact)))
+}
+
 /// A whole number in groups of three digits, like `1 234 567`, without its spaces.
 pub(crate) fn without_spaces(text: &str) -> Option<String> {
-    let is_digits = |group: &str| group.bytes().all(|byte| byte.is_ascii_digit());
     let (first, rest) = text.split_once(SPACES)?;
     let first = first.strip_prefix(['-', '\u{2212}']).unwrap_or(first);
     let is_first = (1..=3).contains(&first.len()) && is_digits(first) && !first.starts_with('0');
@@ -207,7 +229,7 @@ fn number(text: &str, style: CellStyle) -> Option<Number> {
     literal
         .parse()
         .ok()
-        .filter(|_| whole.len() + rest.len() <= 15)
+        .filter(|_| whole.len() + rest.len() <= DIGITS_MAX)
 }
 
 /// The text with ordinary digits, in groups that are parted as others are. A text with groups of
@@ -237,18 +259,21 @@ pub(crate) const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// Whether a text has the form of a number with a point or an exponent: `-12.50`, `1.2e+06`.
 fn is_printed_by_program(text: &str) -> bool {
-    let digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     let unsigned = text.trim_start_matches(['-', '+']);
     let (number, power) = match unsigned.split_once(['e', 'E']) {
         Some((number, power)) => (number, Some(power)),
         None => (unsigned, None),
     };
-    let is_power = power.is_none_or(|power| digits(power.trim_start_matches(['-', '+'])));
+    let is_power = power.is_none_or(|power| is_digits(power.trim_start_matches(['-', '+'])));
     let (whole, rest) = match number.split_once('.') {
         Some((whole, rest)) => (whole, Some(rest)),
         None => (number, None),
     };
     let has_form = rest.is_some() || power.is_some_and(|power| power.starts_with(['-', '+']));
-    let is_number = digits(whole) && (whole == "0" || !whole.starts_with('0'));
-    has_form && is_power && is_number && rest.is_none_or(digits) && text.len() - unsigned.len() <= 1
+    let is_number = is_digits(whole) && (whole == "0" || !whole.starts_with('0'));
+    has_form
+        && is_power
+        && is_number
+        && rest.is_none_or(is_digits)
+        && text.len() - unsigned.len() <= 1
 }

@@ -12,6 +12,7 @@ pub mod claim;
 mod counts;
 mod download;
 mod edition;
+mod guesses;
 pub mod input;
 mod journal;
 mod known_claims;
@@ -71,8 +72,7 @@ const BATCH_LINES_MAX: usize = 1024;
 /// The input and the options of an import.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ImportCommand {
-    /// A table (CSV, Excel, Parquet, SQLite, JSON, XML and more), RDF, lines of claims, or an
-    /// export: a file, a folder, a zip archive, an http(s) URL, or `-` for standard input
+    /// A table (CSV, Excel, JSON…), RDF, claims or an export: file, folder, zip, URL or `-`
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
     /// A TOML file with each source's URL, tier and other defaults
@@ -145,7 +145,7 @@ impl ImportCommand {
         // Tables without a given mapping are only shown, which takes neither a node nor keys.
         let mut files = found.files.iter();
         while let Some(file) = files.next() {
-            if let Some(input) = self.open(file, found.stream.take(), console)? {
+            if let Some(input) = self.open(file, found.stream.take(), client, console)? {
                 let inputs = ImportInputs {
                     first: (file, input),
                     others: files.as_slice(),
@@ -163,10 +163,11 @@ impl ImportCommand {
         &self,
         file: &ImportFile,
         stream: Option<ImportInput>,
+        client: &NodeClient,
         console: &mut CommandConsole<'_>,
     ) -> Result<Option<ImportInput>, CommandFailure> {
         let input = stream.map_or_else(|| ImportInput::open(&file.path), Ok)?;
-        self.table.open(input, &file.name, console)
+        self.table.open(input, &file.name, Some(client), console)
     }
 
     fn signer(
@@ -274,7 +275,7 @@ impl ImportCommand {
             let (file, input) = inputs.first;
             run.send(input, (!is_one_file).then_some(&file.name))?;
             for file in inputs.others.iter().take_while(|_| !stop.is_asked()) {
-                if let Some(input) = self.open(file, None, run.console)? {
+                if let Some(input) = self.open(file, None, client, run.console)? {
                     run.send(input, Some(&file.name))?;
                 }
             }

@@ -82,12 +82,17 @@ pub(super) fn show(
 ) -> Result<(), CommandFailure> {
     let names: Vec<_> = table.columns.iter().map(ToString::to_string).collect();
     let examples: Vec<_> = names.iter().map(|name| examples(&table, name)).collect();
+    let types = table.columns.iter().map(|name| mapper.type_name(name));
+    let types: Vec<_> = types.collect();
     // A fault further down is reported by the import.
     let first = FirstRows::read(table.rows().map_while(Result::ok), &mut mapper);
     let counts = mapper.counts();
     if console.is_json {
+        let typed = names.iter().zip(types);
+        let types: Value = typed.filter_map(|(name, it)| Some((name, it?))).collect();
         return Ok(console.json(&json!({
             "columns": names,
+            "types": types,
             "mapping": mapping,
             "claims": first.claims,
             "refused": first.refused,
@@ -95,9 +100,18 @@ pub(super) fn show(
             "stored": false,
         }))?);
     }
-    let mut columns = console.table(&["column", "for example"]);
-    for (name, examples) in names.iter().zip(examples) {
-        columns.add_row([harmless(name), examples]);
+    let is_decided = mapping.types.as_ref().is_some_and(|all| !all.is_empty());
+    let shows_types = is_decided || types.iter().flatten().any(|name| *name != "text");
+    let headings = [
+        Some("column"),
+        shows_types.then_some("type"),
+        Some("for example"),
+    ];
+    let mut columns = console.table(&Vec::from_iter(headings.into_iter().flatten()));
+    for ((name, examples), type_name) in names.iter().zip(examples).zip(types) {
+        let type_name = shows_types.then(|| type_name.unwrap_or_default().to_owned());
+        let cells = [Some(harmless(name)), type_name, Some(examples)];
+        columns.add_row(Vec::from_iter(cells.into_iter().flatten()));
     }
     console.line(columns)?;
     let unchosen = (first.chosen == 0).then(|| "none of the first rows meets --where".to_owned());

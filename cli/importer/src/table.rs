@@ -1,21 +1,27 @@
 //! Tables for `stemedb import`: shows the meaning of their columns before anything is stored.
 
+use super::guesses::TableGuesses;
 use super::input::{ImportInput, InputLine};
 use super::lock;
 use super::preview::{self, FirstRows};
 use super::units::is_unit;
 use host::text_input;
 use intake::{
-    CellCounts, DateOrder, Mapping, MappingFault, PeriodRule, RowMapper, ScaleFactor, Table,
-    TableError, TableLayout, Template,
+    CellCounts, ColumnType, DateOrder, Mapping, MappingFault, PeriodRule, RowMapper, ScaleFactor,
+    Table, TableError, TableLayout, Template,
 };
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
+use stemedb_client::NodeClient;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
 use terminal::text::harmless;
+
+/// How many rows of a stream are looked at before the first is sent: it may have no end.
+const STREAM_ROWS_AHEAD: u64 = 10_000;
 
 /// How a table is read: CSV, a workbook, JSON with fields of its own, Markdown. Texts may name
 /// columns in braces.
@@ -46,6 +52,9 @@ pub struct TableOptions {
     /// Multiplies a column's numbers, like 'Population=1000'; repeatable
     #[arg(long, value_name = "COLUMN=FACTOR", value_parser = scale)]
     pub scale: Vec<(String, ScaleFactor)>,
+    /// A column's type: text, number or mixed, like 'Zip=text'; repeatable
+    #[arg(long = "type", value_name = "COLUMN=TYPE", value_parser = column_type)]
+    pub types: Vec<(String, ColumnType)>,
     /// How sure the source is, 0 to 1
     #[arg(long, value_name = "NUMBER")]
     pub confidence: Option<f64>,
@@ -140,6 +149,16 @@ fn scale(text: &str) -> Result<(String, ScaleFactor), String> {
     Ok((column.to_owned(), ScaleFactor::parse(factor)?))
 }
 
+fn column_type(text: &str) -> Result<(String, ColumnType), String> {
+    let (column, column_type) = match text.rsplit_once('=') {
+        Some((column, "text")) => (column, ColumnType::Text),
+        Some((column, "number")) => (column, ColumnType::Number),
+        Some((column, "mixed")) => (column, ColumnType::Mixed),
+        Some(_) | None => return Err("expected COLUMN=text, number or mixed".to_owned()),
+    };
+    Ok((column.to_owned(), column_type))
+}
+
 fn date_order(word: &str) -> Result<DateOrder, String> {
     DateOrder::from_word(word).ok_or_else(|| "expected dmy or mdy".to_owned())
 }
@@ -177,6 +196,7 @@ impl TableOptions {
         &self,
         mut input: ImportInput,
         path: &Path,
+        node: Option<&NodeClient>,
         console: &mut CommandConsole<'_>,
     ) -> Result<Option<ImportInput>, CommandFailure> {
         let file = path.display();
@@ -215,7 +235,9 @@ impl TableOptions {
             base: self.base.clone().or_else(|| super::places::url_of(path)),
             is_mapped: self.is_mapped(),
         };
-        let (mut table, progress) = input.into_table(&layout).map_err(refused)?;
+        let (table, (consumed, bytes_total)) = input.into_table(&layout).map_err(refused)?;
+        let rows_max = bytes_total.map_or(STREAM_ROWS_AHEAD, |_| u64::MAX);
+        let (mut table, rows_ahead) = table.read_ahead(rows_max).map_err(refused)?;
         let renamed = std::mem::take(&mut table.renamed);
         table.left_out.iter().for_each(|note| tell(path, note));
         let name = path
@@ -228,16 +250,18 @@ impl TableOptions {
         if table.has_claims() {
             self.refuse_shaping(path, false)?;
         }
-        let mut mapping = self.mapping(saved, &table, path, name)?;
-        let mapper =
-            || RowMapper::new(&mapping, &table, is_unit).map_err(|why| unfit(why, &table, path));
+        // A preview takes no node.
+        let mut guesses = TableGuesses::new(node.filter(|_| self.yes || self.is_mapped()));
+        let mut mapping = self.mapping(saved, &table, path, name, &mut guesses)?;
+        let mapper = RowMapper::new(&mapping, &table, is_unit);
+        let mut trial = mapper.map_err(|why| unfit(why, &table, path))?;
+        guesses.types(&mut mapping, &mut trial)?;
         let mut claims = TableClaims {
-            mapper: mapper()?,
+            mapper: trial.clone(),
             counts: Arc::clone(&self.cells),
         };
-        let doubts = mapper()?.doubts(&table);
-        doubts.iter().for_each(|doubt| tell(path, doubt));
-        let mut trial = mapper()?;
+        let notes = [guesses.notes(), trial.clone().doubts(&table)].concat();
+        notes.iter().for_each(|note| tell(path, note));
         if let Some(path) = &self.save_mapping {
             let written = OutputFile::create(path, 0o644).and_then(|mut file| {
                 file.write_all(mapping.to_toml().as_bytes())?;
@@ -248,7 +272,7 @@ impl TableOptions {
             written.map_err(failed)?;
         }
         // This table's number and date formats are not saved: the next table may differ.
-        mapping.read_conventions(&table);
+        let mapping = trial.mapping().clone();
         let is_clear = self.yes || (self.is_gold && mapping.value.is_some());
         if !is_clear && !self.is_mapped() && !table.has_claims() {
             if !console.is_json {
@@ -262,7 +286,16 @@ impl TableOptions {
             tell(path, &why);
         }
         let path = path.to_owned();
-        let claims = table.rows().flat_map(move |row| {
+        // The file is read already as far as rows are held, so these tell the progress.
+        let bytes_ahead = consumed.load(Relaxed);
+        let done = Arc::new(AtomicU64::new(0));
+        let progress = (Arc::clone(&done), bytes_total);
+        let claims = table.rows().zip(1_u64..).flat_map(move |(row, number)| {
+            let bytes = match number < rows_ahead {
+                true => bytes_ahead.saturating_mul(number) / rows_ahead,
+                false => consumed.load(Relaxed),
+            };
+            done.store(bytes, Relaxed);
             let note = row.as_ref().ok().and_then(|row| row.left_out.as_ref());
             note.into_iter().for_each(|note| tell(&path, note));
             claims.lines(row)
@@ -284,6 +317,7 @@ impl TableOptions {
             ("--missing", !self.missing.is_empty()),
             ("--keep", !self.keep.is_empty()),
             ("--scale", !self.scale.is_empty()),
+            ("--type", !self.types.is_empty()),
             ("--unit", !self.unit.is_empty()),
             ("--where", is_by_line && !self.conditions.is_empty()),
             ("--period", is_by_line && self.period.is_some()),
@@ -333,6 +367,7 @@ impl TableOptions {
         table: &Table,
         file: &Path,
         name: &str,
+        guesses: &mut TableGuesses<'_>,
     ) -> Result<Mapping, CommandFailure> {
         let mut mapping = match saved {
             Some(saved) => saved,
@@ -364,7 +399,17 @@ impl TableOptions {
             }
             mapping.guess_measure(table, name);
         }
+        let is_guessed = self.mapping.is_none() && !self.is_gold;
+        if is_guessed && self.subject.is_none() {
+            guesses.subject(&mut mapping, table, name)?;
+        }
         mapping.name_columns(table);
+        if is_guessed {
+            guesses.units(&mut mapping, table)?;
+        }
+        for (column, column_type) in &self.types {
+            mapping.set_type(column, &table.columns, *column_type);
+        }
         if self.is_gold
             && mapping
                 .period
@@ -383,8 +428,10 @@ impl TableOptions {
     fn shape(&self, mapping: &mut Mapping, table: &Table) {
         let columns = &table.columns;
         mapping.period = self.period.clone().or(mapping.period.take());
+        mapping.respell(columns);
         // A column that is named as the period was taken for the date by mistake.
-        if self.date.is_none() && self.period == mapping.date.clone().map(PeriodRule::Rows) {
+        let is_dated_by_period = mapping.date.as_ref() == mapping.row_period();
+        if self.date.is_none() && self.period.is_some() && is_dated_by_period {
             mapping.date = None;
         }
         for (column, name) in &self.column {
@@ -421,6 +468,7 @@ impl TableOptions {
             saved.retain(|mark| !self.missing.contains(mark) && !self.keep.contains(mark));
             saved.extend_from_slice(given);
         }
+        mapping.respell(columns);
     }
 
     /// Warns of a column name without its braces. It is not refused: a column may be named after

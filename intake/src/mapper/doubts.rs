@@ -9,15 +9,21 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// How many columns are named for the spelling of their values.
+const SPELLINGS_MAX: usize = 5;
+
 impl RowMapper {
     /// Warnings for a person. The mapper is used up, since it reads the first rows for them.
     pub fn doubts(mut self, table: &Table) -> Vec<String> {
+        let kinds = self.kinds.iter();
+        let spellings = kinds.filter_map(|(predicate, kinds)| kinds.odd_spelling(predicate));
+        let spellings: Vec<_> = spellings.take(SPELLINGS_MAX).collect();
         let doubts = [
             self.merged_columns(table),
             self.units_in_texts(table),
             self.repeated_question(table),
         ];
-        doubts.into_iter().flatten().collect()
+        doubts.into_iter().flatten().chain(spellings).collect()
     }
 
     /// Several columns of numbers that give one predicate for one period.

@@ -1,15 +1,19 @@
 //! Makes claims of the rows of one table, and accounts for every cell.
 //!
-//! What a mark or a flag means depends on whether its property has numbers. The first rows show
-//! that, and every later row adds to it.
+//! What a mark or a flag means depends on whether its property has numbers. The rows that were
+//! read ahead show that, and if they are not all, every later row adds to it.
 
 mod doubts;
+mod types;
 
+pub use types::{TextProposal, TextReason};
+
+use self::types::TypeEvidence;
 use crate::cell::{CellContext, CellReading, parts};
 use crate::cell_counts::{CellCounts, count};
 use crate::filter::RowFilter;
 use crate::guess::{VALUES, is_one_of};
-use crate::mapping::{MappedClaim, Mapping, MappingFault, RowRefusal};
+use crate::mapping::{ColumnType, MappedClaim, Mapping, MappingFault, RowRefusal};
 use crate::marks::{ValueKinds, holds_signs};
 use crate::plan::{ColumnRole, TablePlan, ValueColumn};
 use crate::quantity::UnitTest;
@@ -34,7 +38,7 @@ const MULTIPLIER_COLUMN: &str = "UNIT_MULT";
 const META_ENTRIES_MAX: usize = 32;
 
 /// A mapping at work on one table.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct RowMapper {
     plan: TablePlan,
     filter: RowFilter,
@@ -42,16 +46,19 @@ pub struct RowMapper {
     is_unit: UnitTest,
     /// By predicate.
     kinds: BTreeMap<String, PropertyKinds>,
+    /// Whether all rows were surveyed, so that each is read in the same light.
+    is_settled: bool,
     counts: CellCounts,
 }
 
 /// The kinds of the values of one property.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct PropertyKinds {
-    /// Of the first rows, chosen or not, and of all values since.
+    /// Of the first rows, chosen or not, and of the chosen ones after them.
     known: ValueKinds,
     /// Of its claims, without the texts that a person named as values.
     claimed: ValueKinds,
+    evidence: TypeEvidence,
 }
 
 /// One value of a row.
@@ -72,7 +79,7 @@ struct RowReading {
 }
 
 impl RowMapper {
-    /// Fits a mapping to a table, whose first rows show how it writes numbers, days and periods.
+    /// Fits a mapping to a table, whose rows show how it writes numbers, days and periods.
     ///
     /// # Errors
     ///
@@ -80,16 +87,23 @@ impl RowMapper {
     pub fn new(mapping: &Mapping, table: &Table, is_unit: UnitTest) -> Result<Self, MappingFault> {
         let mut mapping = mapping.clone();
         mapping.read_conventions(table);
+        let is_surveyed = mapping.types.is_some();
         let mut mapper = Self {
             filter: RowFilter::new(&mapping.conditions, &table.columns, style(&mapping))?,
             periods: mapping.period_style(table),
             is_unit,
             plan: TablePlan::new(mapping, &table.columns)?,
             kinds: BTreeMap::new(),
+            is_settled: is_surveyed && table.is_whole,
             counts: CellCounts::default(),
         };
         for row in table.sample().filter(|row| row.claim.is_none()) {
             mapper.survey(row);
+        }
+        for row in table.later().take_while(|_| is_surveyed) {
+            if row.claim.is_none() && mapper.keeps(&row) {
+                mapper.survey(&row);
+            }
         }
         Ok(mapper)
     }
@@ -122,6 +136,11 @@ impl RowMapper {
         claims.inspect_err(|_| self.counts.refused += cells)
     }
 
+    /// Its mapping, with how the table writes numbers and days.
+    pub fn mapping(&self) -> &Mapping {
+        &self.plan.mapping
+    }
+
     /// What became of the cells of the rows so far.
     pub fn counts(&self) -> CellCounts {
         let mixed = self.kinds.iter().filter(|(_, kinds)| {
@@ -137,8 +156,9 @@ impl RowMapper {
         counts
     }
 
-    /// Notes what kinds of values one of the first rows has.
+    /// Notes what kinds of values a row has.
     fn survey(&mut self, row: &Row) {
+        let is_kept = self.keeps(row);
         let of_row = self.row_predicate(row);
         for (name, cell) in &row.cells {
             if let ColumnRole::Values(column) = &*self.plan.role(name) {
@@ -146,7 +166,12 @@ impl RowMapper {
                 let context = context((&self.plan.mapping, self.is_unit), row, column, predicate);
                 let kinds = kinds_of(&mut self.kinds, predicate);
                 for part in parts(cell, column.rule.separator.as_deref()).iter() {
+                    let before = kinds.known.numbers;
                     context.survey(part, &mut kinds.known);
+                    if is_kept {
+                        let is_number = kinds.known.numbers > before;
+                        kinds.evidence.note(part, is_number, context, column);
+                    }
                 }
             }
         }
@@ -213,15 +238,13 @@ impl RowMapper {
                     CellReading::Value(value, flag) => (value, flag, None),
                     CellReading::Quantity(value, unit) => (value, None, Some(unit)),
                 };
-            match value.as_str() {
-                Some(text) if context.is_kept(text) => {}
-                Some(text) => {
-                    kinds.known.note_text(text, row.place);
-                    kinds.claimed.note_text(text, row.place);
-                }
-                None => {
-                    kinds.known.numbers += u64::from(value.is_number());
-                    kinds.claimed.numbers += u64::from(value.is_number());
+            let known = (!self.is_settled).then_some(&mut kinds.known);
+            for kinds in known.into_iter().chain([&mut kinds.claimed]) {
+                match value.as_str() {
+                    _ if context.column_type == Some(ColumnType::Text) => {}
+                    Some(text) if context.is_kept(text) => {}
+                    Some(text) => kinds.note_text(text, row.place),
+                    None => kinds.numbers += u64::from(value.is_number()),
                 }
             }
             let flag = flag.or_else(|| column.heading.flag.clone());
@@ -271,20 +294,31 @@ impl RowMapper {
             return Ok(Vec::new());
         }
         let mapping = &self.plan.mapping;
-        let filled = |template: &Template| {
+        let filled = |template: &Template, expected| {
             template.fill(row).ok_or_else(|| RowRefusal {
                 field: template.as_str().to_owned(),
-                expected: "a non-empty cell",
+                expected,
                 found: None,
             })
         };
-        let subject = filled(&mapping.subject)?;
-        let source = filled(&mapping.source)?;
+        let subject = filled(
+            &mapping.subject,
+            "a non-empty cell (--subject names another column)",
+        )?;
+        let source = filled(
+            &mapping.source,
+            "a non-empty cell (--source names one for all rows)",
+        )?;
         let date = mapping.published(row)?;
         // Without its period a value would count in every year.
-        let of_row = mapping
-            .row_period()
-            .map(|template| ClaimPeriod::read(template.as_str(), &filled(template)?, self.periods));
+        let of_row = mapping.row_period().map(|template| {
+            let expected = "a non-empty cell (--period none imports without periods)";
+            ClaimPeriod::read(
+                template.as_str(),
+                &filled(template, expected)?,
+                self.periods,
+            )
+        });
         let of_row = of_row.transpose()?;
         let claims = reading.statements.into_iter().map(|statement| {
             let period = statement.period.as_ref().or(of_row.as_ref());
@@ -346,7 +380,7 @@ impl RowMapper {
     }
 }
 
-fn style(mapping: &Mapping) -> CellStyle {
+pub(crate) fn style(mapping: &Mapping) -> CellStyle {
     CellStyle {
         is_name: false,
         decimal_comma: mapping.decimal_comma,
@@ -361,13 +395,20 @@ fn context<'m>(
     predicate: &str,
 ) -> CellContext<'m> {
     // Who scales a column says that it has numbers, whatever its name and its file say.
-    let is_scaled = column.rule.scale.is_some();
+    let decided = mapping
+        .types
+        .as_ref()
+        .and_then(|types| types.get(predicate));
+    let decided = decided.copied().filter(|_| column.rule.scale.is_none());
+    let column_type = column.rule.column_type.or(decided);
+    let is_scaled = column.rule.scale.is_some() || column_type == Some(ColumnType::Number);
     let is_name = column.is_name || column.predicate.is_none() && holds_names(predicate);
     let has_period = column.heading.period.is_some() || mapping.row_period().is_some();
     let has_unit = column.heading.unit.is_some() || column.rule.unit.is_some();
     let has_factor = column.rule.scale.as_ref().is_some_and(|one| !one.is_one());
     CellContext {
         mapping,
+        column_type,
         is_unit: (!has_unit && !has_factor && mapping.unit.is_none()).then_some(is_unit),
         style: CellStyle {
             is_name: is_name && !is_scaled,
@@ -486,3 +527,5 @@ fn fill_in<const N: usize>(claim: &mut Value, fields: [(&str, Option<Value>); N]
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod whole_file_tests;

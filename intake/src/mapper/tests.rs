@@ -182,7 +182,10 @@ fn a_column_of_years_is_a_period_in_a_series_and_a_property_elsewhere() {
         assert_eq!(claims(file, "")[0], first, "{file}");
     }
     let holes = claims("Shop,Year,Sales\na,,1\na,soon,2\n", "period = '{Year}'");
-    assert_eq!(holes[0], "{Year}: a non-empty cell");
+    assert_eq!(
+        holes[0],
+        "{Year}: a non-empty cell (--period none imports without periods)"
+    );
     assert!(holes[1].starts_with("{Year}: a period"), "{holes:?}");
 }
 

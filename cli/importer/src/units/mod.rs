@@ -17,6 +17,7 @@ use plan::{PredicateUnit, UnitPlan};
 use std::collections::BTreeMap;
 use stemedb_client::NodeClient;
 use stored::StoredUnits;
+pub(crate) use stored::ask;
 use terminal::failure::CommandFailure;
 
 /// The most pairs of a predicate and a unit that are remembered. Further ones are converted only to

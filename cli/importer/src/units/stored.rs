@@ -86,23 +86,30 @@ impl StoredUnits {
         ))
     }
 
-    /// The answer, unless it is refused. A node that keeps failing ends the import, which would
-    /// otherwise store other numbers than the next one.
     fn get(
         &mut self,
         path: &str,
         terms: &[(&str, String)],
     ) -> Result<Option<Value>, CommandFailure> {
-        let reply = RETRIES.run(retry::sleep, || {
-            match self.client.get_in_turn(path, terms) {
-                Ok(reply) if !reply.is_worth_retrying() => Attempt::Final(Ok(reply)),
-                failed => Attempt::failed(failed, None),
-            }
-        })?;
-        if !reply.is_success() && !reply.is_worth_retrying() {
-            self.was_refused = true;
-            return Ok(None);
-        }
-        Ok(reply.taken().map(Some)?)
+        let answer = ask(&self.client, path, terms)?;
+        self.was_refused |= answer.is_none();
+        Ok(answer)
     }
+}
+
+/// The answer, unless it is refused. A node that keeps failing ends the import, which would
+/// otherwise store other values than the next one.
+pub(crate) fn ask(
+    client: &NodeClient,
+    path: &str,
+    terms: &[(&str, String)],
+) -> Result<Option<Value>, CommandFailure> {
+    let reply = RETRIES.run(retry::sleep, || match client.get_in_turn(path, terms) {
+        Ok(reply) if !reply.is_worth_retrying() => Attempt::Final(Ok(reply)),
+        failed => Attempt::failed(failed, None),
+    })?;
+    if !reply.is_success() && !reply.is_worth_retrying() {
+        return Ok(None);
+    }
+    Ok(reply.taken().map(Some)?)
 }

@@ -1,0 +1,245 @@
+//! Follows what a whole table suggests of its subject, types and units, unless the node has it
+//! otherwise already. So an edition or a release that would guess differently renames no subject,
+//! and splits no predicate into two types.
+
+use super::units::ask;
+use api_types::answer::{Answer, QueryAnswer};
+use intake::{
+    ColumnType, Mapping, RepeatedSubjects, RowMapper, Table, Template, TextProposal, TextReason,
+};
+use model::comparison::UNIT_META_KEY;
+use stemedb_client::NodeClient;
+use stemedb_client::typed::understood;
+use terminal::failure::CommandFailure;
+use terminal::text::counted;
+
+/// How many rows are looked up to tell what subjects a table was given.
+const SUBJECTS_ASKED: usize = 5;
+/// How many questions on a predicate tell its type.
+const TYPE_QUESTIONS_ASKED: usize = 100;
+/// For how many predicates of a table the node is asked, and how many decisions are told.
+const PREDICATES_ASKED_MAX: usize = 100;
+const DECISIONS_TOLD_MAX: usize = 10;
+
+/// Makes the guesses for one table, and collects what a person is told of them.
+pub(super) struct TableGuesses<'a> {
+    /// Nothing for a preview.
+    node: Option<&'a NodeClient>,
+    predicates_asked: usize,
+    notes: Vec<String>,
+}
+
+/// What some stored claims have.
+#[derive(Default)]
+struct StoredValues {
+    exists: bool,
+    has_numbers: bool,
+    /// Numbers without a unit.
+    has_bare_numbers: bool,
+    /// Texts of digits,
+    has_digits: bool,
+    /// and such with a leading zero.
+    has_codes: bool,
+}
+
+impl<'a> TableGuesses<'a> {
+    pub(super) fn new(node: Option<&'a NodeClient>) -> Self {
+        Self {
+            node,
+            predicates_asked: 0,
+            notes: Vec::new(),
+        }
+    }
+
+    /// What was decided, and how to change it.
+    pub(super) fn notes(mut self) -> Vec<String> {
+        let more = self.notes.len().saturating_sub(DECISIONS_TOLD_MAX) as u64;
+        self.notes.truncate(DECISIONS_TOLD_MAX);
+        let more = (more > 0).then(|| format!("and {}", counted(more, "more such column")));
+        self.notes.into_iter().chain(more).collect()
+    }
+
+    /// Replaces a guessed subject that would merge rows by an id.
+    pub(super) fn subject(
+        &mut self,
+        mapping: &mut Mapping,
+        table: &Table,
+        name: &str,
+    ) -> Result<(), CommandFailure> {
+        let choice = mapping.try_subject(table, name);
+        let guessed = mapping.subject.clone();
+        let best = choice.better.as_ref().unwrap_or(&guessed);
+        let mut stored = None;
+        if !choice.others.is_empty() && !self.has_subjects(best, table)? {
+            for other in [&guessed].into_iter().chain(&choice.others) {
+                if stored.is_none() && other != best && self.has_subjects(other, table)? {
+                    stored = Some(other);
+                }
+            }
+        }
+        mapping.subject = stored.unwrap_or(best).clone();
+        let [now, best, guessed] = [&mapping.subject, best, &guessed].map(Template::as_str);
+        if stored.is_some() {
+            self.notes.push(format!(
+                "the subject is '{now}', as in an earlier import; --subject '{best}' stores the \
+                 rows anew, and --undo retracts that import"
+            ));
+        }
+        if let Some(RepeatedSubjects {
+            rows,
+            subject,
+            lines: [first, second],
+        }) = choice.repeated
+        {
+            let rows = counted(rows, "row");
+            let example = format!("like {subject} in lines {first} and {second}");
+            self.notes.push(match now == guessed {
+                true => format!(
+                    "{rows} will be merged with an earlier one of the same subject, {example}; \
+                     --subject can name several columns to keep them apart"
+                ),
+                false => format!(
+                    "the subject is '{now}', since --subject '{guessed}' would merge {rows} with \
+                     an earlier one, {example}"
+                ),
+            });
+        }
+        Ok(())
+    }
+
+    /// Gives columns the units that their names end in.
+    pub(super) fn units(
+        &mut self,
+        mapping: &mut Mapping,
+        table: &Table,
+    ) -> Result<(), CommandFailure> {
+        for named in mapping.named_units(table) {
+            let stored = self.claims_on(&named.predicate, &mapping.subject)?;
+            let [column, unit] = [&named.column, named.unit.as_str()];
+            if stored.has_bare_numbers {
+                self.notes.push(format!(
+                    "`{column}` gets no unit, like the stored numbers; --unit '{column}={unit}' \
+                     gives it one"
+                ));
+                continue;
+            }
+            self.notes.push(format!(
+                "`{column}` is in {unit}, by its name; --unit '{column}=' removes that"
+            ));
+            let unit = Some(named.unit);
+            mapping.change_rule(&named.column, &table.columns, |rule| {
+                rule.unit.clone_from(&unit)
+            });
+        }
+        Ok(())
+    }
+
+    /// Makes text of the numbers among codes and words.
+    pub(super) fn types(
+        &mut self,
+        mapping: &mut Mapping,
+        mapper: &mut RowMapper,
+    ) -> Result<(), CommandFailure> {
+        for proposal in mapper.text_proposals() {
+            let TextProposal {
+                predicate, name, ..
+            } = &proposal;
+            let why = match &proposal.reason {
+                TextReason::Codes(code) => format!("has codes like {code:?}"),
+                TextReason::Words(number) => format!("has words beside {number}"),
+                TextReason::Name | TextReason::Width => "is stored as text".to_owned(),
+            };
+            let is_evident = proposal.reason.is_evident();
+            let stays = |cause: &str| {
+                format!(
+                    "`{name}` {why}, but its numbers stay numbers, {cause}; --type '{name}=text' \
+                     reads all as text"
+                )
+            };
+            let Some(types) = &mut mapping.types else {
+                self.notes
+                    .extend(is_evident.then(|| stays("as the mapping has no types")));
+                continue;
+            };
+            let stored = self.claims_on(predicate, &mapping.subject)?;
+            let has_numbers = stored.has_numbers;
+            let is_stored_as_text = match proposal.reason {
+                TextReason::Name => stored.has_digits,
+                TextReason::Codes(_) | TextReason::Words(_) | TextReason::Width => stored.has_codes,
+            };
+            let (column_type, note) = if has_numbers && is_evident {
+                (ColumnType::Mixed, stays("like the stored ones"))
+            } else if !has_numbers && (is_evident || is_stored_as_text) {
+                let note = format!(
+                    "`{name}` {why}, so all its cells are text; --type '{name}=number' or \
+                     '{name}=mixed' changes that"
+                );
+                (ColumnType::Text, note)
+            } else {
+                continue;
+            };
+            types.insert(predicate.clone(), column_type);
+            mapper.decide(predicate, column_type);
+            self.notes.push(note);
+        }
+        Ok(())
+    }
+
+    /// Whether the node has claims on one of the first subjects that a template gives.
+    fn has_subjects(&self, subject: &Template, table: &Table) -> Result<bool, CommandFailure> {
+        let subjects = table.first.iter().filter_map(|row| subject.fill(row));
+        for subject in subjects.take(SUBJECTS_ASKED) {
+            if self.claims(vec![("subject", subject)])?.exists {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Some claims on a predicate: of subjects like the table's, or else of any.
+    fn claims_on(
+        &mut self,
+        predicate: &str,
+        subject: &Template,
+    ) -> Result<StoredValues, CommandFailure> {
+        self.predicates_asked += 1;
+        if self.predicates_asked > PREDICATES_ASKED_MAX {
+            return Ok(StoredValues::default());
+        }
+        let predicate = ("predicate", predicate.to_owned());
+        if !subject.prefix().is_empty() {
+            let prefix = ("prefix", subject.prefix().to_owned());
+            let own = self.claims(vec![predicate.clone(), prefix])?;
+            if own.exists {
+                return Ok(own);
+            }
+        }
+        self.claims(vec![predicate])
+    }
+
+    /// The claims that count on the first questions of a query; none if the node does not say.
+    fn claims(&self, mut terms: Vec<(&str, String)>) -> Result<StoredValues, CommandFailure> {
+        let Some(node) = self.node else {
+            return Ok(StoredValues::default());
+        };
+        terms.extend([
+            ("lens", "none".to_owned()),
+            ("valid_at", "any".to_owned()),
+            ("limit", TYPE_QUESTIONS_ASKED.to_string()),
+        ]);
+        let page = ask(node, "/v1/query", &terms)?.map(understood::<QueryAnswer>);
+        let page = page.transpose()?;
+        let answers = page.iter().flat_map(|page| &page.result.answers);
+        let mut stored = StoredValues::default();
+        for claim in answers.flat_map(Answer::candidates) {
+            let value = claim.object.value();
+            let digits = value.as_str().filter(|text| text.parse::<u64>().is_ok());
+            stored.exists = true;
+            stored.has_numbers |= value.is_number();
+            stored.has_bare_numbers |= value.is_number() && !claim.meta.contains_key(UNIT_META_KEY);
+            stored.has_digits |= digits.is_some();
+            stored.has_codes |= digits.is_some_and(|text| text.len() > 1 && text.starts_with('0'));
+        }
+        Ok(stored)
+    }
+}

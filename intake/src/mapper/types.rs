@@ -1,0 +1,319 @@
+//! Decides once for a column whether its digits are numbers or text.
+
+use super::{OTHER_PROPERTIES, PropertyKinds, RowMapper};
+use crate::cell::CellContext;
+use crate::guess::{VALUES, has_word, is_one_of};
+use crate::mapping::ColumnType;
+use crate::marks::may_be_missing;
+use crate::plan::{ColumnRole, ValueColumn};
+use crate::row_key::is_id;
+use crate::table::is_empty;
+use crate::template::plain;
+use crate::value::{CellStyle, any_number, holds_names, is_digits, lenient_number, sole_number};
+use serde_json::Value;
+use std::sync::Arc;
+
+/// Further words for columns whose digits are no amounts.
+const CODE_WORDS: [&str; 7] = ["zip", "postal", "plz", "fips", "ean", "upc", "ssn"];
+/// The longest text that may be a number or a date, and so is kept as an example.
+const SPELLING_BYTES_MAX: usize = 40;
+const MONTHS: [&str; 12] = [
+    "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
+];
+
+/// A predicate whose numbers may be meant as text.
+#[derive(Debug)]
+pub struct TextProposal {
+    /// What its values are claimed as.
+    pub predicate: String,
+    /// What `--type` calls it: its column, unless the rows name their predicates.
+    pub name: String,
+    /// Why.
+    pub reason: TextReason,
+}
+
+/// Why numbers may be meant as text.
+#[derive(Debug, PartialEq, Eq)]
+pub enum TextReason {
+    /// They stand among codes, like this one.
+    Codes(String),
+    /// They stand among words; this is one of the numbers.
+    Words(String),
+    /// Only the name of their column speaks of codes.
+    Name,
+    /// Only their equal lengths do.
+    Width,
+}
+
+impl TextReason {
+    /// Whether the table alone shows it. Otherwise it takes stored texts to confirm it.
+    pub fn is_evident(&self) -> bool {
+        matches!(self, Self::Codes(_) | Self::Words(_))
+    }
+}
+
+/// How many cells are of one kind, and the first of them.
+#[derive(Clone, Debug, Default)]
+struct SeenCells {
+    count: u64,
+    example: String,
+}
+
+impl SeenCells {
+    fn note(&mut self, text: &str) {
+        if self.count == 0 {
+            self.example = text.chars().take(SPELLING_BYTES_MAX).collect();
+        }
+        self.count += 1;
+    }
+}
+
+/// What the chosen cells of one predicate look like.
+#[derive(Clone, Debug, Default)]
+pub(super) struct TypeEvidence {
+    /// Its first column, and what is known of that.
+    column: Option<ColumnFacts>,
+    numbers: SeenCells,
+    /// Whether one of the numbers is more than digits.
+    has_fractions: bool,
+    /// Digits with a leading zero.
+    codes: SeenCells,
+    /// The fewest and the most digits of codes and whole numbers.
+    widths: Option<(usize, usize)>,
+    booleans: u64,
+    dates: u64,
+    /// Texts that seem to be meant as numbers, and as dates.
+    odd_numbers: SeenCells,
+    odd_dates: SeenCells,
+    /// All texts but codes and dates; those with a digit; those that begin with a letter.
+    texts: u64,
+    with_digits: SeenCells,
+    words: u64,
+}
+
+#[derive(Clone, Debug)]
+struct ColumnFacts {
+    /// Nothing if the rows name their predicates.
+    name: Option<Arc<str>>,
+    is_decided: bool,
+    is_typed: bool,
+    /// Whether it has a unit or a period of its own.
+    has_unit: bool,
+    /// Whether that, or the period of its rows, speaks for numbers.
+    is_measured: bool,
+}
+
+impl TypeEvidence {
+    /// Notes a cell, which the survey took for a number or not.
+    pub(super) fn note(
+        &mut self,
+        cell: &Value,
+        is_number: bool,
+        context: CellContext<'_>,
+        column: &ValueColumn,
+    ) {
+        if is_empty(cell) || context.named_mark(cell).is_some() {
+            return;
+        }
+        self.column.get_or_insert_with(|| ColumnFacts {
+            name: column.predicate.as_ref().map(|_| Arc::clone(&column.name)),
+            is_decided: context.column_type.is_some() || column.rule.scale.is_some(),
+            is_typed: context.is_typed,
+            has_unit: column.heading.unit.is_some()
+                || column.heading.period.is_some()
+                || column.rule.unit.is_some(),
+            is_measured: context.is_measured,
+        });
+        match cell {
+            Value::String(text) => self.note_text(text.trim(), is_number, context),
+            Value::Number(_) => self.note_number(plain(cell).trim_end_matches(".0")),
+            Value::Bool(_) => self.booleans += 1,
+            Value::Null | Value::Array(_) | Value::Object(_) => self.texts += 1,
+        }
+    }
+
+    fn note_text(&mut self, text: &str, is_number: bool, context: CellContext<'_>) {
+        // Among versions, 1.10 is no number.
+        let is_spelled_so = || !matches!(sole_number(text, context.style), Ok(None));
+        if is_number && (!context.style.is_name || is_spelled_so()) {
+            return self.note_number(text);
+        }
+        if may_be_missing(text) || context.is_kept(text) {
+            return;
+        }
+        let has_digits = text.contains(|letter: char| letter.is_ascii_digit());
+        let is_short = has_digits && text.len() <= SPELLING_BYTES_MAX;
+        if is_digits(text) && text.len() > 1 && text.starts_with('0') {
+            self.codes.note(text);
+            self.note_width(text);
+        } else if is_short && dates::day(text, context.style.order).is_some() {
+            self.dates += 1;
+        } else if ["true", "True", "TRUE", "false", "False", "FALSE"].contains(&text) {
+            self.booleans += u64::from(!context.is_typed);
+            self.texts += u64::from(context.is_typed);
+        } else {
+            self.texts += 1;
+            self.words += u64::from(text.starts_with(char::is_alphabetic));
+            if has_digits {
+                self.with_digits.note(text);
+            }
+            if is_short && looks_like_date(text) {
+                self.odd_dates.note(text);
+            } else if is_short && looks_like_number(text) {
+                self.odd_numbers.note(text);
+            }
+        }
+    }
+
+    fn note_number(&mut self, text: &str) {
+        self.numbers.note(text);
+        self.has_fractions |= !is_digits(text);
+        self.note_width(text);
+    }
+
+    fn note_width(&mut self, text: &str) {
+        let (least, most) = self.widths.unwrap_or((usize::MAX, 0));
+        self.widths = Some((least.min(text.len()), most.max(text.len())));
+    }
+
+    /// What `--type` calls it, and whether that name speaks of codes. Nothing if it has its type.
+    fn undecided<'a>(&'a self, predicate: &'a str) -> Option<(&'a ColumnFacts, &'a str, bool)> {
+        let is_open = |column: &&ColumnFacts| !column.is_decided && predicate != OTHER_PROPERTIES;
+        let column = self.column.as_ref().filter(is_open)?;
+        let name = column.name.as_deref().unwrap_or(predicate);
+        let is_code = |name| holds_names(name) || is_id(name) || has_word(name, &CODE_WORDS);
+        Some((column, name, is_code(name) || is_code(predicate)))
+    }
+}
+
+impl PropertyKinds {
+    fn text_proposal(&self, predicate: &str) -> Option<TextProposal> {
+        let seen = &self.evidence;
+        let (column, name, is_named) = seen.undecided(predicate)?;
+        let numbers = Some(seen.numbers.count).filter(|count| *count > 0)?;
+        // One stray 05 makes no codes of amounts.
+        let is_regular = seen.widths.is_some_and(|(least, most)| least == most);
+        let are_codes = is_regular && numbers < 100 * seen.codes.count;
+        let are_codes = !column.has_unit && (are_codes || numbers <= 10 * seen.codes.count);
+        // A column of values beside one of names holds anything.
+        let is_of_words = seen.words > numbers
+            && self.known.are_texts()
+            && !column.is_measured
+            && !is_one_of(name, &VALUES);
+        // Text would leave dates as they are written, and a file with types means its numbers.
+        let is_free = seen.dates == 0 && !column.is_typed;
+        let reason = if seen.codes.count > 0 && !seen.has_fractions && (is_named || are_codes) {
+            TextReason::Codes(seen.codes.example.clone())
+        } else if is_free && is_named && seen.with_digits.count > 0 && !column.has_unit {
+            TextReason::Codes(seen.with_digits.example.clone())
+        } else if is_free && is_of_words {
+            TextReason::Words(seen.numbers.example.clone())
+        } else if is_named && !seen.has_fractions && !column.has_unit {
+            TextReason::Name
+        } else if is_regular && !seen.has_fractions && !column.is_measured {
+            TextReason::Width
+        } else {
+            return None;
+        };
+        Some(TextProposal {
+            predicate: predicate.to_owned(),
+            name: name.to_owned(),
+            reason,
+        })
+    }
+
+    /// A warning if numbers or dates stay text for their spelling. Texts among numbers are reported
+    /// at the end of the import.
+    pub(super) fn odd_spelling(&self, predicate: &str) -> Option<String> {
+        let seen = &self.evidence;
+        let (_, name, is_code) = seen.undecided(predicate)?;
+        let are_most = |odd: &SeenCells| !is_code && odd.count * 2 > seen.texts;
+        if are_most(&seen.odd_dates) {
+            return Some(format!(
+                "`{name}` has dates like {:?}, which stay text as they are written, and do not \
+                 agree with other spellings; 2026-12-22 and 22 Dec 2026 are read as dates",
+                seen.odd_dates.example
+            ));
+        }
+        let is_unreported = !self.known.are_numbers() && seen.codes.count == 0;
+        (are_most(&seen.odd_numbers) && is_unreported).then(|| {
+            format!(
+                "`{name}` has numbers like {:?}, which stay text; --type '{name}=number' reads \
+                 them as numbers, and '{name}=text' confirms them",
+                seen.odd_numbers.example
+            )
+        })
+    }
+}
+
+impl RowMapper {
+    /// The predicates without a type whose numbers may be meant as text.
+    pub fn text_proposals(&self) -> Vec<TextProposal> {
+        let all = self.kinds.iter();
+        let proposals = all.filter_map(|(predicate, kinds)| kinds.text_proposal(predicate));
+        proposals.collect()
+    }
+
+    /// Reads the values of a predicate as this type from now on.
+    pub fn decide(&mut self, predicate: &str, column_type: ColumnType) {
+        let types = self.plan.mapping.types.get_or_insert_default();
+        types.insert(predicate.to_owned(), column_type);
+        let kinds = self.kinds.get_mut(predicate);
+        if let Some(column) = kinds.and_then(|kinds| kinds.evidence.column.as_mut()) {
+            column.is_decided = true;
+        }
+    }
+
+    /// What the values of a column are, in a word; nothing unless it has a predicate and values.
+    pub fn type_name(&mut self, column: &Arc<str>) -> Option<&'static str> {
+        let ColumnRole::Values(column) = &*self.plan.role(column) else {
+            return None;
+        };
+        let predicate = column.predicate.as_ref()?;
+        let types = self.plan.mapping.types.as_ref();
+        let decided = types.and_then(|types| types.get(predicate).copied());
+        let decided = decided.filter(|_| column.rule.scale.is_none());
+        let seen = &self.kinds.get(predicate)?.evidence;
+        let counts = [
+            ("number", seen.numbers.count),
+            ("text", seen.texts + seen.codes.count),
+            ("date", seen.dates),
+            ("boolean", seen.booleans),
+        ];
+        let mut names = counts.into_iter().filter(|(_, count)| *count > 0);
+        match column.rule.column_type.or(decided) {
+            Some(ColumnType::Text) => Some("text"),
+            Some(ColumnType::Number) => Some("number"),
+            Some(ColumnType::Mixed) | None => {
+                let (first, _) = names.next()?;
+                Some(names.next().map_or(first, |_| "mixed"))
+            }
+        }
+    }
+}
+
+/// Like `5/3/21`, `22-Dec-26` or `Dec. 22nd, 2026`.
+fn looks_like_date(text: &str) -> bool {
+    let parts = text.split(['/', '.', '-', ' ', ',']);
+    let parts: Vec<_> = parts.filter(|part| !part.is_empty()).collect();
+    let [first, second, year] = parts.as_slice() else {
+        return false;
+    };
+    let is_month = |part: &str| {
+        let start = part.get(..3).unwrap_or_default();
+        part.len() <= "september".len() && MONTHS.iter().any(|one| one.eq_ignore_ascii_case(start))
+    };
+    let is_day = |part: &str| {
+        let digits = part.trim_end_matches(['s', 't', 'n', 'd', 'r', 'h']);
+        matches!(digits.parse(), Ok(1..=31_u8))
+    };
+    let is_year = is_digits(year) && [2, 4].contains(&year.len());
+    is_year && (is_day(first) || is_month(first)) && (is_day(second) || is_month(second))
+}
+
+/// Like `+5`, `.5`, `1e5` or `602 123 456`: one that the type `number` reads.
+fn looks_like_number(text: &str) -> bool {
+    let style = CellStyle::default();
+    let number = lenient_number(text, style).and_then(|number| number.as_f64());
+    number.or_else(|| any_number(text, style)).is_some()
+}

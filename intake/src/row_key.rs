@@ -1,0 +1,176 @@
+//! Whether the guessed subject tells the rows of a table apart, and which column would.
+
+use crate::filter::RowFilter;
+use crate::guess::{COLUMNS_EXAMINED_MAX, UNNAMED, has_word, is_one_of, subject_in};
+use crate::mapper::style;
+use crate::mapping::Mapping;
+use crate::table::{Row, Table};
+use crate::template::Template;
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+
+/// Words for columns that identify their rows.
+const ID_WORDS: [&str; 13] = [
+    "id",
+    "ident",
+    "identifier",
+    "uuid",
+    "guid",
+    "key",
+    "member",
+    "code",
+    "isbn",
+    "sku",
+    "doi",
+    "icao",
+    "iata",
+];
+/// Words that do so only in a first column. Elsewhere they count something.
+const FIRST_ID_WORDS: [&str; 3] = ["no", "nr", "number"];
+/// How many such columns are tried,
+const IDS_MAX: usize = 4;
+/// and on how many rows. Each row takes 32 bytes, and 16 for each column.
+const KEYED_ROWS_MAX: usize = 2_000_000;
+
+/// What the rows say of a guessed subject.
+#[derive(Debug, Default)]
+pub struct SubjectChoice {
+    /// The rows that it would merge.
+    pub repeated: Option<RepeatedSubjects>,
+    /// A subject that keeps those apart.
+    pub better: Option<Template>,
+    /// The subjects that another edition of the table may have been given.
+    pub others: Vec<Template>,
+}
+
+/// Rows that have the subject of an earlier row.
+#[derive(Debug)]
+pub struct RepeatedSubjects {
+    /// How many.
+    pub rows: u64,
+    /// The subject of the first of them.
+    pub subject: String,
+    /// Its first two lines.
+    pub lines: [u64; 2],
+}
+
+/// The hash of each row's key, by itself and with the row's date and period.
+#[derive(Default)]
+struct RowKeys<T> {
+    timeless: Vec<T>,
+    timed: Vec<T>,
+}
+
+impl Mapping {
+    /// Tries its subject, and the columns that look like ids, on the rows that were read ahead.
+    pub fn try_subject(&self, table: &Table, file: &str) -> SubjectChoice {
+        let filter = RowFilter::new(&self.conditions, &table.columns, style(self));
+        // A list of claims has many rows on one subject.
+        let is_long = self.predicate.is_some() && self.value.is_some() || table.has_claims();
+        let (Ok(filter), Some(column), false) = (filter, self.subject.columns().next(), is_long)
+        else {
+            return SubjectChoice::default();
+        };
+        let others = self.id_subjects(table, file, column);
+        let mut own = RowKeys::default();
+        let mut ids: Vec<_> = others.iter().map(|_| Some(RowKeys::default())).collect();
+        let rows = table.scan().filter(|row| filter.keeps(row));
+        for row in rows.take(KEYED_ROWS_MAX) {
+            let Some([timeless, timed]) = self.row_keys(&self.subject, &row) else {
+                continue;
+            };
+            own.timeless.push((timeless, row.place));
+            own.timed.push((timed, row.place));
+            for (subject, keys) in others.iter().zip(&mut ids) {
+                match (self.row_keys(subject, &row), keys.as_mut()) {
+                    (Some([timeless, timed]), Some(keys)) => {
+                        keys.timeless.push(timeless);
+                        keys.timed.push(timed);
+                    }
+                    _ => *keys = None,
+                }
+            }
+        }
+        // Where few subjects repeat, their dates say when each of two namesakes was entered.
+        let rows = own.timeless.len() as u64;
+        let timeless = repeats(own.timeless);
+        let is_series = self.row_period().is_some();
+        let is_log = is_series || timeless.is_some_and(|(count, _)| count * 4 > rows);
+        let Some((rows, lines)) = (if is_log { repeats(own.timed) } else { timeless }) else {
+            return SubjectChoice {
+                others,
+                ..SubjectChoice::default()
+            };
+        };
+        // In a series, an id that never recurs numbers the observations.
+        let is_key = |keys: RowKeys<u64>| {
+            are_distinct(keys.timed) && !(is_series && are_distinct(keys.timeless))
+        };
+        let better = ids.into_iter().position(|keys| keys.is_some_and(is_key));
+        let first = table.scan().find(|row| row.place == lines[0]);
+        let subject = first.and_then(|row| self.subject.fill(&row));
+        SubjectChoice {
+            repeated: subject.map(|subject| RepeatedSubjects {
+                rows,
+                subject,
+                lines,
+            }),
+            better: better.and_then(|at| others.get(at).cloned()),
+            others,
+        }
+    }
+
+    /// The subjects of the columns that look like ids, unless the present one is such.
+    fn id_subjects(&self, table: &Table, file: &str, present: &str) -> Vec<Template> {
+        if is_id(present) || is_one_of(present, &["subject", "entity"]) {
+            return Vec::new();
+        }
+        let columns = table.columns.iter().take(COLUMNS_EXAMINED_MAX).enumerate();
+        let ids = columns.filter(|(at, column)| {
+            let is_first = *at == 0
+                && (has_word(column, &FIRST_ID_WORDS)
+                    || !table.has_header && ***column == *UNNAMED);
+            (is_id(column) || is_first)
+                && self.is_spare(column)
+                && Template::of_column(column).is_some()
+        });
+        let mut ids: Vec<_> = ids.map(|(_, column)| column).collect();
+        ids.sort_by_key(|column| !is_one_of(column, &["id", "@id", "key"]));
+        let ids = ids.into_iter().take(IDS_MAX);
+        ids.map(|column| subject_in(table, file, column)).collect()
+    }
+
+    fn row_keys(&self, subject: &Template, row: &Row) -> Option<[u64; 2]> {
+        let filled = |template: Option<&Template>| template?.fill(row);
+        let mut hash = DefaultHasher::new();
+        subject.fill(row)?.hash(&mut hash);
+        [self.predicate.as_ref(), Some(&self.source)]
+            .map(filled)
+            .hash(&mut hash);
+        let timeless = hash.finish();
+        [self.date.as_ref(), self.row_period()]
+            .map(filled)
+            .hash(&mut hash);
+        Some([timeless, hash.finish()])
+    }
+}
+
+/// Whether the name of a column says that it has ids.
+pub(crate) fn is_id(column: &str) -> bool {
+    let before = column.strip_suffix("Id").or(column.strip_suffix("ID"));
+    has_word(column, &ID_WORDS) || before.is_some_and(|name| name.ends_with(char::is_lowercase))
+}
+
+/// How many rows repeat a key, and the lines of the first such pair.
+fn repeats(mut keys: Vec<(u64, u64)>) -> Option<(u64, [u64; 2])> {
+    keys.sort_unstable();
+    let pairs = keys.iter().zip(keys.iter().skip(1));
+    let pairs = pairs.filter(|(one, next)| one.0 == next.0);
+    let lines = pairs.map(|(one, next)| [one.1, next.1]);
+    let first = lines.clone().min_by_key(|[_, second]| *second)?;
+    Some((lines.count() as u64, first))
+}
+
+fn are_distinct(mut keys: Vec<u64>) -> bool {
+    keys.sort_unstable();
+    keys.is_sorted_by(|one, next| one < next)
+}

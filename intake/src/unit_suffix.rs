@@ -1,0 +1,115 @@
+//! Units at the end of a column's name, as in `elevation_ft`. The predicate keeps them.
+
+use crate::guess::{COLUMNS_EXAMINED_MAX, has_numbers};
+use crate::heading::snake_case;
+use crate::mapping::Mapping;
+use crate::table::Table;
+use crate::template::Template;
+
+/// Units that mean nothing else behind any word.
+const SUFFIXES: [&str; 14] = [
+    "ft", "km", "cm", "km2", "m2", "m3", "kg", "mg", "lb", "lbs", "kWh", "MWh", "GWh", "mph",
+];
+/// Units behind a word for their quantity. Elsewhere `m` is male, and `mm` a month or a million.
+const QUANTITIES: [(&[&str], &[&str]); 3] = [
+    (
+        &["m", "mm", "mi"],
+        &[
+            "elevation",
+            "altitude",
+            "height",
+            "length",
+            "width",
+            "depth",
+            "distance",
+            "diameter",
+        ],
+    ),
+    (&["g"], &["mass", "weight"]),
+    (&["ha"], &["area"]),
+];
+/// With these words the unit is only a part of the column's.
+const PARTIAL: [&str; 13] = [
+    "per",
+    "price",
+    "cost",
+    "rate",
+    "density",
+    "sq",
+    "square",
+    "cu",
+    "cubic",
+    "thousand",
+    "thousands",
+    "million",
+    "millions",
+];
+
+/// A column of numbers whose name ends in a unit.
+#[derive(Debug)]
+pub struct NamedUnit {
+    /// Its name.
+    pub column: String,
+    /// What it is claimed as.
+    pub predicate: String,
+    /// The unit, as a rule has it.
+    pub unit: Template,
+}
+
+impl Mapping {
+    /// The columns whose names end in a unit, and of whose unit nothing else is said.
+    pub fn named_units(&self, table: &Table) -> Vec<NamedUnit> {
+        if self.unit.is_some() || self.predicate.is_some() || table.has_claims() {
+            return Vec::new();
+        }
+        let free = self.free_columns(&table.columns).into_iter();
+        let named = free
+            .take(COLUMNS_EXAMINED_MAX)
+            .filter_map(|(column, heading)| {
+                let unit = suffix(&heading.predicate).filter(|_| heading.unit.is_none())?;
+                let rule = self.rule(column, &table.columns);
+                let is_open = rule.unit.is_none() && rule.scale.is_none();
+                Some(NamedUnit {
+                    unit: Template::parse(unit)
+                        .filter(|_| is_open && has_numbers(table, column))?,
+                    column: column.to_owned(),
+                    predicate: rule.predicate.unwrap_or(heading.predicate),
+                })
+            });
+        named.collect()
+    }
+}
+
+fn suffix(name: &str) -> Option<&'static str> {
+    let name = snake_case(name);
+    let (before, last) = name.rsplit_once(['_', '.'])?;
+    let words = || before.split(['_', '.']);
+    let is_unit = |word: &str| {
+        let others = QUANTITIES.iter().flat_map(|(units, _)| *units);
+        (SUFFIXES.iter().chain(others)).any(|unit| unit.eq_ignore_ascii_case(word))
+    };
+    let is_number = |word: &str| word.bytes().all(|byte| byte.is_ascii_digit());
+    let is_partial = words().any(|word| PARTIAL.contains(&word) || is_unit(word))
+        || words().next_back().is_some_and(is_number);
+    let fitting = QUANTITIES.iter();
+    let fitting = fitting.filter(|(_, names)| words().any(|word| names.contains(&word)));
+    let mut units = SUFFIXES.iter().chain(fitting.flat_map(|(units, _)| *units));
+    let unit = units.find(|unit| unit.eq_ignore_ascii_case(last));
+    unit.copied().filter(|_| !is_partial)
+}
+
+#[test]
+fn only_a_suffix_with_one_meaning_is_a_unit() {
+    let units = ["elevation_ft", "Height m", "use_kwh", "body_mass_g"].map(suffix);
+    assert_eq!(units, ["ft", "m", "kWh", "g"].map(Some));
+    for name in [
+        "ft",
+        "pop_m",
+        "price_kg",
+        "people_per_km2",
+        "dose_mg_kg",
+        "area_sq_km",
+    ] {
+        assert_eq!(suffix(name), None, "{name}");
+    }
+}
