@@ -180,6 +180,10 @@ impl Mapping {
     /// one of those.
     pub fn set_type(&mut self, wanted: &str, columns: &[Arc<str>], column_type: ColumnType) {
         let name = spelled(wanted, columns);
+        // A subject or a source is text anyway, and a rule would make claims of its column.
+        if self.uses(name) && !self.columns.contains_key(name) {
+            return;
+        }
         let is_column = columns.iter().any(|column| matches(name, column));
         if is_column || self.predicate.is_none() {
             self.change_rule(name, columns, |rule| rule.column_type = Some(column_type));

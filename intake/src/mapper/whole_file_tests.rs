@@ -89,6 +89,7 @@ fn a_person_sets_the_type_of_a_column_in_any_case() {
     let read = |column_type| {
         let table = column("Size", "007", &["+5", "3.50", "many"]);
         let mut mapping = guess(&table);
+        mapping.set_type("name", &table.columns, ColumnType::Text);
         mapping.set_type("size", &table.columns, column_type);
         values(table, &Mapping::from_toml(&mapping.to_toml()).unwrap())
     };
