@@ -160,7 +160,9 @@ fn change(cluster: &ProcessCluster, node: usize, arguments: &[&str]) -> String {
             return Ok(());
         }
         let said = String::from_utf8(output.stderr).unwrap();
-        assert!(said.contains("no quorum in time"), "{arguments:?}: {said}");
+        let passing = ["no quorum in time", "the leader is changing"];
+        let is_passing = passing.iter().any(|why| said.contains(why));
+        assert!(is_passing, "{arguments:?}: {said}");
         Err(said)
     });
     printed

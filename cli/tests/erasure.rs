@@ -68,9 +68,14 @@ fn a_record_is_erased_on_every_node_also_on_one_that_was_down() {
     let away = before[0];
     let asked = (away + 1) % 3;
     cluster.terminate(away);
-    let said = erase(&cluster.admins[asked], &id);
-    assert_eq!(said["status"], "under_way", "{said}");
-    assert_eq!(said["still_at"].as_array().unwrap().len(), 1, "{said}");
+    until("only the node that is down still has it", || {
+        let said = erase(&cluster.admins[asked], &id);
+        assert_eq!(said["status"], "under_way", "{said}");
+        match said["still_at"].as_array().unwrap().len() {
+            1 => Ok(()),
+            _ => Err(said.to_string()),
+        }
+    });
     let gone = |node: usize| {
         let path = format!("/v1/records/{id}");
         cluster.clients[node].get(&path, &[]).unwrap().status

@@ -201,7 +201,7 @@ fn three_sources_are_weighed_by_gold_and_neither_by_agreement_nor_by_corrections
     let said = node.done(&["learn"]);
     assert!(said.contains("agrees in 20 of 41"), "{said}");
     assert!(
-        said.contains("gold import") && !said.contains("right"),
+        said.contains("stemedb review") && !said.contains("right"),
         "{said}"
     );
     assert!(ask().contains("A tie"), "{}", ask());

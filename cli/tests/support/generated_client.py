@@ -190,7 +190,7 @@ def read_the_table(generated: GeneratedClient, subject: str) -> None:
     assert subject in told("table_changes", subject=subject, follow=False)
     assert told("statements", prefix=subject)["result"]["statements"][0]["subject"] == subject
     assert told("count_changes", subject=subject, from_="2020-01-01")["result"]["new"] > 0
-    assert told("review", prefix=subject, proposals=True)["result"]["questions"]
+    assert told("review", prefix=subject)["result"]["questions"]
     assert told("decisions", prefix=subject)["result"]["total"] == 0
 
 
