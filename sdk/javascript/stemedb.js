@@ -1201,6 +1201,8 @@ const KINDS = {
     "aggregate?": word("median"),
   },
   predicate_alias: { from: PREDICATE, to: PREDICATE },
+  distinct_subjects: { from: SUBJECT, to: SUBJECT },
+  distinct_predicates: { from: PREDICATE, to: PREDICATE },
   predicate_rule: {
     predicate: PREDICATE,
     "prefix?": SUBJECT,

@@ -4,7 +4,6 @@ use super::guard::GuardedDatabase;
 use crate::database::{AliasPlan, AliasedNames, CountingAlias, QueryPlan, ValidAt};
 use crate::problem::RequestFault;
 use api_types::access::SubjectScope;
-use model::RecordId;
 use model::lens::Rule;
 use model::record::Predicate;
 
@@ -13,14 +12,10 @@ impl GuardedDatabase<'_> {
     /// each alias of predicates.
     pub(crate) async fn aliases(
         self,
-        after: Option<RecordId>,
-        limit: usize,
+        mut plan: AliasPlan,
     ) -> Result<Vec<CountingAlias>, RequestFault> {
-        let mut plan = AliasPlan {
-            after,
-            limit,
-            within: self.reads()?.clone(),
-        };
+        plan.within = self.reads()?.clone();
+        let limit = plan.limit;
         if plan.within == SubjectScope::Every {
             return Ok(self.database.aliases(plan).await?);
         }

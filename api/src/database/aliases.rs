@@ -13,6 +13,8 @@ pub struct AliasPlan {
     pub limit: usize,
     /// Of aliases of subjects only those between two such subjects.
     pub within: SubjectScope,
+    /// The pairs that curators have stated to be distinct, in place of the aliases.
+    pub are_refused: bool,
 }
 
 /// An alias that counts.
@@ -31,4 +33,16 @@ pub enum AliasedNames {
     Subjects(Subject, Subject),
     /// Of a predicate.
     Predicates(Predicate, Predicate),
+}
+
+impl AliasPlan {
+    /// Whether these names are `within` it.
+    pub fn shows(&self, names: &AliasedNames) -> bool {
+        match names {
+            AliasedNames::Subjects(from, to) => {
+                self.within.contains(from) && self.within.contains(to)
+            }
+            AliasedNames::Predicates(..) => true,
+        }
+    }
 }

@@ -1,8 +1,10 @@
 //! The parameters of a page of aliases.
 
 use super::{QueryParameters, limit};
+use crate::database::AliasPlan;
 use crate::problem::RequestFault;
 use crate::settings::ApiSettings;
+use api_types::access::SubjectScope;
 use model::{RecordId, RefusalCode};
 use utoipa::IntoParams;
 
@@ -17,19 +19,26 @@ pub(crate) struct AliasesQuery {
     /// The `cursor` of the previous page.
     #[param(pattern = "^[0-9a-f]{64}$")]
     cursor: Option<String>,
+    /// `true` lists the refused aliases instead: names that curators have stated to be distinct.
+    refused: Option<bool>,
 }
 
-/// Reads them: after which id, and how many.
+/// Reads them. The plan is for any subject.
 pub(crate) fn aliases(
     query: Option<&str>,
     settings: &ApiSettings,
-) -> Result<(Option<RecordId>, usize), RequestFault> {
-    let parameters = QueryParameters::parse(query, &["limit", "cursor"])?;
+) -> Result<AliasPlan, RequestFault> {
+    let parameters = QueryParameters::parse(query, &["limit", "cursor", "refused"])?;
     let after = parameters.get(
         "cursor",
         RefusalCode::UnknownValue,
         "the `cursor` of the previous page",
         RecordId::from_hex,
     )?;
-    Ok((after, limit(&parameters, settings)?.get()))
+    Ok(AliasPlan {
+        after,
+        limit: limit(&parameters, settings)?.get(),
+        within: SubjectScope::Every,
+        are_refused: parameters.is_wanted("refused")?,
+    })
 }

@@ -22,9 +22,11 @@ pub(crate) async fn aliases(
     app: App,
     RawQuery(query): RawQuery,
 ) -> Result<Json<Aliases>, RequestFault> {
-    let (after, limit) = query::aliases(query.as_deref(), &app.settings)?;
+    let mut plan = query::aliases(query.as_deref(), &app.settings)?;
+    let limit = plan.limit;
     // One more tells whether another page follows.
-    let mut listed = app.database()?.aliases(after, limit + 1).await?;
+    plan.limit += 1;
+    let mut listed = app.database()?.aliases(plan).await?;
     let has_more = listed.len() > limit;
     listed.truncate(limit);
     let last = listed.last().filter(|_| has_more);

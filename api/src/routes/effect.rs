@@ -138,8 +138,10 @@ fn is_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> bool {
     reaches.any(|reach| reach.takes(body))
 }
 
+/// Whether it is an alias of a predicate, or the refusal of one.
 fn is_predicate_alias(body: &RecordBody) -> bool {
-    body.kind_word() == Some(RecordKind::PredicateAlias.as_str())
+    let kinds = [RecordKind::PredicateAlias, RecordKind::DistinctPredicates];
+    (kinds.iter()).any(|kind| body.kind_word() == Some(kind.as_str()))
 }
 
 /// The prefixes under which a record about no subject counts, if it is so by curators who have

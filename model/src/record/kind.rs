@@ -1,8 +1,8 @@
 //! The one list of the kinds of records.
 
 use super::{
-    Edition, LearnedPart, LearnedRun, OpaqueKind as _, PredicateAlias, PredicateDefinition,
-    PredicateRule,
+    DistinctPredicates, DistinctSubjects, Edition, LearnedPart, LearnedRun, OpaqueKind as _,
+    PredicateAlias, PredicateDefinition, PredicateRule,
 };
 
 /// The kinds of records that this release knows.
@@ -36,6 +36,10 @@ pub enum RecordKind {
     Edition,
     /// Which source to believe on a predicate, and which of its values mean the same.
     PredicateRule,
+    /// Two subjects that name different things.
+    DistinctSubjects,
+    /// Two predicates that name different properties.
+    DistinctPredicates,
 }
 
 impl RecordKind {
@@ -68,6 +72,8 @@ impl RecordKind {
             Self::PredicateAlias => PredicateAlias::KIND,
             Self::Edition => Edition::KIND,
             Self::PredicateRule => PredicateRule::KIND,
+            Self::DistinctSubjects => DistinctSubjects::KIND,
+            Self::DistinctPredicates => DistinctPredicates::KIND,
         }
     }
 
@@ -82,6 +88,8 @@ impl RecordKind {
                 Self::PredicateAlias,
                 Self::Edition,
                 Self::PredicateRule,
+                Self::DistinctSubjects,
+                Self::DistinctPredicates,
             ])
             .find(|kind| kind.as_str() == word)
     }

@@ -11,12 +11,14 @@
 
 mod alias;
 mod assertion;
+mod distinct_names;
 mod edition;
 mod epoch;
 mod field;
 mod gold_standard;
 mod kind;
 mod learned;
+mod name_pair;
 mod opaque_kind;
 mod outcome;
 mod predicate_alias;
@@ -31,6 +33,7 @@ mod word;
 
 pub use alias::{Alias, ArchivedAlias};
 pub use assertion::{ArchivedAssertion, ArchivedObject, Assertion, Lifecycle, Object, SourceClass};
+pub use distinct_names::{DistinctNames, DistinctPredicates, DistinctSubjects};
 pub use edition::{CellKey, ClaimCell, Edition};
 pub use epoch::{ArchivedEpoch, Epoch, EpochSuccession, Supersession};
 pub use field::{
@@ -71,6 +74,8 @@ const OPAQUE_KINDS: &[KnownKind] = &[
     KnownKind::of::<PredicateAlias>(),
     KnownKind::of::<Edition>(),
     KnownKind::of::<PredicateRule>(),
+    KnownKind::of::<DistinctSubjects>(),
+    KnownKind::of::<DistinctPredicates>(),
 ];
 
 /// A body that this release knows, or one that it only keeps and forwards.

@@ -3,10 +3,8 @@
 //! It is stored and sent as an [`OpaqueBody`], which every release keeps and forwards.
 
 use super::field::{Authors, Predicate};
-use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
-use crate::canonical::{CanonicalReader, JsonObject, hex_array, integer, string};
-use crate::home::Home;
-use crate::id::AgentId;
+use super::name_pair::NamePairFields;
+use super::{OpaqueBody, OpaqueKind, OpaqueTopic};
 use crate::time::Timestamp;
 
 /// An alias of a predicate. Not signed.
@@ -31,33 +29,23 @@ impl OpaqueKind for PredicateAlias {
     const LIST: Option<u8> = Some(5);
 
     fn into_opaque(self) -> OpaqueBody {
-        let canonical = self.canonical();
-        OpaqueBody {
-            home: Home::GLOBAL,
+        let fields = NamePairFields {
             authors: self.authors,
-            canonical,
-        }
+            timestamp: self.timestamp,
+            from: self.from.as_str().to_owned(),
+            to: self.to.as_str().to_owned(),
+        };
+        fields.into_opaque(Self::KIND)
     }
 
     fn from_canonical(canonical: &[u8]) -> Option<Self> {
-        let mut reader = CanonicalReader::new(canonical);
-        let authors = reader.strings("authors")?;
-        let authors = authors.iter().map(|author| AgentId::from_hex(author));
-        let authors = Authors::new(authors.collect::<Option<_>>()?).ok()?;
-        let from = Predicate::new(reader.string("from")?).ok()?;
-        if reader.string("kind")? != Self::KIND {
-            return None;
-        }
-        let timestamp = Timestamp::from_ms(reader.integer("timestamp")?)?;
-        let to = Predicate::new(reader.string("to")?).ok()?;
-        let alias = Self {
-            authors,
-            timestamp,
-            from,
-            to,
-        };
-        // There is one spelling, so bytes that encode back differently are not ours.
-        (alias.from != alias.to && alias.canonical() == canonical).then_some(alias)
+        let fields = NamePairFields::from_canonical(canonical, Self::KIND)?;
+        Some(Self {
+            authors: fields.authors,
+            timestamp: fields.timestamp,
+            from: Predicate::new(fields.from).ok()?,
+            to: Predicate::new(fields.to).ok()?,
+        })
     }
 
     /// Neither predicate: aliases are read as a list, and must not crowd out definitions.
@@ -69,24 +57,10 @@ impl OpaqueKind for PredicateAlias {
     }
 }
 
-impl PredicateAlias {
-    fn canonical(&self) -> Vec<u8> {
-        let mut out = Vec::with_capacity(256);
-        let mut body = JsonObject::open(&mut out);
-        hex_array(self.authors.as_slice(), body.key("authors"));
-        string(self.from.as_str(), body.key("from"));
-        string(Self::KIND, body.key("kind"));
-        integer(self.timestamp.ms(), body.key("timestamp"));
-        string(self.to.as_str(), body.key("to"));
-        integer(BODY_VERSION, body.key("v"));
-        body.close();
-        out
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::id::AgentId;
     use crate::record::KnownKind;
 
     fn alias(from: &str, to: &str) -> PredicateAlias {

@@ -6,6 +6,7 @@
 
 use crate::erasure::Erasures;
 use crate::erasure::records::not_ready;
+use crate::read::curation::aliases::refusals::DISTINCT_SUBJECTS;
 use crate::read::curation::editions::ALL_EDITIONS;
 use crate::read::curation::learned::ALL_RUNS;
 use crate::read::curation::rules::ALL_RULES;
@@ -14,7 +15,9 @@ use api::database::{ClaimView, EraseError, QueryPlan, ValidAt};
 use model::comparison::comparison_key;
 use model::learning::ReliabilityModel;
 use model::lens::Rule;
-use model::record::{Edition, LearnedPart, LearnedRun, Object, Predicate, PredicateRule, Subject};
+use model::record::{
+    DistinctSubjects, Edition, LearnedPart, LearnedRun, Object, Predicate, PredicateRule, Subject,
+};
 use model::{RecordBody, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -113,7 +116,7 @@ impl Erasures {
                     .filter(|(_, run)| is_named(run))
                     .map(|(id, _)| id),
             );
-            learned.extend(self.prefixes_naming(names.to_vec()).await?);
+            learned.extend(self.records_naming(names.to_vec()).await?);
         }
         let held = self.read(move |reader| {
             let mut held = BTreeMap::<_, BTreeSet<_>>::new();
@@ -132,8 +135,8 @@ impl Erasures {
         Ok(learned)
     }
 
-    /// The editions and rules whose prefix is one of these subjects.
-    async fn prefixes_naming(&self, names: Vec<Subject>) -> Result<Vec<RecordId>, EraseError> {
+    /// The editions and rules whose prefix is one of these subjects, and their refused aliases.
+    async fn records_naming(&self, names: Vec<Subject>) -> Result<Vec<RecordId>, EraseError> {
         let found = self.read(move |reader| {
             let mut found = Vec::new();
             let mut take = |record: StoredRecord| {
@@ -143,10 +146,14 @@ impl Erasures {
                     let bare = prefix.as_str().trim_end_matches(Edition::SEPARATORS);
                     names.iter().any(|it| it == prefix || it.as_str() == bare)
                 };
-                found.extend(prefix.filter(is_named).map(|_| record.id()));
+                let is_refused =
+                    |it: DistinctSubjects| names.contains(&it.from) || names.contains(&it.to);
+                if prefix.as_ref().is_some_and(is_named) || record.view().is_some_and(is_refused) {
+                    found.push(record.id());
+                }
             };
             let (relation, from) = (ReferenceKind::Opaque, LogPosition::START);
-            for list in [ALL_EDITIONS, ALL_RULES] {
+            for list in [ALL_EDITIONS, ALL_RULES, DISTINCT_SUBJECTS] {
                 reader.visit_referring(list, relation, from, Stamp::MAX, &mut take)?;
             }
             Ok(found)

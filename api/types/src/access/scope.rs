@@ -1,6 +1,6 @@
 //! The scopes of a key: its rights, and the subjects that they cover.
 
-use model::record::{Edition, KnownKind, OpaqueKind as _, Subject};
+use model::record::{DistinctSubjects, Edition, KnownKind, OpaqueKind as _, Subject};
 use model::search::SubjectPart;
 use model::{AgentId, RecordBody, SubjectPrefix};
 use std::fmt;
@@ -91,6 +91,8 @@ enum AboutSubjects<'a> {
     These([Option<&'a Subject>; 2]),
     /// That of an opaque record.
     One(Subject),
+    /// Those that an opaque record tells apart.
+    Two([Subject; 2]),
     /// None: it belongs to all.
     Global,
     /// This release cannot tell: the record is of a kind of a later release.
@@ -154,6 +156,7 @@ impl SubjectScope {
                 subjects.into_iter().flatten().all(|one| self.contains(one))
             }
             (Self::Below(_), AboutSubjects::One(subject)) => self.contains(&subject),
+            (Self::Below(_), AboutSubjects::Two(both)) => both.iter().all(|it| self.contains(it)),
             (Self::Below(_), AboutSubjects::Global | AboutSubjects::Unknown) => false,
         }
     }
@@ -204,6 +207,9 @@ impl SubjectScope {
 
 fn about(body: &RecordBody) -> AboutSubjects<'_> {
     if let RecordBody::Opaque(body) = body {
+        if let Some(distinct) = DistinctSubjects::from_canonical(&body.canonical) {
+            return AboutSubjects::Two([distinct.from, distinct.to]);
+        }
         return match KnownKind::read(&body.canonical) {
             // It is about all subjects, and not about none.
             Some((kind, topic)) if kind.word == Edition::KIND && topic.subject.is_none() => {

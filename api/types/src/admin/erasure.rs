@@ -92,7 +92,8 @@ pub struct SubjectErasure {
     /// The ids of the first 1,000 records.
     pub ids: Vec<String>,
     /// How many records of learned models are erased with them, because they contain something that
-    /// no other claim states. Editions and rules with the subject as their prefix count too.
+    /// no other claim states. Editions and rules with the subject as their prefix count too, and
+    /// so do its refused aliases.
     pub learned_records: usize,
     /// The ids of damaged records that may be about the subject. Erase them by id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -17,8 +17,8 @@ use super::rule::RuleFields;
 use super::signers::{authors, signatures, signed};
 use model::id::VisualHash;
 use model::record::{
-    Authors, BODY_VERSION, Brief, Confidence, Content, Epoch, EpochSuccession, GoldStandard,
-    Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateAlias,
+    Authors, BODY_VERSION, Brief, Confidence, Content, DistinctNames, Epoch, EpochSuccession,
+    GoldStandard, Lifecycle, Meta, Object, OpaqueKind as _, Outcome, Predicate, PredicateAlias,
     PredicateDefinition, PredicateRule, Retraction, RetractionScope, Source, SourceClass, Subject,
     SubjectPair, Supersession, Validity, Vector, Weight,
 };
@@ -43,6 +43,8 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
         RecordKind::LearnedPart
         | RecordKind::LearnedRun
         | RecordKind::PredicateAlias
+        | RecordKind::DistinctSubjects
+        | RecordKind::DistinctPredicates
         | RecordKind::Edition => "/v1/records",
     }
 }
@@ -121,6 +123,36 @@ fn parse_record(
         )),
         RecordKind::PredicateAlias => {
             RecordBody::Opaque(Box::new(fields.predicate_alias(authors)?.into_opaque()))
+        }
+        RecordKind::DistinctSubjects => {
+            let Alias {
+                authors,
+                timestamp,
+                pair,
+            } = fields.alias(authors)?;
+            let (from, to) = (pair.from().clone(), pair.to().clone());
+            let distinct = DistinctNames {
+                authors,
+                timestamp,
+                from,
+                to,
+            };
+            RecordBody::Opaque(Box::new(distinct.into_opaque()))
+        }
+        RecordKind::DistinctPredicates => {
+            let PredicateAlias {
+                authors,
+                timestamp,
+                from,
+                to,
+            } = fields.predicate_alias(authors)?;
+            let distinct = DistinctNames {
+                authors,
+                timestamp,
+                from,
+                to,
+            };
+            RecordBody::Opaque(Box::new(distinct.into_opaque()))
         }
         RecordKind::PredicateRule => {
             RecordBody::Opaque(Box::new(fields.predicate_rule(authors)?.into_opaque()))
@@ -298,14 +330,15 @@ impl EnvelopeFields {
     /// Refuses a field of another kind.
     fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
         use RecordKind::{
-            Alias, Assertion, Edition, Epoch, GoldStandard, Outcome, Predicate, PredicateAlias,
-            PredicateRule, Retraction, Source, Vote,
+            Alias, Assertion, DistinctPredicates, DistinctSubjects, Edition, Epoch, GoldStandard,
+            Outcome, Predicate, PredicateAlias, PredicateRule, Retraction, Source, Vote,
         };
+        let of_two_names = [Alias, PredicateAlias, DistinctSubjects, DistinctPredicates];
         let fields: [(&'static str, bool, &[RecordKind]); 30] = [
             ("target", self.target.is_some(), &[Vote, Retraction]),
             ("weight", self.weight.is_some(), &[Vote]),
-            ("from", self.from.is_some(), &[Alias, PredicateAlias]),
-            ("to", self.to.is_some(), &[Alias, PredicateAlias]),
+            ("from", self.from.is_some(), &of_two_names),
+            ("to", self.to.is_some(), &of_two_names),
             ("quarantine", self.quarantine.is_some(), &[Retraction]),
             ("reason", self.reason.is_some(), &[Retraction]),
             ("title", self.title.is_some(), &[Source]),
@@ -515,7 +548,8 @@ impl EnvelopeFields {
 
 const KINDS: &str = "one of `assertion`, `vote`, `alias`, `retraction`, `source`, `epoch`, \
                      `gold_standard`, `outcome`, `predicate`, `learned_part`, `learned_run`, \
-                     `predicate_alias`, `edition`, `predicate_rule`";
+                     `predicate_alias`, `edition`, `predicate_rule`, `distinct_subjects`, \
+                     `distinct_predicates`";
 const SUPERSESSIONS: &str = "one of `replaces`, `refines`, `corrects`";
 const CLASSES: &str =
     "one of `regulatory`, `clinical`, `observational`, `expert`, `community`, `anecdotal`";

@@ -1,11 +1,10 @@
 //! Lists the definitions of predicates, their rules, and the aliases.
 
+use crate::read::curation::aliases::refusals::refused_aliases;
 use crate::read::curation::predicates::definitions;
 use crate::read::curation::rules::{RuleLookup, RuleView};
 use crate::read::gather::ClaimGatherer;
-use api::database::{
-    AliasPlan, AliasedNames, CountingAlias, DefinedPredicate, ListedRule, ReadError, RulePlan,
-};
+use api::database::{AliasPlan, CountingAlias, DefinedPredicate, ListedRule, ReadError, RulePlan};
 use api_types::access::SubjectScope;
 use model::lens::KnownRule;
 use model::{Stamp, SubjectPrefix};
@@ -77,14 +76,17 @@ pub(crate) async fn list_aliases(
     plan: AliasPlan,
 ) -> Result<Vec<CountingAlias>, ReadError> {
     gatherer.replica.must_answer()?;
+    if plan.are_refused {
+        let standing = gatherer.node.standing(Stamp::MAX);
+        let read = (gatherer.node.store).read(move |it| refused_aliases(it, &standing, &plan));
+        return read.await.or(Err(ReadError::Fault))?;
+    }
     let set = gatherer.aliases_within(&plan.within, Stamp::MAX).await?.set;
-    let is_seen = |names: &AliasedNames| match names {
-        AliasedNames::Subjects(from, to) => plan.within.contains(from) && plan.within.contains(to),
-        AliasedNames::Predicates(..) => true,
-    };
     let after = plan.after.map_or(Bound::Unbounded, Bound::Excluded);
     let aliases = set.by_id.range((after, Bound::Unbounded));
-    let aliases = aliases.filter(|(_, names)| is_seen(names)).take(plan.limit);
+    let aliases = aliases
+        .filter(|(_, names)| plan.shows(names))
+        .take(plan.limit);
     let aliases = aliases.map(|(id, names)| CountingAlias {
         id: *id,
         names: names.clone(),

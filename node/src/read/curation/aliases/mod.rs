@@ -5,6 +5,7 @@
 //! so an owner need not be of a release that follows aliases.
 
 mod graph;
+pub(crate) mod refusals;
 pub(crate) mod set;
 
 use crate::read::curation::aliases::set::AliasSet;

@@ -1,0 +1,71 @@
+//! Reads the refused aliases that count now, from this node's copy of the global home.
+//!
+//! No answer depends on them, so they are read when they are listed, and not kept.
+
+use crate::read::curation::curated::{said_by, whole, withdrawals};
+use api::database::{AliasPlan, AliasedNames, CountingAlias, ReadError};
+use model::lens::AuthorStanding;
+use model::record::{DistinctPredicates, DistinctSubjects, OpaqueKind as _};
+use model::{AgentId, Stamp};
+use storage::reference::{ReferenceAnchor, ReferenceKind};
+use storage::store::StoreReader;
+use storage::stored::StoredRecord;
+
+/// The most that curators may have signed, of subjects and of predicates each.
+const REFUSALS_MAX: usize = 250_000;
+pub(crate) const DISTINCT_SUBJECTS: ReferenceAnchor =
+    ReferenceAnchor::list(DistinctSubjects::LIST.unwrap());
+const DISTINCT_PREDICATES: ReferenceAnchor =
+    ReferenceAnchor::list(DistinctPredicates::LIST.unwrap());
+
+/// One page, in the order of ids. Cost: a read of each that a curator has signed.
+pub(crate) fn refused_aliases(
+    reader: &StoreReader,
+    standing: &AuthorStanding,
+    plan: &AliasPlan,
+) -> Result<Vec<CountingAlias>, ReadError> {
+    let mut said = Vec::new();
+    for list in [DISTINCT_SUBJECTS, DISTINCT_PREDICATES] {
+        let records = whole(said_by(
+            (reader, standing),
+            (list, ReferenceKind::Opaque),
+            standing.all_curators(),
+            (Stamp::ZERO, Stamp::MAX),
+            REFUSALS_MAX + 1,
+        ))?;
+        if records.len() > REFUSALS_MAX {
+            let what = format!("curators have refused more than {REFUSALS_MAX} aliases");
+            return Err(ReadError::NotReady { what });
+        }
+        said.extend(records.into_iter().filter(|it| Some(it.id()) > plan.after));
+    }
+    said.sort_by_key(StoredRecord::id);
+    let mut page = Vec::new();
+    for record in said {
+        if page.len() == plan.limit {
+            break;
+        }
+        let Some(names) = names_of(&record).filter(|names| plan.shows(names)) else {
+            continue;
+        };
+        let standing = match &names {
+            AliasedNames::Subjects(from, to) => standing.on(&[from.as_str(), to.as_str()]),
+            AliasedNames::Predicates(..) => standing.on(&[]),
+        };
+        let (id, authors) = (record.id(), record.agents());
+        if standing.has_curator::<AgentId>(&authors)
+            && whole(withdrawals(reader, (id, &authors), &standing, Stamp::MAX))?.is_empty()
+        {
+            page.push(CountingAlias { id, names });
+        }
+    }
+    Ok(page)
+}
+
+fn names_of(record: &StoredRecord) -> Option<AliasedNames> {
+    let subjects = record.view::<DistinctSubjects>();
+    (subjects.map(|it| AliasedNames::Subjects(it.from, it.to))).or_else(|| {
+        let predicates = record.view::<DistinctPredicates>()?;
+        Some(AliasedNames::Predicates(predicates.from, predicates.to))
+    })
+}
