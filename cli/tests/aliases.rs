@@ -117,3 +117,103 @@ fn a_key_that_is_no_curators_adds_nothing_even_once_it_is_one() {
     node.run("agent curator add cat");
     assert_eq!(pairs(&node, "alias list", "aliases"), [""; 0]);
 }
+
+#[test]
+fn a_refused_pair_is_never_proposed_again() {
+    let node = two_sources();
+    node.add_curator();
+    node.write(
+        "no.csv",
+        "from,to,accept\nc://Vietnam,c://Viet Nam,no\nc://Niger,c://Chad,\n",
+    );
+    node.run("alias import no.csv");
+    node.run("alias refuse --predicate favourite_drink favorite_drink");
+    let refused = [
+        "c://Viet Nam = c://Vietnam",
+        "favorite_drink = favourite_drink",
+    ];
+    assert_eq!(pairs(&node, "alias list --refused", "refusals"), refused);
+    let told = node.prints("alias|refuse|c://Viet Nam|c://Vietnam");
+    assert_eq!(told, "refusals: 0 created, 1 existing\n");
+    assert_eq!(
+        pairs(&node, "alias propose --predicates", "proposals"),
+        [""; 0]
+    );
+
+    // Not under a new name either.
+    node.run("alias add c://Vietnam c://Vietnamm");
+    node.run("alias propose --accept-above 0.5");
+    let joined = [
+        "c://Korea, Rep. = c://Republic of Korea",
+        "c://Vietnam = c://Vietnamm",
+    ];
+    assert_eq!(pairs(&node, "alias list", "aliases"), joined);
+
+    node.run("alias remove --refused --file no.csv");
+    let proposed = pairs(&node, "alias propose", "proposals");
+    assert_eq!(proposed, ["c://Viet Nam = c://Vietnamm"]);
+}
+
+#[test]
+fn a_refusal_counts_only_for_a_curator_of_both_names() {
+    let node = two_sources();
+    node.run("identity add --name cat");
+    node.run("agent curator add cat --prefix c://");
+    node.run("alias refuse c://Niger c://Nigeria");
+    for line in [
+        "alias refuse c://Niger d://Niger",
+        "alias refuse --predicate people area",
+    ] {
+        let told = node.warns(line);
+        assert!(told.contains("1 of 1 refusals are not kept"), "{told}");
+    }
+    let refused = pairs(&node, "alias list --refused", "refusals");
+    assert_eq!(refused, ["c://Niger = c://Nigeria"]);
+}
+
+#[test]
+fn a_refusal_is_erased_with_either_subject() {
+    let node = two_sources();
+    node.add_curator();
+    node.run("alias refuse c://Niger c://Nigeria");
+    node.run("alias refuse c://Niger c://Chad");
+    node.run("record erase --subject c://Nigeria --yes");
+    let refused = pairs(&node, "alias list --refused", "refusals");
+    assert_eq!(refused, ["c://Chad = c://Niger"]);
+}
+
+#[test]
+fn a_review_shows_doubtful_pairs_side_by_side_and_keeps_the_verdicts() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    for (source, table) in [
+        (
+            "erp",
+            "id,name,staff\n1,Avalon Mills North,120\n2,Corvina Steel Works,70\n3,Brixa,5\n",
+        ),
+        (
+            "crm",
+            "id,name,staff\n1,Avalon Foods,95\n2,Corvina Bakery,55\n3,Brixa,5\n",
+        ),
+    ] {
+        node.write("t.csv", table);
+        node.run(&format!(
+            "import t.csv --subject {source}://{{id}} --source {source}"
+        ));
+    }
+    let shown = node.given("review --pairs", "n\nu\ny\nn\n");
+    let lines = Vec::from_iter(shown.lines());
+    for line in [
+        " name   Corvina Bakery  Corvina Steel Works",
+        " staff  55              70",
+        "doubtful pairs: 1 joined, 1 refused, 0 open",
+        "Not asked: 1 sure pair, which `stemedb alias propose --accept-above 0.8` joins.",
+    ] {
+        assert!(lines.contains(&line), "{shown}");
+    }
+    let joined = pairs(&node, "alias list", "aliases");
+    assert_eq!(joined, ["crm://2 = erp://2"]);
+    let refused = pairs(&node, "alias list --refused", "refusals");
+    assert_eq!(refused, ["crm://1 = erp://1"]);
+    assert_eq!(pairs(&node, "review --pairs", "pairs"), [""; 0]);
+}

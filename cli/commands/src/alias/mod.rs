@@ -1,9 +1,9 @@
 //! `stemedb alias`: other names of subjects and predicates.
 
-mod matcher;
-mod propose;
-mod store;
+pub(crate) mod propose;
+pub(crate) mod store;
 mod table;
+pub(crate) mod twins;
 
 use crate::acts::decide::no_curator;
 use crate::record::add::AliasCommand;
@@ -15,10 +15,11 @@ use signing::options::SigningOptions;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
-use store::{AliasKind, AliasWriter, KnownAlias, NamePair, known};
-use terminal::console::CommandConsole;
+use store::{AliasKind, AliasWriter, KnownAlias, NamePair, NameRelation, known, listed};
+use table::AliasVerdicts;
+use terminal::console::{CommandConsole, warn};
 use terminal::failure::CommandFailure;
-use terminal::text::harmless;
+use terminal::text::{counted, harmless};
 
 /// The fewest digits of an id that name an alias.
 const ID_DIGITS_MIN: usize = 8;
@@ -43,7 +44,7 @@ pub struct AliasArguments {
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum AliasTask {
-    /// Proposes aliases between sources, by their names and by values that agree
+    /// Proposes aliases between sources, by their names and their values
     Propose(ProposeAliases),
     /// States that FROM is another name of TO
     Add {
@@ -51,6 +52,18 @@ enum AliasTask {
         from: String,
         /// The preferred name
         to: String,
+        /// The names are predicates
+        #[arg(long)]
+        predicate: bool,
+        #[command(flatten)]
+        signing: SigningOptions,
+    },
+    /// States that two names are not the same, so that they are never proposed again
+    Refuse {
+        /// One name
+        one: String,
+        /// The other
+        other: String,
         /// The names are predicates
         #[arg(long)]
         predicate: bool,
@@ -68,7 +81,11 @@ enum AliasTask {
         signing: SigningOptions,
     },
     /// Lists the aliases that count
-    List,
+    List {
+        /// Lists the refused ones instead
+        #[arg(long)]
+        refused: bool,
+    },
     /// Takes aliases back
     Remove {
         /// The two names of an alias, or its id
@@ -77,6 +94,9 @@ enum AliasTask {
         /// Takes back all that a table accepts
         #[arg(long, conflicts_with = "names")]
         file: Option<PathBuf>,
+        /// Takes refusals back instead
+        #[arg(long)]
+        refused: bool,
         /// The names are predicates
         #[arg(long)]
         predicate: bool,
@@ -100,46 +120,82 @@ impl AliasArguments {
             }
             .run(client, keys, console),
             Some(AliasTask::Propose(it)) => it.run(client, keys, console),
-            Some(AliasTask::List) => list(client, console),
+            Some(AliasTask::List { refused }) => list(client, NameRelation::of(refused), console),
             Some(AliasTask::Add {
                 from,
                 to,
                 predicate,
                 signing,
             }) => {
+                let verdicts = AliasVerdicts {
+                    accepted: vec![pair(predicate, &from, &to)],
+                    ..AliasVerdicts::default()
+                };
+                add(
+                    &writer(client, &signing, keys, console)?,
+                    &verdicts,
+                    console,
+                )
+            }
+            Some(AliasTask::Refuse {
+                one,
+                other,
+                predicate,
+                signing,
+            }) => {
                 let writer = writer(client, &signing, keys, console)?;
-                add(&writer, (vec![pair(predicate, &from, &to)], 0), console)
+                let created = refuse(&writer, &[pair(predicate, &one, &other)])?;
+                let existing = 1 - created;
+                Ok(match console.is_json {
+                    true => console.json(&json!({"created": created, "existing": existing})),
+                    false => console.line(format_args!(
+                        "refusals: {created} created, {existing} existing"
+                    )),
+                }?)
             }
             Some(AliasTask::Import {
                 file,
                 predicates,
                 signing,
             }) => {
-                let rows = table::read(&file, AliasKind::of(predicates))?;
-                add(&writer(client, &signing, keys, console)?, rows, console)
+                let verdicts = table::read(&file, AliasKind::of(predicates))?;
+                add(
+                    &writer(client, &signing, keys, console)?,
+                    &verdicts,
+                    console,
+                )
             }
             Some(AliasTask::Remove {
                 names,
                 file,
+                refused,
                 predicate,
                 signing,
             }) => {
-                let (pairs, id) = match (file, names.as_slice()) {
-                    (Some(file), _) => (table::read(&file, AliasKind::of(predicate))?.0, None),
-                    (None, [from, to]) => (
-                        vec![pair(predicate, from, to), pair(predicate, to, from)],
-                        None,
-                    ),
-                    (None, names) => (
-                        Vec::new(),
-                        names.first().filter(|id| id.len() >= ID_DIGITS_MIN),
-                    ),
+                let mut id = None;
+                let pairs = match (file, names.as_slice()) {
+                    (Some(file), _) if refused => {
+                        let pairs = table::read(&file, AliasKind::of(predicate))?.refused;
+                        pairs
+                            .into_iter()
+                            .flat_map(|it| [it.reversed(), it])
+                            .collect()
+                    }
+                    (Some(file), _) => table::read(&file, AliasKind::of(predicate))?.accepted,
+                    (None, [from, to]) => {
+                        vec![pair(predicate, from, to), pair(predicate, to, from)]
+                    }
+                    (None, names) => {
+                        id = names.first().filter(|id| id.len() >= ID_DIGITS_MIN);
+                        Vec::new()
+                    }
                 };
                 let pairs = BTreeSet::from_iter(pairs);
                 let is_meant = |it: &KnownAlias| {
                     pairs.contains(&it.pair) || id.is_some_and(|id| it.id.starts_with(id))
                 };
-                remove(&writer(client, &signing, keys, console)?, is_meant, console)
+                let writer = writer(client, &signing, keys, console)?;
+                remove(&writer, NameRelation::of(refused), is_meant, console)
             }
         }
     }
@@ -165,28 +221,70 @@ fn writer<'a>(
 
 fn add(
     writer: &AliasWriter<'_>,
-    (pairs, declined): (Vec<NamePair>, usize),
+    verdicts: &AliasVerdicts,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let created = writer.add(&pairs)?;
-    let existing = pairs.len() - created;
+    let created = writer.add(NameRelation::Same, &verdicts.accepted)?;
+    let existing = verdicts.accepted.len() - created;
+    let declined = verdicts.refused.len() + verdicts.open;
+    let refusals = match verdicts.refused.as_slice() {
+        [] => 0,
+        _ if listed(writer.client, NameRelation::Distinct)?.is_none() => {
+            warn("this node's release keeps no refused aliases: they may be proposed again");
+            0
+        }
+        pairs => refuse(writer, pairs)?,
+    };
     if console.is_json {
-        let counts = json!({"created": created, "existing": existing, "not_accepted": declined});
-        return Ok(console.json(&counts)?);
+        return Ok(console.json(&json!({
+            "created": created,
+            "existing": existing,
+            "not_accepted": declined,
+            "refusals_created": refusals,
+        }))?);
     }
-    Ok(console.line(format_args!(
+    console.line(format_args!(
         "aliases: {created} created, {existing} existing, {declined} not accepted"
-    ))?)
+    ))?;
+    if refusals > 0 {
+        console.note(format_args!(
+            "{} with `no` will not be proposed again: `stemedb alias list --refused` has them.",
+            counted(refusals as u64, "pair")
+        ));
+    }
+    Ok(())
 }
 
-fn list(client: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
-    let mut aliases = known(client)?;
+/// Returns how many refusals are new.
+fn refuse(writer: &AliasWriter<'_>, pairs: &[NamePair]) -> Result<usize, CommandFailure> {
+    let created = writer.add(NameRelation::Distinct, pairs)?;
+    let pairs = BTreeSet::from_iter(pairs);
+    for KnownAlias { pair, .. } in known(writer.client, NameRelation::Same)? {
+        if pairs.contains(&pair) || pairs.contains(&pair.reversed()) {
+            warn(&harmless(&format!(
+                "an alias still joins {} and {}: `stemedb alias remove` takes it back",
+                pair.from, pair.to
+            )));
+        }
+    }
+    Ok(created)
+}
+
+fn list(
+    client: &NodeClient,
+    relation: NameRelation,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    let mut aliases = known(client, relation)?;
     aliases.sort_by(|one, other| one.pair.cmp(&other.pair));
     if console.is_json {
-        return Ok(console.json(&json!({ "aliases": aliases }))?);
+        return Ok(console.json(&json!({ relation.plural(): aliases }))?);
     }
     if aliases.is_empty() {
-        return Ok(console.line("There are no aliases. `stemedb alias propose` looks for some.")?);
+        return Ok(console.line(match relation {
+            NameRelation::Same => "There are no aliases. `stemedb alias propose` looks for some.",
+            NameRelation::Distinct => "No alias is refused.",
+        })?);
     }
     let mut table = console.table(&["Kind", "From", "To", "Id"]);
     for KnownAlias { id, pair } in &aliases {
@@ -197,11 +295,14 @@ fn list(client: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), Com
 
 fn remove(
     writer: &AliasWriter<'_>,
+    relation: NameRelation,
     is_meant: impl Fn(&KnownAlias) -> bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
     let meant = || {
-        let aliases = known(writer.client)?.into_iter().filter(&is_meant);
+        let aliases = known(writer.client, relation)?
+            .into_iter()
+            .filter(&is_meant);
         Ok::<Vec<_>, CommandFailure>(
             aliases
                 .filter_map(|it| RecordId::from_hex(&it.id))
@@ -210,17 +311,22 @@ fn remove(
     };
     let ids = meant()?;
     if ids.is_empty() {
-        let why = "no such alias counts: `stemedb alias list` shows their names, kinds and ids";
+        let why = match relation {
+            NameRelation::Same => {
+                "no such alias counts: `stemedb alias list` shows their names, kinds and ids"
+            }
+            NameRelation::Distinct => "no such refusal counts: see `stemedb alias list --refused`",
+        };
         return Err(CommandFailure::Refused(why.to_owned()));
     }
     writer.retract(&ids)?;
     let left = meant()?.len();
     if left > 0 {
-        let what = format!("{left} of {} aliases still count", ids.len());
+        let what = format!("{left} of {} {} still count", ids.len(), relation.plural());
         return Err(no_curator(&what, &writer.key));
     }
     if console.is_json {
         return Ok(console.json(&json!({"removed": ids.len()}))?);
     }
-    Ok(console.line(format_args!("aliases: {} removed", ids.len()))?)
+    Ok(console.line(format_args!("{}: {} removed", relation.plural(), ids.len()))?)
 }

@@ -1,11 +1,11 @@
-//! The aliases that a node has: listing, adding and retracting them.
+//! The aliases that a node has, and the refused ones: listing, adding and retracting them.
 
 use crate::acts::decide::no_curator;
 use api_types::answer::Receipt;
 use importer::bulk::send_all;
 use model::record::{
-    Brief, OpaqueKind as _, Predicate, PredicateAlias, Retraction, RetractionScope, Subject,
-    SubjectPair,
+    Brief, DistinctNames, OpaqueKind, Predicate, PredicateAlias, Retraction, RetractionScope,
+    Subject, SubjectPair,
 };
 use model::{Alias, InputRefusal, RecordBody, RecordId, RecordKind, Timestamp};
 use serde::{Deserialize, Serialize};
@@ -20,25 +20,34 @@ use terminal::failure::CommandFailure;
 /// What the names of an alias are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum AliasKind {
+pub(crate) enum AliasKind {
     Subject,
     Predicate,
 }
 
-/// Two names of one thing; `to` is the preferred one.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(super) struct NamePair {
-    pub(super) kind: AliasKind,
-    pub(super) from: String,
-    pub(super) to: String,
+/// What a curator says of two names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NameRelation {
+    /// An alias.
+    Same,
+    /// A refused alias.
+    Distinct,
 }
 
-/// An alias that counts.
+/// Two names. In an alias, `to` is the preferred one.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct NamePair {
+    pub(crate) kind: AliasKind,
+    pub(crate) from: String,
+    pub(crate) to: String,
+}
+
+/// An alias that counts, or a refusal that does.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct KnownAlias {
-    pub(super) id: String,
+pub(crate) struct KnownAlias {
+    pub(crate) id: String,
     #[serde(flatten)]
-    pub(super) pair: NamePair,
+    pub(crate) pair: NamePair,
 }
 
 #[derive(Deserialize)]
@@ -48,14 +57,14 @@ struct KnownAliasPage {
 }
 
 /// Signs and sends aliases and their retractions.
-pub(super) struct AliasWriter<'a> {
-    pub(super) client: &'a NodeClient,
-    pub(super) key: NamedKey,
-    pub(super) time: Timestamp,
+pub(crate) struct AliasWriter<'a> {
+    pub(crate) client: &'a NodeClient,
+    pub(crate) key: NamedKey,
+    pub(crate) time: Timestamp,
 }
 
 impl AliasKind {
-    pub(super) fn of(is_predicate: bool) -> Self {
+    pub(crate) fn of(is_predicate: bool) -> Self {
         if is_predicate {
             Self::Predicate
         } else {
@@ -63,7 +72,7 @@ impl AliasKind {
         }
     }
 
-    pub(super) fn as_str(self) -> &'static str {
+    pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::Subject => "subject",
             Self::Predicate => "predicate",
@@ -71,35 +80,82 @@ impl AliasKind {
     }
 }
 
-/// The aliases that count, or `None` if the node's release does not list them.
-pub(super) fn listed(client: &NodeClient) -> Result<Option<Vec<KnownAlias>>, CommandFailure> {
+impl NameRelation {
+    pub(crate) fn of(is_refused: bool) -> Self {
+        if is_refused {
+            Self::Distinct
+        } else {
+            Self::Same
+        }
+    }
+
+    pub(crate) fn plural(self) -> &'static str {
+        match self {
+            Self::Same => "aliases",
+            Self::Distinct => "refusals",
+        }
+    }
+}
+
+impl NamePair {
+    pub(crate) fn reversed(&self) -> Self {
+        Self {
+            kind: self.kind,
+            from: self.to.clone(),
+            to: self.from.clone(),
+        }
+    }
+}
+
+/// Those that count, or `None` if the node's release does not list them.
+pub(crate) fn listed(
+    client: &NodeClient,
+    relation: NameRelation,
+) -> Result<Option<Vec<KnownAlias>>, CommandFailure> {
     let mut aliases = Vec::new();
-    let mut parameters = Vec::new();
+    let is_refused = relation == NameRelation::Distinct;
+    let wanted = Vec::from_iter(is_refused.then(|| ("refused", "true".to_owned())));
+    let mut parameters = wanted.clone();
     loop {
         let reply = client.get("/v1/aliases", &parameters)?;
-        if matches!(reply.status, 404 | 405) {
+        if matches!(reply.status, 404 | 405) || (is_refused && reply.status == 400) {
             return Ok(None);
         }
         let page: KnownAliasPage = understood(reply.taken()?)?;
         aliases.extend(page.aliases);
         match page.cursor {
-            Some(cursor) => parameters = vec![("cursor", cursor)],
+            Some(cursor) => parameters = [wanted.as_slice(), &[("cursor", cursor)]].concat(),
             None => return Ok(Some(aliases)),
         }
     }
 }
 
-/// The aliases that count, for a command that cannot do without them.
-pub(super) fn known(client: &NodeClient) -> Result<Vec<KnownAlias>, CommandFailure> {
-    let why = "this node's release cannot list aliases: upgrade it, or find them with `stemedb \
-               show feed --kind alias --from start` and take one back with `stemedb retract ID`";
-    listed(client)?.ok_or_else(|| CommandFailure::Failed(why.to_owned()))
+/// Those that count, for a command that cannot do without them.
+pub(crate) fn known(
+    client: &NodeClient,
+    relation: NameRelation,
+) -> Result<Vec<KnownAlias>, CommandFailure> {
+    let why = match relation {
+        NameRelation::Same => {
+            "this node's release cannot list aliases: upgrade it, or find them with `stemedb show \
+             feed --kind alias --from start` and take one back with `stemedb retract ID`"
+        }
+        NameRelation::Distinct => "this node's release keeps no refused aliases: upgrade it",
+    };
+    listed(client, relation)?.ok_or_else(|| CommandFailure::Failed(why.to_owned()))
 }
 
 impl AliasWriter<'_> {
-    /// Stores the aliases that do not count yet, and returns their number.
-    pub(super) fn add(&self, pairs: &[NamePair]) -> Result<usize, CommandFailure> {
-        let before = listed(self.client)?;
+    /// Stores those that do not count yet, and returns their number.
+    pub(crate) fn add(
+        &self,
+        relation: NameRelation,
+        pairs: &[NamePair],
+    ) -> Result<usize, CommandFailure> {
+        let before = match relation {
+            NameRelation::Same => listed(self.client, relation)?,
+            NameRelation::Distinct => Some(known(self.client, relation)?),
+        };
         let mut new: BTreeSet<_> = pairs.iter().collect();
         if before.is_none() && new.iter().any(|pair| pair.kind == AliasKind::Predicate) {
             let why = "this node's release has no aliases of predicates: upgrade it";
@@ -107,16 +163,28 @@ impl AliasWriter<'_> {
         }
         for alias in before.iter().flatten() {
             new.remove(&alias.pair);
+            if relation == NameRelation::Distinct {
+                new.remove(&alias.pair.reversed());
+            }
         }
-        let signed = new.iter().map(|pair| self.signed(pair));
+        Ok(self.state(relation, &Vec::from_iter(new))?.len())
+    }
+
+    /// Stores them, and returns their ids. Subjects must come before predicates.
+    pub(crate) fn state(
+        &self,
+        relation: NameRelation,
+        new: &[&NamePair],
+    ) -> Result<Vec<RecordId>, CommandFailure> {
+        let has_receipt =
+            |it: &NamePair| relation == NameRelation::Same && it.kind == AliasKind::Subject;
+        let signed = new.iter().map(|pair| self.signed(relation, pair));
         let signed = signed
             .collect::<Result<Vec<_>, _>>()
             .map_err(|why| refused(&why))?;
         // What does not count is taken back, or it would count once the key becomes a curator's.
         if let Some((id, line)) = signed.first()
-            && new
-                .first()
-                .is_some_and(|pair| pair.kind == AliasKind::Subject)
+            && new.first().is_some_and(|pair| has_receipt(pair))
         {
             let receipt = post_for_effect(self.client, RecordKind::Alias, line, false)?;
             if understood::<Receipt>(receipt)?
@@ -128,25 +196,29 @@ impl AliasWriter<'_> {
             }
         }
         send_all(self.client, signed.iter().map(|(_, line)| Ok(line.clone())))?;
-        let predicates = signed
-            .iter()
-            .zip(&new)
-            .filter(|(_, it)| it.kind == AliasKind::Predicate);
-        let mut idle: BTreeSet<_> = predicates.map(|((id, _), _)| *id).collect();
+        let unchecked = signed.iter().zip(new).filter(|(_, it)| !has_receipt(it));
+        let mut idle: BTreeSet<_> = unchecked.map(|((id, _), _)| *id).collect();
         if !idle.is_empty() {
-            for alias in known(self.client)? {
+            for alias in known(self.client, relation)? {
                 RecordId::from_hex(&alias.id).map(|id| idle.remove(&id));
             }
         }
         if !idle.is_empty() {
+            let what = match relation {
+                NameRelation::Same => {
+                    "no alias of a predicate is added, which takes a curator of all subjects".into()
+                }
+                NameRelation::Distinct => {
+                    format!("{} of {} refusals are not kept", idle.len(), signed.len())
+                }
+            };
             self.retract(&Vec::from_iter(idle))?;
-            let what = "no alias of a predicate is added, which takes a curator of all subjects";
-            return Err(no_curator(what, &self.key));
+            return Err(no_curator(&what, &self.key));
         }
-        Ok(signed.len())
+        Ok(signed.into_iter().map(|(id, _)| id).collect())
     }
 
-    pub(super) fn retract(&self, ids: &[RecordId]) -> Result<(), CommandFailure> {
+    pub(crate) fn retract(&self, ids: &[RecordId]) -> Result<(), CommandFailure> {
         let signed = |target: &RecordId| {
             let retraction = Retraction {
                 authors: sole_author(self.key.agent_id())?,
@@ -161,31 +233,54 @@ impl AliasWriter<'_> {
         send_all(self.client, lines)
     }
 
-    fn signed(&self, pair: &NamePair) -> Result<(RecordId, Vec<u8>), InputRefusal> {
+    fn signed(
+        &self,
+        relation: NameRelation,
+        pair: &NamePair,
+    ) -> Result<(RecordId, Vec<u8>), InputRefusal> {
         let authors = sole_author(self.key.agent_id())?;
         let timestamp = self.time;
         let body = match pair.kind {
             AliasKind::Subject => {
-                let pair = SubjectPair::new(Subject::new(&*pair.from)?, Subject::new(&*pair.to)?)?;
-                Alias {
-                    authors,
-                    timestamp,
-                    pair,
+                let (from, to) = (Subject::new(&*pair.from)?, Subject::new(&*pair.to)?);
+                let pair = SubjectPair::new(from.clone(), to.clone())?;
+                match relation {
+                    NameRelation::Same => Alias {
+                        authors,
+                        timestamp,
+                        pair,
+                    }
+                    .into(),
+                    NameRelation::Distinct => opaque(DistinctNames {
+                        authors,
+                        timestamp,
+                        from,
+                        to,
+                    }),
                 }
-                .into()
             }
             AliasKind::Predicate => {
-                let from = Predicate::new(&*pair.from)?;
-                let to = Predicate::new(&*pair.to)?;
-                let alias = PredicateAlias {
-                    authors,
-                    timestamp,
-                    from,
-                    to,
-                };
-                RecordBody::Opaque(Box::new(alias.into_opaque()))
+                let (from, to) = (Predicate::new(&*pair.from)?, Predicate::new(&*pair.to)?);
+                match relation {
+                    NameRelation::Same => opaque(PredicateAlias {
+                        authors,
+                        timestamp,
+                        from,
+                        to,
+                    }),
+                    NameRelation::Distinct => opaque(DistinctNames {
+                        authors,
+                        timestamp,
+                        from,
+                        to,
+                    }),
+                }
             }
         };
         signed_line(body, &self.key)
     }
+}
+
+fn opaque(record: impl OpaqueKind) -> RecordBody {
+    RecordBody::Opaque(Box::new(record.into_opaque()))
 }

@@ -1,11 +1,11 @@
 //! Aliases in a table, with the columns `from`, `to`, and optionally `kind` and `accept`.
 
-use super::matcher::ProposedAlias;
-use super::store::{AliasKind, NamePair};
+use super::store::{AliasKind, NamePair, NameRelation};
 use crate::written_cell::written_cell;
 use host::text_input::composed;
 use importer::input::ImportInput;
 use intake::{Row, TableLayout};
+use matching::ProposedAlias;
 use std::io;
 use std::path::Path;
 use terminal::console::tell;
@@ -16,8 +16,16 @@ use terminal::file::OutputFile;
 /// The most rows of a table: they are held in memory.
 const ROWS_MAX: usize = 1_000_000;
 
-/// The accepted aliases of a table, and the number of its other rows.
-pub(super) fn read(path: &Path, kind: AliasKind) -> Result<(Vec<NamePair>, usize), CommandFailure> {
+/// What a table says.
+#[derive(Default)]
+pub(super) struct AliasVerdicts {
+    pub(super) accepted: Vec<NamePair>,
+    pub(super) refused: Vec<NamePair>,
+    /// How many rows say neither.
+    pub(super) open: usize,
+}
+
+pub(super) fn read(path: &Path, kind: AliasKind) -> Result<AliasVerdicts, CommandFailure> {
     let refuse = |why: String| CommandFailure::Refused(format!("{}: {why}", path.display()));
     let table = ImportInput::open(path)?.into_table(&TableLayout::default());
     let (table, _) = table.map_err(|error| refuse(error.to_string()))?;
@@ -32,23 +40,26 @@ pub(super) fn read(path: &Path, kind: AliasKind) -> Result<(Vec<NamePair>, usize
         return Err(refuse("expected the columns `from` and `to`".to_owned()));
     }
     let has_verdicts = has("accept");
-    let mut pairs = Vec::new();
-    let mut others = 0;
+    let mut verdicts = AliasVerdicts::default();
     for row in table.rows() {
         let row = row.map_err(|error| refuse(error.to_string()))?;
-        match pair(&row, kind, has_verdicts) {
-            Ok(Some(pair)) if pairs.len() < ROWS_MAX => pairs.push(pair),
-            Ok(Some(_)) => return Err(refuse(format!("more than {ROWS_MAX} rows: split it"))),
-            Ok(None) => others += 1,
+        match verdict(&row, kind, has_verdicts) {
+            Ok(Some(_)) if verdicts.accepted.len() + verdicts.refused.len() >= ROWS_MAX => {
+                return Err(refuse(format!("more than {ROWS_MAX} rows: split it")));
+            }
+            Ok(Some((NameRelation::Same, pair))) => verdicts.accepted.push(pair),
+            Ok(Some((NameRelation::Distinct, pair))) => verdicts.refused.push(pair),
+            Ok(None) => verdicts.open += 1,
             Err(expected) => {
                 return Err(refuse(format!("line {}: expected {expected}", row.place)));
             }
         }
     }
-    Ok((pairs, others))
+    Ok(verdicts)
 }
 
-/// Writes proposals as CSV, those with at least the score `accepted` marked as accepted.
+/// Writes proposals as CSV, those with at least the score `accepted` marked as accepted. The
+/// others are left open, since a `no` is kept for good.
 pub(super) fn write(
     path: &Path,
     kind: AliasKind,
@@ -65,7 +76,7 @@ pub(super) fn write(
         reason,
     } in proposals
     {
-        let accept = if *score >= accepted { "yes" } else { "no" };
+        let accept = if *score >= accepted { "yes" } else { "" };
         let score = format!("{score:.2}");
         out.write_record([accept, from, to, kind.as_str(), &score, reason].map(csv_cell))?;
     }
@@ -74,14 +85,25 @@ pub(super) fn write(
     file.finish()
 }
 
-fn pair(row: &Row, kind: AliasKind, has_verdicts: bool) -> Result<Option<NamePair>, &'static str> {
-    let cell = |name| written_cell(row, name);
-    match cell("accept").to_lowercase().as_str() {
-        "yes" | "y" | "true" | "1" | "x" => {}
-        "" if !has_verdicts => {}
-        "" | "no" | "n" | "false" | "0" if !row.cells.is_empty() => return Ok(None),
-        _ => return Err("a whole row, with `yes` or `no` under `accept`"),
+fn verdict(
+    row: &Row,
+    kind: AliasKind,
+    has_verdicts: bool,
+) -> Result<Option<(NameRelation, NamePair)>, &'static str> {
+    match written_cell(row, "accept").to_lowercase().as_str() {
+        "yes" | "y" | "true" | "1" | "x" => Ok(Some((NameRelation::Same, pair(row, kind)?))),
+        "" if !has_verdicts => Ok(Some((NameRelation::Same, pair(row, kind)?))),
+        "" if !row.cells.is_empty() => Ok(None),
+        // A row that names no pair refuses none.
+        "no" | "n" | "false" | "0" => {
+            Ok(pair(row, kind).ok().map(|it| (NameRelation::Distinct, it)))
+        }
+        _ => Err("a whole row, with `yes` or `no` under `accept`"),
     }
+}
+
+fn pair(row: &Row, kind: AliasKind) -> Result<NamePair, &'static str> {
+    let cell = |name| written_cell(row, name);
     let kind = match cell("kind").to_lowercase().as_str() {
         "" => kind,
         "subject" => AliasKind::Subject,
@@ -92,5 +114,5 @@ fn pair(row: &Row, kind: AliasKind, has_verdicts: bool) -> Result<Option<NamePai
     if from.is_empty() || to.is_empty() || from == to {
         return Err("two different names under `from` and `to`");
     }
-    Ok(Some(NamePair { kind, from, to }))
+    Ok(NamePair { kind, from, to })
 }

@@ -1,6 +1,7 @@
 //! `stemedb review`: a curator judges questions that the node draws, and accepts what it proposes.
 
 mod judgement;
+mod pairs;
 mod prompt;
 mod table;
 
@@ -10,6 +11,7 @@ use api_types::json::parse_body;
 use host::text_input::composed;
 use judgement::{ReviewJudge, question_text};
 use model::RecordKind;
+use pairs::PairReview;
 use prompt::{ReviewInput, ReviewPrompt};
 use serde_json::{Value, json};
 use signing::options::{SigningOptions, post_for_effect};
@@ -52,6 +54,12 @@ pub struct ReviewCommand {
     /// Draws the same questions as an earlier review with this number [default: by the clock]
     #[arg(long)]
     pub seed: Option<u64>,
+    /// Asks whether doubtful pairs of subjects are one thing, instead
+    #[arg(long, conflicts_with_all = ["columns", "out", "filled", "accept", "seed"])]
+    pub pairs: bool,
+    /// With --pairs: also pairs of one source
+    #[arg(long, requires = "pairs")]
+    pub within_sources: bool,
     /// A curator's key.
     #[command(flatten)]
     pub signing: SigningOptions,
@@ -78,6 +86,15 @@ impl ReviewCommand {
         keys: &Path,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
+        if self.pairs {
+            let command = self;
+            return PairReview {
+                command,
+                client,
+                keys,
+            }
+            .run(console);
+        }
         let session = ReviewSession {
             command: self,
             client,

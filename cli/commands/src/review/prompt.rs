@@ -1,6 +1,7 @@
 //! Asks a person. At a terminal one key answers; from a pipe, one line does.
 
 use super::judgement::{about_text, choice_text, question_text, typed_values};
+use crate::alias::store::NameRelation;
 use api_types::acts::RequestedValue;
 use api_types::answer::ReviewQuestion;
 use console::{Key, Term};
@@ -15,6 +16,14 @@ const KEYED_CHOICES_MAX: usize = 9;
 /// What a person has answered.
 pub(super) enum ReviewInput {
     Judged(Vec<RequestedValue>),
+    Skip,
+    Undo,
+    Quit,
+}
+
+/// What a person has answered about two subjects.
+pub(super) enum PairInput {
+    Judged(NameRelation),
     Skip,
     Undo,
     Quit,
@@ -78,6 +87,27 @@ impl ReviewPrompt {
                 }
                 _ => {}
             }
+        };
+        console.line("")?;
+        Ok(input)
+    }
+
+    /// Waits for a verdict on the pair that is shown.
+    pub(super) fn ask_of_pair(
+        &mut self,
+        console: &mut CommandConsole<'_>,
+    ) -> io::Result<PairInput> {
+        let keys = " One thing? [y]es, [n]o, [s]kip, [u]ndo, [q]uit: ";
+        let input = loop {
+            let answer = self.read(keys, true, console)?.map(|it| it.to_lowercase());
+            break match answer.as_deref() {
+                Some("y" | "yes") => PairInput::Judged(NameRelation::Same),
+                Some("n" | "no") => PairInput::Judged(NameRelation::Distinct),
+                Some("s") => PairInput::Skip,
+                Some("u") => PairInput::Undo,
+                Some("q") | None => PairInput::Quit,
+                Some(_) => continue,
+            };
         };
         console.line("")?;
         Ok(input)

@@ -215,6 +215,9 @@ fn said(record: &Value, console: &CommandConsole<'_>) -> String {
         "epoch" => format!("epoch  {}", strong(&text("name"))),
         "alias" => format!("alias  {} is {}", text("from"), text("to")),
         "predicate_alias" => format!("predicate alias  {} is {}", text("from"), text("to")),
+        "distinct_subjects" | "distinct_predicates" => {
+            format!("refused alias  {} is not {}", text("from"), text("to"))
+        }
         "predicate_rule" => format!("rule  for {}  {}", text("predicate"), text("prefix")),
         "edition" => format!("edition  confirms claims on {}…", text("prefix")),
         "gold_standard" => format!(

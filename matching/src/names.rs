@@ -12,7 +12,7 @@ const WORDS_MAX: usize = 24;
 
 /// A word in lower case and without accents.
 #[derive(Debug)]
-pub(super) struct NameWord {
+pub(crate) struct NameWord {
     text: String,
     /// Whether a full stop follows it.
     is_shortened: bool,
@@ -22,7 +22,7 @@ pub(super) struct NameWord {
 }
 
 /// The words of each name.
-pub(super) fn words_of<'a>(names: impl Iterator<Item = &'a str>) -> Vec<Vec<NameWord>> {
+pub(crate) fn words_of<'a>(names: impl Iterator<Item = &'a str>) -> Vec<Vec<NameWord>> {
     let mut names: Vec<_> = names.map(split).collect();
     let mut counts = BTreeMap::<String, f64>::new();
     for word in names.iter().flatten() {
@@ -37,7 +37,7 @@ pub(super) fn words_of<'a>(names: impl Iterator<Item = &'a str>) -> Vec<Vec<Name
 }
 
 /// The keys under which a name meets the names that may be like it.
-pub(super) fn blocking_keys(words: &[NameWord]) -> Vec<String> {
+pub(crate) fn blocking_keys(words: &[NameWord]) -> Vec<String> {
     let mut sorted: Vec<_> = words.iter().map(|word| word.text.as_str()).collect();
     let mut keys = vec![sorted.concat()];
     sorted.sort_unstable();
@@ -54,7 +54,7 @@ pub(super) fn blocking_keys(words: &[NameWord]) -> Vec<String> {
 }
 
 /// The similarity of two names from 0 to 1, and its reason.
-pub(super) fn similarity(one: &[NameWord], other: &[NameWord]) -> (f64, &'static str) {
+pub(crate) fn similarity(one: &[NameWord], other: &[NameWord]) -> (f64, &'static str) {
     if one.is_empty() || other.is_empty() || numbers(one) != numbers(other) {
         return (0.0, "the names differ");
     }

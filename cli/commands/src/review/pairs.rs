@@ -1,0 +1,170 @@
+//! `stemedb review --pairs`: a curator says whether two subjects are one thing.
+
+use super::ReviewCommand;
+use super::judgement::now;
+use super::prompt::{PairInput, ReviewPrompt};
+use crate::alias::propose::SCORE_SURE;
+use crate::alias::store::{AliasKind, AliasWriter, NamePair, NameRelation};
+use crate::alias::twins::{TwinSearch, value_text};
+use matching::{JOINED_SCORE, ProposedAlias};
+use model::RecordId;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::path::Path;
+use stemedb_client::NodeClient;
+use terminal::console::{CommandConsole, TextTone};
+use terminal::failure::CommandFailure;
+use terminal::text::{counted, harmless};
+
+/// A pair with a lower score is not worth a question.
+const SCORE_DOUBTFUL: f64 = 0.1;
+/// The most predicates of a pair that are shown, and the most characters of a value.
+const LINES_MAX: usize = 12;
+const VALUE_CHARS_MAX: usize = 120;
+
+/// One review of pairs, while it runs.
+pub(super) struct PairReview<'a> {
+    pub(super) command: &'a ReviewCommand,
+    pub(super) client: &'a NodeClient,
+    pub(super) keys: &'a Path,
+}
+
+struct SignedVerdict {
+    /// Among the doubtful pairs.
+    place: usize,
+    relation: NameRelation,
+    records: Vec<RecordId>,
+}
+
+impl PairReview<'_> {
+    /// Asks about the doubtful pairs, the likeliest first.
+    pub(super) fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
+        let search = TwinSearch {
+            prefix: self.command.prefix.as_deref(),
+            score_min: SCORE_DOUBTFUL,
+            within_sources: self.command.within_sources,
+            kind: AliasKind::Subject,
+        };
+        let matches = search.run(self.client, console)?;
+        let (sure, doubtful): (Vec<_>, Vec<_>) =
+            matches.rows.iter().partition(|it| it.score >= SCORE_SURE);
+        if console.is_json {
+            return Ok(console.json(&json!({"pairs": doubtful, "sure": sure.len()}))?);
+        }
+        let mut prompt = ReviewPrompt::of_process();
+        let count = self.command.count.map_or(usize::MAX, usize::from);
+        let mut signed = Vec::<SignedVerdict>::new();
+        let mut place = 0;
+        while let Some(proposal) = doubtful.get(place).filter(|_| signed.len() < count) {
+            let title = format!(
+                "{} of {}, score {:.2}",
+                place + 1,
+                doubtful.len(),
+                proposal.score
+            );
+            console.line(console.paint(TextTone::Strong, &title))?;
+            self.show(proposal, &matches.columns, console)?;
+            match prompt.ask_of_pair(console)? {
+                PairInput::Judged(relation) => {
+                    let pair = NamePair {
+                        kind: AliasKind::Subject,
+                        from: proposal.from.clone(),
+                        to: proposal.to.clone(),
+                    };
+                    let records = self.writer()?.state(relation, &[&pair])?;
+                    signed.push(SignedVerdict {
+                        place,
+                        relation,
+                        records,
+                    });
+                    place += 1;
+                }
+                PairInput::Skip => place += 1,
+                PairInput::Undo => {
+                    if let Some(last) = signed.pop() {
+                        self.writer()?.retract(&last.records)?;
+                        place = last.place;
+                    }
+                }
+                PairInput::Quit => break,
+            }
+        }
+        let joined = signed
+            .iter()
+            .filter(|it| it.relation == NameRelation::Same)
+            .count();
+        let (refused, open) = (signed.len() - joined, doubtful.len() - signed.len());
+        console.line(format_args!(
+            "doubtful pairs: {joined} joined, {refused} refused, {open} open"
+        ))?;
+        if !sure.is_empty() {
+            let within = if search.within_sources {
+                " --within-sources"
+            } else {
+                ""
+            };
+            console.line(format_args!(
+                "Not asked: {}, which `stemedb alias propose{}{within} --accept-above \
+                 {SCORE_SURE}` joins.",
+                counted(sure.len() as u64, "sure pair"),
+                self.command.part_flags()
+            ))?;
+        }
+        Ok(())
+    }
+
+    /// With the time of now: a verdict that was undone may be given again.
+    fn writer(&self) -> Result<AliasWriter<'_>, CommandFailure> {
+        let (key, time) = self.command.signing.key_and_time(self.keys, now())?;
+        let client = self.client;
+        Ok(AliasWriter { client, key, time })
+    }
+
+    /// The two subjects side by side. Predicates that seem to be the same share a line.
+    fn show(
+        &self,
+        proposal: &ProposedAlias,
+        columns: &[ProposedAlias],
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let mut lines = BTreeMap::<String, [String; 2]>::new();
+        for (side, subject) in [&proposal.from, &proposal.to].into_iter().enumerate() {
+            // A subject is the first of those that begin with it.
+            let terms = [("prefix", subject.clone()), ("values", "true".to_owned())];
+            let page = self.client.statements(&terms).next().transpose()?;
+            let statements = page.into_iter().flat_map(|it| it.result.statements);
+            for cell in (statements.filter(|it| it.subject == *subject)).flat_map(|it| it.cells) {
+                let same = columns
+                    .iter()
+                    .find(|it| it.from == cell.predicate && it.score >= JOINED_SCORE);
+                let name = format!(
+                    "{} {}",
+                    same.map_or(&cell.predicate, |it| &it.to),
+                    cell.period
+                );
+                let line = lines.entry(name.trim_end().to_owned()).or_default();
+                if let (Some(shown), Some(value)) = (line.get_mut(side), &cell.value) {
+                    *shown = shortened(&value_text(value));
+                }
+            }
+        }
+        let mut lines = Vec::from_iter(lines);
+        lines.sort_by_key(|(_, values)| values.iter().any(String::is_empty));
+        let mut table = console.table(&["", &harmless(&proposal.from), &harmless(&proposal.to)]);
+        for (name, [one, other]) in lines.iter().take(LINES_MAX) {
+            table.add_row([name, one, other].map(|text| harmless(text)));
+        }
+        console.line(table.trim_fmt())?;
+        if let Some(more @ 1..) = lines.len().checked_sub(LINES_MAX) {
+            console.line(format_args!(" and {}", counted(more as u64, "more line")))?;
+        }
+        Ok(())
+    }
+}
+
+fn shortened(text: &str) -> String {
+    let mut letters = text.chars();
+    let mut shown = String::from_iter(letters.by_ref().take(VALUE_CHARS_MAX));
+    shown.extend(letters.next().map(|_| '…'));
+    shown
+}

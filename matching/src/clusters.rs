@@ -1,0 +1,69 @@
+//! Joins pairs of rows, the likeliest first, without chaining different things together.
+
+use crate::comparison::{Feature, RowComparer};
+use crate::groups::NameGroups;
+use crate::reasons::pair_reason;
+use crate::weights::{FeatureWeights, chance};
+use crate::{MatchTerms, ProposedAlias, hundredths};
+
+/// The most rows that are proposed as one thing.
+const GROUP_ROWS_MAX: usize = 64;
+/// Two rows that a third one links may look unlike by so much, in log-odds, and be as likely one
+/// thing as two.
+const LINK_LOG_ODDS: f32 = 2.0;
+
+/// A candidate beside its rivals.
+pub(crate) struct ScoredPair {
+    pub(crate) rows: [u32; 2],
+    pub(crate) chance: f32,
+    /// A row that is nearly as likely a twin of one of them.
+    pub(crate) rival: Option<u32>,
+}
+
+pub(crate) fn join(
+    comparer: &RowComparer,
+    weights: &FeatureWeights,
+    mut pairs: Vec<ScoredPair>,
+    terms: &MatchTerms,
+) -> Vec<ProposedAlias> {
+    let rows = &comparer.table.rows;
+    let subject = |row: u32| rows[row as usize].subject.as_str();
+    let mut groups = NameGroups::new(rows.iter().map(|row| (&*row.subject, &row.sources)));
+    pairs.retain(|pair| hundredths(pair.chance) >= terms.score_min);
+    pairs.sort_by(|one, other| other.chance.total_cmp(&one.chance));
+    let mut proposals = Vec::new();
+    for pair in pairs {
+        let size: usize = (pair.rows.iter().map(|row| groups.of(*row).members.len())).sum();
+        let is_refused = |rows: [u32; 2]| terms.different_rows.contains(rows.map(subject));
+        if groups.are_joined(pair.rows)
+            || (!terms.within_sources && groups.share_a_source(pair.rows))
+            || size > GROUP_ROWS_MAX
+            || groups.pairs_across(pair.rows).any(is_refused)
+        {
+            continue;
+        }
+        let linked = groups.pairs_across(pair.rows).filter(|it| *it != pair.rows);
+        let linked = linked.filter_map(|rows| linked_chance(comparer, weights, rows));
+        let score = hundredths(linked.fold(pair.chance, f32::min));
+        if score < terms.score_min {
+            continue;
+        }
+        let [from, to] = groups.join(pair.rows);
+        proposals.push(ProposedAlias {
+            from: subject(from).to_owned(),
+            to: subject(to).to_owned(),
+            score,
+            reason: pair_reason(comparer, &pair, [from, to]),
+        });
+    }
+    proposals.sort_by(|a, b| (b.score.total_cmp(&a.score)).then_with(|| a.from.cmp(&b.from)));
+    proposals
+}
+
+/// Of two rows that others link; `None` if they have no name and no column in common.
+fn linked_chance(comparer: &RowComparer, weights: &FeatureWeights, rows: [u32; 2]) -> Option<f32> {
+    let similarities = comparer.compare(rows);
+    let mut features = similarities.iter().map(|it| it.feature);
+    (features.any(|it| matches!(it, Feature::Subject | Feature::Column(_))))
+        .then(|| chance(weights.log_odds(&similarities) + LINK_LOG_ODDS))
+}

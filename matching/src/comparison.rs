@@ -1,0 +1,233 @@
+//! Compares two rows: as whole texts, by their subjects, and column by column.
+
+use crate::names::{self, NameWord};
+use crate::numbers::{NumberColumn, digit_similarity};
+use crate::table::{FinishedTable, TableCell};
+use crate::texts::{self, TripleSet, TripleWeights};
+
+/// A subject with so many letters in a row is a name, and otherwise an id.
+const NAME_LETTERS_MIN: usize = 3;
+/// Values in so many periods are a series.
+const SERIES_PERIODS_MIN: usize = 3;
+
+/// A table, ready for comparisons.
+pub(crate) struct RowComparer {
+    pub(crate) table: FinishedTable,
+    triple_weights: TripleWeights,
+    rows: Vec<RowTexts>,
+    /// By column.
+    numbers: Vec<NumberColumn>,
+}
+
+struct RowTexts {
+    /// Of all its texts and whole numbers.
+    whole: TripleSet,
+    has_text: bool,
+    /// Both are empty where the subject is an id.
+    name: TripleSet,
+    name_words: Vec<NameWord>,
+}
+
+/// What is compared of two rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Feature {
+    /// The cosine of all their text.
+    WholeCosine,
+    /// How much of the shorter one the other has.
+    WholeContainment,
+    /// Their subjects, if both are names.
+    Subject,
+    /// Their values in a column.
+    Column(u32),
+    /// The same once more, if they are those of several periods.
+    Series(u32),
+    /// Whether those texts have the same numbers, if both have any.
+    NumbersInColumn(u32),
+}
+
+/// How alike two rows are in one respect.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FeatureSimilarity {
+    pub(crate) feature: Feature,
+    /// From 0 to 1.
+    pub(crate) similarity: f32,
+}
+
+impl Feature {
+    /// In the order of their places.
+    pub(crate) fn all(columns: usize) -> impl Iterator<Item = Self> {
+        let of_column = |it| {
+            [
+                Self::Column(it),
+                Self::Series(it),
+                Self::NumbersInColumn(it),
+            ]
+        };
+        let of_rows = [Self::WholeCosine, Self::WholeContainment, Self::Subject];
+        (of_rows.into_iter()).chain((0..).take(columns).flat_map(of_column))
+    }
+
+    pub(crate) fn place(self) -> usize {
+        match self {
+            Self::WholeCosine => 0,
+            Self::WholeContainment => 1,
+            Self::Subject => 2,
+            Self::Column(column) => 3 * column as usize + 3,
+            Self::Series(column) => 3 * column as usize + 4,
+            Self::NumbersInColumn(column) => 3 * column as usize + 5,
+        }
+    }
+}
+
+impl RowComparer {
+    pub(crate) fn new(table: FinishedTable) -> Self {
+        let names = || table.rows.iter().map(|row| name_in(&row.subject));
+        let triples = Vec::from_iter(table.rows.iter().zip(names()).map(|(row, name)| {
+            let cells = row.cells.iter();
+            let cells = cells.filter(|it| it.number.is_none_or(|it| it.fract() == 0.0));
+            let name = texts::triples([texts::folded(name).as_str()]);
+            [texts::triples(cells.map(|it| &*it.text)), name]
+        }));
+        let triple_weights = TripleWeights::of(triples.len(), triples.iter().flatten());
+        let rows = (triples.into_iter().zip(names::words_of(names()))).zip(&table.rows);
+        let rows = rows.map(|(([whole, name], name_words), row)| RowTexts {
+            whole: triple_weights.set(whole),
+            has_text: row.cells.iter().any(|cell| cell.number.is_none()),
+            name: triple_weights.set(name),
+            name_words,
+        });
+        Self {
+            rows: rows.collect(),
+            numbers: sorted_numbers(&table),
+            triple_weights,
+            table,
+        }
+    }
+
+    /// Takes each column for the one at its place in `same_as`.
+    pub(crate) fn join_columns(&mut self, same_as: &[u32]) {
+        (self.table.rows.iter_mut()).for_each(|row| row.join_columns(same_as));
+        self.numbers = sorted_numbers(&self.table);
+    }
+
+    /// Those of its name and of its values.
+    pub(crate) fn triples(&self, row: u32) -> impl Iterator<Item = u32> {
+        let RowTexts { whole, name, .. } = &self.rows[row as usize];
+        whole.triples.iter().chain(&name.triples).copied()
+    }
+
+    pub(crate) fn name_words(&self, row: u32) -> &[NameWord] {
+        &self.rows[row as usize].name_words
+    }
+
+    /// The cosine of their names plus that of their values, whatever their columns are called.
+    pub(crate) fn likeness(&self, rows: [u32; 2]) -> f32 {
+        let [one, other] = rows.map(|row| &self.rows[row as usize]);
+        let cosine = |one, other| self.triple_weights.overlap(one, other).cosine;
+        cosine(&one.whole, &other.whole) + cosine(&one.name, &other.name)
+    }
+
+    /// In each respect in which both have something.
+    pub(crate) fn compare(&self, rows: [u32; 2]) -> Box<[FeatureSimilarity]> {
+        let mut similarities = Vec::new();
+        let mut add = |feature, similarity: Option<f32>| {
+            let of_feature = |similarity| FeatureSimilarity {
+                feature,
+                similarity,
+            };
+            similarities.extend(similarity.map(of_feature));
+        };
+        let [one, other] = rows.map(|row| &self.rows[row as usize]);
+        if one.has_text && other.has_text {
+            let whole = self.triple_weights.overlap(&one.whole, &other.whole);
+            add(Feature::WholeCosine, Some(whole.cosine));
+            add(Feature::WholeContainment, Some(whole.containment));
+        }
+        add(
+            Feature::Subject,
+            self.subject_similarity(rows).map(|it| it.0),
+        );
+        let [one, other] = rows.map(|row| &self.table.rows[row as usize]);
+        for cells in one.cells.chunk_by(|one, next| one.column == next.column) {
+            let column = cells[0].column;
+            let pairs = (cells.iter()).filter_map(|it| Some((it, other.cell(it.place())?)));
+            let similarity = mean(
+                pairs
+                    .clone()
+                    .map(|(one, other)| self.similarity(one, other)),
+            );
+            add(Feature::Column(column), similarity);
+            if cells.len() >= SERIES_PERIODS_MIN && pairs.clone().count() >= SERIES_PERIODS_MIN {
+                add(Feature::Series(column), similarity);
+            }
+            let numbers = pairs.filter_map(|(one, other)| shared_numbers(one, other));
+            add(Feature::NumbersInColumn(column), mean(numbers));
+        }
+        similarities.as_slice().into()
+    }
+
+    /// With its reason; `None` unless both are names.
+    pub(crate) fn subject_similarity(&self, rows: [u32; 2]) -> Option<(f32, &'static str)> {
+        let [one, other] = rows.map(|row| self.name_words(row));
+        let (similarity, reason) =
+            (!one.is_empty() && !other.is_empty()).then(|| names::similarity(one, other))?;
+        Some((similarity as f32, reason))
+    }
+
+    /// Of two values, from 0 to 1.
+    pub(crate) fn similarity(&self, one: &TableCell, other: &TableCell) -> f32 {
+        if let (Some(a), Some(b)) = (one.number, other.number) {
+            let near = self.numbers[one.column as usize].similarity(a, b);
+            return match a.fract() == 0.0 && b.fract() == 0.0 {
+                true => near.max(digit_similarity(&one.text, &other.text)),
+                false => near,
+            };
+        }
+        if texts::have_the_same_letters(&one.text, &other.text) {
+            return 1.0;
+        }
+        let weights = &self.triple_weights;
+        let [one, other] = [one, other].map(|it| weights.set(texts::triples([&*it.text])));
+        weights.overlap(&one, &other).cosine
+    }
+}
+
+/// By column.
+fn sorted_numbers(table: &FinishedTable) -> Vec<NumberColumn> {
+    let mut numbers = vec![Vec::new(); table.columns.len()];
+    for cell in table.rows.iter().flat_map(|row| &row.cells) {
+        numbers[cell.column as usize].extend(cell.number);
+    }
+    numbers.into_iter().map(NumberColumn::of).collect()
+}
+
+/// The last segment of a subject if that is a name; else nothing.
+fn name_in(subject: &str) -> &str {
+    let path = subject.split_once("://").map_or(subject, |(_, rest)| rest);
+    let is_word = |it: &str| it.chars().filter(|it| it.is_alphabetic()).count() >= NAME_LETTERS_MIN;
+    let last = path.rsplit('/').next().unwrap_or_default();
+    let mut words = last.split(|it: char| !it.is_alphanumeric());
+    match words.any(|word| is_word(word) && !word.contains(char::is_numeric)) {
+        true => last,
+        false => "",
+    }
+}
+
+/// Of the words with digits in two texts, which are often a model or a version: the share of the
+/// fewer that the other text has too.
+fn shared_numbers(one: &TableCell, other: &TableCell) -> Option<f32> {
+    let share = |[own, other]: [&TableCell; 2]| {
+        let words = own
+            .text
+            .split(' ')
+            .filter(|it| it.contains(char::is_numeric));
+        mean(words.map(|word| f32::from(other.text.contains(word))))
+    };
+    let is_text = one.number.is_none() && other.number.is_none();
+    is_text.then(|| Some(share([one, other])?.max(share([other, one])?)))?
+}
+
+pub(crate) fn mean(numbers: impl Iterator<Item = f32>) -> Option<f32> {
+    let (sum, count) = numbers.fold((0.0, 0.0), |(sum, count), it| (sum + it, count + 1.0));
+    (count > 0.0).then(|| sum / count)
+}

@@ -1,0 +1,46 @@
+//! How alike two numbers of a column are.
+
+/// Numbers that agree in so many leading digits are as near as can be.
+const NEAR_DIGITS: f64 = 3.0;
+/// From so many digits on, a whole number may be a code with a mistyped digit.
+const CODE_DIGITS_MIN: usize = 5;
+const MISTYPED_SIMILARITY: f32 = 0.7;
+
+/// The numbers of one column, ascending.
+#[derive(Default)]
+pub(crate) struct NumberColumn(Vec<f64>);
+
+impl NumberColumn {
+    pub(crate) fn of(mut numbers: Vec<f64>) -> Self {
+        numbers.sort_by(f64::total_cmp);
+        Self(numbers)
+    }
+
+    /// From 0 to 1: the mean of how near they are for their size, and of how few lie between them.
+    /// So two years are not near for sharing their first digits.
+    pub(crate) fn similarity(&self, one: f64, other: f64) -> f32 {
+        if one == other {
+            return 1.0;
+        }
+        let (least, most) = (one.min(other), one.max(other));
+        let spread = (most - least) / least.abs().max(most.abs());
+        let for_size = (-spread.log10() / NEAR_DIGITS).clamp(0.0, 1.0);
+        let between =
+            self.0.partition_point(|it| *it <= most) - self.0.partition_point(|it| *it < least);
+        let half = |count: usize| (count as f64 / 2.0).max(1.0).ln();
+        let for_rank = match half(self.0.len()) {
+            0.0 => for_size,
+            all => 1.0 - half(between) / all,
+        };
+        for_size.midpoint(for_rank) as f32
+    }
+}
+
+/// Of two whole numbers by their digits: above 0 if one is a mistyping of the other.
+pub(crate) fn digit_similarity(one: &str, other: &str) -> f32 {
+    let may_be = one.len() >= CODE_DIGITS_MIN && one.len() == other.len();
+    match may_be && strsim::osa_distance(one, other) <= 1 {
+        true => MISTYPED_SIMILARITY,
+        false => 0.0,
+    }
+}

@@ -1,0 +1,265 @@
+//! The rows that are matched: one for each subject, with a value for each column and period.
+
+use crate::texts::folded;
+use std::collections::BTreeMap;
+
+/// The most values of a row that are kept.
+const VALUES_MAX: usize = 1_024;
+/// The most characters of a row's label.
+const LABEL_CHARS_MAX: usize = 60;
+
+/// The first moment of a period and the first after it, where it has them.
+type PeriodEnds = [Option<i64>; 2];
+
+/// What a source says.
+#[derive(Clone, Copy, Debug)]
+pub struct StatedCell<'a> {
+    /// Who says it.
+    pub source: &'a str,
+    /// Of which row.
+    pub subject: &'a str,
+    /// In which column.
+    pub column: &'a str,
+    /// When it holds. Only values of the same period are compared.
+    pub period: PeriodEnds,
+    /// The value.
+    pub value: StatedValue<'a>,
+}
+
+/// A value as a source states it.
+#[derive(Clone, Copy, Debug)]
+pub enum StatedValue<'a> {
+    /// A finite number.
+    Number(f64),
+    /// Anything else.
+    Text(&'a str),
+}
+
+/// A table while it is filled.
+#[derive(Debug, Default)]
+pub struct RowTable {
+    rows: BTreeMap<String, TableRow>,
+    sources: BTreeMap<String, u32>,
+    columns: BTreeMap<String, u32>,
+    periods: BTreeMap<PeriodEnds, u32>,
+    column_sources: Vec<SourceSet>,
+    cells: usize,
+}
+
+/// A table that is complete. Rows and columns are named by their places.
+pub(crate) struct FinishedTable {
+    pub(crate) rows: Vec<TableRow>,
+    pub(crate) columns: Vec<TableColumn>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct TableRow {
+    pub(crate) subject: String,
+    pub(crate) sources: SourceSet,
+    /// By column and period, each once.
+    pub(crate) cells: Vec<TableCell>,
+    /// Likewise: what another source says in the same place.
+    pub(crate) second_cells: Vec<TableCell>,
+    /// What a person would call it: its names and titles, or else its first text.
+    pub(crate) label: String,
+    has_names: bool,
+}
+
+pub(crate) struct TableColumn {
+    pub(crate) name: String,
+    pub(crate) sources: SourceSet,
+}
+
+#[derive(Debug)]
+pub(crate) struct TableCell {
+    pub(crate) column: u32,
+    pub(crate) period: u32,
+    source: u32,
+    /// Also of a number.
+    pub(crate) text: Box<str>,
+    pub(crate) number: Option<f64>,
+}
+
+/// The numbers of some sources, ascending.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct SourceSet(Vec<u32>);
+
+impl RowTable {
+    /// Adds a cell. Rows are matched by one value for each column and period.
+    pub fn add(&mut self, cell: StatedCell<'_>) {
+        let source = numbered(&mut self.sources, cell.source);
+        let column = numbered(&mut self.columns, cell.column);
+        let period = numbered(&mut self.periods, &cell.period);
+        self.column_sources
+            .resize_with(self.columns.len(), SourceSet::default);
+        self.column_sources[column as usize].insert(source);
+        let row = self.rows.entry(cell.subject.to_owned()).or_default();
+        row.sources.insert(source);
+        let (text, number) = match cell.value {
+            StatedValue::Number(number) => (folded(&number.to_string()), Some(number)),
+            StatedValue::Text(text) => (folded(text), None),
+        };
+        let stored = TableCell {
+            column,
+            period,
+            source,
+            text: text.into(),
+            number,
+        };
+        if stored.text.is_empty() || row.cells.len() >= VALUES_MAX {
+            return;
+        }
+        if let (None, StatedValue::Text(text)) = (row.cell(stored.place()), cell.value) {
+            row.extend_label(cell.column, text);
+        }
+        self.cells += usize::from(row.insert(stored));
+    }
+
+    /// How many subjects it has.
+    pub fn subjects(&self) -> usize {
+        self.rows.len()
+    }
+
+    /// How many cells it has kept.
+    pub fn cells(&self) -> usize {
+        self.cells
+    }
+
+    pub(crate) fn finish(self) -> FinishedTable {
+        let mut names = Vec::from_iter(self.columns);
+        names.sort_by_key(|(_, number)| *number);
+        let columns = names.into_iter().zip(self.column_sources);
+        let rows = self.rows.into_iter().map(|(subject, mut row)| {
+            row.cells.shrink_to_fit();
+            TableRow { subject, ..row }
+        });
+        FinishedTable {
+            rows: rows.collect(),
+            columns: (columns.map(|((name, _), sources)| TableColumn { name, sources })).collect(),
+        }
+    }
+}
+
+impl FinishedTable {
+    pub(crate) fn column_name(&self, column: u32) -> &str {
+        &self.columns[column as usize].name
+    }
+
+    /// By column: 1 if only twins have the same value, down to 0 if all rows have. It is the
+    /// surprise that two rows agree, as a share of that of picking one row.
+    pub(crate) fn column_rarities(&self) -> Vec<f32> {
+        let mut columns = vec![Vec::new(); self.columns.len()];
+        for cell in self.rows.iter().flat_map(|row| &row.cells) {
+            columns[cell.column as usize].push((cell.period, &*cell.text));
+        }
+        let rarity = |mut values: Vec<(u32, &str)>| {
+            values.sort_unstable();
+            let equal = values.chunk_by(|a, b| a == b);
+            let rivals = equal.map(|it| it.len() as f32 * it.len().saturating_sub(2) as f32);
+            let count = values.len().max(2) as f32;
+            1.0 - (rivals.sum::<f32>() / count).ln_1p() / count.ln()
+        };
+        columns.into_iter().map(rarity).collect()
+    }
+
+    pub(crate) fn rows_of_several_sources(&self) -> impl Iterator<Item = u32> {
+        let rows = self.rows.iter().zip(0..);
+        rows.filter_map(|(row, place)| (row.sources.len() > 1).then_some(place))
+    }
+}
+
+impl TableRow {
+    pub(crate) fn cell(&self, place: (u32, u32)) -> Option<&TableCell> {
+        let found = self.cells.binary_search_by_key(&place, TableCell::place);
+        Some(&self.cells[found.ok()?])
+    }
+
+    /// Moves each cell to the column that `same_as` has at the place of its own.
+    pub(crate) fn join_columns(&mut self, same_as: &[u32]) {
+        let cells = [&mut self.cells, &mut self.second_cells].map(std::mem::take);
+        self.cells.reserve_exact(cells[0].len());
+        for cell in cells.into_iter().flatten() {
+            let column = same_as[cell.column as usize];
+            self.insert(TableCell { column, ..cell });
+        }
+    }
+
+    /// Whether it is kept.
+    fn insert(&mut self, mut cell: TableCell) -> bool {
+        let first = match (self.cells).binary_search_by_key(&cell.place(), TableCell::place) {
+            Ok(place) => &mut self.cells[place],
+            Err(place) => {
+                self.cells.insert(place, cell);
+                return true;
+            }
+        };
+        if first.source == cell.source {
+            return false;
+        }
+        // The order in which sources come decides nothing.
+        if cell.text < first.text {
+            std::mem::swap(first, &mut cell);
+        }
+        let cells = &mut self.second_cells;
+        let free = cells.binary_search_by_key(&cell.place(), TableCell::place);
+        free.err().map(|place| cells.insert(place, cell)).is_some()
+    }
+
+    fn extend_label(&mut self, column: &str, text: &str) {
+        let column = column.to_lowercase();
+        let is_name = column.contains("name") || column.contains("title");
+        let before = match (is_name, self.has_names) {
+            (true, true) => self.label.as_str(),
+            (true, false) => "",
+            (false, _) if self.label.is_empty() => "",
+            (false, _) => return,
+        };
+        let mut letters = (before.chars().chain([' ']).chain(text.chars()))
+            .skip_while(|letter| letter.is_whitespace());
+        let mut label = String::from_iter(letters.by_ref().take(LABEL_CHARS_MAX));
+        label.extend(letters.next().map(|_| '…'));
+        (self.label, self.has_names) = (label, is_name);
+    }
+}
+
+impl TableCell {
+    pub(crate) fn place(&self) -> (u32, u32) {
+        (self.column, self.period)
+    }
+}
+
+impl SourceSet {
+    pub(crate) fn is_disjoint(&self, other: &Self) -> bool {
+        !self.0.iter().any(|it| other.0.binary_search(it).is_ok())
+    }
+
+    pub(crate) fn first(&self) -> u32 {
+        self.0.first().copied().unwrap_or_default()
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.0.len()
+    }
+
+    pub(crate) fn extend(&mut self, other: &Self) {
+        other.0.iter().for_each(|source| self.insert(*source));
+    }
+
+    fn insert(&mut self, source: u32) {
+        if let Err(place) = self.0.binary_search(&source) {
+            self.0.insert(place, source);
+        }
+    }
+}
+
+fn numbered<Name: Ord + ToOwned<Owned: Ord> + ?Sized>(
+    numbers: &mut BTreeMap<Name::Owned, u32>,
+    name: &Name,
+) -> u32 {
+    if let Some(number) = numbers.get(name) {
+        return *number;
+    }
+    let next = u32::try_from(numbers.len()).unwrap_or(u32::MAX);
+    numbers.insert(name.to_owned(), next);
+    next
+}

@@ -1,0 +1,262 @@
+use super::*;
+use std::ops::Range;
+
+/// Adds rows that are given as `subject|value|…`.
+fn add(table: &mut RowTable, source: &str, columns: &str, rows: &[impl AsRef<str>]) {
+    for row in rows {
+        let (subject, values) = row.as_ref().split_once('|').unwrap();
+        for (column, text) in columns.split('|').zip(values.split('|')) {
+            table.add(StatedCell {
+                source,
+                subject,
+                column,
+                period: [None; 2],
+                value: text
+                    .parse()
+                    .map_or(StatedValue::Text(text), StatedValue::Number),
+            });
+        }
+    }
+}
+
+fn table(columns: &str, sources: &[&[&str]]) -> RowTable {
+    let mut table = RowTable::default();
+    for (source, rows) in sources.iter().enumerate() {
+        add(&mut table, &source.to_string(), columns, rows);
+    }
+    table
+}
+
+fn above(score_min: f64) -> MatchTerms {
+    MatchTerms {
+        score_min,
+        ..MatchTerms::default()
+    }
+}
+
+fn pairs(proposals: &[ProposedAlias]) -> BTreeSet<String> {
+    let pair =
+        |it: &ProposedAlias| format!("{} = {}", (&it.from).min(&it.to), (&it.from).max(&it.to));
+    proposals.iter().map(pair).collect()
+}
+
+fn rows(table: RowTable, terms: &MatchTerms) -> Vec<String> {
+    Vec::from_iter(pairs(&table.find_matches(terms).rows))
+}
+
+/// SplitMix64's finaliser.
+fn scrambled(thing: usize, salt: u32) -> u32 {
+    let mut bits = (thing as u64) << 32 | u64::from(salt);
+    for (shift, factor) in [(30, 0xbf58_476d_1ce4_e5b9), (27, 0x94d0_49bb_1331_11eb)] {
+        bits = (bits ^ (bits >> shift)).wrapping_mul(factor);
+    }
+    (bits >> 32) as u32
+}
+
+/// The same word for the same numbers.
+fn word(thing: usize, salt: u32) -> String {
+    let letter = |place: u32| scrambled(thing, 8 * salt + place) % 26;
+    (0..7)
+        .map(|place| char::from(b'a' + letter(place) as u8))
+        .collect()
+}
+
+/// A name, a town, a height and a yes or no of each thing. A sloppy row has one mistake.
+fn things(prefix: &str, things: Range<usize>, is_sloppy: bool) -> Vec<String> {
+    let row = |thing: usize| {
+        let mut name = format!("{} {}", word(thing, 0), word(thing % 9, 1));
+        let mut town = word(thing % 40, 2);
+        let mut height = f64::from(scrambled(thing, 99) % 90_000) / 7.0 + 0.01;
+        match thing % 3 {
+            _ if !is_sloppy => {}
+            0 => drop(name.remove(3)),
+            1 => town = word(thing, 4),
+            _ => height *= 1.004,
+        }
+        format!(
+            "{prefix}://{thing}|{name}|{town}|{height}|{}",
+            ["yes", "no"][thing % 2]
+        )
+    };
+    things.map(row).collect()
+}
+
+#[test]
+fn names_match_despite_case_accents_order_abbreviations_and_spelling() {
+    for (one, other) in [
+        ("CÔTE D'IVOIRE", "Cote d’Ivoire"),
+        ("St. Lucia", "Saint Lucia"),
+        ("Congo, Dem. Rep.", "Democratic Republic of the Congo"),
+        ("favorite_drink", "favourite_drink"),
+    ] {
+        let mut table = RowTable::default();
+        add(&mut table, "one", "area", &[format!("{one}|3")]);
+        add(&mut table, "other", "people", &[format!("{other}|900")]);
+        assert_eq!(rows(table, &above(0.8)).len(), 1, "{one}");
+    }
+}
+
+#[test]
+fn similar_names_of_different_things_do_not_match() {
+    for [one, other] in [
+        ["Niger|5", "Nigeria|5"],
+        ["Ward 11|5", "Ward 12|5"],
+        ["Gambia|5", "Zambia|5"],
+    ] {
+        assert_eq!(
+            rows(table("size", &[&[one], &[other]]), &above(0.8)),
+            [""; 0]
+        );
+    }
+}
+
+#[test]
+fn values_that_disagree_count_against_and_a_source_has_one_twin() {
+    let north = "Dem. People's Republic of Korea|25.8";
+    let south = "Korea, Rep.|51.7";
+    let both = table("people", &[&[south], &[north, "Republic of Korea|51.8"]]);
+    assert_eq!(rows(both, &above(0.8)), ["Korea, Rep. = Republic of Korea"]);
+    assert_eq!(
+        rows(table("people", &[&[south], &[north]]), &above(0.8)),
+        [""; 0]
+    );
+}
+
+#[test]
+fn rows_and_columns_match_by_their_values_alone() {
+    let mut table = RowTable::default();
+    add(
+        &mut table,
+        "a",
+        "name|town|height|open",
+        &things("a", 0..300, false),
+    );
+    add(&mut table, "b", "w|x|y|z", &things("b", 100..400, true));
+    let matches = table.find_matches(&above(0.5));
+    let twins = (100..300).map(|it| format!("a://{it} = b://{it}"));
+    assert_eq!(pairs(&matches.rows), twins.collect());
+    let columns = ["height = y", "name = w", "open = z", "town = x"];
+    assert_eq!(Vec::from_iter(pairs(&matches.columns)), columns);
+}
+
+#[test]
+fn rows_that_agree_only_in_common_values_are_rarely_taken_for_twins() {
+    let mut table = RowTable::default();
+    add(
+        &mut table,
+        "a",
+        "name|town|height|open",
+        &things("a", 0..300, false),
+    );
+    add(
+        &mut table,
+        "b",
+        "name|town|height|open",
+        &things("b", 1000..1300, false),
+    );
+    // Most have a row with their town, second word and yes or no; a few with about their height.
+    let found = table.find_matches(&above(0.5)).rows;
+    assert!(found.len() <= 6, "{}: {found:?}", found.len());
+}
+
+#[test]
+fn a_reason_names_the_rows_and_their_columns() {
+    let one = "r://1|Café Ormolú|Lyon|40";
+    let other = "r://22|Cafe Ormolu|Lyon|7";
+    let matches = table("name|town|seats", &[&[one], &[other]]).find_matches(&above(0.5));
+    let reason = "“Café Ormolú” and “Cafe Ormolu”; same: name, town; different: seats";
+    assert_eq!(matches.rows[0].reason, reason);
+}
+
+#[test]
+fn a_vague_row_does_not_chain_two_different_ones() {
+    let illinois = "a://1|Springfield|Illinois|114394";
+    let missouri = "c://1|Springfield|Missouri|1691";
+    let vague = "b://1|Springfield";
+    let columns = "name|state|people";
+    for one in [illinois, missouri] {
+        assert_eq!(
+            rows(table(columns, &[&[one], &[vague]]), &above(0.5)).len(),
+            1
+        );
+    }
+    let mut all = table(columns, &[&[illinois], &[vague], &[missouri]]);
+    // Other towns show that twins agree in all three columns.
+    for source in ["0", "1", "2"] {
+        let town = |it| {
+            format!(
+                "z{source}://{it}|{}|{}|{}",
+                word(it, 0),
+                word(it % 9, 1),
+                977 * (it + 9)
+            )
+        };
+        add(
+            &mut all,
+            source,
+            columns,
+            &Vec::from_iter((0..60).map(town)),
+        );
+    }
+    let found = rows(all, &above(0.5));
+    let of_springfield = found.iter().filter(|it| !it.starts_with('z'));
+    assert_eq!((found.len(), of_springfield.count()), (121, 1), "{found:?}");
+}
+
+#[test]
+fn names_that_are_known_to_differ_are_not_joined_by_way_of_a_third() {
+    let three = || {
+        table(
+            "name",
+            &[&["a://1|Avalon"], &["b://1|Avalon"], &["c://1|Avalon"]],
+        )
+    };
+    assert_eq!(rows(three(), &above(0.5)).len(), 2);
+    let mut terms = above(0.5);
+    terms
+        .different_rows
+        .insert(["c://1".into(), "a://1".into()]);
+    assert_eq!(rows(three(), &terms), ["a://1 = b://1"]);
+}
+
+#[test]
+fn duplicates_of_one_source_are_found_on_request() {
+    let one = || {
+        let mut table = RowTable::default();
+        let rows = [things("a", 0..200, false), things("b", 0..30, true)].concat();
+        add(&mut table, "one", "name|town|height|open", &rows);
+        table
+    };
+    assert_eq!(rows(one(), &above(0.5)), [""; 0]);
+    let within = MatchTerms {
+        within_sources: true,
+        ..above(0.5)
+    };
+    let twins = (0..30).map(|it| format!("a://{it} = b://{it}"));
+    assert_eq!(pairs(&one().find_matches(&within).rows), twins.collect());
+}
+
+#[test]
+fn one_subject_for_two_things_is_pointed_out() {
+    let mut table = RowTable::default();
+    add(
+        &mut table,
+        "a",
+        "name|town|height",
+        &things("k", 0..40, false),
+    );
+    let mut others = things("k", 0..39, true);
+    others.push("k://39|Smith Field|Fort Wayne|0.5".to_owned());
+    add(&mut table, "b", "name|town|height", &others);
+    let suspect = SuspectSubject {
+        subject: "k://39".to_owned(),
+        reason: "its sources differ in name, height".to_owned(),
+    };
+    assert_eq!(table.find_matches(&above(0.5)).suspects, [suspect]);
+}
+
+#[test]
+fn an_empty_table_has_no_matches() {
+    let matches = RowTable::default().find_matches(&above(0.0));
+    assert!(matches.rows.is_empty() && matches.columns.is_empty());
+}

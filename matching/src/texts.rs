@@ -1,0 +1,112 @@
+//! How alike two texts are: the cosine of their letter triples, of which the rare weigh more.
+
+use unicode_normalization::UnicodeNormalization as _;
+use unicode_normalization::char::is_combining_mark;
+
+/// The most characters of a text that are compared.
+const CHARS_MAX: usize = 300;
+/// Triples are hashed to so many numbers.
+pub(crate) const TRIPLE_NUMBERS: usize = 1 << 20;
+
+/// The triples of some texts, ascending.
+#[derive(Default)]
+pub(crate) struct TripleSet {
+    pub(crate) triples: Box<[u32]>,
+    /// The sum of their weights.
+    weight: f32,
+}
+
+/// The squared inverse document frequency of each triple.
+pub(crate) struct TripleWeights(Vec<f32>);
+
+/// What two sets share, each from 0 to 1.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct TripleOverlap {
+    pub(crate) cosine: f32,
+    /// As a part of the lighter set.
+    pub(crate) containment: f32,
+}
+
+/// Words in lower case, without accents and punctuation, and with one space between them.
+pub(crate) fn folded(text: &str) -> String {
+    let letters = text.nfkd().filter(|it| !is_combining_mark(*it));
+    let mut folded = String::new();
+    for letter in letters.flat_map(char::to_lowercase).take(CHARS_MAX) {
+        let parts_words = letter.is_whitespace() || ",;:_|()[]".contains(letter);
+        if letter.is_alphanumeric() {
+            folded.push(letter);
+        } else if parts_words && !folded.is_empty() && !folded.ends_with(' ') {
+            folded.push(' ');
+        }
+    }
+    folded.truncate(folded.trim_end().len());
+    folded
+}
+
+/// Whether two folded texts differ at most in their spaces.
+pub(crate) fn have_the_same_letters(one: &str, other: &str) -> bool {
+    let letters = |text| str::bytes(text).filter(|it| *it != b' ');
+    letters(one).eq(letters(other))
+}
+
+/// FNV-1a, which is the same in every run.
+pub(crate) fn hash(items: impl IntoIterator<Item = u32>) -> u32 {
+    let step = |hash: u32, item: u32| (hash ^ item).wrapping_mul(0x0100_0193);
+    let hash = items.into_iter().fold(0x811c_9dc5, step);
+    hash ^ (hash >> 15)
+}
+
+/// The triples of the words of folded texts, each once and ascending.
+pub(crate) fn triples<'t>(texts: impl IntoIterator<Item = &'t str>) -> Vec<u32> {
+    let mut triples = Vec::new();
+    for word in texts.into_iter().flat_map(|text| text.split(' ')) {
+        let mut window = [' '; 3];
+        for (place, letter) in word.chars().chain([' ']).enumerate() {
+            window = [window[1], window[2], letter];
+            if place > 0 {
+                triples.push(hash(window.map(u32::from)) % TRIPLE_NUMBERS as u32);
+            }
+        }
+    }
+    triples.sort_unstable();
+    triples.dedup();
+    triples
+}
+
+impl TripleWeights {
+    /// Of the triples that so many rows have.
+    pub(crate) fn of<'t>(rows: usize, triples: impl Iterator<Item = &'t Vec<u32>>) -> Self {
+        let mut counts = vec![0_u32; TRIPLE_NUMBERS];
+        for triple in triples.flatten() {
+            counts[*triple as usize] += 1;
+        }
+        // A triple that twins share occurs twice, and is as rare as a triple can be.
+        let weight = |count: u32| (rows as f32 / count.max(2) as f32).ln_1p().powi(2);
+        Self(counts.into_iter().map(weight).collect())
+    }
+
+    pub(crate) fn set(&self, triples: Vec<u32>) -> TripleSet {
+        TripleSet {
+            weight: triples.iter().map(|it| self.0[*it as usize]).sum(),
+            triples: triples.into(),
+        }
+    }
+
+    pub(crate) fn overlap(&self, one: &TripleSet, other: &TripleSet) -> TripleOverlap {
+        let (mut left, mut right, mut shared) = (0, 0, 0.0);
+        while let (Some(a), Some(b)) = (one.triples.get(left), other.triples.get(right)) {
+            if a == b {
+                shared += self.0[*a as usize];
+            }
+            left += usize::from(a <= b);
+            right += usize::from(b <= a);
+        }
+        if shared == 0.0 {
+            return TripleOverlap::default();
+        }
+        TripleOverlap {
+            cosine: shared / (one.weight * other.weight).sqrt(),
+            containment: shared / one.weight.min(other.weight),
+        }
+    }
+}
