@@ -21,6 +21,8 @@ const NAME_SLOPE: f32 = 10.0;
 const VALUES_SLOPE: f32 = 12.0;
 /// and the place between them that speaks for neither.
 const VALUES_NEUTRAL: f32 = 0.25;
+/// Values are judged by the room that chance leaves them, as years have little. This is added.
+const ROOM_MIN: f32 = 0.15;
 /// With so many values compared, they have half their weight.
 const HALF_TRUSTED_VALUES: f32 = 3.0;
 
@@ -148,6 +150,7 @@ impl ColumnEvidence {
         let (in_twins, by_chance) = (self.in_twins.mean(), self.by_chance.mean());
         // Values that are alike in all rows speak neither for the columns nor against them.
         let values = in_twins - by_chance - VALUES_NEUTRAL * (1.0 - by_chance);
+        let values = values * (1.0 + ROOM_MIN) / (1.0 - by_chance + ROOM_MIN);
         NAME_SLOPE * (1.0 - trust / 2.0) * (name_similarity - 0.5) + VALUES_SLOPE * trust * values
     }
 

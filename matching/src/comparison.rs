@@ -17,6 +17,8 @@ pub(crate) struct RowComparer {
     rows: Vec<RowTexts>,
     /// By column.
     numbers: Vec<NumberColumn>,
+    /// [`FinishedTable::column_rarities`], once the columns are joined.
+    pub(crate) rarities: Vec<f32>,
 }
 
 struct RowTexts {
@@ -99,6 +101,7 @@ impl RowComparer {
         Self {
             rows: rows.collect(),
             numbers: sorted_numbers(&table),
+            rarities: Vec::new(),
             triple_weights,
             table,
         }
@@ -108,6 +111,7 @@ impl RowComparer {
     pub(crate) fn join_columns(&mut self, same_as: &[u32]) {
         (self.table.rows.iter_mut()).for_each(|row| row.join_columns(same_as));
         self.numbers = sorted_numbers(&self.table);
+        self.rarities = self.table.column_rarities();
     }
 
     /// Those of its name and of its values.

@@ -110,7 +110,7 @@ impl RowTable {
         comparer.join_columns(&columns.same_as);
 
         let similarities = Vec::from_iter(pairs.iter().map(|pair| comparer.compare(pair.rows)));
-        let weights = FeatureWeights::learn(&comparer.table, &similarities, &rivals);
+        let weights = FeatureWeights::learn(&comparer.rarities, &similarities, &rivals);
         let scored = rivals.scored(&pairs, &weights.chances(&similarities, &rivals));
         drop(similarities);
         TableMatches {

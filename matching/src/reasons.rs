@@ -2,6 +2,7 @@
 
 use crate::clusters::ScoredPair;
 use crate::comparison::{Feature, RowComparer};
+use crate::table::TableCell;
 
 /// From these similarities on, values are called the same, and alike.
 const SAME: f32 = 0.999;
@@ -17,14 +18,11 @@ pub(crate) fn pair_reason(comparer: &RowComparer, pair: &ScoredPair, shown: [u32
         rows.reverse();
     }
     let links = rows.iter().filter(|it| !shown.contains(it));
-    let mut parts = Vec::from_iter(links.map(|it| format!("by way of {}", row(*it).subject)));
-    let [one, other] = rows.map(|it| &row(it).label);
-    match comparer.subject_similarity(rows) {
-        Some((_, reason)) => parts.push(reason.to_owned()),
-        None if one.is_empty() || other.is_empty() => {}
-        None if one == other => parts.push(format!("“{one}”")),
-        None => parts.push(format!("“{one}” and “{other}”")),
-    }
+    let links = Vec::from_iter(links.map(|it| row(*it).subject.as_str()));
+    let mut parts = Vec::new();
+    parts.extend((!links.is_empty()).then(|| format!("by way of {}", links.join(" and "))));
+    let names = comparer.subject_similarity(rows);
+    parts.extend((names.map(|(_, reason)| reason.to_owned())).or_else(|| quotes(comparer, rows)));
     let mut columns = [("same", vec![]), ("alike", vec![]), ("different", vec![])];
     for it in comparer.compare(rows) {
         if let Feature::Column(column) = it.feature {
@@ -39,6 +37,24 @@ pub(crate) fn pair_reason(comparer: &RowComparer, pair: &ScoredPair, shown: [u32
     parts.extend((columns.iter()).map(|(level, names)| format!("{level}: {}", listed(names))));
     parts.extend((pair.rival).map(|it| format!("{} is nearly as likely", row(it).subject)));
     parts.join("; ")
+}
+
+/// What a person would call two rows: their texts in a column of names, or else in the one whose
+/// values are rarest.
+fn quotes(comparer: &RowComparer, rows: [u32; 2]) -> Option<String> {
+    let [one, other] = rows.map(|row| &comparer.table.rows[row as usize]);
+    let pairs = (one.cells.iter()).filter_map(|it| Some([it, other.cell(it.place())?]));
+    let texts = pairs.filter(|cells| cells.iter().all(|it| !it.quoted.is_empty()));
+    let fitness = |[cell, _]: &[&TableCell; 2]| {
+        let column = comparer.table.column_name(cell.column).to_lowercase();
+        let is_name = column.contains("name") || column.contains("title");
+        f32::from(is_name) + comparer.rarities[cell.column as usize]
+    };
+    let best = texts.max_by(|a, b| fitness(a).total_cmp(&fitness(b)))?;
+    Some(match best.map(|it| &it.quoted) {
+        [one, other] if one == other => format!("“{one}”"),
+        [one, other] => format!("“{one}” and “{other}”"),
+    })
 }
 
 pub(crate) fn listed(columns: &[&str]) -> String {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 /// The most values of a row that are kept.
 const VALUES_MAX: usize = 1_024;
-/// The most characters of a row's label.
-const LABEL_CHARS_MAX: usize = 60;
+/// The most characters of a text that a reason quotes.
+const QUOTED_CHARS_MAX: usize = 60;
 
 /// The first moment of a period and the first after it, where it has them.
 type PeriodEnds = [Option<i64>; 2];
@@ -60,9 +60,6 @@ pub(crate) struct TableRow {
     pub(crate) cells: Vec<TableCell>,
     /// Likewise: what another source says in the same place.
     pub(crate) second_cells: Vec<TableCell>,
-    /// What a person would call it: its names and titles, or else its first text.
-    pub(crate) label: String,
-    has_names: bool,
 }
 
 pub(crate) struct TableColumn {
@@ -78,11 +75,25 @@ pub(crate) struct TableCell {
     /// Also of a number.
     pub(crate) text: Box<str>,
     pub(crate) number: Option<f64>,
+    /// The beginning of a text as it is written; empty for a number.
+    pub(crate) quoted: Box<str>,
 }
 
 /// The numbers of some sources, ascending.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SourceSet(Vec<u32>);
+
+impl StatedValue<'_> {
+    fn quoted(self) -> String {
+        let Self::Text(text) = self else {
+            return String::new();
+        };
+        let mut letters = text.chars();
+        let mut quoted = String::from_iter(letters.by_ref().take(QUOTED_CHARS_MAX));
+        quoted.extend(letters.next().map(|_| '…'));
+        quoted
+    }
+}
 
 impl RowTable {
     /// Adds a cell. Rows are matched by one value for each column and period.
@@ -104,13 +115,11 @@ impl RowTable {
             period,
             source,
             text: text.into(),
+            quoted: cell.value.quoted().into(),
             number,
         };
         if stored.text.is_empty() || row.cells.len() >= VALUES_MAX {
             return;
-        }
-        if let (None, StatedValue::Text(text)) = (row.cell(stored.place()), cell.value) {
-            row.extend_label(cell.column, text);
         }
         self.cells += usize::from(row.insert(stored));
     }
@@ -203,22 +212,6 @@ impl TableRow {
         let cells = &mut self.second_cells;
         let free = cells.binary_search_by_key(&cell.place(), TableCell::place);
         free.err().map(|place| cells.insert(place, cell)).is_some()
-    }
-
-    fn extend_label(&mut self, column: &str, text: &str) {
-        let column = column.to_lowercase();
-        let is_name = column.contains("name") || column.contains("title");
-        let before = match (is_name, self.has_names) {
-            (true, true) => self.label.as_str(),
-            (true, false) => "",
-            (false, _) if self.label.is_empty() => "",
-            (false, _) => return,
-        };
-        let mut letters = (before.chars().chain([' ']).chain(text.chars()))
-            .skip_while(|letter| letter.is_whitespace());
-        let mut label = String::from_iter(letters.by_ref().take(LABEL_CHARS_MAX));
-        label.extend(letters.next().map(|_| '…'));
-        (self.label, self.has_names) = (label, is_name);
     }
 }
 

@@ -256,6 +256,36 @@ fn one_subject_for_two_things_is_pointed_out() {
 }
 
 #[test]
+fn years_are_found_and_a_row_is_quoted_by_its_rarest_text() {
+    let peaks = |prefix: &str| {
+        let peak = |it| format!("{prefix}://{it}|Nepal|{}|{}", word(it, 0), 1950 + it);
+        Vec::from_iter((0..20).map(peak))
+    };
+    let mut table = RowTable::default();
+    add(&mut table, "a", "country|peak|climbed", &peaks("a"));
+    add(&mut table, "b", "country|peak|first_ascent", &peaks("b"));
+    let matches = table.find_matches(&above(0.8));
+    assert_eq!(
+        Vec::from_iter(pairs(&matches.columns)),
+        ["climbed = first_ascent"]
+    );
+    let reason = &matches.rows[0].reason;
+    assert!(
+        reason.starts_with(&format!("“{}”;", word(0, 0))),
+        "{reason}"
+    );
+}
+
+#[test]
+fn a_roman_numeral_ends_a_name_as_its_number_does() {
+    assert_eq!(
+        texts::folded("Gasherbrum IV"),
+        texts::folded("Gasherbrum 4")
+    );
+    assert_eq!(texts::folded("I Claudius"), "i claudius");
+}
+
+#[test]
 fn an_empty_table_has_no_matches() {
     let matches = RowTable::default().find_matches(&above(0.0));
     assert!(matches.rows.is_empty() && matches.columns.is_empty());

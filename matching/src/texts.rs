@@ -5,6 +5,7 @@ use unicode_normalization::char::is_combining_mark;
 
 /// The most characters of a text that are compared.
 const CHARS_MAX: usize = 300;
+const ROMAN_NUMERALS: [&str; 9] = ["i", "ii", "iii", "iv", "v", "vi", "vii", "viii", "ix"];
 /// Triples are hashed to so many numbers.
 pub(crate) const TRIPLE_NUMBERS: usize = 1 << 20;
 
@@ -40,6 +41,12 @@ pub(crate) fn folded(text: &str) -> String {
         }
     }
     folded.truncate(folded.trim_end().len());
+    // The last word of `Gasherbrum II` is a number, which sets it apart from `Gasherbrum III`.
+    let last = folded.rsplit_once(' ').map_or("", |(_, last)| last);
+    if let Some(place) = ROMAN_NUMERALS.iter().position(|it| *it == last) {
+        folded.truncate(folded.len() - last.len());
+        folded += &(place + 1).to_string();
+    }
     folded
 }
 

@@ -9,7 +9,6 @@
 
 use crate::assignment::RivalPlaces;
 use crate::comparison::{Feature, FeatureSimilarity};
-use crate::table::FinishedTable;
 
 const ROUNDS: usize = 5;
 /// The fixed weights count as much as so many pairs.
@@ -42,14 +41,13 @@ struct SimilarityMoments {
 }
 
 impl FeatureWeights {
-    /// From the similarities of all candidates.
+    /// From the rarity of each column, and the similarities of all candidates.
     pub(crate) fn learn(
-        table: &FinishedTable,
+        rarities: &[f32],
         candidates: &[Box<[FeatureSimilarity]>],
         rivals: &RivalPlaces,
     ) -> Self {
-        let rarities = table.column_rarities();
-        let prior = |feature| FeatureWeight::prior(feature, &rarities);
+        let prior = |feature| FeatureWeight::prior(feature, rarities);
         let priors = Vec::from_iter(Feature::all(rarities.len()).map(prior));
         let mut weights = Self(priors.clone());
         for _ in 0..ROUNDS {
@@ -97,7 +95,7 @@ impl FeatureWeight {
             Feature::WholeContainment => (2.0, 0.5, 1.0),
             Feature::Subject => (10.0, 0.5, 1.0),
             Feature::Column(it) | Feature::Series(it) => (4.0, 0.5, rarities[it as usize]),
-            Feature::NumbersInColumn(it) => (2.0, 0.5, rarities[it as usize]),
+            Feature::NumbersInColumn(it) => (6.0, 0.8, rarities[it as usize]),
         };
         Self {
             slope,

@@ -72,7 +72,7 @@ enum AliasTask {
     },
     /// Adds the aliases in a table with the columns from, to, and optionally kind and accept
     Import {
-        /// The table
+        /// The table; `no` under `accept` refuses a pair, and an empty cell leaves it open
         file: PathBuf,
         /// Rows without a kind name predicates
         #[arg(long)]
@@ -313,7 +313,8 @@ fn remove(
     if ids.is_empty() {
         let why = match relation {
             NameRelation::Same => {
-                "no such alias counts: `stemedb alias list` shows their names, kinds and ids"
+                "no such alias counts: `stemedb alias list` shows their names, kinds and ids, and \
+                 --refused takes back a refusal"
             }
             NameRelation::Distinct => "no such refusal counts: see `stemedb alias list --refused`",
         };
