@@ -25,6 +25,7 @@ from nodes import Processes, find_stemedb, get, run, say, start_alone, url
 CLAIMS, SOURCES = HERE / "countries.ndjson.gz", HERE / "sources.toml"
 ROUNDED = 1.000001e-6  # the database counts in whole millionths
 CONTESTED_FROM = 0.5
+SEARCHES_MAX = 60
 # By the default comparison: the kind of conflict, and the groups of values that agree.
 NAMED = {
     ("geo://country/CM", "capital"): ("spelling", [{"Yaounde", "Yaoundé"}]),
@@ -145,9 +146,15 @@ def comparison(client, subject, predicate):
 
 def best_hit(client: int, words: str) -> tuple[str, str]:
     """The question that a search finds first."""
-    status, said = get(client, f"/v1/search?q={words}", 60)
-    assert status == 200, said
-    answer = json.loads(said)["result"]["hits"][0]["answer"]
+    for _ in range(SEARCHES_MAX):
+        status, said = get(client, f"/v1/search?q={words}", 60)
+        assert status == 200, said
+        reply = json.loads(said)
+        # Each search waits a while for the index, which a busy machine fills slowly.
+        if not reply["meta"].get("index_behind"):
+            break
+    assert reply["result"]["hits"], said
+    answer = reply["result"]["hits"][0]["answer"]
     return answer["subject"], answer["predicate"]
 
 

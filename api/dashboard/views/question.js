@@ -138,7 +138,8 @@ function sentence(answer, name, period) {
 }
 
 /** @param {Answer} answer */
-function confidence({ confidence = 0, confidence_kind = "", lens, rule, decision }) {
+function confidence({ confidence: given, confidence_kind = "", lens, rule, decision }) {
+  const confidence = given ?? 0; // null where no value counts
   const meaning = {
     probability: `${percent(Math.min(confidence, NEARLY_ALL))} likely`,
     stated: `Stated confidence ${confidence.toFixed(2)}`,
