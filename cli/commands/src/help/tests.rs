@@ -3,12 +3,15 @@
 use super::*;
 use crate::arguments::CliCommand;
 use importer::{ImportAction, ImportsCommand};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 const COMMANDS_MAX: usize = 25;
 /// A screen and a half.
 const LINES_MAX: usize = 60;
 const COLUMNS: usize = 100;
+/// The reference describes an option once if this many commands describe it identically.
+const SHARED_USES_MIN: usize = 4;
 
 /// Former commands, each with its present name.
 const RENAMES: [(&str, &str); 41] = [
@@ -148,15 +151,17 @@ fn the_reference_is_that_of_the_program() {
     )
     .unwrap();
     let paths = paths();
+    let shared = shared_options(&paths);
+    page.push_str("\n## Shared options\n\n| option | meaning |\n|---|---|\n");
+    for (usage, meaning) in shared.values() {
+        writeln!(page, "| `{usage}` | {meaning} |").unwrap();
+    }
     for (title, names) in GROUPS {
         writeln!(page, "\n## {title}").unwrap();
         for name in names {
             for path in paths.iter().filter(|it| it.split(' ').nth(1) == Some(name)) {
-                let help = help_of(path);
-                let is_own = |part: &&str| !part.starts_with("Global options:");
-                let parts: Vec<_> = help.split("\n\n").filter(is_own).collect();
-                let help = parts.join("\n\n");
-                writeln!(page, "\n### {path}\n\n```text\n{help}```").unwrap();
+                let help = without_repetition(&help_of(path), &shared);
+                writeln!(page, "\n### {path}\n\n```text\n{help}\n```").unwrap();
             }
         }
     }
@@ -166,6 +171,87 @@ fn the_reference_is_that_of_the_program() {
         writeln!(page, "| `{former}` | `{present}` |").unwrap();
     }
     expect_test::expect_file!["../../../../docs/commands.md"].assert_eq(&page);
+}
+
+/// The usage of an option, like `--key <FILE>`, and its description on one line.
+type OptionHelp = (String, String);
+
+/// The options that many commands share, by flag. Of several descriptions, the most common counts.
+fn shared_options(paths: &[String]) -> BTreeMap<String, OptionHelp> {
+    let mut uses = BTreeMap::<OptionHelp, usize>::new();
+    for path in paths {
+        let help = help_of(path);
+        for entry in own_sections(&help).flat_map(entries) {
+            if let Some(option) = parse_option(&entry) {
+                *uses.entry(option).or_default() += 1;
+            }
+        }
+    }
+    let mut uses: Vec<_> = uses.into_iter().collect();
+    uses.sort_by_key(|(_, count)| *count);
+    let mut shared = BTreeMap::new();
+    for (option, count) in uses {
+        if count >= SHARED_USES_MIN {
+            let flag = option.0.split(' ').next().unwrap().to_owned();
+            shared.insert(flag, option);
+        }
+    }
+    shared
+}
+
+/// The help of a command without what the reference says elsewhere.
+fn without_repetition(help: &str, shared: &BTreeMap<String, OptionHelp>) -> String {
+    let is_group = help.contains("<COMMAND>\n");
+    let mut sections = Vec::new();
+    for section in own_sections(help) {
+        let title = section.split_whitespace().next();
+        if is_group && matches!(title, Some("Usage:" | "Commands:" | "Examples:")) {
+            continue;
+        }
+        let mut lines = Vec::new();
+        let mut flags = Vec::new();
+        for entry in entries(section) {
+            let option = parse_option(&entry);
+            if let Some((flag, _)) = shared.iter().find(|(_, it)| option.as_ref() == Some(*it)) {
+                flags.push(flag.as_str());
+            } else if !entry.starts_with("  -h, --help") {
+                lines.push(entry);
+            }
+        }
+        if !flags.is_empty() {
+            lines.push(format!("      Shared: {}", flags.join(", ")));
+        }
+        let section = lines.join("\n");
+        if section != "Options:" {
+            sections.push(section);
+        }
+    }
+    sections.join("\n\n")
+}
+
+/// The sections of a help, except for the global options and the note on settings.
+fn own_sections(help: &str) -> impl Iterator<Item = &str> {
+    help.split("\n\n")
+        .filter(|section| !section.starts_with("Global options:") && *section != SETTINGS_NOTE)
+}
+
+/// The lines of a section, each together with its continuation lines.
+fn entries(section: &str) -> Vec<String> {
+    let mut entries = Vec::<String>::new();
+    for line in section.lines() {
+        match entries.last_mut() {
+            Some(entry) if line.starts_with("       ") => write!(entry, "\n{line}").unwrap(),
+            _ => entries.push(line.to_owned()),
+        }
+    }
+    entries
+}
+
+/// Parses an entry that describes an option without a short flag.
+fn parse_option(entry: &str) -> Option<OptionHelp> {
+    let (usage, meaning) = entry.strip_prefix("      --")?.split_once("  ")?;
+    let words: Vec<_> = meaning.split_whitespace().collect();
+    Some((format!("--{}", usage.trim_end()), words.join(" ")))
 }
 
 /// Every command that the help leads to, from `stemedb` down.
