@@ -118,6 +118,28 @@ fn a_table_of_questions_comes_back_filled_in_and_its_proposals_mend_the_answers(
 }
 
 #[test]
+fn a_row_whose_subject_or_option_was_edited_is_not_signed() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    import(&node, "erp", "id,name\na,Acme\n");
+    node.run("review --out questions.csv");
+    fill_in(&node, "questions.csv");
+    let filled = std::fs::read_to_string(node.folder.path().join("questions.csv")).unwrap();
+    for (column, written, edited) in [
+        ("subject", "co://a", "co://b"),
+        ("option 1", "Acme", "Apex"),
+    ] {
+        node.write("edited.csv", &filled.replacen(written, edited, 1));
+        let said = node.warns("review --in edited.csv");
+        assert!(
+            said.contains(&format!("line 2: `{column}` was changed")),
+            "{said}"
+        );
+    }
+    assert_eq!(node.json("review")["result"]["estimate"]["decided"], 0);
+}
+
+#[test]
 fn a_person_picks_types_skips_and_undoes() {
     let node = NodeFolder::start();
     node.add_curator();

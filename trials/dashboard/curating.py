@@ -1,7 +1,9 @@
 """A curator's longer work: reviews, the lists of decisions and rules, and a long queue."""
 
+import json
 import re
 import shlex
+from pathlib import Path
 from typing import Any
 
 from browser import Tab
@@ -15,7 +17,11 @@ TOWNS = 21
 REVIEWS = re.compile("/v1/review")
 TYPED = """async ([text, choices]) => {
     const { typedValues } = await import("./dashboard/signing/typed.js");
-    return typedValues(text, choices).map(({ object, unit }) => [object.value, unit ?? null]);
+    try {
+        return typedValues(text, choices).map(({ object, unit }) => [object.value, unit ?? null]);
+    } catch {
+        return null;
+    }
 }"""
 
 
@@ -136,20 +142,11 @@ def a_review_is_judged_by_keys_and_ends_with_a_rule(stage: Stage, tab: Tab) -> N
 
 
 def typed_values_take_the_form_of_the_choices(_: Stage, tab: Tab) -> None:
-    def stated(value: str | int, **unit: str) -> object:
-        return {
-            "object": {"type": "Text" if value == str(value) else "Number", "value": value}
-        } | unit
-
-    for text, choices, expected in (
-        ("12", [[stated("a")]], [["12", None]]),
-        ("a; 12", [[stated("a")]], [["a; 12", None]]),
-        ("x; y;", [[stated("a"), stated("b")]], [["x", None], ["y", None]]),
-        ("15.4 sq mi", [[stated(3, unit="km2")]], [[15.4, "sq mi"]]),
-        ("20,000", [[stated(3)]], [[20_000, None]]),
-    ):
-        read = tab.page.evaluate(TYPED, [text, choices])
-        require(read == expected, f"{text} is {expected}, not {read}")
+    """`stemedb review` passes the same cases."""
+    for group in json.loads(Path(__file__).with_name("typed_values.json").read_text()):
+        for text, expected in group["cases"].items():
+            read = tab.page.evaluate(TYPED, [text, group["choices"]])
+            require(read == expected, f"{text} is {expected}, not {read}")
 
 
 def a_preferred_source_keeps_predicates_together(stage: Stage, tab: Tab) -> None:

@@ -4,6 +4,9 @@ import { valueText } from "../parts/values.js";
 
 /** @import { ClaimObject, Stated } from "../shapes.d.ts" */
 
+/** A number with a fraction or an exponent. */
+const DECIMAL = /^-?(\d*\.\d+|\d+(\.\d+)?e[-+]?\d+)$/i;
+
 /**
  * A choice if the text reads like one; else values of the choices' type, as in `stemedb review`.
  *
@@ -46,12 +49,12 @@ export function typingHint(choices) {
  */
 export function objectOf(text, type) {
   if (type === "Text" || type === "Reference") return { type, value: text };
-  if (text === "true" || text === "false") return { type: "Boolean", value: text === "true" };
   const number = { type: "Number", value: Number(text.replaceAll(",", "")) };
   const spellings = [String(number.value), valueText({ object: number })];
-  const isNumber = spellings.includes(text) || (type === "Number" && /^-?\d*\.\d+$/.test(text));
+  const isNumber = spellings.includes(text) || (type === "Number" && DECIMAL.test(text));
   if (isNumber && Number.isFinite(number.value)) return number;
   if (type === "Number") throw new Error("The other values here are numbers, like 1250.5.");
+  if (text === "true" || text === "false") return { type: "Boolean", value: text === "true" };
   return { type: "Text", value: text };
 }
 

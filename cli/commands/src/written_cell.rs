@@ -1,5 +1,6 @@
 //! Reads the cells of a table that a command has written and a person has edited.
 
+use dates::DateOrder;
 use intake::Row;
 use serde_json::Value;
 use terminal::escaping::csv_cell;
@@ -17,4 +18,49 @@ pub(crate) fn written_cell(row: &Row, column: &str) -> String {
         .strip_prefix('\'')
         .filter(|bare| csv_cell(bare) == text);
     bare.unwrap_or(&text).to_owned()
+}
+
+/// Whether a cell is as it was written, but for what a spreadsheet does on saving it.
+pub(crate) fn is_respelled(written: &str, read: &str) -> bool {
+    // Escapes, line ends and the case of `TRUE` change.
+    let plain = |text: &str| {
+        let cell = csv_cell(text).to_lowercase();
+        String::from_iter(cell.split_whitespace())
+    };
+    plain(written.trim()) == plain(read)
+        || is_same_number(written, read)
+        || is_same_day(written, read)
+}
+
+fn is_same_number(written: &str, read: &str) -> bool {
+    // A long number is saved as 1.23457E+11, and any other with at least ten digits.
+    let precision = if read.contains('E') { 1e-5 } else { 1e-9 };
+    let numbers = (written.parse::<f64>().ok()).zip(read.replace(',', ".").parse::<f64>().ok());
+    numbers.is_some_and(|(written, read)| (written - read).abs() <= written.abs() * precision)
+}
+
+fn is_same_day(written: &str, read: &str) -> bool {
+    let is_same = |order| {
+        let day = |text: &str| dates::day(text, Some(order));
+        // A month becomes its first day.
+        let written = day(written).or_else(|| day(&format!("{written}-01")));
+        written.is_some() && written == day(read)
+    };
+    is_same(DateOrder::Dmy) || is_same(DateOrder::Mdy)
+}
+
+#[test]
+fn a_spreadsheet_respells_a_cell_and_a_person_edits_it() {
+    for (written, respelled, edited) in [
+        ("true", "TRUE", "FALSE"),
+        ("01234", "1234", "1235"),
+        ("5.25", "5,25", "5.3"),
+        ("123456789012", "1.23457E+11", "123456780000"),
+        ("2020-01-02", "1/2/2020", "1/3/2020"),
+        ("2020-03", "2020-03-01", "2020-04"),
+        ("a\nb", "a\r\nb", "a\nc"),
+    ] {
+        assert!(is_respelled(written, respelled), "{respelled}");
+        assert!(!is_respelled(written, edited), "{edited}");
+    }
 }

@@ -1,14 +1,14 @@
-//! Signs the judgements of a review, and reads and prints their values.
+//! Signs the judgements of a review, and prints their values.
 
 use crate::acts::decide::no_curator;
 use api_types::acts::{ActRequest, RequestedValue};
-use api_types::answer::{Answer, Claim, ClaimObject, QueryAnswer, ReviewQuestion};
+use api_types::answer::{Answer, Claim, QueryAnswer, ReviewQuestion};
 use host::clock::{NodeClock as _, SystemClock};
 use model::acts::ActKind;
 use model::record::{Brief, Meta, Retraction, RetractionScope, Subject};
 use model::review::SAMPLE_META_KEY;
-use model::{InputRefusal, RecordId, RecordKind, Timestamp};
-use signing::options::{SigningOptions, object, post_for_effect};
+use model::{RecordId, RecordKind, Timestamp};
+use signing::options::{SigningOptions, post_for_effect};
 use signing::{refused, signed_line, sole_author};
 use std::path::Path;
 use stemedb_client::typed::understood;
@@ -140,46 +140,6 @@ impl<'a> ReviewJudge<'a> {
 /// A review takes long, so each record has the time at which it is signed.
 pub(super) fn now() -> Timestamp {
     Timestamp::from_ms(SystemClock::start().wall_ms()).unwrap_or(Timestamp::EPOCH)
-}
-
-/// The values that a person has typed: a choice if they read like one, else of the choices' type
-/// and unit where they can be.
-pub(super) fn typed_values(
-    text: &str,
-    question: &ReviewQuestion,
-) -> Result<Vec<RequestedValue>, InputRefusal> {
-    let choices = &question.choices;
-    if let Some(choice) = choices.iter().find(|it| choice_text(it) == text) {
-        return Ok(choice.clone());
-    }
-    let stated = || choices.iter().flatten();
-    let are_all = |is: fn(&ClaimObject) -> bool| stated().all(|it| is(&it.object));
-    let texts = are_all(|it| matches!(it, ClaimObject::Text(_))).then_some("Text");
-    let references = are_all(|it| matches!(it, ClaimObject::Reference(_))).then_some("Reference");
-    let stated_type = texts.or(references);
-    let value = |text: &str| {
-        let text = text.trim();
-        let has_units = stated().any(|it| it.unit.is_some());
-        let amount = text.split_once(' ').filter(|_| has_units);
-        let (number, unit) = amount.map_or((text, None), |(number, unit)| (number, Some(unit)));
-        // Taken for a text, 4,500 would stand beside the number that it means.
-        let (object, unit) = match are_all(|it| it.number().is_some()) {
-            true => (object(number, Some("Number"))?, unit),
-            false => (object(text, stated_type)?, None),
-        };
-        Ok(RequestedValue {
-            object: (&object).into(),
-            unit: unit.map(|unit| unit.trim().to_owned()),
-        })
-    };
-    match question.list {
-        true => (text
-            .split(';')
-            .filter(|it| !it.trim().is_empty())
-            .map(value))
-        .collect(),
-        false => Ok(vec![value(text)?]),
-    }
 }
 
 /// "15.4 sq mi", or "wash; peel".

@@ -4,6 +4,7 @@ mod judgement;
 mod pairs;
 mod prompt;
 mod table;
+mod typed;
 
 use crate::learn::shell_word;
 use api_types::answer::{Receipt, ReviewAnswer, ReviewProposal, ReviewResult};

@@ -1,6 +1,7 @@
 //! Asks a person. At a terminal one key answers; from a pipe, one line does.
 
-use super::judgement::{about_text, choice_text, question_text, typed_values};
+use super::judgement::{about_text, choice_text, question_text};
+use super::typed::typed_values;
 use crate::alias::store::NameRelation;
 use api_types::acts::RequestedValue;
 use api_types::answer::ReviewQuestion;
@@ -128,14 +129,12 @@ impl ReviewPrompt {
         let text = self.read("   The true value: ", false, console)?;
         match text
             .filter(|it| !it.is_empty())
-            .map(|it| typed_values(&it, question))
+            .map(|it| typed_values(&it, &question.choices, question.list))
         {
             Some(Err(why)) => console
                 .line(format_args!("   {}", refused(&why)))
                 .map(|()| None),
-            typed => Ok(typed
-                .and_then(Result::ok)
-                .filter(|values| !values.is_empty())),
+            typed => Ok(typed.and_then(Result::ok)),
         }
     }
 

@@ -2,8 +2,9 @@
 //!
 //! Spreadsheets rewrite numbers and dates, so the column `question` has each row once more as JSON.
 
-use super::judgement::{about_text, choice_text, question_text, typed_values};
-use crate::written_cell::written_cell;
+use super::judgement::{about_text, choice_text, question_text};
+use super::typed::typed_values;
+use crate::written_cell::{is_respelled, written_cell};
 use api_types::acts::RequestedValue;
 use api_types::answer::ReviewQuestion;
 use importer::input::ImportInput;
@@ -104,18 +105,36 @@ fn judged(row: &Row) -> Result<Option<FilledRow>, String> {
     }
     let question: ReviewQuestion = serde_json::from_str(&written_cell(row, "question"))
         .map_err(|error| format!("the column `question` was changed: {error}"))?;
+    let period = question.period.as_ref().map_or("", |it| &it.label);
+    must_be_unedited(row, "subject", &question.subject)?;
+    must_be_unedited(row, "predicate", &question.predicate)?;
+    must_be_unedited(row, "period", period)?;
     let values = match (choice.as_str(), value.as_str()) {
-        ("", value) => typed_values(value, &question).map_err(|why| refused(&why).to_string())?,
+        ("", value) => typed_values(value, &question.choices, question.list)
+            .map_err(|why| refused(&why).to_string())?,
         (choice, "") => {
-            let place = choice
-                .parse()
-                .ok()
-                .and_then(|key: usize| key.checked_sub(1));
             let options = question.choices.len();
-            let chosen = place.and_then(|place| question.choices.get(place)).cloned();
-            chosen.ok_or_else(|| format!("expected a number from 1 to {options} under `choice`"))?
+            let chosen = (1..)
+                .zip(&question.choices)
+                .find(|(key, _)| choice.parse() == Ok(*key));
+            let (key, chosen): (usize, _) = chosen
+                .ok_or_else(|| format!("expected a number from 1 to {options} under `choice`"))?;
+            must_be_unedited(row, &format!("option {key}"), &choice_text(chosen))?;
+            chosen.clone()
         }
         _ => return Err("expected a `choice` or a `value`, not both".to_owned()),
     };
     Ok(Some(FilledRow { question, values }))
+}
+
+/// What is signed comes from the column `question`, so the person must have seen the same.
+fn must_be_unedited(row: &Row, column: &str, written: &str) -> Result<(), String> {
+    let read = written_cell(row, column);
+    if read.is_empty() || is_respelled(written, &read) {
+        return Ok(());
+    }
+    Err(format!(
+        "`{column}` was changed from {written:?} to {read:?}: change it back, sort only whole rows, \
+         and type another value under `value`"
+    ))
 }
