@@ -12,6 +12,7 @@
 use crate::feed;
 use crate::read::gather::ask::fetch;
 use crate::read::gather::find::find_here;
+use crate::read::gather::tenure::{HomeLeft, HomeTenure};
 use crate::read::scan;
 use crate::read::views::table::rows_for_another;
 use crate::replica::supply::synced;
@@ -249,6 +250,7 @@ impl RpcService for PeerService {
         mut pages: PageSink<ScanPage>,
     ) -> Result<(), CallRefusal> {
         self.0.node.store.state.note_request();
+        let tenure = HomeTenure::begin(&self.0.node, request.homes);
         let cutoff_age_ms = self.0.replica.cutoff_age_ms(&request.homes);
         let stable_at = self.0.replica.stable_at(&request.homes);
         let scanned = self
@@ -258,6 +260,8 @@ impl RpcService for PeerService {
             .scan_here(request)
             .await
             .map_err(|error| CallRefusal::Refused(error.to_string()))?;
+        let stale = |HomeLeft(epoch)| CallRefusal::StaleEpoch(epoch.0);
+        tenure.confirm().map_err(stale)?;
         let mut last = None;
         for found in scanned.found {
             let held = |held: scan::ScannedRecord| HeldRecord {

@@ -6,6 +6,7 @@ use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::deadline_factor;
 use crate::read::gather::shares::{is_long, joined, share_of};
+use crate::read::gather::tenure::{HomeLeft, HomeTenure};
 use crate::read::scan::{self, ScanError, ScanLimits, ScanResult, ScannedQuestion, ScannedRecord};
 use ::cluster::NodeId;
 use api::database::ReadError;
@@ -71,9 +72,12 @@ impl ClaimGatherer {
         request: ScanRequest,
     ) -> Result<ScanAnswer, AskError> {
         if node == self.node.id {
+            let tenure = HomeTenure::begin(&self.node, request.homes);
             let cutoff_age_ms = self.replica.cutoff_age_ms(&request.homes);
             let stable_at = self.replica.stable_at(&request.homes);
             let scanned = self.scan_here(request).await.map_err(AskError::Own)?;
+            let stale = |HomeLeft(theirs)| AskError::Call(CallError::StaleEpoch { theirs });
+            tenure.confirm().map_err(stale)?;
             return Ok(ScanAnswer {
                 scanned,
                 cutoff_age_ms,

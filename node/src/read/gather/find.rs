@@ -6,6 +6,7 @@ use crate::read::curation::judgements::is_under;
 use crate::read::error::to_search_error;
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::ATTEMPTS_MAX;
+use crate::read::gather::tenure::HomeTenure;
 use ::cluster::NodeId;
 use ::cluster::replication::read::cover;
 use api::database::ReadError;
@@ -124,6 +125,7 @@ pub(crate) async fn find_here(
     gatherer: &ClaimGatherer,
     request: FindRequest,
 ) -> Result<FindReply, ReadError> {
+    let tenure = HomeTenure::begin(&gatherer.node, request.homes);
     let store = &gatherer.node.store;
     if request.search.has_words() || request.search.near.is_none() {
         store.text.must_have_words()?;
@@ -159,6 +161,7 @@ pub(crate) async fn find_here(
         Ok(reply)
     });
     let found: Result<_, SearchError> = found.await.or(Err(ReadError::Fault))?;
+    tenure.confirm()?;
     found.map_err(|error| to_search_error(&error))
 }
 

@@ -13,6 +13,7 @@ mod own_writes;
 pub(crate) mod owners;
 pub(crate) mod page;
 mod shares;
+pub(crate) mod tenure;
 
 use crate::membership::LocalNode;
 use crate::read::curation::aliases::FollowedAliases;

@@ -5,6 +5,7 @@
 
 use crate::read::gather::owners::older;
 use crate::read::gather::page::empty_page;
+use crate::read::gather::tenure::HomeTenure;
 use crate::read::plan::request;
 use crate::read::query::QueryCoordinator;
 use crate::read::resolve::answer_cache;
@@ -59,6 +60,7 @@ impl QueryCoordinator {
             return Ok(OwnAnswer::None);
         };
         let homes = [home].into_iter().collect();
+        let tenure = HomeTenure::begin(&self.node, homes);
         if self.gatherer.catch_up(self.node.id, homes).await.is_err() {
             return Ok(OwnAnswer::None);
         }
@@ -91,6 +93,9 @@ impl QueryCoordinator {
                 self.read_in_pool(question, size).await?
             }
         };
+        if tenure.confirm().is_err() {
+            return Ok(OwnAnswer::None);
+        }
         match answer {
             CacheableAnswer::Whole(answer) => {
                 let seen = answer.claims.iter().map(|claim| claim.received_at);

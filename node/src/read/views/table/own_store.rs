@@ -6,6 +6,7 @@ use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::owners::older;
+use crate::read::gather::tenure::HomeTenure;
 use crate::read::plan::{behind, request};
 use crate::read::scan::companions::CompanionFinder;
 use crate::read::scan::sweep::ClaimSweep;
@@ -36,6 +37,7 @@ pub(crate) async fn rows_for_another(
     };
     let replica = &gatherer.replica;
     replica.must_answer()?;
+    let tenure = HomeTenure::begin(&gatherer.node, request.homes);
     let age_ms = older(
         replica.cutoff_age_ms(&request.homes),
         replica.global_age_ms(),
@@ -49,6 +51,7 @@ pub(crate) async fn rows_for_another(
     plan.terms.selection.within = SubjectScope::of(&request.readable);
     let task = Arc::new(TableTask::new(gatherer, plan, request.as_of).await?);
     let stretch = own_stretch(gatherer, &task, &request).await?;
+    tenure.confirm()?;
     let stretch = serde_json::to_vec(&stretch).or(Err(ReadError::Fault))?;
     if stretch.len() > ANSWER_BYTES_MAX {
         return Err(declined("the rows do not fit a message"));
