@@ -45,6 +45,7 @@ mod founding;
 mod gossip_is_blocked;
 mod hints_are_lost;
 mod homes_move_under_a_feed;
+mod homes_move_under_a_scan;
 mod keys;
 mod kill_any_node;
 mod late_hints;
@@ -152,6 +153,7 @@ pub const ALL: &[Scenario] = &[
     gossip_is_blocked::SCENARIO,
     hints_are_lost::SCENARIO,
     homes_move_under_a_feed::SCENARIO,
+    homes_move_under_a_scan::SCENARIO,
     kill_any_node::SCENARIO,
     late_hints::SCENARIO,
     limits_hold_over_all_nodes::SCENARIO,

@@ -42,6 +42,10 @@ pub(super) async fn from_all(
     let is_retraction = |record: &StoredRecord| record.retraction().is_some();
     let mut is_first = true;
     for _ in 0..ATTEMPTS_MAX {
+        let table = gatherer
+            .node
+            .table()
+            .ok_or_else(|| gatherer.node.no_cluster())?;
         let answers = match ask_all(gatherer, &request).await? {
             Ok(answers) => answers,
             Err(epoch) => {
@@ -49,14 +53,14 @@ pub(super) async fn from_all(
                 continue;
             }
         };
-        let table = gatherer
-            .node
-            .table()
-            .ok_or_else(|| gatherer.node.no_cluster())?;
+        // Otherwise it is not known whose claims are an owner's.
+        if gatherer.node.epoch() != table.epoch() {
+            continue;
+        }
         let readers = |home| table.readers(home).count();
         let copies = home.map_or_else(|| homes().map(readers).min().unwrap_or(0), readers);
-        let gathered =
-            gatherer.gathered(answers, &request, u16::try_from(copies).unwrap_or(u16::MAX));
+        let copies = u16::try_from(copies).unwrap_or(u16::MAX);
+        let gathered = ClaimGatherer::gathered(answers, &request, copies, Some(&table));
         let unmended = repair(gatherer, &gathered.united, table.epoch()).await;
         let mut repaired = gathered.united.repairs.values().flatten();
         let is_partial = repaired.any(|record| is_by_origin || is_retraction(record));

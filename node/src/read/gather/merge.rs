@@ -83,12 +83,12 @@ impl AnswerReach {
 }
 
 /// Unites what was heard: of the first `limit` questions. `owners` says who ought to hold all
-/// claims of a home.
+/// claims of a home; nothing if only owners were asked.
 pub(crate) fn unite(
     received: Vec<NodeAnswer>,
     limit: usize,
     reach: AnswerReach,
-    owners: impl Fn(Home) -> Vec<NodeId>,
+    owners: impl Fn(Home) -> Option<Vec<NodeId>>,
 ) -> UnitedAnswers {
     let looked_to = received
         .iter()
@@ -137,6 +137,7 @@ pub(crate) fn unite(
         }
         gathered.join(&loose);
         let owners = owners(Home::of(&question.subject));
+        let owners = owners.unwrap_or_else(|| gathered.claims.keys().copied().collect());
         united.add(question, gathered, reach, &owners);
     }
     united
@@ -389,13 +390,13 @@ mod tests {
                 .map(|(place, node)| received(node, held(place)))
                 .collect();
             let whole = unite(vec![received(OWNERS[0], all.clone())], 1, REACH, |_| {
-                OWNERS.to_vec()
+                Some(OWNERS.to_vec())
             })
             .found;
             prop_assert_eq!(whole[0].claims.len(), all.len());
-            prop_assert_eq!(&unite(parts.clone(), 1, REACH, |_| OWNERS.to_vec()).found, &whole);
+            prop_assert_eq!(&unite(parts.clone(), 1, REACH, |_| Some(OWNERS.to_vec())).found, &whole);
             parts.reverse();
-            prop_assert_eq!(&unite(parts, 1, REACH, |_| OWNERS.to_vec()).found, &whole);
+            prop_assert_eq!(&unite(parts, 1, REACH, |_| Some(OWNERS.to_vec())).found, &whole);
         }
     }
 }

@@ -10,7 +10,7 @@ use crate::read::gather::shares::share_of;
 use crate::read::plan::request;
 use crate::read::scan::ScannedQuestion;
 
-use ::cluster::placement::homes;
+use ::cluster::placement::{PlacementTable, homes};
 use ::cluster::replication::read::one::{Output, ReadOne, ReadOutcome, Settings};
 use ::cluster::replication::read::{Input, ReadReplica, cover};
 use ::cluster::timing::hedge_allowance;
@@ -160,11 +160,21 @@ impl ClaimGatherer {
                     Output::Reply(ReadOutcome::From(candidate)) => {
                         let answer: Option<ScanAnswer> = answers.remove(&candidate.node);
                         let answer = answer.ok_or(ReadError::Fault)?;
-                        return Ok(self.gathered(vec![(candidate.node, answer)], &request, 1));
+                        return Ok(Self::gathered(
+                            vec![(candidate.node, answer)],
+                            &request,
+                            1,
+                            None,
+                        ));
                     }
                     Output::Reply(ReadOutcome::FromNotInSync) => {
                         let copies = u16::try_from(answers.len()).unwrap_or(u16::MAX);
-                        return Ok(self.gathered(answers.into_iter().collect(), &request, copies));
+                        return Ok(Self::gathered(
+                            answers.into_iter().collect(),
+                            &request,
+                            copies,
+                            None,
+                        ));
                     }
                     Output::Reply(ReadOutcome::Unavailable) => return Err(self.nobody(home, why)),
                 }
@@ -272,17 +282,19 @@ impl ClaimGatherer {
                     .into_iter()
                     .filter(|(node, _)| taken.contains(node));
                 answers.extend(taken.map(|(node, (_, answer))| (node, answer)));
-                return Ok(self.gathered(answers, &request, 1));
+                return Ok(Self::gathered(answers, &request, 1, None));
             }
         }
         Err(why.unwrap_or(ReadError::Overloaded))
     }
 
+    /// `table` is the placement under which all nodes were asked. Without it, each was asked as an
+    /// owner, and counts as one even if its homes have moved since.
     pub(crate) fn gathered(
-        &self,
         answers: Vec<(NodeId, ScanAnswer)>,
         request: &ScanRequest,
         copies: u16,
+        table: Option<&PlacementTable>,
     ) -> GatheredAnswers {
         let stable_at = answers
             .iter()
@@ -301,12 +313,7 @@ impl ClaimGatherer {
                 scanned: answer.scanned,
             })
             .collect();
-        let table = self.node.table();
-        let readers = |home| {
-            table
-                .as_ref()
-                .map_or_else(Vec::new, |table| table.readers(home).collect())
-        };
+        let readers = |home| Some(table?.readers(home).collect());
         let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);
         let reach = AnswerReach {
             as_of: request.as_of,
