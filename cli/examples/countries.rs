@@ -6,10 +6,9 @@
 //! second run creates nothing.
 
 use answers::{PageOptions, QueryCommand, ReadTerms, SkepticCommand};
-use importer::{ImportCommand, TableOptions};
+use importer::ImportCommand;
 use node::serve::Daemon;
 use node::settings::Settings;
-use signing::schemes::SchemeChoice;
 use std::io::{self, Write as _};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -68,14 +67,7 @@ fn ask(url: &str, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), C
     let import = ImportCommand {
         file: CLAIMS.into(),
         sources: Some(SOURCES.into()),
-        timestamp: None,
-        schemes: SchemeChoice::default(),
-        add: false,
-        prune: None,
-        whole: false,
-        dry_run: false,
-        is_newest: false,
-        table: TableOptions::default(),
+        ..ImportCommand::default()
     };
     import.run(&client, keys, console)?;
 

@@ -126,6 +126,11 @@ fn a_refused_pair_is_never_proposed_again() {
         "no.csv",
         "from,to,accept\nc://Vietnam,c://Viet Nam,no\nc://Niger,c://Chad,\n",
     );
+    node.write("typo.csv", "from,to,kind,accept\na,b,subjekt,no\n");
+    assert!(
+        node.warns("alias import typo.csv")
+            .contains("line 2: expected `subject`")
+    );
     node.run("alias import no.csv");
     node.run("alias refuse --predicate favourite_drink favorite_drink");
     let refused = [

@@ -53,6 +53,7 @@ mod login;
 mod long_questions;
 mod lost_log;
 mod mcp;
+mod merge;
 mod own_writes;
 #[path = "support/pem.rs"]
 mod pem;

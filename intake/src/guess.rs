@@ -84,6 +84,7 @@ impl Mapping {
         let mut mapping = Self {
             date: column(&DATES).filter(|date| !names_periods(table, date, &subject)),
             subject,
+            partial_subject: false,
             predicate,
             value: value.map(str::to_owned),
             source: column(&SOURCES).unwrap_or_else(|| constant(file)),
@@ -357,7 +358,7 @@ pub(crate) fn has_numbers(table: &Table, column: &str) -> bool {
     numbers.len() > others.len()
 }
 
-fn constant(text: &str) -> Template {
+pub(crate) fn constant(text: &str) -> Template {
     let text = text.replace(['{', '}'], "");
     Template::parse(&text).unwrap_or_else(|| unreachable!("it has no braces: {text}"))
 }

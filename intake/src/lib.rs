@@ -26,6 +26,7 @@ mod mapping;
 mod markdown;
 mod marks;
 mod members;
+mod merged_table;
 mod moment;
 mod pattern;
 mod plan;
@@ -39,6 +40,7 @@ mod sqlite;
 mod table;
 mod template;
 mod text;
+mod unique_key;
 mod unit_suffix;
 mod value;
 mod wikidata;
@@ -54,6 +56,7 @@ pub use mapping::{
     ColumnRule, ColumnType, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal,
 };
 pub use marks::ValueKinds;
+pub use merged_table::{ClaimedColumn, RowNaming};
 pub use quantity::UnitTest;
 pub use rdf::RenamedPredicate;
 pub use row_key::{RepeatedSubjects, SubjectChoice};

@@ -2,7 +2,7 @@
 
 use crate::pattern::{is_pattern, matches};
 use crate::scale::ScaleFactor;
-use crate::table::spelled;
+use crate::table::{Row, spelled};
 use crate::template::Template;
 use crate::value::AmbiguousCell;
 use dates::DateOrder;
@@ -17,6 +17,9 @@ use std::sync::Arc;
 pub struct Mapping {
     /// What a row is about.
     pub subject: Template,
+    /// Whether the cells that the subject names may be empty.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub partial_subject: bool,
     /// Which property, in a table with a row for each claim or a column for each period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub predicate: Option<Template>,
@@ -270,6 +273,14 @@ impl Mapping {
     /// Whether a column fills in a template.
     pub(crate) fn uses(&self, column: &str) -> bool {
         self.used().any(|used| used == column)
+    }
+
+    /// What a row is about; nothing if it lacks a cell for that.
+    pub(crate) fn fill_subject(&self, subject: &Template, row: &Row) -> Option<String> {
+        match self.partial_subject {
+            true => subject.fill_partly(row),
+            false => subject.fill(row),
+        }
     }
 
     /// What gives each row its period.

@@ -107,7 +107,7 @@ impl Mapping {
         };
         let better = ids.into_iter().position(|keys| keys.is_some_and(is_key));
         let first = table.scan().find(|row| row.place == lines[0]);
-        let subject = first.and_then(|row| self.subject.fill(&row));
+        let subject = first.and_then(|row| self.fill_subject(&self.subject, &row));
         SubjectChoice {
             repeated: subject.map(|subject| RepeatedSubjects {
                 rows,
@@ -142,7 +142,7 @@ impl Mapping {
     fn row_keys(&self, subject: &Template, row: &Row) -> Option<[u64; 2]> {
         let filled = |template: Option<&Template>| template?.fill(row);
         let mut hash = DefaultHasher::new();
-        subject.fill(row)?.hash(&mut hash);
+        self.fill_subject(subject, row)?.hash(&mut hash);
         [self.predicate.as_ref(), Some(&self.source)]
             .map(filled)
             .hash(&mut hash);

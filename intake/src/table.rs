@@ -230,7 +230,7 @@ pub struct Table {
     /// What parts the cells of a text.
     pub(crate) separator: Option<u8>,
     /// Whether the file names its columns.
-    pub(crate) has_header: bool,
+    pub has_header: bool,
     /// Whether no row follows those that were read ahead.
     pub(crate) is_whole: bool,
     /// The rows after the first ones that were read ahead.

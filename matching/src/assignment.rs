@@ -12,9 +12,9 @@ use std::collections::BTreeMap;
 const ROUNDS: usize = 20;
 /// Beyond these log-odds, rounding errors would decide between rivals.
 const LOG_ODDS_PLAIN: f32 = 15.0;
-/// By so much likeness a sure pair is ahead of its rivals, and at least so much it has.
+/// By so much similarity a sure pair is ahead of its rivals, and at least so much it has.
 const SURE_LEAD: f32 = 0.1;
-const SURE_LIKENESS: f32 = 0.35;
+const SURE_SIMILARITY: f32 = 0.35;
 /// What a pair must make up for where a row may have any number of twins: there no better pair
 /// takes its chance away.
 const UNRIVALLED_LOG_ODDS: f32 = 4.0;
@@ -74,10 +74,10 @@ impl RivalPlaces {
 
     /// The pairs that match by their whole texts, whatever their columns are called.
     pub(crate) fn sure_pairs(&self, pairs: &[CandidatePair]) -> Vec<[u32; 2]> {
-        let likeness = Vec::from_iter(pairs.iter().map(|it| it.likeness));
-        let sure = (pairs.iter().zip(self.best_rivals(&likeness))).filter(|(pair, rival)| {
-            let to_beat = rival.map_or(0.0, |it| likeness[it] + SURE_LEAD);
-            pair.likeness >= SURE_LIKENESS.max(to_beat)
+        let similarity = Vec::from_iter(pairs.iter().map(|it| it.similarity));
+        let sure = (pairs.iter().zip(self.best_rivals(&similarity))).filter(|(pair, rival)| {
+            let to_beat = rival.map_or(0.0, |it| similarity[it] + SURE_LEAD);
+            pair.similarity >= SURE_SIMILARITY.max(to_beat)
         });
         sure.map(|(pair, _)| pair.rows).collect()
     }

@@ -16,8 +16,8 @@ const POSTINGS_MAX: usize = 2_000;
 const SHORTLIST_ROWS: usize = 30;
 /// and how many of them stay, for each other source.
 const CANDIDATES_PER_SOURCE: usize = 5;
-/// What the most keys in common add to the likeness of two rows.
-const KEYS_LIKENESS: f32 = 0.05;
+/// What the most keys in common add to the similarity of two rows.
+const KEYS_SIMILARITY: f32 = 0.05;
 /// Words and values are hashed to so many keys, beside those of triples.
 const WORD_KEYS: usize = 1 << 22;
 
@@ -26,8 +26,8 @@ const WORD_KEYS: usize = 1 << 22;
 pub(crate) struct CandidatePair {
     /// The lesser first.
     pub(crate) rows: [u32; 2],
-    /// About [`RowComparer::likeness`].
-    pub(crate) likeness: f32,
+    /// About [`RowComparer::text_similarity`].
+    pub(crate) similarity: f32,
 }
 
 /// The rows of each key.
@@ -78,22 +78,22 @@ pub(crate) fn find(comparer: &RowComparer, terms: &MatchTerms) -> Vec<CandidateP
         // Among rows without text, the keys alone decide.
         let most = shortlist.iter().map(|it| it.0).fold(0.0, f32::max);
         for (weight, other) in &mut shortlist {
-            *weight = comparer.likeness([number, *other]) + KEYS_LIKENESS * *weight / most;
+            *weight = comparer.text_similarity([number, *other]) + KEYS_SIMILARITY * *weight / most;
         }
         let source = |other: u32| rows[other as usize].sources.first();
         shortlist.sort_by(|a, b| source(a.1).cmp(&source(b.1)).then(b.0.total_cmp(&a.0)));
         for of_source in shortlist.chunk_by(|a, b| source(a.1) == source(b.1)) {
             let best = of_source.iter().take(CANDIDATES_PER_SOURCE);
-            pairs.extend(best.map(|(likeness, other)| CandidatePair {
+            pairs.extend(best.map(|(similarity, other)| CandidatePair {
                 rows: [number.min(*other), number.max(*other)],
-                likeness: *likeness,
+                similarity: *similarity,
             }));
         }
     }
     pairs.sort_by_key(|pair| pair.rows);
     pairs.dedup_by_key(|pair| pair.rows);
     let subject = |row: u32| rows[row as usize].subject.as_str();
-    pairs.retain(|pair| !terms.different_rows.contains(pair.rows.map(subject)));
+    pairs.retain(|pair| !terms.rows.are_different(pair.rows.map(subject)));
     pairs
 }
 

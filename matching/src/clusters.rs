@@ -5,6 +5,8 @@ use crate::groups::NameGroups;
 use crate::reasons::pair_reason;
 use crate::weights::{FeatureWeights, chance};
 use crate::{MatchTerms, ProposedAlias, hundredths};
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
 
 /// The most rows that are proposed as one thing.
 const GROUP_ROWS_MAX: usize = 64;
@@ -30,11 +32,17 @@ pub(crate) fn join(
     let subject = |row: u32| rows[row as usize].subject.as_str();
     let mut groups = NameGroups::new(rows.iter().map(|row| (&*row.subject, &row.sources)));
     pairs.retain(|pair| hundredths(pair.chance) >= terms.score_min);
-    pairs.sort_by(|one, other| other.chance.total_cmp(&one.chance));
+    for known in comparer.table.joined_rows(&terms.rows.same) {
+        groups.absorb(known);
+    }
+    // The bits of positive numbers sort as the numbers do.
+    let queued = |chance: f32, place: usize| (chance.to_bits(), Reverse(place));
+    let mut queue = BinaryHeap::from_iter((0..pairs.len()).map(|at| queued(pairs[at].chance, at)));
     let mut proposals = Vec::new();
-    for pair in pairs {
+    while let Some((bits, Reverse(place))) = queue.pop() {
+        let pair = &pairs[place];
         let size: usize = (pair.rows.iter().map(|row| groups.of(*row).members.len())).sum();
-        let is_refused = |rows: [u32; 2]| terms.different_rows.contains(rows.map(subject));
+        let is_refused = |rows: [u32; 2]| terms.rows.are_different(rows.map(subject));
         if groups.are_joined(pair.rows)
             || (!terms.within_sources && groups.share_a_source(pair.rows))
             || size > GROUP_ROWS_MAX
@@ -43,17 +51,21 @@ pub(crate) fn join(
             continue;
         }
         let linked = groups.pairs_across(pair.rows).filter(|it| *it != pair.rows);
+        let linked = linked.filter(|rows| !terms.former_rows.joins(rows.map(subject)));
         let linked = linked.filter_map(|rows| linked_chance(comparer, weights, rows));
-        let score = hundredths(linked.fold(pair.chance, f32::min));
-        if score < terms.score_min {
+        let chance = linked.fold(pair.chance, f32::min);
+        let score = hundredths(chance);
+        // It waits for its turn, so that no proposal rests on one with a lower score.
+        if chance.to_bits() < bits {
+            queue.extend((score >= terms.score_min).then(|| queued(chance, place)));
             continue;
         }
         let [from, to] = groups.join(pair.rows);
         proposals.push(ProposedAlias {
-            from: subject(from).to_owned(),
-            to: subject(to).to_owned(),
+            from: terms.rows.same.root(subject(from)).to_owned(),
+            to: terms.rows.same.root(subject(to)).to_owned(),
             score,
-            reason: pair_reason(comparer, &pair, [from, to]),
+            reason: pair_reason(comparer, pair, [from, to]),
         });
     }
     proposals.sort_by(|a, b| (b.score.total_cmp(&a.score)).then_with(|| a.from.cmp(&b.from)));

@@ -4,6 +4,8 @@
 use crate::comparison::RowComparer;
 use crate::groups::NameGroups;
 use crate::names::{self, NameWord};
+use crate::subjects::subjects_of;
+use crate::texts::hash;
 use crate::weights::chance;
 use crate::{MatchTerms, ProposedAlias, hundredths};
 use std::collections::BTreeMap;
@@ -15,6 +17,10 @@ const SAMPLE_VALUES: usize = 300_000;
 const BLOCK_MAX: usize = 200;
 /// From this score on, rows are compared as if two columns were one.
 pub const JOINED_SCORE: f64 = 0.5;
+/// From this score on, columns of different names are grouped without anybody being asked.
+const RENAMED_SCORE: f64 = 0.8;
+/// From this mean similarity on, two columns have nearly the same values.
+const ALIKE_VALUES: f32 = 0.6;
 /// The log-odds between names that differ and equal ones. Many values halve them.
 const NAME_SLOPE: f32 = 10.0;
 /// The log-odds between values that are no more alike than by chance, and equal ones,
@@ -33,6 +39,26 @@ pub(crate) struct ColumnAlignment {
     pub(crate) same_as: Vec<u32>,
 }
 
+/// The column of one source, in a group of those that hold the same.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SourceColumn {
+    /// The source.
+    pub source: String,
+    /// The column.
+    pub name: String,
+    /// The sources whose columns in the group have nearly the same values, the nearest first.
+    pub alike: Vec<String>,
+}
+
+/// Two columns, the lesser first.
+struct ScoredColumns {
+    pair: [u32; 2],
+    log_odds: f32,
+    /// How their names compare.
+    names: &'static str,
+    evidence: ColumnEvidence,
+}
+
 /// How alike the values of two columns are.
 #[derive(Default)]
 struct ColumnEvidence {
@@ -45,37 +71,36 @@ struct ColumnEvidence {
 struct RunningMean {
     count: f32,
     sum: f32,
+    /// How many of the similarities are those of equal values.
+    equal: f32,
 }
 
-/// `twins` are pairs of rows; a row that has several sources is its own twin.
+/// `twins` are pairs of rows that surely match.
 pub(crate) fn align(
     comparer: &RowComparer,
-    twins: &[[u32; 2]],
+    mut twins: Vec<[u32; 2]>,
     terms: &MatchTerms,
 ) -> ColumnAlignment {
     let columns = &comparer.table.columns;
     let name = |column: u32| comparer.table.column_name(column);
-    let words = names::words_of(columns.iter().map(|it| it.name.as_str()));
-    let mut candidates = evidence(comparer, twins);
-    for pair in named_alike(&words) {
-        candidates.entry(pair).or_default();
-    }
-    let mut scored = Vec::from_iter(candidates.into_iter().map(|(pair, evidence)| {
-        let [one, other] = pair.map(|it| words[it as usize].as_slice());
-        let (similarity, names) = names::similarity(one, other);
-        (evidence.log_odds(similarity as f32), pair, names, evidence)
-    }));
-    scored.sort_by(|one, other| other.0.total_cmp(&one.0));
-
+    let subject = |row: u32| comparer.table.rows[row as usize].subject.as_str();
+    twins.retain(|rows| !terms.rows.same.joins(rows.map(subject)));
+    twins.extend(comparer.table.joined_rows(&terms.rows.same));
     let mut groups = NameGroups::new(columns.iter().map(|it| (it.name.as_str(), &it.sources)));
     let mut same_as = None;
     let mut proposals = Vec::new();
-    for (log_odds, pair, names, evidence) in scored {
+    for ScoredColumns {
+        pair,
+        log_odds,
+        names,
+        evidence,
+    } in scored(comparer, twins)
+    {
         let score = hundredths(chance(log_odds));
         if score < JOINED_SCORE {
             same_as.get_or_insert_with(|| groups.preferred().to_vec());
         }
-        let is_refused = |pair: [u32; 2]| terms.different_columns.contains(pair.map(name));
+        let is_refused = |pair: [u32; 2]| terms.columns.are_different(pair.map(name));
         if groups.share_a_source(pair) || groups.pairs_across(pair).any(is_refused) {
             continue;
         }
@@ -93,16 +118,99 @@ pub(crate) fn align(
     }
 }
 
+/// Groups the columns of a table in which each has one source.
+pub(crate) fn group(comparer: &RowComparer, twins: Vec<[u32; 2]>) -> Vec<Vec<SourceColumn>> {
+    let table = &comparer.table;
+    let source =
+        |column: u32| &table.sources[table.columns[column as usize].sources.first() as usize];
+    // By column: how many more of its cells are the id of their row than are not.
+    let mut id_leads = vec![0_i64; table.columns.len()];
+    for (row, subject) in table.rows.iter().zip(subjects_of(table)) {
+        for column in row.cells.iter().map(|cell| cell.column) {
+            id_leads[column as usize] += if subject.id_column == Some(column) {
+                1
+            } else {
+                -1
+            };
+        }
+    }
+    let mut groups = NameGroups::new(table.columns.iter().map(|it| (&*it.name, &it.sources)));
+    let mut scored = scored(comparer, twins);
+    for ScoredColumns {
+        pair,
+        log_odds,
+        evidence,
+        ..
+    } in &scored
+    {
+        let [one, other] = pair.map(|it| table.column_name(it));
+        let score_min = if one == other {
+            JOINED_SCORE
+        } else {
+            RENAMED_SCORE
+        };
+        // Sources that number sorted rows have near ids, and still each its own.
+        let has_own_ids = pair.iter().any(|it| id_leads[*it as usize] > 0)
+            && evidence.in_twins.equal_share() < ALIKE_VALUES;
+        let is_likely = hundredths(chance(*log_odds)) >= score_min || evidence.has_equal_values();
+        if is_likely && !has_own_ids && !groups.share_a_source(*pair) {
+            groups.join(*pair);
+        }
+    }
+    let nearness = |it: &ScoredColumns| it.evidence.in_twins.mean();
+    scored.retain(|it| groups.are_joined(it.pair) && nearness(it) >= ALIKE_VALUES);
+    scored.sort_by(|one, other| nearness(other).total_cmp(&nearness(one)));
+    let mut grouped = BTreeMap::<_, Vec<_>>::new();
+    for (preferred, column) in groups.preferred().iter().zip(0..) {
+        let pairs = scored.iter().filter(|it| it.pair.contains(&column));
+        let alike = pairs.flat_map(|it| it.pair).filter(|it| *it != column);
+        grouped.entry(preferred).or_default().push(SourceColumn {
+            source: source(column).clone(),
+            name: table.column_name(column).to_owned(),
+            alike: alike.map(source).cloned().collect(),
+        });
+    }
+    grouped.into_values().collect()
+}
+
+/// The pairs that may hold the same, the likeliest first.
+fn scored(comparer: &RowComparer, mut twins: Vec<[u32; 2]>) -> Vec<ScoredColumns> {
+    // A row that has several sources is its own twin.
+    twins.extend(comparer.table.rows_of_several_sources().map(|row| [row; 2]));
+    let words = names::words_of(comparer.table.columns.iter().map(|it| it.name.as_str()));
+    let mut candidates = evidence(comparer, &twins);
+    for pair in named_alike(&words) {
+        candidates.entry(pair).or_default();
+    }
+    let mut scored = Vec::from_iter(candidates.into_iter().map(|(pair, evidence)| {
+        let [one, other] = pair.map(|it| words[it as usize].as_slice());
+        let (similarity, names) = names::similarity(one, other);
+        ScoredColumns {
+            pair,
+            log_odds: evidence.log_odds(similarity as f32),
+            names,
+            evidence,
+        }
+    }));
+    scored.sort_by(|one, other| other.log_odds.total_cmp(&one.log_odds));
+    scored
+}
+
 /// By pair of columns, the lesser first.
 fn evidence(comparer: &RowComparer, twins: &[[u32; 2]]) -> BTreeMap<[u32; 2], ColumnEvidence> {
     let table = &comparer.table;
-    let sample = Vec::from_iter(twins.iter().step_by(twins.len() / SAMPLE_ROWS + 1));
+    // Wide rows use up the values early, so the sample must not be in the order of its sources.
+    let mut sample = Vec::from_iter(twins);
+    sample.sort_by_cached_key(|rows| hash(**rows));
+    sample.truncate(SAMPLE_ROWS);
     let mut evidence = BTreeMap::<_, ColumnEvidence>::new();
     let mut compared = 0;
     for (place, [row, twin]) in sample.iter().enumerate() {
         let cells = |row: u32| &table.rows[row as usize].cells;
-        // From far away: neighbours in the order of subjects are often alike.
-        let [_, stranger] = sample[(place + sample.len() / 2) % sample.len()];
+        let sources = |row: u32| &table.rows[row as usize].sources;
+        let others = sample[place..].iter().chain(&sample[..place]);
+        let stranger = (others.map(|[_, other]| other))
+            .find(|it| *it != twin && sources(**it) == sources(*twin));
         for (one, other) in (cells(*row).iter()).flat_map(|one| {
             let same_period = cells(*twin).iter().filter(|it| it.period == one.period);
             same_period.map(move |other| (one, other))
@@ -114,8 +222,8 @@ fn evidence(comparer: &RowComparer, twins: &[[u32; 2]]) -> BTreeMap<[u32; 2], Co
             let pair = [one.column.min(other.column), one.column.max(other.column)];
             let of_pair = evidence.entry(pair).or_default();
             of_pair.in_twins.add(comparer.similarity(one, other));
-            let unrelated = table.rows[*stranger as usize].cell(other.place());
-            if let Some(unrelated) = unrelated.filter(|_| stranger != twin) {
+            let unrelated = stranger.and_then(|it| table.rows[*it as usize].cell(other.place()));
+            if let Some(unrelated) = unrelated {
                 of_pair.by_chance.add(comparer.similarity(one, unrelated));
             }
             compared += 1;
@@ -154,6 +262,12 @@ impl ColumnEvidence {
         NAME_SLOPE * (1.0 - trust / 2.0) * (name_similarity - 0.5) + VALUES_SLOPE * trust * values
     }
 
+    /// Whether twins have the very same values, and other rows do not. A few of those are enough.
+    fn has_equal_values(&self) -> bool {
+        let lead = self.in_twins.equal_share() - self.by_chance.equal_share();
+        self.in_twins.equal >= HALF_TRUSTED_VALUES && lead >= ALIKE_VALUES
+    }
+
     fn reason(&self) -> String {
         match self.in_twins.count {
             0.0 => "no values to compare".to_owned(),
@@ -169,6 +283,11 @@ impl RunningMean {
     fn add(&mut self, number: f32) {
         self.count += 1.0;
         self.sum += number;
+        self.equal += f32::from(number >= 1.0);
+    }
+
+    fn equal_share(&self) -> f32 {
+        self.equal / self.count.max(1.0)
     }
 
     /// 0 of none.

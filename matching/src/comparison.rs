@@ -1,12 +1,11 @@
 //! Compares two rows: as whole texts, by their subjects, and column by column.
 
 use crate::names::{self, NameWord};
-use crate::numbers::{NumberColumn, digit_similarity};
+use crate::numbers::{NumberColumn, UnitConversions, digit_similarity};
+use crate::subjects::subjects_of;
 use crate::table::{FinishedTable, TableCell};
 use crate::texts::{self, TripleSet, TripleWeights};
 
-/// A subject with so many letters in a row is a name, and otherwise an id.
-const NAME_LETTERS_MIN: usize = 3;
 /// Values in so many periods are a series.
 const SERIES_PERIODS_MIN: usize = 3;
 
@@ -17,6 +16,7 @@ pub(crate) struct RowComparer {
     rows: Vec<RowTexts>,
     /// By column.
     numbers: Vec<NumberColumn>,
+    units: UnitConversions,
     /// [`FinishedTable::column_rarities`], once the columns are joined.
     pub(crate) rarities: Vec<f32>,
 }
@@ -83,15 +83,19 @@ impl Feature {
 
 impl RowComparer {
     pub(crate) fn new(table: FinishedTable) -> Self {
-        let names = || table.rows.iter().map(|row| name_in(&row.subject));
-        let triples = Vec::from_iter(table.rows.iter().zip(names()).map(|(row, name)| {
-            let cells = row.cells.iter();
+        let subjects = subjects_of(&table);
+        let names = names::words_of(subjects.iter().map(|it| it.name));
+        let triples = Vec::from_iter(table.rows.iter().zip(&subjects).map(|(row, subject)| {
+            let cells = row
+                .cells
+                .iter()
+                .filter(|it| Some(it.column) != subject.id_column);
             let cells = cells.filter(|it| it.number.is_none_or(|it| it.fract() == 0.0));
-            let name = texts::triples([texts::folded(name).as_str()]);
+            let name = texts::triples([texts::folded(subject.name).as_str()]);
             [texts::triples(cells.map(|it| &*it.text)), name]
         }));
         let triple_weights = TripleWeights::of(triples.len(), triples.iter().flatten());
-        let rows = (triples.into_iter().zip(names::words_of(names()))).zip(&table.rows);
+        let rows = (triples.into_iter().zip(names)).zip(&table.rows);
         let rows = rows.map(|(([whole, name], name_words), row)| RowTexts {
             whole: triple_weights.set(whole),
             has_text: row.cells.iter().any(|cell| cell.number.is_none()),
@@ -101,6 +105,7 @@ impl RowComparer {
         Self {
             rows: rows.collect(),
             numbers: sorted_numbers(&table),
+            units: UnitConversions::between(&table.units),
             rarities: Vec::new(),
             triple_weights,
             table,
@@ -125,7 +130,7 @@ impl RowComparer {
     }
 
     /// The cosine of their names plus that of their values, whatever their columns are called.
-    pub(crate) fn likeness(&self, rows: [u32; 2]) -> f32 {
+    pub(crate) fn text_similarity(&self, rows: [u32; 2]) -> f32 {
         let [one, other] = rows.map(|row| &self.rows[row as usize]);
         let cosine = |one, other| self.triple_weights.overlap(one, other).cosine;
         cosine(&one.whole, &other.whole) + cosine(&one.name, &other.name)
@@ -181,8 +186,9 @@ impl RowComparer {
     /// Of two values, from 0 to 1.
     pub(crate) fn similarity(&self, one: &TableCell, other: &TableCell) -> f32 {
         if let (Some(a), Some(b)) = (one.number, other.number) {
+            let b = self.units.convert(b, [other.unit, one.unit]);
             let near = self.numbers[one.column as usize].similarity(a, b);
-            return match a.fract() == 0.0 && b.fract() == 0.0 {
+            return match a.fract() == 0.0 && b.fract() == 0.0 && other.number == Some(b) {
                 true => near.max(digit_similarity(&one.text, &other.text)),
                 false => near,
             };
@@ -203,18 +209,6 @@ fn sorted_numbers(table: &FinishedTable) -> Vec<NumberColumn> {
         numbers[cell.column as usize].extend(cell.number);
     }
     numbers.into_iter().map(NumberColumn::of).collect()
-}
-
-/// The last segment of a subject if that is a name; else nothing.
-fn name_in(subject: &str) -> &str {
-    let path = subject.split_once("://").map_or(subject, |(_, rest)| rest);
-    let is_word = |it: &str| it.chars().filter(|it| it.is_alphabetic()).count() >= NAME_LETTERS_MIN;
-    let last = path.rsplit('/').next().unwrap_or_default();
-    let mut words = last.split(|it: char| !it.is_alphanumeric());
-    match words.any(|word| is_word(word) && !word.contains(char::is_numeric)) {
-        true => last,
-        false => "",
-    }
 }
 
 /// Of the words with digits in two texts, which are often a model or a version: the share of the

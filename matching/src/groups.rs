@@ -60,7 +60,12 @@ impl<'t> NameGroups<'t> {
             let sources = self.of(*place).sources.len();
             (sources, !name.contains(['.', ',', '(']), name.len())
         });
-        let [from, to] = preferred;
+        self.absorb(preferred);
+        preferred
+    }
+
+    /// Joins two groups, given by their preferred names, under the second.
+    pub(crate) fn absorb(&mut self, [from, to]: [u32; 2]) {
         let joining = std::mem::take(&mut self.groups[from as usize]);
         for member in &joining.members {
             self.preferred[*member as usize] = to;
@@ -68,7 +73,6 @@ impl<'t> NameGroups<'t> {
         let group = &mut self.groups[to as usize];
         group.members.extend(joining.members);
         group.sources.extend(&joining.sources);
-        preferred
     }
 
     /// By name.

@@ -2,8 +2,9 @@
 //!
 //! | module | job |
 //! |---|---|
-//! | `table` | takes in cells |
+//! | `table`, `known` | take in cells, and aliases and refusals |
 //! | `texts`, `names`, `numbers` | how alike two values are |
+//! | `subjects` | whether a subject is a name, an id, or made of cells |
 //! | `candidates` | the few rows that each row is compared with |
 //! | `comparison` | a similarity for each column of two rows |
 //! | `columns` | which columns hold the same, by the rows that surely match |
@@ -30,22 +31,24 @@ mod clusters;
 mod columns;
 mod comparison;
 mod groups;
+mod known;
 mod names;
 mod namesakes;
 mod numbers;
 mod reasons;
+mod subjects;
 mod table;
 #[cfg(test)]
 mod tests;
 mod texts;
 mod weights;
 
-pub use columns::JOINED_SCORE;
+pub use columns::{JOINED_SCORE, SourceColumn};
+pub use known::{JoinedNames, KnownNames};
 pub use table::{RowTable, StatedCell, StatedValue};
 
 use assignment::RivalPlaces;
 use comparison::RowComparer;
-use std::collections::{BTreeMap, BTreeSet};
 use weights::FeatureWeights;
 
 /// What is to be matched.
@@ -55,15 +58,14 @@ pub struct MatchTerms {
     pub score_min: f64,
     /// Whether two rows of one source may be the same.
     pub within_sources: bool,
-    /// Subjects that are never joined, not by way of others either.
-    pub different_rows: DifferentNames,
-    /// Such columns.
-    pub different_columns: DifferentNames,
+    /// Of subjects. Different ones are never joined, not by way of others either.
+    pub rows: KnownNames,
+    /// Likewise of columns. Cells must come under the roots of their columns.
+    pub columns: KnownNames,
+    /// Subjects that were one thing before. They are matched anew, but none keeps another out of
+    /// their group by being unlike it.
+    pub former_rows: JoinedNames,
 }
-
-/// Pairs of names that are known to name different things.
-#[derive(Clone, Debug, Default)]
-pub struct DifferentNames(BTreeMap<String, BTreeSet<String>>);
 
 /// Two names of one thing.
 #[derive(Clone, Debug, PartialEq, serde::Serialize)]
@@ -104,9 +106,7 @@ impl RowTable {
         let mut comparer = RowComparer::new(self.finish());
         let pairs = candidates::find(&comparer, terms);
         let rivals = RivalPlaces::new(&comparer.table, &pairs, terms);
-        let mut twins = rivals.sure_pairs(&pairs);
-        twins.extend(comparer.table.rows_of_several_sources().map(|row| [row; 2]));
-        let columns = columns::align(&comparer, &twins, terms);
+        let columns = columns::align(&comparer, rivals.sure_pairs(&pairs), terms);
         comparer.join_columns(&columns.same_as);
 
         let similarities = Vec::from_iter(pairs.iter().map(|pair| comparer.compare(pair.rows)));
@@ -119,18 +119,14 @@ impl RowTable {
             suspects: namesakes::find(&comparer),
         }
     }
-}
 
-impl DifferentNames {
-    /// Adds a pair, in either order.
-    pub fn insert(&mut self, mut names: [String; 2]) {
-        names.sort_unstable();
-        let [lesser, greater] = names;
-        self.0.entry(lesser).or_default().insert(greater);
-    }
-
-    fn contains(&self, [one, other]: [&str; 2]) -> bool {
-        (self.0.get(one.min(other))).is_some_and(|greater| greater.contains(one.max(other)))
+    /// Its columns, in groups that hold the same. For a table [`RowTable::with_columns_apart`].
+    pub fn group_columns(self) -> Vec<Vec<SourceColumn>> {
+        let terms = &MatchTerms::default();
+        let comparer = RowComparer::new(self.finish());
+        let pairs = candidates::find(&comparer, terms);
+        let rivals = RivalPlaces::new(&comparer.table, &pairs, terms);
+        columns::group(&comparer, rivals.sure_pairs(&pairs))
     }
 }
 

@@ -1,5 +1,9 @@
 //! How alike two numbers of a column are.
 
+use model::units::{UnitConversion, WrittenUnit};
+
+/// Of so many units of a table, each is converted to each.
+const UNITS_MAX: usize = 256;
 /// Numbers that agree in so many leading digits are as near as can be.
 const NEAR_DIGITS: f64 = 3.0;
 /// From so many digits on, a whole number may be a code with a mistyped digit.
@@ -9,6 +13,25 @@ const MISTYPED_SIMILARITY: f32 = 0.7;
 /// The numbers of one column, ascending.
 #[derive(Default)]
 pub(crate) struct NumberColumn(Vec<f64>);
+
+/// By the places of two units.
+pub(crate) struct UnitConversions(Vec<Vec<Option<UnitConversion>>>);
+
+impl UnitConversions {
+    pub(crate) fn between(units: &[String]) -> Self {
+        let units = Vec::from_iter(units.iter().take(UNITS_MAX).map(|it| WrittenUnit::read(it)));
+        let from =
+            |from| Vec::from_iter(units.iter().map(|to| UnitConversion::between(from, to, "")));
+        Self(units.iter().map(from).collect())
+    }
+
+    /// The number as it is, where nothing converts it.
+    pub(crate) fn convert(&self, number: f64, [from, to]: [u32; 2]) -> f64 {
+        let conversions = self.0.get(from as usize).filter(|_| from != to);
+        let conversion = conversions.and_then(|it| *it.get(to as usize)?);
+        conversion.and_then(|it| it.apply(number)).unwrap_or(number)
+    }
+}
 
 impl NumberColumn {
     pub(crate) fn of(mut numbers: Vec<f64>) -> Self {

@@ -1,5 +1,6 @@
 //! The rows that are matched: one for each subject, with a value for each column and period.
 
+use crate::known::JoinedNames;
 use crate::texts::folded;
 use std::collections::BTreeMap;
 
@@ -24,6 +25,8 @@ pub struct StatedCell<'a> {
     pub period: PeriodEnds,
     /// The value.
     pub value: StatedValue<'a>,
+    /// That of a number, if it has one.
+    pub unit: &'a str,
 }
 
 /// A value as a source states it.
@@ -40,9 +43,12 @@ pub enum StatedValue<'a> {
 pub struct RowTable {
     rows: BTreeMap<String, TableRow>,
     sources: BTreeMap<String, u32>,
-    columns: BTreeMap<String, u32>,
+    columns: Vec<TableColumn>,
+    /// By name.
+    column_places: BTreeMap<String, Vec<u32>>,
+    has_columns_apart: bool,
     periods: BTreeMap<PeriodEnds, u32>,
-    column_sources: Vec<SourceSet>,
+    units: BTreeMap<String, u32>,
     cells: usize,
 }
 
@@ -50,6 +56,8 @@ pub struct RowTable {
 pub(crate) struct FinishedTable {
     pub(crate) rows: Vec<TableRow>,
     pub(crate) columns: Vec<TableColumn>,
+    pub(crate) sources: Vec<String>,
+    pub(crate) units: Vec<String>,
 }
 
 #[derive(Debug, Default)]
@@ -62,6 +70,7 @@ pub(crate) struct TableRow {
     pub(crate) second_cells: Vec<TableCell>,
 }
 
+#[derive(Debug)]
 pub(crate) struct TableColumn {
     pub(crate) name: String,
     pub(crate) sources: SourceSet,
@@ -72,6 +81,7 @@ pub(crate) struct TableCell {
     pub(crate) column: u32,
     pub(crate) period: u32,
     source: u32,
+    pub(crate) unit: u32,
     /// Also of a number.
     pub(crate) text: Box<str>,
     pub(crate) number: Option<f64>,
@@ -96,14 +106,20 @@ impl StatedValue<'_> {
 }
 
 impl RowTable {
+    /// An empty table in which each source has columns of its own, even under the same names.
+    pub fn with_columns_apart() -> Self {
+        Self {
+            has_columns_apart: true,
+            ..Self::default()
+        }
+    }
+
     /// Adds a cell. Rows are matched by one value for each column and period.
     pub fn add(&mut self, cell: StatedCell<'_>) {
         let source = numbered(&mut self.sources, cell.source);
-        let column = numbered(&mut self.columns, cell.column);
+        let column = self.column_of(source, cell.column);
         let period = numbered(&mut self.periods, &cell.period);
-        self.column_sources
-            .resize_with(self.columns.len(), SourceSet::default);
-        self.column_sources[column as usize].insert(source);
+        self.columns[column as usize].sources.insert(source);
         let row = self.rows.entry(cell.subject.to_owned()).or_default();
         row.sources.insert(source);
         let (text, number) = match cell.value {
@@ -114,6 +130,7 @@ impl RowTable {
             column,
             period,
             source,
+            unit: numbered(&mut self.units, cell.unit),
             text: text.into(),
             quoted: cell.value.quoted().into(),
             number,
@@ -135,17 +152,38 @@ impl RowTable {
     }
 
     pub(crate) fn finish(self) -> FinishedTable {
-        let mut names = Vec::from_iter(self.columns);
-        names.sort_by_key(|(_, number)| *number);
-        let columns = names.into_iter().zip(self.column_sources);
+        let by_number = |numbers: BTreeMap<String, u32>| {
+            let names = numbers.into_iter().map(|(name, number)| (number, name));
+            BTreeMap::from_iter(names).into_values().collect()
+        };
         let rows = self.rows.into_iter().map(|(subject, mut row)| {
             row.cells.shrink_to_fit();
             TableRow { subject, ..row }
         });
         FinishedTable {
             rows: rows.collect(),
-            columns: (columns.map(|((name, _), sources)| TableColumn { name, sources })).collect(),
+            columns: self.columns,
+            sources: by_number(self.sources),
+            units: by_number(self.units),
         }
+    }
+
+    fn column_of(&mut self, source: u32, name: &str) -> u32 {
+        let mut named = self.column_places.get(name).into_iter().flatten();
+        let is_its_own = |place: u32| self.columns[place as usize].sources.first() == source;
+        if let Some(place) = named.find(|it| !self.has_columns_apart || is_its_own(**it)) {
+            return *place;
+        }
+        let place = self.columns.len() as u32;
+        self.column_places
+            .entry(name.to_owned())
+            .or_default()
+            .push(place);
+        self.columns.push(TableColumn {
+            name: name.to_owned(),
+            sources: SourceSet::default(),
+        });
+        place
     }
 }
 
@@ -169,6 +207,20 @@ impl FinishedTable {
             1.0 - (rivals.sum::<f32>() / count).ln_1p() / count.ln()
         };
         columns.into_iter().map(rarity).collect()
+    }
+
+    /// Each row that aliases join to others, with the one that stands for them.
+    pub(crate) fn joined_rows(&self, names: &JoinedNames) -> Vec<[u32; 2]> {
+        let rows = self.rows.iter().zip(0..);
+        let mut rows = Vec::from_iter(rows.map(|(row, place)| {
+            let root = names.root(&row.subject);
+            (root, root != row.subject, place)
+        }));
+        rows.sort_unstable();
+        let groups = rows.chunk_by(|one, next| one.0 == next.0);
+        groups
+            .flat_map(|all| all[1..].iter().map(|it| [it.2, all[0].2]))
+            .collect()
     }
 
     pub(crate) fn rows_of_several_sources(&self) -> impl Iterator<Item = u32> {

@@ -1,4 +1,5 @@
 use super::*;
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// Adds rows that are given as `subject|value|…`.
@@ -6,7 +7,9 @@ fn add(table: &mut RowTable, source: &str, columns: &str, rows: &[impl AsRef<str
     for row in rows {
         let (subject, values) = row.as_ref().split_once('|').unwrap();
         for (column, text) in columns.split('|').zip(values.split('|')) {
+            let (column, unit) = column.split_once(" in ").unwrap_or((column, ""));
             table.add(StatedCell {
+                unit,
                 source,
                 subject,
                 column,
@@ -213,9 +216,7 @@ fn names_that_are_known_to_differ_are_not_joined_by_way_of_a_third() {
     };
     assert_eq!(rows(three(), &above(0.5)).len(), 2);
     let mut terms = above(0.5);
-    terms
-        .different_rows
-        .insert(["c://1".into(), "a://1".into()]);
+    terms.rows = KnownNames::new(JoinedNames::default(), [["c://1", "a://1"]]);
     assert_eq!(rows(three(), &terms), ["a://1 = b://1"]);
 }
 
@@ -289,4 +290,49 @@ fn a_roman_numeral_ends_a_name_as_its_number_does() {
 fn an_empty_table_has_no_matches() {
     let matches = RowTable::default().find_matches(&above(0.0));
     assert!(matches.rows.is_empty() && matches.columns.is_empty());
+}
+
+#[test]
+fn accepting_some_proposals_leaves_the_others_as_they_were() {
+    let three = || {
+        let mut table = RowTable::default();
+        for (source, is_sloppy) in [("a", false), ("b", true), ("c", true)] {
+            add(
+                &mut table,
+                source,
+                "name|town|height|open",
+                &things(source, 0..60, is_sloppy),
+            );
+        }
+        table
+    };
+    let all = three().find_matches(&above(0.1)).rows;
+    let (accepted, open): (Vec<_>, Vec<_>) = all.into_iter().partition(|it| !it.to.ends_with('7'));
+    let mut terms = above(0.1);
+    terms.rows.same = accepted.iter().map(|it| [&*it.from, &*it.to]).collect();
+    assert!(!open.is_empty());
+    assert_eq!(three().find_matches(&terms).rows, open);
+}
+
+#[test]
+fn columns_are_grouped_across_units_and_own_ids_stay_apart() {
+    let mut table = RowTable::with_columns_apart();
+    for (source, columns, first_id, factor) in [
+        ("a", "id|name|height in m", 100, 1.0),
+        ("b", "id|title|tall in ft", 101, 1.0 / 0.3048),
+    ] {
+        let rows = (0..50).map(|thing| {
+            let (id, height) = (
+                first_id + thing,
+                f64::from(scrambled(thing, 9) % 900) * factor,
+            );
+            format!("t://{source}/{id}|{id}|{}|{height:.1}", word(thing, 0))
+        });
+        add(&mut table, source, columns, &Vec::from_iter(rows));
+    }
+    let names =
+        |group: &Vec<SourceColumn>| Vec::from_iter(group.iter().map(|it| &*it.name)).join("=");
+    let mut groups = Vec::from_iter(table.group_columns().iter().map(names));
+    groups.sort();
+    assert_eq!(groups, ["height=tall", "id", "id", "name=title"]);
 }

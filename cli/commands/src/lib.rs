@@ -16,6 +16,7 @@ mod help;
 mod identity;
 mod key;
 mod learn;
+mod merge;
 mod node;
 mod predicate;
 mod quarantine;
@@ -123,8 +124,8 @@ fn act(
     use AgentRoleCommand::{Admission, Curator, Tier};
     use CliCommand::{
         Agent, Assert, Backup, Cluster, Contested, Decide, Demo, Former, Gold, Identity, Import,
-        Key, Learn, Mcp, Node, Predicate, Query, Record, Restore, Retract, Review, Search, Serve,
-        Show, Status,
+        Key, Learn, Mcp, Merge, Node, Predicate, Query, Record, Restore, Retract, Review, Search,
+        Serve, Show, Status,
     };
     use ClusterCommand::{Audit, Bench, Doctor, Keygen, Sizing};
     use FormerCommand as Old;
@@ -170,6 +171,7 @@ fn act(
         Show(Manual { folder }) => show::manual::manual(&folder, console),
         Mcp(it) => it.run(at.clone(), &keys, find_key),
 
+        Merge(it) => it.run(&at.url, client, &keys, console),
         Assert(it) => it.run(&client()?, &keys, console),
         Retract(it) => it.run(&client()?, &keys, console),
         Import(ImportAction::File(it)) => it.run(&client()?, &keys, console)?.verdict(),

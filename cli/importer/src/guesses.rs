@@ -107,6 +107,20 @@ impl<'a> TableGuesses<'a> {
         Ok(())
     }
 
+    /// Tells of the rows to which the plan of a merge gives one subject.
+    pub(super) fn note_repeats(&mut self, mapping: &Mapping, table: &Table, name: &str) {
+        self.notes
+            .extend(mapping.try_subject(table, name).repeated.map(|it| {
+                let [first, second] = it.lines;
+                format!(
+                    "{} will be merged with an earlier one, like {} in lines {first} and {second}; \
+                 the plan's `subject` can name more columns to keep them apart",
+                    counted(it.rows, "row"),
+                    it.subject
+                )
+            }));
+    }
+
     /// Gives columns the units that their names end in.
     pub(super) fn units(
         &mut self,

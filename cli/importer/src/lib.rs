@@ -18,6 +18,7 @@ mod journal;
 mod known_claims;
 pub mod ledger;
 mod ledger_index;
+mod merging;
 mod places;
 mod preview;
 mod progress;
@@ -44,6 +45,7 @@ use host::stop::StopRequest;
 use input::ImportInput;
 use journal::ImportJournal;
 use ledger::ImportLedger;
+pub use merging::{MergeScope, TableDraft};
 use model::Timestamp;
 use places::{ImportFile, ImportFiles};
 use progress::ImportProgress;
@@ -70,7 +72,7 @@ use units::UnitConverter;
 const BATCH_LINES_MAX: usize = 1024;
 
 /// The input and the options of an import.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 pub struct ImportCommand {
     /// A table (CSV, Excel, JSON…), RDF, claims or an export: file, folder, zip, URL or `-`
     #[arg(value_name = "FILE")]
@@ -106,6 +108,9 @@ pub struct ImportCommand {
     /// The node then outdates the earlier ones by itself, which saves a query for each question.
     #[arg(skip)]
     pub is_newest: bool,
+    /// The merge that it is a part of.
+    #[arg(skip)]
+    pub merge: Option<MergeScope>,
     /// The meaning of a table's columns.
     #[command(flatten)]
     pub table: TableOptions,
@@ -233,7 +238,14 @@ impl ImportCommand {
         if let Some(edition) = signer.edition.as_mut().filter(|_| holds_back) {
             edition.hold_back(client);
         }
-        let counts_answers = !self.dry_run && !self.is_newest;
+        if let Some((edition, merge)) = signer.edition.as_mut().zip(self.merge.as_ref()) {
+            let agent = |name: &String| signer.keys.key_of(name).map(|key| key.agent_id());
+            let former = merge.former_sources.iter().map(agent);
+            edition.widen(&merge.prefix, former.collect::<Result<_, _>>()?);
+        }
+        let is_alone = self.merge.is_none();
+        let has_notes = is_alone && !console.is_json;
+        let counts_answers = !self.dry_run && !self.is_newest && is_alone;
         let cluster_began = counts_answers.then(|| cluster_time(client)).flatten();
         let keeps_notes = signer.ledger.is_kept();
         let is_one_file = inputs.others.is_empty();
@@ -283,7 +295,7 @@ impl ImportCommand {
         });
         progress.finish();
         run.print_refused()?;
-        if !run.console.is_json {
+        if has_notes {
             run.print_notes();
             cell_summary::lines(&self.table.cell_counts())
                 .into_iter()
@@ -297,6 +309,7 @@ impl ImportCommand {
         let without_value = run.signer.without_value;
         let summary = ImportSummary {
             without_value,
+            dropped: run.dropped.claims,
             ..lock(&report).summary
         };
         let dropped = std::mem::take(&mut run.dropped);
@@ -308,8 +321,10 @@ impl ImportCommand {
             rate: progress.rate(summary),
             answers: since.and_then(|it| subjects.count_changes(client, it, || progress.elapsed())),
         };
-        self.print_summary(&outcome, &units, console)?;
-        if let Some(name) = lock(&journal).name().filter(|_| !console.is_json) {
+        if is_alone {
+            self.print_summary(&outcome, &units, console)?;
+        }
+        if let Some(name) = lock(&journal).name().filter(|_| has_notes) {
             // Scripts take the name from behind these words.
             tell(format_args!("to undo it: stemedb imports undo {name}"));
         }
@@ -322,7 +337,7 @@ impl ImportCommand {
         if keeps_notes {
             resume::forget(keys)?;
         }
-        if let Some(hint) = hint.filter(|_| !console.is_json && !self.dry_run) {
+        if let Some(hint) = hint.filter(|_| has_notes && !self.dry_run) {
             tell(hint);
         }
         if is_empty {

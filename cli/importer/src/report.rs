@@ -147,6 +147,8 @@ pub struct ImportSummary {
     pub refused: u64,
     /// Earlier claims of the same sources that no longer count.
     pub replaced: u64,
+    /// Those that the file no longer has, whether or not they were pruned.
+    pub dropped: u64,
     /// Claims of the file that do not count, since a curator took them back.
     pub overruled: u64,
     /// Lines whose value is an empty text: nothing is stored for them.

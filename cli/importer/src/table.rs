@@ -100,6 +100,9 @@ pub struct TableOptions {
     /// Reads these options from a file written by --save-mapping
     #[arg(long, value_name = "FILE")]
     pub mapping: Option<PathBuf>,
+    /// A mapping in place of such a file. Its rows are meant to have different subjects.
+    #[arg(skip)]
+    pub planned: Option<Mapping>,
     /// Saves the column mapping for the next import
     #[arg(long, value_name = "FILE")]
     pub save_mapping: Option<PathBuf>,
@@ -117,7 +120,7 @@ pub struct TableOptions {
 
 /// The number of the line that names the columns, if one does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct HeaderLine(Option<u64>);
+pub struct HeaderLine(pub Option<u64>);
 
 fn header(text: &str) -> Result<HeaderLine, String> {
     match text.parse() {
@@ -225,16 +228,7 @@ impl TableOptions {
         }
         let refused = |error: TableError| CommandFailure::Refused(format!("{file}: {error}"));
         let saved = self.saved_mapping()?;
-        let layout = TableLayout {
-            has_no_header: self.header == Some(HeaderLine(None)),
-            named: self.named_columns(saved.as_ref()),
-            sheet: self.sheet.clone(),
-            header: self.header.and_then(|HeaderLine(line)| line),
-            separator: self.separator,
-            file: super::places::named(path).map(Path::to_owned),
-            base: self.base.clone().or_else(|| super::places::url_of(path)),
-            is_mapped: self.is_mapped(),
-        };
+        let layout = self.layout(path, saved.as_ref());
         let (table, (consumed, bytes_total)) = input.into_table(&layout).map_err(refused)?;
         let rows_max = bytes_total.map_or(STREAM_ROWS_AHEAD, |_| u64::MAX);
         let (mut table, rows_ahead) = table.read_ahead(rows_max).map_err(refused)?;
@@ -304,6 +298,19 @@ impl TableOptions {
         Ok(Some(input.with_renamed(renamed)))
     }
 
+    pub(super) fn layout(&self, path: &Path, saved: Option<&Mapping>) -> TableLayout {
+        TableLayout {
+            has_no_header: self.header == Some(HeaderLine(None)),
+            named: self.named_columns(saved),
+            sheet: self.sheet.clone(),
+            header: self.header.and_then(|HeaderLine(line)| line),
+            separator: self.separator,
+            file: super::places::named(path).map(Path::to_owned),
+            base: self.base.clone().or_else(|| super::places::url_of(path)),
+            is_mapped: self.is_mapped(),
+        }
+    }
+
     /// What became of the cells of the tables that were read to their end, or given up.
     pub fn cell_counts(&self) -> CellCounts {
         lock(&self.cells).clone()
@@ -333,12 +340,16 @@ impl TableOptions {
 
     /// Whether the user said what the table means.
     fn is_mapped(&self) -> bool {
-        self.subject.is_some() || self.predicate.is_some() || self.mapping.is_some()
+        self.subject.is_some() || self.predicate.is_some() || self.has_saved_mapping()
+    }
+
+    fn has_saved_mapping(&self) -> bool {
+        self.mapping.is_some() || self.planned.is_some()
     }
 
     fn saved_mapping(&self) -> Result<Option<Mapping>, CommandFailure> {
         let Some(path) = &self.mapping else {
-            return Ok(None);
+            return Ok(self.planned.clone());
         };
         let file = path.display();
         let text = text_input::read(path)
@@ -393,15 +404,18 @@ impl TableOptions {
         mapping.decimal_comma = self.decimal_comma.or(mapping.decimal_comma);
         self.shape(&mut mapping, table);
         // A saved mapping is followed as it is, so that each edition of a table is read alike.
-        if self.mapping.is_none() {
+        if !self.has_saved_mapping() {
             if !self.is_gold {
                 mapping.guess_period(table);
             }
             mapping.guess_measure(table, name);
         }
-        let is_guessed = self.mapping.is_none() && !self.is_gold;
+        let is_guessed = !self.has_saved_mapping() && !self.is_gold;
         if is_guessed && self.subject.is_none() {
             guesses.subject(&mut mapping, table, name)?;
+        }
+        if self.planned.is_some() {
+            guesses.note_repeats(&mapping, table, name);
         }
         mapping.name_columns(table);
         if is_guessed {
@@ -519,7 +533,7 @@ fn tell(file: &Path, note: &str) {
 }
 
 /// Says why a mapping does not fit a table.
-fn unfit(fault: MappingFault, table: &Table, file: &Path) -> CommandFailure {
+pub(super) fn unfit(fault: MappingFault, table: &Table, file: &Path) -> CommandFailure {
     let file = file.display();
     match fault {
         MappingFault::NoColumn(name) => {

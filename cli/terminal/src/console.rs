@@ -9,6 +9,7 @@ use host::clock::{NodeClock as _, SystemClock};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use model::Timestamp;
 use std::io::{self, IsTerminal as _, Write};
+use std::time::Duration;
 
 /// The output of a command.
 pub struct CommandConsole<'a> {
@@ -43,6 +44,8 @@ pub enum TextTone {
     Bad,
 }
 
+/// How often a spinner moves by itself, if its command is too busy to move it.
+pub const SPINNER_TICK: Duration = Duration::from_millis(125);
 /// The columns that a table takes where neither the terminal nor `COLUMNS` says how many there are.
 const COLUMNS_DEFAULT: u16 = 100;
 /// From how many columns on there is room for two whole ids, who says it and the claim's, and the

@@ -294,17 +294,20 @@ impl RowMapper {
             return Ok(Vec::new());
         }
         let mapping = &self.plan.mapping;
-        let filled = |template: &Template, expected| {
-            template.fill(row).ok_or_else(|| RowRefusal {
-                field: template.as_str().to_owned(),
-                expected,
-                found: None,
-            })
+        let empty = |template: &Template, expected| RowRefusal {
+            field: template.as_str().to_owned(),
+            expected,
+            found: None,
         };
-        let subject = filled(
-            &mapping.subject,
-            "a non-empty cell (--subject names another column)",
-        )?;
+        let filled = |template: &Template, expected| {
+            template.fill(row).ok_or_else(|| empty(template, expected))
+        };
+        let subject = mapping.fill_subject(&mapping.subject, row).ok_or_else(|| {
+            empty(
+                &mapping.subject,
+                "a non-empty cell (--subject names another column)",
+            )
+        })?;
         let source = filled(
             &mapping.source,
             "a non-empty cell (--source names one for all rows)",

@@ -59,6 +59,12 @@ pub struct ListedCell {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Value)]
     pub value: Option<CellValue>,
+    /// With `values=true`: the unit that the claim states, if any.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub unit: String,
+    /// With `values=true`: true if the claim calls itself a decision.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub decision: bool,
     /// With `values=true`: its first moment, in milliseconds since the Unix epoch, if it has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]

@@ -7,6 +7,7 @@ pub(crate) mod twins;
 
 use crate::acts::decide::no_curator;
 use crate::record::add::AliasCommand;
+use api_types::answer::QueryAnswer;
 use host::text_input::composed;
 use model::RecordId;
 use propose::ProposeAliases;
@@ -17,7 +18,7 @@ use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
 use store::{AliasKind, AliasWriter, KnownAlias, NamePair, NameRelation, known, listed};
 use table::AliasVerdicts;
-use terminal::console::{CommandConsole, warn};
+use terminal::console::{CommandConsole, tell, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
@@ -144,7 +145,9 @@ impl AliasArguments {
                 signing,
             }) => {
                 let writer = writer(client, &signing, keys, console)?;
-                let created = refuse(&writer, &[pair(predicate, &one, &other)])?;
+                let pair = pair(predicate, &one, &other);
+                warn_of_unknown(client, &pair)?;
+                let created = refuse(&writer, &[pair])?;
                 let existing = 1 - created;
                 Ok(match console.is_json {
                     true => console.json(&json!({"created": created, "existing": existing})),
@@ -247,10 +250,32 @@ fn add(
         "aliases: {created} created, {existing} existing, {declined} not accepted"
     ))?;
     if refusals > 0 {
-        console.note(format_args!(
+        tell(format_args!(
             "{} with `no` will not be proposed again: `stemedb alias list --refused` has them.",
             counted(refusals as u64, "pair")
         ));
+    }
+    Ok(())
+}
+
+/// A refusal of a mistyped name would have no effect, and nothing else would show that.
+fn warn_of_unknown(client: &NodeClient, pair: &NamePair) -> Result<(), CommandFailure> {
+    for name in [&pair.from, &pair.to] {
+        let terms = [
+            (pair.kind.as_str(), name.as_str()),
+            ("lens", "none"),
+            ("valid_at", "any"),
+            ("limit", "1"),
+        ];
+        let reply = client.get("/v1/query", &terms.map(|(term, it)| (term, it.to_owned())))?;
+        if reply
+            .parsed::<QueryAnswer>()
+            .is_ok_and(|it| it.result.answers.is_empty())
+        {
+            warn(&harmless(&format!(
+                "{name} has no claims: check the spelling"
+            )));
+        }
     }
     Ok(())
 }
@@ -262,7 +287,8 @@ fn refuse(writer: &AliasWriter<'_>, pairs: &[NamePair]) -> Result<usize, Command
     for KnownAlias { pair, .. } in known(writer.client, NameRelation::Same)? {
         if pairs.contains(&pair) || pairs.contains(&pair.reversed()) {
             warn(&harmless(&format!(
-                "an alias still joins {} and {}: `stemedb alias remove` takes it back",
+                "an alias still joins {} and {}: `stemedb alias remove` takes it back, and \
+                 `stemedb merge` those that it made",
                 pair.from, pair.to
             )));
         }

@@ -9,12 +9,14 @@ use signing::options::SigningOptions;
 use std::io;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
-use terminal::console::{CommandConsole, TextTone, warn};
+use terminal::console::{CommandConsole, TextTone, tell, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
 /// From this score on, a saved proposal is marked as accepted, and a review does not ask.
 pub(crate) const SCORE_SURE: f64 = 0.8;
+/// A pair with a lower score is not worth a question.
+pub(crate) const SCORE_DOUBTFUL: f64 = 0.1;
 /// The most predicates, and suspect subjects, that are named beside the proposals.
 const NAMED_MAX: usize = 10;
 
@@ -94,7 +96,7 @@ impl ProposeAliases {
         }
         self.show(proposals, accepted, console)?;
         if kind == AliasKind::Subject {
-            tell_of_columns(&matches.columns, console);
+            tell_of_columns(&matches.columns);
             warn_of_suspects(&matches.suspects);
         }
         Ok(())
@@ -134,19 +136,19 @@ impl ProposeAliases {
     }
 }
 
-fn tell_of_columns(columns: &[ProposedAlias], console: &CommandConsole<'_>) {
+fn tell_of_columns(columns: &[ProposedAlias]) {
     let named = columns.iter().take(NAMED_MAX);
     let mut named = Vec::from_iter(named.map(|it| harmless(&format!("{} = {}", it.from, it.to))));
     named.extend((columns.len() > NAMED_MAX).then(|| "…".to_owned()));
     if !named.is_empty() {
-        console.note(format_args!(
+        tell(format_args!(
             "Some predicates seem to be the same ({}): --predicates proposes them.",
             named.join(", ")
         ));
     }
 }
 
-fn warn_of_suspects(suspects: &[SuspectSubject]) {
+pub(crate) fn warn_of_suspects(suspects: &[SuspectSubject]) {
     for SuspectSubject { subject, reason } in suspects.iter().take(NAMED_MAX) {
         warn(&harmless(&format!(
             "{subject} may name different things: {reason}"

@@ -96,21 +96,25 @@ fn verdict(
         "" if !row.cells.is_empty() => Ok(None),
         // A row that names no pair refuses none.
         "no" | "n" | "false" | "0" => {
-            Ok(pair(row, kind).ok().map(|it| (NameRelation::Distinct, it)))
+            let pair = pair(row, kind_of(row, kind)?).ok();
+            Ok(pair.map(|it| (NameRelation::Distinct, it)))
         }
         _ => Err("a whole row, with `yes` or `no` under `accept`"),
     }
 }
 
+fn kind_of(row: &Row, default: AliasKind) -> Result<AliasKind, &'static str> {
+    match written_cell(row, "kind").to_lowercase().as_str() {
+        "" => Ok(default),
+        "subject" => Ok(AliasKind::Subject),
+        "predicate" => Ok(AliasKind::Predicate),
+        _ => Err("`subject` or `predicate` under `kind`"),
+    }
+}
+
 fn pair(row: &Row, kind: AliasKind) -> Result<NamePair, &'static str> {
-    let cell = |name| written_cell(row, name);
-    let kind = match cell("kind").to_lowercase().as_str() {
-        "" => kind,
-        "subject" => AliasKind::Subject,
-        "predicate" => AliasKind::Predicate,
-        _ => return Err("`subject` or `predicate` under `kind`"),
-    };
-    let [from, to] = ["from", "to"].map(|column| composed(&cell(column)));
+    let kind = kind_of(row, kind)?;
+    let [from, to] = ["from", "to"].map(|column| composed(&written_cell(row, column)));
     if from.is_empty() || to.is_empty() || from == to {
         return Err("two different names under `from` and `to`");
     }

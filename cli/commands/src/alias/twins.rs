@@ -1,18 +1,17 @@
 //! Reads what the sources state, and has it matched.
 
-use super::store::{AliasKind, NameRelation, listed};
+use super::store::{AliasKind, KnownAlias, NameRelation, listed};
 use api_types::answer::{CellValue, StatementList};
-use matching::{MatchTerms, RowTable, StatedCell, StatedValue, TableMatches};
-use std::collections::BTreeMap;
+use matching::{
+    JoinedNames, KnownNames, MatchTerms, RowTable, StatedCell, StatedValue, TableMatches,
+};
 use stemedb_client::NodeClient;
-use terminal::console::{CommandConsole, tell};
+use terminal::console::{CommandConsole, SPINNER_TICK, tell};
 use terminal::failure::CommandFailure;
 
 /// The most subjects and the most values that are compared: they are held in memory.
 const SUBJECTS_MAX: usize = 1_000_000;
 const CELLS_MAX: usize = 20_000_000;
-/// The longest chain of aliases that is followed.
-const CHAIN_MAX: usize = 32;
 
 /// A search for the names that sources have for one thing.
 pub(crate) struct TwinSearch<'a> {
@@ -23,32 +22,48 @@ pub(crate) struct TwinSearch<'a> {
     pub(crate) kind: AliasKind,
 }
 
-/// For each name with an alias, the next one.
-struct PreferredNames(BTreeMap<AliasKind, BTreeMap<String, String>>);
+/// The aliases and the refusals that count.
+pub(crate) struct NameVerdicts {
+    pub(crate) aliases: Vec<KnownAlias>,
+    pub(crate) refusals: Vec<KnownAlias>,
+}
 
 impl TwinSearch<'_> {
-    /// Names that aliases join already are one row, or one column.
+    /// Names that aliases join already are not proposed.
     pub(crate) fn run(
         &self,
         client: &NodeClient,
         console: &CommandConsole<'_>,
     ) -> Result<TableMatches, CommandFailure> {
-        let spinner = console.spinner("matching");
-        let names = PreferredNames::read(client)?;
-        let mut terms = MatchTerms {
+        let terms = self.terms(&NameVerdicts::read(client)?);
+        self.run_under(&terms, client, console)
+    }
+
+    pub(crate) fn terms(&self, verdicts: &NameVerdicts) -> MatchTerms {
+        let known = |kind| {
+            KnownNames::new(
+                names(&verdicts.aliases, kind).collect(),
+                names(&verdicts.refusals, kind),
+            )
+        };
+        MatchTerms {
             score_min: self.score_min,
             within_sources: self.within_sources,
+            rows: known(AliasKind::Subject),
+            columns: known(AliasKind::Predicate),
             ..MatchTerms::default()
-        };
-        for refusal in listed(client, NameRelation::Distinct)?.unwrap_or_default() {
-            let pair = &refusal.pair;
-            let different = match pair.kind {
-                AliasKind::Subject => &mut terms.different_rows,
-                AliasKind::Predicate => &mut terms.different_columns,
-            };
-            different.insert([&pair.from, &pair.to].map(|it| names.of(pair.kind, it).to_owned()));
         }
-        let matches = self.table(client, &names)?.find_matches(&terms);
+    }
+
+    pub(crate) fn run_under(
+        &self,
+        terms: &MatchTerms,
+        client: &NodeClient,
+        console: &CommandConsole<'_>,
+    ) -> Result<TableMatches, CommandFailure> {
+        let spinner = console.spinner("matching");
+        spinner.enable_steady_tick(SPINNER_TICK);
+        let matches = self.table(client, &terms.columns.same)?.find_matches(terms);
         spinner.finish_and_clear();
         Ok(matches)
     }
@@ -56,7 +71,7 @@ impl TwinSearch<'_> {
     fn table(
         &self,
         client: &NodeClient,
-        names: &PreferredNames,
+        columns: &JoinedNames,
     ) -> Result<RowTable, CommandFailure> {
         let mut table = RowTable::default();
         let mut parameters = vec![("values", "true".to_owned())];
@@ -68,16 +83,17 @@ impl TwinSearch<'_> {
             }
             for statement in &result.statements {
                 let source = statement.source_hash.as_ref().unwrap_or(&statement.author);
-                let subject = names.of(AliasKind::Subject, &statement.subject);
-                for cell in &statement.cells {
+                // As a source, a curator would keep apart all rows on which it has decided.
+                for cell in statement.cells.iter().filter(|cell| !cell.decision) {
                     let Some(value) = &cell.value else {
                         continue;
                     };
                     let text = value_text(value);
                     table.add(StatedCell {
                         source,
-                        subject,
-                        column: names.of(AliasKind::Predicate, &cell.predicate),
+                        subject: &statement.subject,
+                        column: columns.root(&cell.predicate),
+                        unit: &cell.unit,
                         period: [cell.valid_from, cell.valid_to],
                         value: match value {
                             CellValue::Number(number) => StatedValue::Number(number.get()),
@@ -88,7 +104,7 @@ impl TwinSearch<'_> {
                     });
                 }
             }
-            if table.subjects() > SUBJECTS_MAX || table.cells() > CELLS_MAX {
+            if is_overfull(&table) {
                 let why = format!(
                     "more than {SUBJECTS_MAX} subjects or {CELLS_MAX} values: narrow them with \
                      --prefix"
@@ -104,26 +120,27 @@ impl TwinSearch<'_> {
     }
 }
 
-impl PreferredNames {
-    fn read(client: &NodeClient) -> Result<Self, CommandFailure> {
-        let mut next = BTreeMap::<_, BTreeMap<_, _>>::new();
-        for alias in listed(client, NameRelation::Same)?.unwrap_or_default() {
-            let of_kind = next.entry(alias.pair.kind).or_default();
-            of_kind.insert(alias.pair.from, alias.pair.to);
-        }
-        Ok(Self(next))
+impl NameVerdicts {
+    pub(crate) fn read(client: &NodeClient) -> Result<Self, CommandFailure> {
+        Ok(Self {
+            aliases: listed(client, NameRelation::Same)?.unwrap_or_default(),
+            refusals: listed(client, NameRelation::Distinct)?.unwrap_or_default(),
+        })
     }
+}
 
-    fn of<'n>(&'n self, kind: AliasKind, name: &'n str) -> &'n str {
-        let next = |name: &&str| Some(self.0.get(&kind)?.get(*name)?.as_str());
-        let chain = std::iter::successors(Some(name), next).take(CHAIN_MAX);
-        // Of a cycle, the least name stands for all.
-        let end = match chain.clone().count() {
-            CHAIN_MAX => chain.skip(CHAIN_MAX / 2).min(),
-            _ => chain.last(),
-        };
-        end.unwrap_or(name)
-    }
+/// Those of the pairs of one kind.
+pub(crate) fn names(known: &[KnownAlias], kind: AliasKind) -> impl Iterator<Item = [&str; 2]> {
+    let pairs = known
+        .iter()
+        .map(|it| &it.pair)
+        .filter(move |it| it.kind == kind);
+    pairs.map(|it| [&*it.from, &*it.to])
+}
+
+/// Whether a table has more than can be matched.
+pub(crate) fn is_overfull(table: &RowTable) -> bool {
+    table.subjects() > SUBJECTS_MAX || table.cells() > CELLS_MAX
 }
 
 pub(crate) fn value_text(value: &CellValue) -> String {

@@ -23,6 +23,7 @@ use crate::identity::keygen::KeygenCommand;
 use crate::key::KeyCommand;
 use crate::key::login::LoginCommand;
 use crate::learn::LearnCommand;
+use crate::merge::MergeCommand;
 use crate::node::NodeCommand;
 use crate::node::config::ConfigCommand;
 use crate::node::init::InitCommand;
@@ -98,6 +99,11 @@ pub enum CliCommand {
     Show(ShowCommand),
     /// Serves tools to AI agents over the Model Context Protocol
     Mcp(McpCommand),
+    /// Merges tables into one, even if they share no key
+    ///
+    /// It writes its guesses to a plan beside the table, for you to edit. Without --url it keeps
+    /// the claims in a folder there, and needs no server. Later runs store only what has changed.
+    Merge(MergeCommand),
     /// Signs one claim and sends it
     Assert(AssertCommand),
     /// Retracts a claim, or a source with all claims that cite it

@@ -14,10 +14,9 @@ use super::{CheckedClaims, NODES, read_back, write_while};
 use answers::{PageOptions, QueryCommand, ReadTerms};
 use host::clock::{NodeClock as _, SystemClock};
 use host::stop::StopRequest;
+use importer::ImportCommand;
 use importer::input::{ImportInput, InputLine};
-use importer::{ImportCommand, TableOptions};
 use serde_json::Value;
-use signing::schemes::SchemeChoice;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -191,14 +190,8 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         let import = ImportCommand {
             file,
             sources: Some(self.write_file("sources.toml", SOURCES)?),
-            timestamp: None,
-            schemes: SchemeChoice::default(),
-            add: false,
-            prune: None,
-            whole: false,
-            dry_run: false,
             is_newest: true,
-            table: TableOptions::default(),
+            ..ImportCommand::default()
         };
         let client = self.first_client()?;
         let keys = self.nodes.folder().join("keys");

@@ -2,14 +2,15 @@
 //!
 //! It changes how the command line is shown, never what it accepts.
 
-use crate::arguments::CliArguments;
+use crate::arguments::{CliArguments, CliCommand};
+use clap::parser::ValueSource;
 use clap::{Arg, Command, CommandFactory as _, FromArgMatches as _};
 use std::ffi::OsString;
 
 /// The top-level commands that the help lists. All others are former names.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("Ask", &["query", "search", "contested", "show", "mcp"]),
-    ("Write", &["assert", "retract", "import", "record"]),
+    ("Write", &["merge", "assert", "retract", "import", "record"]),
     (
         "Curate",
         &["review", "decide", "learn", "predicate", "alias", "gold"],
@@ -50,7 +51,15 @@ pub(super) fn parse(
 ) -> Result<CliArguments, clap::Error> {
     let mut command = command();
     let mut matches = command.try_get_matches_from_mut(arguments)?;
-    CliArguments::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
+    let names_no_node = matches.value_source("node_url") == Some(ValueSource::DefaultValue);
+    let parsed = CliArguments::from_arg_matches_mut(&mut matches);
+    let mut parsed = parsed.map_err(|error| error.format(&mut command))?;
+    if let CliCommand::Merge(merge) = &parsed.command
+        && names_no_node
+    {
+        parsed.at.url = merge.own_folder();
+    }
+    Ok(parsed)
 }
 
 /// The command line with its help.

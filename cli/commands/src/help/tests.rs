@@ -6,9 +6,9 @@ use importer::{ImportAction, ImportsCommand};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-const COMMANDS_MAX: usize = 25;
+const COMMANDS_MAX: usize = 26;
 /// A screen and a half.
-const LINES_MAX: usize = 60;
+const LINES_MAX: usize = 61;
 const COLUMNS: usize = 100;
 /// The reference describes an option once if this many commands describe it identically.
 const SHARED_USES_MIN: usize = 4;

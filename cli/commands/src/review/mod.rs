@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
-use terminal::console::{CommandConsole, TextTone, warn};
+use terminal::console::{CommandConsole, TextTone, tell, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, harmless};
 
@@ -107,7 +107,7 @@ impl ReviewCommand {
         }
         let mut prompt = ReviewPrompt::of_process();
         match &self.filled {
-            Some(path) => session.sign_table(path, console)?,
+            Some(path) => session.sign_table(path)?,
             None if console.is_json => {}
             None => session.ask(&mut prompt, console)?,
         }
@@ -201,11 +201,7 @@ impl ReviewSession<'_> {
         ))?)
     }
 
-    fn sign_table(
-        &self,
-        path: &Path,
-        console: &mut CommandConsole<'_>,
-    ) -> Result<(), CommandFailure> {
+    fn sign_table(&self, path: &Path) -> Result<(), CommandFailure> {
         let filled = table::read(path)?;
         let mut judge = self.judge();
         let rows = filled.rows.len();
@@ -214,7 +210,7 @@ impl ReviewSession<'_> {
                 judge.sign(question, values)?;
             }
         }
-        console.note(format_args!(
+        tell(format_args!(
             "{} signed, {} known before, and {} left empty.",
             counted(judge.judged() as u64, "judgement"),
             grouped((rows - judge.judged()) as u64),

@@ -3,7 +3,7 @@
 use super::ReviewCommand;
 use super::judgement::now;
 use super::prompt::{PairInput, ReviewPrompt};
-use crate::alias::propose::SCORE_SURE;
+use crate::alias::propose::{SCORE_DOUBTFUL, SCORE_SURE};
 use crate::alias::store::{AliasKind, AliasWriter, NamePair, NameRelation};
 use crate::alias::twins::{TwinSearch, value_text};
 use matching::{JOINED_SCORE, ProposedAlias};
@@ -16,8 +16,6 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
-/// A pair with a lower score is not worth a question.
-const SCORE_DOUBTFUL: f64 = 0.1;
 /// The most predicates of a pair that are shown, and the most characters of a value.
 const LINES_MAX: usize = 12;
 const VALUE_CHARS_MAX: usize = 120;
@@ -144,7 +142,7 @@ impl PairReview<'_> {
                 );
                 let line = lines.entry(name.trim_end().to_owned()).or_default();
                 if let (Some(shown), Some(value)) = (line.get_mut(side), &cell.value) {
-                    *shown = shortened(&value_text(value));
+                    *shown = shortened(format!("{} {}", value_text(value), cell.unit).trim_end());
                 }
             }
         }

@@ -121,7 +121,7 @@ impl FileEdition {
             repeated_cells: 0,
             dropped_cells: 0,
         };
-        if self.claims > 0 {
+        if !compared.sources.is_empty() {
             let pages_max = SPARE_PAGES + self.claims / CLAIMS_FOR_A_PAGE;
             compared.end = std::thread::scope(|scope| {
                 let (queue, pages) = sync_channel(2);

@@ -57,7 +57,7 @@ pub(super) struct FileEdition {
 }
 
 /// What a source has in the file.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct SourceExtent {
     predicates: BTreeSet<Predicate>,
     periods: BTreeSet<String>,
@@ -96,6 +96,15 @@ impl FileEdition {
     pub(super) fn hold_back(&mut self, client: &NodeClient) {
         self.holds_back = true;
         self.client = Some(client.clone());
+    }
+
+    /// Compares all subjects with a prefix, and also the claims of sources that now say nothing.
+    pub(super) fn widen(&mut self, prefix: &str, silent_sources: Vec<AgentId>) {
+        self.prefix = Some(prefix.to_owned());
+        let silent = silent_sources
+            .into_iter()
+            .map(|agent| (agent, SourceExtent::default()));
+        self.sources.extend(silent);
     }
 
     /// Notes a signed record, which is sent at once: the list must be read after it.

@@ -2,7 +2,7 @@
 //! for each predicate.
 
 mod selection;
-mod spool;
+pub(crate) mod spool;
 
 pub(crate) use selection::RowSelection;
 
@@ -162,7 +162,7 @@ impl TableCommand {
     }
 }
 
-fn warnings(meta: &TableMeta) -> Vec<String> {
+pub(crate) fn warnings(meta: &TableMeta) -> Vec<String> {
     let lost = meta.may_be_incomplete.then(|| INCOMPLETE.to_owned());
     meta.warnings()
         .iter()

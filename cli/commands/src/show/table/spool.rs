@@ -1,6 +1,7 @@
 //! The pages of a resolved table, kept in a temporary file until its columns are known.
 
 use api_types::answer::{ResolvedRow, TableAnswer, TableMeta};
+use std::collections::BTreeMap;
 use std::io::{self, Read as _, Seek as _, Write as _};
 use std::sync::mpsc::sync_channel;
 use stemedb_client::{ClientError, NodeReply};
@@ -15,25 +16,27 @@ const MEMORY_BYTES_MAX: usize = 4 << 20;
 const TIES_NAMED_MAX: usize = 3;
 
 /// Typed columns, and the rows that go with them.
-pub(super) struct TypedRows {
-    pub(super) columns: Vec<RowColumn>,
-    pub(super) rows: Box<dyn Iterator<Item = io::Result<Vec<RowCell>>>>,
+pub(crate) struct TypedRows {
+    pub(crate) columns: Vec<RowColumn>,
+    pub(crate) rows: Box<dyn Iterator<Item = io::Result<Vec<RowCell>>>>,
 }
 
 /// All pages, and what was learned from them.
-pub(super) struct RowSpool {
+pub(crate) struct RowSpool {
     file: SpooledTempFile,
     page_bytes: Vec<usize>,
-    columns: FoundColumns,
-    pub(super) meta: TableMeta,
-    pub(super) rows: u64,
-    ties: u64,
+    pub(crate) columns: FoundColumns,
+    pub(crate) meta: TableMeta,
+    pub(crate) rows: u64,
+    pub(crate) ties: u64,
+    /// How many cells of each predicate are marked as contested.
+    pub(crate) contested: BTreeMap<String, u64>,
     first_ties: Vec<String>,
 }
 
 impl RowSpool {
     /// Reads each page while the next one is fetched.
-    pub(super) fn of(
+    pub(crate) fn of(
         mut replies: impl Iterator<Item = Result<NodeReply, ClientError>> + Send,
     ) -> Result<Self, CommandFailure> {
         let mut spool = Self {
@@ -43,6 +46,7 @@ impl RowSpool {
             meta: TableMeta::default(),
             rows: 0,
             ties: 0,
+            contested: BTreeMap::new(),
             first_ties: Vec::new(),
         };
         std::thread::scope(|scope| {
@@ -56,7 +60,7 @@ impl RowSpool {
     }
 
     /// What a reader of the table cannot see in its cells, a sentence each.
-    pub(super) fn remarks(&self) -> Vec<String> {
+    pub(crate) fn remarks(&self) -> Vec<String> {
         let mut remarks = Vec::new();
         if self.ties > 0 {
             let more = if self.ties > TIES_NAMED_MAX as u64 {
@@ -71,16 +75,21 @@ impl RowSpool {
                 self.first_ties.join(", ")
             ));
         }
-        let mixed = self.columns.units().filter(|(_, units)| *units > 1);
-        remarks.extend(mixed.map(|(predicate, units)| {
-            let predicate = harmless(predicate);
-            format!("{predicate} has values in {units} units, and a column for each.")
-        }));
+        remarks.extend(self.mixed_units());
         remarks
     }
 
+    /// A sentence for each predicate that has several columns.
+    pub(crate) fn mixed_units(&self) -> impl Iterator<Item = String> {
+        let mixed = self.columns.units().filter(|(_, units)| *units > 1);
+        mixed.map(|(predicate, units)| {
+            let predicate = harmless(predicate);
+            format!("{predicate} has values in {units} units, and a column for each.")
+        })
+    }
+
     /// The `wanted` predicates stand in that order, others by name.
-    pub(super) fn finish(
+    pub(crate) fn finish(
         mut self,
         wanted: &[String],
         details: CellDetails,
@@ -112,6 +121,9 @@ impl RowSpool {
                 CommandFailure::Refused(format!("{error}: choose some with --predicate"))
             })?;
             self.note_ties(row);
+            for (predicate, _) in row.cells.iter().filter(|(_, cell)| cell.contested) {
+                *self.contested.entry(predicate.clone()).or_default() += 1;
+            }
         }
         self.rows += result.rows.len() as u64;
         self.meta.append(meta);

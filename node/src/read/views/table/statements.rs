@@ -29,6 +29,7 @@ pub(super) struct SubjectStatements<'a> {
 struct StatedCell<'a> {
     statement: CellStatement<'a>,
     claim: Option<StoredClaim<'a>>,
+    is_decision: bool,
 }
 
 impl<'a> SubjectStatements<'a> {
@@ -49,6 +50,7 @@ impl<'a> SubjectStatements<'a> {
             let cells = counting.map(|(statement, claim)| StatedCell {
                 statement,
                 claim: Some(claim),
+                is_decision: question.context.decisions.contains(&claim.id),
             });
             return self.cells.extend(cells.filter(is_wanted));
         }
@@ -57,6 +59,7 @@ impl<'a> SubjectStatements<'a> {
             StatedCell {
                 statement,
                 claim: None,
+                is_decision: false,
             }
         });
         self.cells.extend(cells.filter(is_wanted));
@@ -92,7 +95,9 @@ impl<'a> SubjectStatements<'a> {
 
 impl StatedCell<'_> {
     fn listed(&self) -> ListedCell {
-        let Self { statement, claim } = self;
+        let Self {
+            statement, claim, ..
+        } = self;
         let validity = claim.as_ref().map(|it| it.validity).unwrap_or_default();
         ListedCell {
             predicate: statement.cell.predicate.to_owned(),
@@ -101,6 +106,8 @@ impl StatedCell<'_> {
             overruled: statement.overruled as u64,
             digest: statement.digest.map(|digest| digest.to_string()),
             value: claim.as_ref().map(|it| it.value.into()),
+            unit: claim.as_ref().map_or("", |it| it.unit).to_owned(),
+            decision: self.is_decision,
             valid_from: validity.from().map(ValidTime::ms),
             valid_to: validity.to().map(ValidTime::ms),
         }
@@ -113,7 +120,8 @@ pub(super) fn statement_bytes(statement: &ListedStatement) -> usize {
         Some(CellValue::Text(text)) => 112 + it.predicate.len() + it.period.len() + text.len(),
         Some(_) | None => 112 + it.predicate.len() + it.period.len(),
     };
-    256 + statement.subject.len() + statement.cells.iter().map(cell).sum::<usize>()
+    let cells = statement.cells.iter().map(|it| cell(it) + it.unit.len());
+    256 + statement.subject.len() + cells.sum::<usize>()
 }
 
 /// Takes the digests from the cells whose author also speaks under another name of their subject or

@@ -1,0 +1,53 @@
+//! What earlier runs of a merge have stored. It lies beside the keys that can retract that.
+
+use super::plan_file::replace_file;
+use crate::alias::store::NamePair;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::io;
+use std::path::{Path, PathBuf};
+use terminal::failure::CommandFailure;
+
+/// Each change is noted before it is made, so a run that was killed can be repeated.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct MergeJournal {
+    #[serde(skip)]
+    path: PathBuf,
+    /// Those that may have claims in the merge.
+    pub(super) sources: BTreeSet<String>,
+    /// Those that it may have made. All others are a person's.
+    pub(super) aliases: BTreeSet<NamePair>,
+    /// Unless claims may have changed since.
+    pub(super) last_match: Option<MatchOutcome>,
+}
+
+/// What came of matching the rows.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct MatchOutcome {
+    /// A digest of the settings, aliases and refusals that it holds for.
+    pub(super) basis: String,
+    /// How many rows are joined to another.
+    pub(super) joined: u64,
+    pub(super) doubtful: u64,
+}
+
+impl MergeJournal {
+    pub(super) fn open(keys: &Path, prefix: &str) -> Result<Self, CommandFailure> {
+        let name = blake3::hash(prefix.as_bytes());
+        let path = keys.join("merges").join(format!("{name}.json"));
+        let journal = match std::fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
+            read => read.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)),
+        };
+        let journal = journal
+            .map_err(|it| CommandFailure::of(format!("cannot read {}", path.display()), &it))?;
+        Ok(Self { path, ..journal })
+    }
+
+    pub(super) fn save(&self) -> Result<(), CommandFailure> {
+        replace_file(
+            &self.path,
+            &serde_json::to_vec(self).map_err(io::Error::other)?,
+        )
+    }
+}

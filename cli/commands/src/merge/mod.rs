@@ -1,0 +1,168 @@
+//! `stemedb merge`: from files to one table, by the steps of `import`, `alias` and `show table`.
+//!
+//! Each run brings the database in line with the plan and its files, and writes only what differs.
+
+mod columns;
+mod drafting;
+mod journal;
+mod output;
+mod plan;
+mod plan_file;
+mod rows;
+mod summary;
+
+use crate::alias::store::AliasWriter;
+use importer::report::ImportSummary;
+use importer::{ImportCommand, MergeScope, PruneScope};
+use journal::MergeJournal;
+use model::Timestamp;
+use plan_file::PlanFile;
+use serde_json::json;
+use signing::key_folder::as_read;
+use signing::options::SigningOptions;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use stemedb_client::NodeClient;
+use summary::{MergeSummary, print_guesses};
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+use terminal::row_writer::RowFormat;
+use terminal::text::counted;
+
+/// The files of a merge.
+#[derive(Clone, Debug, clap::Args)]
+pub struct MergeCommand {
+    /// The tables, the best first, like a.csv or 'b.xlsx#Sheet'; or the plan, a .toml file
+    #[arg(value_name = "FILE")]
+    pub files: Vec<String>,
+    /// The file to write: .csv, .parquet or .jsonl [default: as planned, or merged.csv]
+    #[arg(long, value_name = "FILE")]
+    pub out: Option<PathBuf>,
+    /// A key that the tables share, by each of its names, comma-separated
+    #[arg(long, value_name = "COLUMNS", value_delimiter = ',')]
+    pub on: Vec<String>,
+    /// What all subjects begin with [default: the plan's name, like merged://]
+    #[arg(long)]
+    pub prefix: Option<String>,
+    /// Writes the plan, and stores nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// A curator's key, for the aliases.
+    #[command(flatten)]
+    pub signing: SigningOptions,
+}
+
+impl MergeCommand {
+    /// The database beside the plan, as --url takes it.
+    pub(crate) fn own_folder(&self) -> String {
+        let folder = Path::new(".").join(self.plan_path().with_extension("stemedb"));
+        folder.to_string_lossy().into_owned()
+    }
+
+    /// Plans, and only then calls `connect`, so that a mistake leaves no database behind.
+    pub(crate) fn run(
+        &self,
+        database: &str,
+        connect: impl FnOnce() -> Result<NodeClient, CommandFailure>,
+        keys: &Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        RowFormat::of(self.out_or_default(), false)?;
+        let file = &PlanFile::update(self, console)?;
+        if self.dry_run {
+            return Ok(match console.is_json {
+                true => console.json(
+                    &json!({"plan": file.path.display().to_string(), "guesses": file.guesses}),
+                ),
+                false => print_guesses(file, console),
+            }?);
+        }
+        let client = &connect()?;
+        let (key, time) = self.signing.key_and_time(keys, console.now)?;
+        let settings = &file.plan.settings;
+        let mut journal = MergeJournal::open(keys, &settings.prefix)?;
+        let imports = import_all(file, &mut journal, client, keys, console)?;
+        let writer = AliasWriter { client, key, time };
+        let matched = rows::join_rows(&file.plan, &mut journal, &writer, console)?;
+        journal.last_match = Some(matched.clone());
+        journal.save()?;
+        let table = output::write_table(client, settings, &file.out(self), console)?;
+        let refused = imports.iter().map(|it| it.refused).sum();
+        MergeSummary {
+            plan: file,
+            database,
+            imports,
+            matched,
+            table,
+        }
+        .print(console)?;
+        match refused {
+            0 => Ok(()),
+            lines => Err(CommandFailure::Refused(format!(
+                "the table lacks {}: correct the files or {}, and merge again",
+                counted(lines, "refused line"),
+                file.path.display()
+            ))),
+        }
+    }
+
+    fn out_or_default(&self) -> &Path {
+        self.out.as_deref().unwrap_or(Path::new("merged.csv"))
+    }
+
+    fn named_plan(&self) -> Option<&String> {
+        self.files.iter().find(|it| it.ends_with(".toml"))
+    }
+
+    fn plan_path(&self) -> PathBuf {
+        let beside_out = || self.out_or_default().with_extension("toml");
+        self.named_plan().map_or_else(beside_out, PathBuf::from)
+    }
+
+    fn tables(&self) -> impl Iterator<Item = &String> {
+        self.files
+            .iter()
+            .filter(|it| Some(*it) != self.named_plan())
+    }
+}
+
+/// Makes each file all that its source says, and retracts the sources that have left the plan.
+fn import_all(
+    file: &PlanFile,
+    journal: &mut MergeJournal,
+    client: &NodeClient,
+    keys: &Path,
+    console: &mut CommandConsole<'_>,
+) -> Result<Vec<ImportSummary>, CommandFailure> {
+    let sources = BTreeSet::from_iter(file.plan.files.iter().map(|it| as_read(it.source())));
+    let last_match = journal.last_match.take();
+    journal.sources.extend(sources.iter().cloned());
+    journal.save()?;
+    let mut imports = Vec::new();
+    let began = console.now;
+    for (planned, place) in file.plan.files.iter().zip(0..) {
+        let import = ImportCommand {
+            file: file.resolve(&planned.place.path),
+            prune: Some(PruneScope::All),
+            merge: Some(MergeScope {
+                prefix: file.plan.settings.prefix.clone(),
+                former_sources: journal.sources.difference(&sources).cloned().collect(),
+            }),
+            table: planned.place.options(Some(planned.mapping.clone())),
+            ..ImportCommand::default()
+        };
+        // The newer claim wins a tie, so each file is dated just before the one above it.
+        console.now = Timestamp::from_ms(began.ms().saturating_sub(place)).unwrap_or(began);
+        let summary = import.run(client, keys, console)?;
+        // Otherwise nothing was pruned.
+        if summary.refused == 0 {
+            journal.sources.clone_from(&sources);
+        }
+        imports.push(summary);
+    }
+    let are_unchanged = imports
+        .iter()
+        .all(|it| it.created + it.replaced + it.dropped == 0);
+    journal.last_match = last_match.filter(|_| are_unchanged);
+    Ok(imports)
+}

@@ -1,0 +1,60 @@
+//! Writes the merged table.
+
+use super::plan::MergeSettings;
+use crate::show::table::spool::{RowSpool, TypedRows};
+use crate::show::table::warnings;
+use serde::Serialize;
+use std::collections::BTreeMap;
+use std::path::Path;
+use stemedb_client::NodeClient;
+use tabular::CellDetails;
+use terminal::console::{CommandConsole, SPINNER_TICK, tell};
+use terminal::failure::CommandFailure;
+use terminal::row_writer::{RowFormat, RowWriter};
+
+/// What the file has.
+#[derive(Serialize)]
+pub(super) struct WrittenTable {
+    pub(super) path: String,
+    pub(super) rows: u64,
+    pub(super) columns: u64,
+    /// The number of such cells, by predicate.
+    pub(super) contested: BTreeMap<String, u64>,
+    pub(super) ties: u64,
+}
+
+pub(super) fn write_table(
+    client: &NodeClient,
+    settings: &MergeSettings,
+    path: &Path,
+    console: &CommandConsole<'_>,
+) -> Result<WrittenTable, CommandFailure> {
+    let spinner = console.spinner("resolving");
+    spinner.enable_steady_tick(SPINNER_TICK);
+    let terms = [
+        ("prefix", settings.prefix.clone()),
+        ("marks", "true".to_owned()),
+    ];
+    let spool = RowSpool::of(client.table_replies(&terms, None))?;
+    spinner.finish_and_clear();
+    warnings(&spool.meta)
+        .into_iter()
+        .chain(spool.mixed_units())
+        .for_each(tell);
+    let mut order = Vec::from_iter(spool.columns.units().map(|(name, _)| name.to_owned()));
+    let place = |name: &String| settings.first_columns.iter().position(|it| it == name);
+    order.sort_by_cached_key(|name| place(name).unwrap_or(usize::MAX));
+    let mut written = WrittenTable {
+        path: path.display().to_string(),
+        rows: spool.rows,
+        columns: 0,
+        contested: spool.contested.clone(),
+        ties: spool.ties,
+    };
+    let TypedRows { columns, mut rows } = spool.finish(&order, CellDetails::default())?;
+    written.columns = columns.len() as u64;
+    let mut out = RowWriter::file(path, RowFormat::of(path, false)?, columns)?;
+    rows.try_for_each(|row| out.write(row?))?;
+    out.finish()?;
+    Ok(written)
+}

@@ -1,0 +1,240 @@
+//! Brings the plan on disk in line with the files that the command line names.
+
+use super::MergeCommand;
+use super::drafting::{DraftedFile, PlanDraft};
+use super::plan::{MergePlan, TablePlace, head, path_spans};
+use host::text_input;
+use std::io::{self, Write as _};
+use std::path::{Component, Path, PathBuf, absolute};
+use terminal::console::{CommandConsole, tell};
+use terminal::failure::CommandFailure;
+use terminal::file::OutputFile;
+use terminal::text::harmless;
+
+/// A plan, and where it is.
+pub(super) struct PlanFile {
+    pub(super) path: PathBuf,
+    pub(super) text: String,
+    pub(super) plan: MergePlan,
+    /// What this run has guessed, a line each.
+    pub(super) guesses: Vec<String>,
+}
+
+impl PlanFile {
+    /// Reads or begins the plan. New files are added to it, and new editions replace their paths.
+    pub(super) fn update(
+        command: &MergeCommand,
+        console: &CommandConsole<'_>,
+    ) -> Result<Self, CommandFailure> {
+        let path = command.plan_path();
+        let name = path.display();
+        let stored = match text_input::read(&path) {
+            Ok(text) => Some(text),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => None,
+            Err(error) => return Err(CommandFailure::of(format!("cannot read {name}"), &error)),
+        };
+        let out = relative(command.out_or_default(), &path)?;
+        let prefix = command
+            .prefix
+            .clone()
+            .unwrap_or_else(|| format!("{}://", stem(&path)));
+        let text = stored.clone().unwrap_or_else(|| head(&out, &prefix, &[]));
+        let mut file = Self {
+            plan: parsed(&text, &path)?,
+            path,
+            text,
+            guesses: Vec::new(),
+        };
+        let named = command.tables().map(|it| place_of(it, &file.path));
+        let new = file.take_editions(named.collect::<Result<_, _>>()?)?;
+        if command.prefix.is_some() && prefix != file.plan.settings.prefix
+            || new.is_empty() && !file.is_keyed_by(&command.on)
+        {
+            return Err(file.mistake("has other subjects than --prefix or --on: edit or delete it"));
+        }
+        file.must_spare_inputs(&file.out(command), &new)?;
+        if !new.is_empty() {
+            let draft = PlanDraft::of(&file, new, &command.on, console)?;
+            if stored.is_none() {
+                file.text = head(&out, &prefix, &draft.columns);
+            }
+            file.text.extend(
+                draft
+                    .files
+                    .iter()
+                    .map(|DraftedFile { file, .. }| file.block()),
+            );
+            file.guesses = draft.guesses();
+            file.plan = parsed(&file.text, &file.path)?;
+        }
+        if file.plan.files.is_empty() {
+            return Err(file.mistake("is missing or has no file: name the tables to merge"));
+        }
+        if stored.as_ref() != Some(&file.text) {
+            replace_file(&file.path, file.text.as_bytes())?;
+        }
+        Ok(file)
+    }
+
+    /// A path of the plan, as this process reaches it.
+    pub(super) fn resolve(&self, path: &str) -> PathBuf {
+        match self.path.parent().filter(|_| !is_url(path)) {
+            Some(folder) => folder.join(path),
+            None => path.into(),
+        }
+    }
+
+    /// Where the table goes.
+    pub(super) fn out(&self, command: &MergeCommand) -> PathBuf {
+        command
+            .out
+            .clone()
+            .unwrap_or_else(|| self.resolve(&self.plan.settings.out))
+    }
+
+    /// Has named tables take the places of their earlier editions, and returns those that are new.
+    fn take_editions(&mut self, named: Vec<TablePlace>) -> Result<Vec<TablePlace>, CommandFailure> {
+        let is_named = |planned: &TablePlace, named: &TablePlace| {
+            planned.path == named.path && (named.sheet.is_none() || planned.sheet == named.sheet)
+        };
+        let mut new = Vec::new();
+        for place in &named {
+            let mut known = self.plan.files.iter().map(|it| &it.place).chain(&new);
+            if !known.any(|it| is_named(it, place)) {
+                new.push(place.clone());
+            }
+        }
+        let planned = self.plan.files.iter().map(|it| &it.place);
+        // From the end, so that the spans before a change hold.
+        for (place, span) in planned.zip(path_spans(&self.text)).rev() {
+            if named.is_empty() || named.iter().any(|it| is_named(place, it)) {
+                continue;
+            }
+            let is_edition = |it: &TablePlace| undated(&it.path) == undated(&place.path);
+            let Some(edition) = new.iter().rposition(is_edition).map(|at| new.remove(at)) else {
+                return Err(self.mistake(&format!(
+                    "also has {}: name it too, or change its [[file]] there; another --out begins \
+                     another merge",
+                    place.path
+                )));
+            };
+            tell(harmless(&format!(
+                "{} is the new edition of {}.",
+                edition.path, place.path
+            )));
+            self.text
+                .replace_range(span, &toml::Value::from(edition.path).to_string());
+        }
+        self.plan = parsed(&self.text, &self.path)?;
+        Ok(new)
+    }
+
+    fn is_keyed_by(&self, names: &[String]) -> bool {
+        let subjects = self.plan.files.iter().map(|it| &it.mapping.subject);
+        let shared = subjects.filter(|it| it.prefix() == self.plan.settings.prefix);
+        let mut keys = shared.flat_map(intake::Template::columns);
+        names.is_empty() || keys.any(|key| names.iter().any(|it| it.eq_ignore_ascii_case(key)))
+    }
+
+    /// As after `merge *.csv`, the second time.
+    fn must_spare_inputs(&self, out: &Path, new: &[TablePlace]) -> Result<(), CommandFailure> {
+        let places = self.plan.files.iter().map(|it| &it.place).chain(new);
+        let mut inputs = places.filter_map(|it| self.resolve(&it.path).canonicalize().ok());
+        if out
+            .canonicalize()
+            .is_ok_and(|out| inputs.any(|it| out.starts_with(it)))
+        {
+            return Err(CommandFailure::Usage(format!(
+                "{} is among the tables to merge, and would be overwritten: leave it out, or name \
+                 another --out",
+                out.display()
+            )));
+        }
+        Ok(())
+    }
+
+    fn mistake(&self, what: &str) -> CommandFailure {
+        CommandFailure::Usage(harmless(&format!("{} {what}", self.path.display())))
+    }
+}
+
+/// The name of a file without its endings, as a part of a subject.
+pub(super) fn stem(path: &Path) -> String {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    let stem = name.split('.').next().unwrap_or_default().to_lowercase();
+    let stem = text_input::composed(&stem);
+    let words = stem
+        .split(|it: char| !it.is_alphanumeric())
+        .filter(|it| !it.is_empty());
+    Some(Vec::from_iter(words).join("-"))
+        .filter(|it| !it.is_empty())
+        .unwrap_or("table".to_owned())
+}
+
+/// Writes it whole, or not at all.
+pub(super) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), CommandFailure> {
+    let written = path
+        .parent()
+        .map_or(Ok(()), std::fs::create_dir_all)
+        .and_then(|()| {
+            let mut file = OutputFile::create(path, 0o644)?;
+            file.write_all(bytes)?;
+            file.finish()
+        });
+    written.map_err(|error| CommandFailure::of(format!("cannot write {}", path.display()), &error))
+}
+
+fn parsed(text: &str, path: &Path) -> Result<MergePlan, CommandFailure> {
+    MergePlan::parse(text)
+        .map_err(|why| CommandFailure::Usage(format!("{}: {why}", path.display())))
+}
+
+/// An argument may name a sheet, as in `book.xlsx#Towns`.
+fn place_of(argument: &str, plan: &Path) -> Result<TablePlace, CommandFailure> {
+    let parts = argument
+        .rsplit_once('#')
+        .filter(|_| !Path::new(argument).exists());
+    let (path, sheet) = parts.map_or((argument, None), |(path, sheet)| (path, Some(sheet)));
+    Ok(TablePlace {
+        path: if is_url(path) {
+            path.to_owned()
+        } else {
+            relative(path.as_ref(), plan)?
+        },
+        sheet: sheet.map(str::to_owned),
+        ..TablePlace::default()
+    })
+}
+
+/// The way to a file from the folder of the plan.
+fn relative(file: &Path, plan: &Path) -> Result<String, CommandFailure> {
+    let folder = |file: &Path| {
+        let whole = absolute(file).map_err(|it| CommandFailure::of(file.display(), &it))?;
+        let folder = whole.parent().unwrap_or(&whole);
+        Ok::<_, CommandFailure>(
+            folder
+                .canonicalize()
+                .unwrap_or_else(|_missing| folder.to_owned()),
+        )
+    };
+    let (to, from) = (folder(file)?, folder(plan)?);
+    let shared = to
+        .components()
+        .zip(from.components())
+        .take_while(|(a, b)| a == b)
+        .count();
+    let up = from.components().skip(shared).map(|_| Component::ParentDir);
+    let mut way = PathBuf::from_iter(up.chain(to.components().skip(shared)));
+    way.extend(absolute(file).ok().as_deref().and_then(Path::file_name));
+    Ok(way.to_string_lossy().into_owned())
+}
+
+fn is_url(path: &str) -> bool {
+    path.contains("://")
+}
+
+/// The letters of a file's name, which its editions share.
+fn undated(path: &str) -> String {
+    let name = path.rsplit('/').next().unwrap_or(path);
+    name.chars().filter(|it| it.is_alphabetic()).collect()
+}

@@ -1,0 +1,127 @@
+//! Keeps the aliases of a merge in line with its rows.
+//!
+//! Rows are matched as if only people had made aliases. So a row that has become another thing
+//! loses its alias, and a person's alias or refusal always holds.
+
+use super::journal::{MatchOutcome, MergeJournal};
+use super::plan::MergePlan;
+use crate::alias::propose::{SCORE_DOUBTFUL, SCORE_SURE, warn_of_suspects};
+use crate::alias::store::{AliasKind, AliasWriter, NamePair, NameRelation};
+use crate::alias::twins::{NameVerdicts, TwinSearch, names};
+use matching::{JoinedNames, ProposedAlias};
+use model::RecordId;
+use std::collections::{BTreeMap, BTreeSet};
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+
+/// Matches the rows, unless the journal's last match still holds.
+pub(super) fn join_rows(
+    plan: &MergePlan,
+    journal: &mut MergeJournal,
+    writer: &AliasWriter<'_>,
+    console: &CommandConsole<'_>,
+) -> Result<MatchOutcome, CommandFailure> {
+    let settings = &plan.settings;
+    let mut verdicts = NameVerdicts::read(writer.client)?;
+    let last = journal.last_match.take();
+    if let Some(last) = last.filter(|it| it.basis == basis(plan, &verdicts)) {
+        return Ok(last);
+    }
+    let former_rows = names(&verdicts.aliases, AliasKind::Subject).collect();
+    let own = Vec::from_iter(
+        verdicts
+            .aliases
+            .extract_if(.., |it| journal.aliases.contains(&it.pair)),
+    );
+    let search = TwinSearch {
+        prefix: Some(&settings.prefix),
+        score_min: settings.accept_above.min(SCORE_DOUBTFUL),
+        within_sources: settings.within_sources,
+        kind: AliasKind::Subject,
+    };
+    let mut terms = search.terms(&verdicts);
+    terms.former_rows = former_rows;
+    let matches = search.run_under(&terms, writer.client, console)?;
+    warn_of_suspects(&matches.suspects);
+    let (accepted, open): (Vec<_>, Vec<_>) = matches.rows.into_iter().partition(|it| {
+        // Where a key is shared, it says that they differ.
+        let are_keyed = [&it.from, &it.to]
+            .into_iter()
+            .all(|it| own_file(plan, it).is_none());
+        it.score >= settings.accept_above && !are_keyed
+    });
+    let wanted = aliases(plan, &accepted);
+    journal.aliases.extend(wanted.iter().cloned());
+    journal.save()?;
+    let (kept, ended): (Vec<_>, Vec<_>) = own.iter().partition(|it| wanted.contains(&it.pair));
+    let kept = BTreeSet::from_iter(kept.iter().map(|it| &it.pair));
+    writer.retract(&Vec::from_iter(
+        ended.iter().filter_map(|it| RecordId::from_hex(&it.id)),
+    ))?;
+    writer.state(
+        NameRelation::Same,
+        &Vec::from_iter(wanted.iter().filter(|it| !kept.contains(it))),
+    )?;
+    let by_people = names(&verdicts.aliases, AliasKind::Subject);
+    let by_people = by_people.filter(|[from, _]| from.starts_with(&settings.prefix));
+    let outcome = MatchOutcome {
+        basis: digest(
+            plan,
+            verdicts
+                .aliases
+                .iter()
+                .map(|it| &it.pair)
+                .chain(&wanted)
+                .collect(),
+            &verdicts,
+        ),
+        joined: (wanted.len() + by_people.count()) as u64,
+        doubtful: open.iter().filter(|it| it.score < SCORE_SURE).count() as u64,
+    };
+    journal.aliases = wanted;
+    Ok(outcome)
+}
+
+/// From each row of a group to that of the first file, so that the same groups give the same
+/// aliases, and merged rows keep their subjects.
+fn aliases(plan: &MergePlan, accepted: &[ProposedAlias]) -> BTreeSet<NamePair> {
+    let pairs = accepted.iter().map(|it| [&*it.from, &*it.to]);
+    let joined = JoinedNames::from_iter(pairs.clone());
+    let mut groups = BTreeMap::<_, BTreeSet<_>>::new();
+    for subject in pairs.flatten() {
+        let group = groups.entry(joined.root(subject)).or_default();
+        group.insert((own_file(plan, subject), subject));
+    }
+    let mut aliases = BTreeSet::new();
+    for group in groups.into_values() {
+        let mut subjects = group.into_iter().map(|(_, subject)| subject.to_owned());
+        let to = subjects.next().unwrap_or_default();
+        let kind = AliasKind::Subject;
+        aliases.extend(subjects.map(|from| NamePair {
+            kind,
+            from,
+            to: to.clone(),
+        }));
+    }
+    aliases
+}
+
+/// The place of the file that a subject is of; `None` for a key that files share.
+fn own_file(plan: &MergePlan, subject: &str) -> Option<usize> {
+    let mut prefixes = plan.files.iter().map(|it| it.mapping.subject.prefix());
+    prefixes.position(|it| it != plan.settings.prefix && subject.starts_with(it))
+}
+
+fn basis(plan: &MergePlan, verdicts: &NameVerdicts) -> String {
+    digest(
+        plan,
+        verdicts.aliases.iter().map(|it| &it.pair).collect(),
+        verdicts,
+    )
+}
+
+/// Of all that a match depends on, beside the claims.
+fn digest(plan: &MergePlan, aliases: BTreeSet<&NamePair>, verdicts: &NameVerdicts) -> String {
+    let all = format!("{plan:?} {aliases:?} {:?}", verdicts.refusals);
+    blake3::hash(all.as_bytes()).to_string()
+}

@@ -1,0 +1,187 @@
+//! Says what a merge guessed, what matched, what is disputed, and what to do next.
+
+use super::journal::MatchOutcome;
+use super::output::WrittenTable;
+use super::plan_file::PlanFile;
+use crate::learn::shell_word;
+use importer::report::ImportSummary;
+use serde_json::{Value, json};
+use std::cmp::Reverse;
+use std::io;
+use terminal::console::{CommandConsole, TextTone};
+use terminal::text::{counted, grouped, harmless};
+
+/// The most guesses that are shown, and the most columns with disputes.
+const GUESSES_SHOWN_MAX: usize = 14;
+const CONTESTED_SHOWN_MAX: usize = 3;
+
+/// A merge that has ended.
+pub(super) struct MergeSummary<'a> {
+    pub(super) plan: &'a PlanFile,
+    /// What --url takes to reach its claims.
+    pub(super) database: &'a str,
+    /// In the order of the plan.
+    pub(super) imports: Vec<ImportSummary>,
+    pub(super) matched: MatchOutcome,
+    pub(super) table: WrittenTable,
+}
+
+impl MergeSummary<'_> {
+    pub(super) fn print(&self, console: &mut CommandConsole<'_>) -> io::Result<()> {
+        if console.is_json {
+            return console.json(&self.json());
+        }
+        print_guesses(self.plan, console)?;
+        let files = self.plan.plan.files.iter().zip(&self.imports);
+        let imported = files.map(|(file, it)| format!("{}: {}", file.place.path, changes(it)));
+        section("Imported", imported, console)?;
+        section("Matched", [self.matches()], console)?;
+        section("Disputed", [self.disputes()], console)?;
+        let WrittenTable {
+            path,
+            rows,
+            columns,
+            ..
+        } = &self.table;
+        let size = format!(
+            "{path}: {} and {}",
+            counted(*rows, "row"),
+            counted(*columns, "column")
+        );
+        section("Wrote", [size], console)?;
+        section("Next", self.next_steps(), console)
+    }
+
+    fn json(&self) -> Value {
+        let files = self.plan.plan.files.iter().zip(&self.imports).map(|(file, it)| {
+            json!({"path": file.place.path, "claims": it.json(), "pruned": it.dropped})
+        });
+        json!({
+            "plan": self.plan.path.display().to_string(),
+            "url": self.database,
+            "guesses": self.plan.guesses,
+            "files": Vec::from_iter(files),
+            "joined_rows": self.matched.joined,
+            "doubtful_pairs": self.matched.doubtful,
+            "table": self.table,
+        })
+    }
+
+    fn matches(&self) -> String {
+        let plan = &self.plan.plan;
+        let is_keyed = plan
+            .files
+            .iter()
+            .any(|it| it.mapping.subject.prefix() == plan.settings.prefix);
+        let joined = match (self.matched.joined, is_keyed) {
+            (0, true) => "rows by their key".to_owned(),
+            (0, false) if self.matched.doubtful > 0 || plan.files.len() < 2 => "no rows".to_owned(),
+            (0, false) => {
+                "no rows; for a key that the files share, use --on and a new plan".to_owned()
+            }
+            (rows, true) => format!(
+                "rows by their key, and {} more by their values",
+                grouped(rows)
+            ),
+            (rows, false) => format!("{} joined to another row", counted(rows, "row")),
+        };
+        match self.matched.doubtful {
+            0 => joined,
+            pairs => format!("{joined}; {} left apart", counted(pairs, "doubtful pair")),
+        }
+    }
+
+    fn disputes(&self) -> String {
+        let mut columns = Vec::from_iter(&self.table.contested);
+        columns.sort_by_key(|(_, cells)| Reverse(**cells));
+        let most = columns.iter().take(CONTESTED_SHOWN_MAX);
+        let most =
+            Vec::from_iter(most.map(|(name, cells)| format!("{name} ({})", grouped(**cells))));
+        match self.table.contested.values().sum() {
+            0 => "nothing".to_owned(),
+            cells => format!(
+                "{}, with {}; most in {}",
+                counted(cells, "cell"),
+                counted(self.table.ties, "tie"),
+                most.join(", ")
+            ),
+        }
+    }
+
+    fn next_steps(&self) -> Vec<String> {
+        let settings = &self.plan.plan.settings;
+        let prefix = shell_word(&settings.prefix);
+        let within = if settings.within_sources {
+            " --within-sources"
+        } else {
+            ""
+        };
+        let pairs = format!("stemedb review --prefix {prefix} --pairs{within}");
+        let values = format!("stemedb review --prefix {prefix}");
+        let again = format!(
+            "stemedb merge {}",
+            shell_word(&self.plan.path.to_string_lossy())
+        );
+        let steps = [
+            Some((
+                format!("export STEMEDB_URL={}", shell_word(self.database)),
+                "has all claims",
+            )),
+            (self.matched.doubtful > 0).then_some((pairs, "asks about the doubtful pairs")),
+            (!self.table.contested.is_empty()).then_some((values, "finds out whom to believe")),
+            Some((again, "follows your answers, edits and new files")),
+        ];
+        let steps = steps.iter().flatten();
+        let width = steps
+            .clone()
+            .map(|(it, _)| it.chars().count())
+            .max()
+            .unwrap_or(0);
+        steps
+            .map(|(command, why)| format!("{command:width$}  # {why}"))
+            .collect()
+    }
+}
+
+pub(super) fn print_guesses(plan: &PlanFile, console: &mut CommandConsole<'_>) -> io::Result<()> {
+    let mut lines = Vec::from_iter(plan.guesses.iter().take(GUESSES_SHOWN_MAX).cloned());
+    let path = plan.path.display();
+    lines.extend(match plan.guesses.len() - lines.len() {
+        _ if lines.is_empty() => None,
+        0 => Some(format!("{path} has these choices, for you to edit")),
+        more => Some(format!("{path} has these and {more} more, for you to edit")),
+    });
+    section("Guessed", lines, console)
+}
+
+fn section(
+    mut title: &str,
+    lines: impl IntoIterator<Item = String>,
+    console: &mut CommandConsole<'_>,
+) -> io::Result<()> {
+    lines.into_iter().try_for_each(|line| {
+        let title = console.paint(
+            TextTone::Strong,
+            &format!("{:10}", std::mem::take(&mut title)),
+        );
+        console.line(format_args!("{title}{}", harmless(&line)))
+    })
+}
+
+fn changes(import: &ImportSummary) -> String {
+    let counts = [
+        (import.created, "new"),
+        (import.existing, "unchanged"),
+        (import.replaced + import.dropped, "retracted"),
+        (import.overruled, "overruled by a curator"),
+    ];
+    let counts = counts.into_iter().filter(|(count, _)| *count > 0);
+    let mut parts = Vec::from_iter(counts.zip(0..).map(|((count, what), place)| match place {
+        0 => format!("{} {what}", counted(count, "value")),
+        _ => format!("{} {what}", grouped(count)),
+    }));
+    parts.extend(
+        (import.refused > 0).then(|| format!("{} refused", counted(import.refused, "line"))),
+    );
+    parts.join(", ")
+}

@@ -1,0 +1,140 @@
+//! Maps a table as one of several that are merged: it is one source, each of its rows has a subject
+//! of its own, and every column is claimed.
+
+use crate::guess::constant;
+use crate::heading::snake_case;
+use crate::mapping::{ColumnRule, Mapping, MappingFault};
+use crate::plan::{ColumnRole, TablePlan};
+use crate::table::{Table, is_same_name};
+use crate::template::Template;
+use crate::unique_key::unique_key;
+use std::collections::BTreeMap;
+
+/// How dumps of PostgreSQL and MySQL mark a missing value.
+const DUMPED_NULL: &str = r"\N";
+
+/// What the subjects of a table's rows are made of.
+#[derive(Clone, Copy, Debug)]
+pub struct RowNaming<'a> {
+    /// What all subjects begin with.
+    pub prefix: &'a str,
+    /// The name of the table's source.
+    pub source: &'a str,
+    /// The names that tables have for a key that they share, if they do.
+    pub shared_key: &'a [String],
+}
+
+/// A predicate that a mapping names, unlike those that rows name.
+#[derive(Clone, Debug)]
+pub struct ClaimedColumn {
+    /// The predicate.
+    pub predicate: String,
+    /// The columns with its values, one for each period.
+    pub columns: Vec<String>,
+    /// Whether it is the mapping's own `predicate`.
+    is_measure: bool,
+}
+
+impl Mapping {
+    /// What a table seems to mean, as a source of a merge.
+    ///
+    /// # Errors
+    ///
+    /// [`MappingFault::Unusable`] if no subject can be made.
+    pub fn guess_for_merge(table: &Table, naming: RowNaming<'_>) -> Result<Self, MappingFault> {
+        let RowNaming {
+            prefix,
+            source,
+            shared_key,
+        } = naming;
+        let mut mapping = Self::guess(table, source);
+        mapping.source = constant(source);
+        mapping.date = mapping.date.filter(|_| mapping.value.is_some());
+        mapping.guess_period(table);
+        mapping.guess_measure(table, source);
+        if table
+            .scan()
+            .any(|row| row.cells.iter().any(|(_, it)| it == DUMPED_NULL))
+        {
+            mapping.missing.push(DUMPED_NULL.to_owned());
+        }
+        for named in mapping.named_units(table) {
+            mapping.columns.entry(named.column).or_default().unit = Some(named.unit);
+        }
+        let is_series = mapping.predicate.is_some() || mapping.row_period().is_some();
+        let column = |name: &String| table.columns.iter().find(|it| is_same_name(it, name));
+        let shared = shared_key.iter().find_map(column);
+        let guessed = mapping.subject.clone();
+        let key = match shared {
+            Some(column) => vec![&**column],
+            None if is_series => guessed.columns().collect(),
+            None => unique_key(&mapping, table),
+        };
+        let own = shared.map_or_else(|| format!("{source}/"), |_| String::new());
+        let cells = Vec::from_iter(key.iter().map(|column| format!("{{{column}}}")));
+        mapping.subject = Template::parse(&format!("{prefix}{own}{}", cells.join("/")))
+            .filter(|_| !key.is_empty())
+            .ok_or_else(|| MappingFault::Unusable("no column can name its rows".to_owned()))?;
+        let has_gaps = || table.scan().any(|row| mapping.subject.fill(&row).is_none());
+        mapping.partial_subject = shared.is_none() && !is_series && (key.len() > 1 || has_gaps());
+        // A column of the subject is claimed if it has a rule.
+        for column in key.into_iter().filter(|_| !is_series) {
+            let rule = mapping.columns.entry(column.to_owned()).or_default();
+            rule.predicate = shared.and(shared_key.first()).map(|name| snake_case(name));
+        }
+        mapping.name_columns(table);
+        Ok(mapping)
+    }
+
+    /// In the order of the table.
+    ///
+    /// # Errors
+    ///
+    /// Why it does not fit the table.
+    pub fn claimed_columns(&self, table: &Table) -> Result<Vec<ClaimedColumn>, MappingFault> {
+        let mut plan = TablePlan::new(self.clone(), &table.columns)?;
+        let measure = self
+            .predicate
+            .as_ref()
+            .filter(|it| it.columns().next().is_none());
+        let mut claimed = BTreeMap::new();
+        for (place, column) in table.columns.iter().enumerate() {
+            if let ColumnRole::Values(values) = &*plan.role(column)
+                && let Some(predicate) = values
+                    .predicate
+                    .as_deref()
+                    .or(measure.map(Template::as_str))
+            {
+                let first = ClaimedColumn {
+                    predicate: predicate.to_owned(),
+                    columns: Vec::new(),
+                    is_measure: values.predicate.is_none(),
+                };
+                let (_, of_predicate) = claimed
+                    .entry(predicate.to_owned())
+                    .or_insert((place, first));
+                of_predicate.columns.push(column.to_string());
+            }
+        }
+        Ok(BTreeMap::from_iter(claimed.into_values())
+            .into_values()
+            .collect())
+    }
+
+    /// Completes the rules of a predicate's columns with a new name, unit or type.
+    pub fn change_claimed(&mut self, claimed: &ClaimedColumn, mut change: ColumnRule) {
+        if let Some(name) = change.predicate.take_if(|_| claimed.is_measure) {
+            self.predicate = Some(constant(&name));
+        }
+        for column in claimed
+            .columns
+            .iter()
+            .filter(|_| change != ColumnRule::default())
+        {
+            let rule = self.columns.entry(column.clone()).or_default();
+            rule.predicate = change.predicate.clone().or(rule.predicate.take());
+            rule.unit = change.unit.clone().or(rule.unit.take());
+            rule.column_type = change.column_type.or(rule.column_type);
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Finds the columns that tell all rows of a table apart.
+
+use crate::guess::{has_numbers, is_one_of};
+use crate::mapping::Mapping;
+use crate::row_key::is_id;
+use crate::table::Table;
+use crate::template::{Template, cell, plain};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+
+/// How many columns are tried, and on how many rows. Each cell takes 8 bytes.
+const COLUMNS_TRIED_MAX: usize = 24;
+const ROWS_TRIED_MAX: usize = 1_000_000;
+/// So many cells of this length fit a subject.
+const KEY_COLUMNS_MAX: usize = 4;
+const CELL_BYTES_MAX: usize = 220;
+
+/// A column that may be part of a key.
+struct KeyCandidate<'t> {
+    name: &'t str,
+    /// By row.
+    hashes: Vec<u64>,
+    has_gaps: bool,
+    /// Whether all its cells can stand in a subject.
+    fits: bool,
+}
+
+/// One column if that will do: a leading id, which outlasts a change of name, else the mapping's
+/// subject, else another id. Otherwise that subject with the columns that part most of its rows.
+pub(crate) fn unique_key<'t>(mapping: &Mapping, table: &'t Table) -> Vec<&'t str> {
+    let candidates = candidates(mapping, table);
+    let rows = candidates.first().map_or(0, |it| it.hashes.len());
+    let whole_rows = candidates
+        .iter()
+        .fold(vec![0; rows], |key, it| extended(&key, it));
+    // A row that is repeated whole is one thing.
+    let wanted = distinct(whole_rows);
+    let fitting = || candidates.iter().filter(|it| it.fits);
+    let mut named = fitting().filter(|it| is_id(it.name) || mapping.uses(it.name));
+    if let Some(only) = named.find(|it| !it.has_gaps && distinct(it.hashes.clone()) == wanted) {
+        return vec![only.name];
+    }
+    let mut next = fitting()
+        .find(|it| mapping.uses(it.name))
+        .or_else(|| fitting().next());
+    let mut key = vec![0; rows];
+    let mut names = Vec::new();
+    while let Some(column) = next.filter(|_| names.len() < KEY_COLUMNS_MAX) {
+        key = extended(&key, column);
+        names.push(column.name);
+        let reached = distinct(key.clone());
+        // From one edition to the next, numbers change more often than texts.
+        let gains = fitting().rev().map(|it| {
+            let gain = distinct(extended(&key, it)).saturating_sub(reached);
+            (gain * if has_numbers(table, it.name) { 1 } else { 2 }, it)
+        });
+        let best = gains
+            .filter(|(gain, _)| *gain > 0)
+            .max_by_key(|(gain, _)| *gain);
+        next = best.map(|(_, column)| column);
+    }
+    names
+}
+
+/// In the order of preference.
+fn candidates<'t>(mapping: &Mapping, table: &'t Table) -> Vec<KeyCandidate<'t>> {
+    let mut names = Vec::from_iter(table.columns.iter().map(|it| &**it));
+    names.retain(|it| Template::of_column(it).is_some() && !mapping.rule(it, &table.columns).skip);
+    let first = names.first().copied();
+    names.sort_by_cached_key(|name| {
+        let is_leading_id = is_one_of(name, &["id", "@id"]) || Some(*name) == first && is_id(name);
+        (!is_leading_id, !mapping.uses(name), !is_id(name))
+    });
+    let unread = |name| KeyCandidate {
+        name,
+        hashes: Vec::new(),
+        has_gaps: false,
+        fits: true,
+    };
+    let mut candidates = Vec::from_iter(names.into_iter().take(COLUMNS_TRIED_MAX).map(unread));
+    let rows = table.scan().filter(|row| !row.cells.is_empty());
+    for row in rows.take(ROWS_TRIED_MAX) {
+        for column in &mut candidates {
+            let text = cell(&row, column.name).map(plain).unwrap_or_default();
+            column.has_gaps |= text.is_empty();
+            column.fits &= text.len() <= CELL_BYTES_MAX && !text.contains(char::is_control);
+            column.hashes.push(hashed(text));
+        }
+    }
+    candidates
+}
+
+fn extended(key: &[u64], column: &KeyCandidate<'_>) -> Vec<u64> {
+    key.iter().zip(&column.hashes).map(hashed).collect()
+}
+
+fn hashed(value: impl Hash) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(value)
+}
+
+fn distinct(mut hashes: Vec<u64>) -> usize {
+    hashes.sort_unstable();
+    hashes.dedup();
+    hashes.len()
+}

@@ -1,0 +1,81 @@
+//! What a subject adds to the cells of its row.
+
+use crate::table::{FinishedTable, SourceSet, TableCell, TableRow};
+use crate::texts::folded;
+use std::collections::BTreeMap;
+
+/// A subject with so many letters in a row is a name, and otherwise an id.
+const NAME_LETTERS_MIN: usize = 3;
+/// In this share of a source's rows a cell repeats the subject, if subjects are made of cells.
+const REPEATED_SHARE_MIN: f32 = 0.9;
+
+/// The role of a row's subject.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct RowSubject<'t> {
+    /// Empty if it is an id, or if a cell has it too: that is compared in its column.
+    pub(crate) name: &'t str,
+    /// The column that repeats it, if it is an id. Sources may well number their rows alike.
+    pub(crate) id_column: Option<u32>,
+}
+
+/// By row.
+pub(crate) fn subjects_of(table: &FinishedTable) -> Vec<RowSubject<'_>> {
+    let mut counts = BTreeMap::<&SourceSet, [f32; 2]>::new();
+    let mut siblings = BTreeMap::<&str, f32>::new();
+    for row in table
+        .rows
+        .iter()
+        .filter(|row| !last_segment(row).is_empty())
+    {
+        let [repeated, all] = counts.entry(&row.sources).or_default();
+        *repeated += f32::from(repeating_cell(row).is_some());
+        *all += 1.0;
+        *siblings.entry(parent(row)).or_default() += 1.0;
+    }
+    let subjects = table.rows.iter().map(|row| {
+        let [repeated, all] = counts.get(&row.sources).copied().unwrap_or_default();
+        let name = last_segment(row);
+        // Otherwise subjects are made of several cells, of which the last may be any value.
+        let is_one_cell = siblings.get(parent(row)).is_some_and(|it| *it >= all / 2.0);
+        match (repeated >= REPEATED_SHARE_MIN * all, is_name(name)) {
+            (false, true) => RowSubject {
+                name,
+                id_column: None,
+            },
+            (true, false) => RowSubject {
+                name: "",
+                id_column: repeating_cell(row)
+                    .filter(|_| is_one_cell)
+                    .map(|cell| cell.column),
+            },
+            (true, true) | (false, false) => RowSubject::default(),
+        }
+    });
+    subjects.collect()
+}
+
+fn parent(row: &TableRow) -> &str {
+    row.subject
+        .rsplit_once('/')
+        .map_or("", |(parent, _)| parent)
+}
+
+fn last_segment(row: &TableRow) -> &str {
+    row.subject.rsplit('/').next().unwrap_or_default()
+}
+
+/// The cell in which the subject ends. It may have slashes of its own.
+fn repeating_cell(row: &TableRow) -> Option<&TableCell> {
+    let [whole, last] = [&row.subject, last_segment(row)].map(folded);
+    let is_its_end = |cell: &&TableCell| cell.text.ends_with(&last) && whole.ends_with(&*cell.text);
+    row.cells
+        .iter()
+        .find(is_its_end)
+        .filter(|_| !last.is_empty())
+}
+
+fn is_name(text: &str) -> bool {
+    let is_word = |it: &str| it.chars().filter(|it| it.is_alphabetic()).count() >= NAME_LETTERS_MIN;
+    let mut words = text.split(|it: char| !it.is_alphanumeric());
+    words.any(|word| is_word(word) && !word.contains(char::is_numeric))
+}
