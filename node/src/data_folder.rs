@@ -1,6 +1,7 @@
 //! The files that make up a node in its data folder, and their deletion. Anything else there may be
 //! the operator's.
 
+use crate::address_file;
 use crate::settings::Settings;
 use std::ffi::OsString;
 use std::path::Path;
@@ -12,8 +13,16 @@ pub(crate) const FETCHED_BACKUPS: &str = "restoring";
 pub(crate) const NEXT_START: &str = "next-start";
 /// The folder with the files of the node that was here before.
 pub(crate) const SET_ASIDE: &str = "set-aside";
-/// What outlasts a node. The Helm chart keeps the keys of commands in `signing-keys`.
-const LASTING: [&str; 3] = [NEXT_START, SET_ASIDE, "signing-keys"];
+/// What outlasts a node. Commands keep their keys in `signing-keys`, and their locks in
+/// `local-node`.
+const LASTING: [&str; 6] = [
+    NEXT_START,
+    SET_ASIDE,
+    "signing-keys",
+    "local-node",
+    address_file::FILE,
+    address_file::DRAFT,
+];
 
 /// What a node keeps besides its log and its index. Its identity comes last, so a deletion that was
 /// interrupted can be repeated.

@@ -3,6 +3,7 @@
 //! It connects the other crates to the real clock, disk and network. It holds no rule that nodes
 //! must agree on.
 
+pub mod address_file;
 pub mod advertise;
 pub mod cluster_key;
 pub mod failure;

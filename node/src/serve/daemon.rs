@@ -4,6 +4,7 @@
 //! It decides when the process ends, and nothing else.
 
 use super::{KeepKeys, RunningNode, StartError};
+use crate::address_file::AddressFile;
 use crate::failure::NodeFailure;
 use crate::serve::logging::start_logging;
 use crate::serve::preparation::prepare;
@@ -140,13 +141,29 @@ impl Daemon {
         }
     }
 
-    /// Prints its name, its addresses and where its data is.
-    fn introduce(&self, settings: &Settings) -> io::Result<()> {
-        let scheme = if self.node.speaks_tls() {
+    fn scheme(&self) -> &'static str {
+        if self.node.speaks_tls() {
             "https"
         } else {
             "http"
-        };
+        }
+    }
+
+    /// Lets commands find the node by its data folder.
+    fn publish(&self, settings: &Settings) -> Option<AddressFile> {
+        AddressFile::publish(
+            &settings.data_dir,
+            self.scheme(),
+            self.client_addr(),
+            self.admin_addr(),
+        )
+        .inspect_err(|error| tracing::warn!(%error, "cannot write the addresses to data_dir"))
+        .ok()
+    }
+
+    /// Prints its name, its addresses and where its data is.
+    fn introduce(&self, settings: &Settings) -> io::Result<()> {
+        let scheme = self.scheme();
         // Log shippers take both streams of a pod, or that of the audit, for lines of JSON.
         let is_shipped = settings.audit_stdout || settings.kubernetes_stateful_set.is_some();
         if is_shipped && settings.logging_format == LogFormat::Json {
@@ -247,6 +264,7 @@ pub fn serve(settings: Settings) -> Result<(), NodeFailure> {
     let disk = Arc::clone(&world.disk);
     let (mut node, mut signals) = Daemon::start_with_signals(&settings, world)
         .map_err(|error| NodeFailure::of("the node did not start", &error))?;
+    let addresses = node.publish(&settings);
     if let Err(error) = node.introduce(&settings) {
         tracing::warn!(
             error = &error as &dyn Error,
@@ -258,6 +276,7 @@ pub fn serve(settings: Settings) -> Result<(), NodeFailure> {
         .spawn(supervisor::inform(NodePulse(node.node.database.clone())));
     let mut verdict = node.wait_for_the_end(&mut signals);
     tracing::info!("stopping");
+    drop(addresses);
     informer.abort();
     supervisor::notify(&[NotifyState::Stopping]);
     if signals.was_interrupted {

@@ -37,6 +37,7 @@ mod verify;
 
 pub use daemon::{Daemon, serve};
 pub use init::init;
+pub use preparation::has_other_members;
 pub use restore::{LogCopy, RestoreOrder, RestoreReport, restore, restore_from};
 pub use undo::undo_init;
 pub use verify::{VerifyReport, verify, verify_backup};

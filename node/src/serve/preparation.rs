@@ -16,6 +16,12 @@ use std::error::Error;
 use std::path::Path;
 use storage::disk::Disk;
 
+/// Whether the stopped node in this data folder knew of other members of its cluster.
+pub fn has_other_members(disk: &dyn Disk, data_dir: &Path) -> bool {
+    last_decided(disk, data_dir)
+        .is_some_and(|state| state.members().is_some_and(|all| all.len() > 1))
+}
+
 /// Prepares the data folder, and returns the settings to start with.
 pub(super) fn prepare(mut settings: Settings, world: &World) -> Result<Settings, NodeFailure> {
     let disk = world.disk.as_ref();
