@@ -11,6 +11,7 @@ use reqwest::{Method, RequestBuilder, Response};
 use serde_json::Value;
 use std::io::Read;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How a request waits for its turn, when its key is over a limit.
@@ -34,6 +35,16 @@ pub struct NodeClient {
     deadline: Option<Duration>,
     on_mark: fn(AnswerMark),
     session: WriteSession,
+    transient: Option<Arc<dyn TransientNode>>,
+}
+
+/// A node that has its address only while it runs, such as that of a folder.
+pub trait TransientNode: std::fmt::Debug + Send + Sync {
+    /// What names it from one run to the next.
+    fn name(&self) -> &str;
+
+    /// Whether the address is still its own.
+    fn is_running(&self) -> bool;
 }
 
 impl NodeClient {
@@ -66,6 +77,7 @@ impl NodeClient {
             deadline: None,
             on_mark: drop,
             session: WriteSession::default(),
+            transient: None,
         })
     }
 
@@ -93,6 +105,16 @@ impl NodeClient {
         Self { session, ..self }
     }
 
+    /// The same client, which sends nothing once `node` has ended: another process may have its
+    /// port by then.
+    #[must_use]
+    pub fn bound_to(self, node: Arc<dyn TransientNode>) -> Self {
+        Self {
+            transient: Some(node),
+            ..self
+        }
+    }
+
     /// The writes that its reads show, whichever node answers.
     pub fn session(&self) -> &WriteSession {
         &self.session
@@ -116,6 +138,7 @@ impl NodeClient {
             base: format!("{scheme}://{address}"),
             key,
             deadline,
+            transient: None,
             ..self.clone()
         }
     }
@@ -125,8 +148,15 @@ impl NodeClient {
         self.key.as_ref().map(AccessKey::header)
     }
 
-    /// The URL without a slash at the end.
+    /// What to show and to remember: the address, or the name of a [`TransientNode`].
     pub fn url(&self) -> &str {
+        self.transient
+            .as_deref()
+            .map_or(self.address(), TransientNode::name)
+    }
+
+    /// The URL to which requests go, without a slash at the end.
+    pub fn address(&self) -> &str {
         &self.base
     }
 
@@ -275,6 +305,16 @@ impl NodeClient {
     }
 
     fn send(&self, request: RequestBuilder, wait_max: Duration) -> Result<Response, ClientError> {
+        if self
+            .transient
+            .as_ref()
+            .is_some_and(|node| !node.is_running())
+        {
+            return Err(ClientError::NoAnswer {
+                url: self.url().to_owned(),
+                source: "its node has ended".into(),
+            });
+        }
         let response = self.transport.send(request, wait_max);
         let response = response.map_err(|cause| unreached(&self.base, cause))?;
         let headers = response.headers();

@@ -27,7 +27,7 @@ mod transport;
 pub use access_key::AccessKey;
 pub use acts::ActReceipt;
 pub use claims::{claim, sign};
-pub use client::{NodeClient, in_turn};
+pub use client::{NodeClient, TransientNode, in_turn};
 pub use ed25519_dalek::SigningKey;
 pub use error::{CertificateFault, ClientError};
 pub use reply::{AnswerMark, NodeReply, describe};
