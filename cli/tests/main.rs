@@ -49,6 +49,7 @@ mod learning;
 mod lens_settings;
 mod limits;
 mod lists;
+mod local_folder;
 mod login;
 mod long_questions;
 mod lost_log;

@@ -21,7 +21,7 @@ use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 use terminal::time_flags;
 
-const PATH: &str = "/v1/admin/authorities";
+pub(crate) const AUTHORITIES: &str = "/v1/admin/authorities";
 
 /// Commands for curators.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -276,7 +276,7 @@ fn rule(
     is: &str,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let answer = post(admin, PATH, request)?;
+    let answer = post(admin, AUTHORITIES, request)?;
     if console.is_json {
         return Ok(console.json(&answer)?);
     }
@@ -297,7 +297,7 @@ impl HistoryArguments {
         keys: &KeyFolder,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
-        let answer = admin.get(PATH, &[])?.taken()?;
+        let answer = admin.get(AUTHORITIES, &[])?.taken()?;
         if console.is_json {
             return Ok(console.json(&answer)?);
         }

@@ -16,6 +16,7 @@ mod help;
 mod identity;
 mod key;
 mod learn;
+mod local;
 mod merge;
 mod node;
 mod predicate;
@@ -39,8 +40,9 @@ use arguments::{
 };
 use importer::ImportAction;
 use key::login::LoginPlace;
-use key::lookup::find_key;
 pub use key::lookup::machine_key;
+use local::takeover::exclusively;
+use local::target::NodeTarget;
 pub use restore::{NodeRestorer, RestoreCommand};
 use std::ffi::OsString;
 use std::io::{self, Write as _};
@@ -68,10 +70,10 @@ pub struct NodeFunctions {
 impl NodeFunctions {
     /// The functions of the daemon, on this machine.
     pub const REAL: Self = Self {
-        serve: |settings| serve::serve(settings).map_err(node_failure),
+        serve: |settings| exclusively(settings, serve::serve),
         init: |settings| serve::init(settings).map_err(node_failure),
         undo_init: |settings| serve::undo_init(settings).map_err(node_failure),
-        verify: |settings| serve::verify(settings).map_err(node_failure),
+        verify: |settings| exclusively(settings, serve::verify),
         verify_backup: |address, keys| serve::verify_backup(address, keys).map_err(node_failure),
         restore: |settings, order, tell| {
             serve::restore(settings, order, tell).map_err(node_failure)
@@ -130,7 +132,7 @@ fn act(
     use ClusterCommand::{Audit, Bench, Doctor, Keygen, Sizing};
     use FormerCommand as Old;
     use KeyOrLoginCommand::{Login, Logout};
-    use NodeTaskCommand::{Init, Membership, Repair};
+    use NodeTaskCommand::{Init, Membership, Open, Repair};
     use RecordCommand::{Add, Erase, Export, Quarantine, Value, Verify};
     use ShowCommand::{
         Changes, Completions, Constraints, Feed, Manual, Names, Report, Table, Trace,
@@ -143,15 +145,10 @@ fn act(
         command,
     } = arguments;
     console.is_json = json;
-    let keys = key_dir.unwrap_or_else(|| {
-        signing::key_folder::KeyFolder::default_path(|name| std::env::var(name).ok())
-    });
-    let reach = |url: &str| {
-        let key = find_key(&at, url, &keys)?;
-        Ok::<_, CommandFailure>(at.client(url)?.with_key(key))
-    };
-    let client = || reach(&at.url);
-    let admin = || reach(&at.admin_url);
+    let target = NodeTarget::new(&at, key_dir.as_deref());
+    let keys = target.keys.clone();
+    let client = || target.client();
+    let admin = || target.admin();
     match command {
         Query(it) => it.run(&client()?, &keys, console),
         Former(Old::Skeptic(it)) => it.run(&client()?, &keys, console),
@@ -169,7 +166,7 @@ fn act(
             show::completions::completions(shell, console)
         }
         Show(Manual { folder }) => show::manual::manual(&folder, console),
-        Mcp(it) => it.run(at.clone(), &keys, find_key),
+        Mcp(it) => it.run(at, &target.writable_keys()?, move || target.client()),
 
         Merge(it) => it.run(&at.url, client, &keys, console),
         Assert(it) => it.run(&client()?, &keys, console),
@@ -211,9 +208,11 @@ fn act(
         Key(Logout) | Former(Old::Logout) => {
             LoginPlace::new(&client()?, &admin()?, &keys).log_out(console)
         }
-        Identity(IdentityCommand::Add(it)) | Former(Old::Keygen(it)) => it.run(&keys, console),
+        Identity(IdentityCommand::Add(it)) | Former(Old::Keygen(it)) => {
+            it.run(&target.writable_keys()?, console)
+        }
         Identity(IdentityCommand::Manage(it)) | Former(Old::Keys(it)) => {
-            it.run(client, &keys, console)
+            it.run(client, &target.writable_keys()?, console)
         }
         Agent(Admission(it)) => it.run(&admin()?, &keys, console),
         Agent(Curator(it)) | Former(Old::Curator(it)) => it.run(&admin()?, &keys, console),
@@ -224,6 +223,7 @@ fn act(
         Status(it) => it.run(&client()?, &admin()?, console),
         Node(Init(it)) | Former(Old::Init(it)) => it.run(node.init, node.undo_init, console),
         Node(NodeTaskCommand::Config(it)) | Former(Old::Config(it)) => it.run(console),
+        Node(Open(it)) => it.run(&at, key_dir, console),
         Node(Membership(it)) => it.run(&admin()?, console),
         Node(Repair(it)) | Former(Old::Repair(it)) => it.run(&admin()?, console),
         Cluster(ClusterCommand::Config(it)) | Former(Old::Settings(it)) => {

@@ -24,7 +24,7 @@ pub const INCOMPLETE: &str =
 /// Which node to talk to.
 #[derive(Clone, Debug, Args)]
 pub struct NodeArguments {
-    /// The node
+    /// Node or ./folder
     // Its id is its own: `source` has a --url that is the source's.
     #[arg(
         id = "node_url",
@@ -94,7 +94,9 @@ impl From<ClientError> for CommandFailure {
     fn from(error: ClientError) -> Self {
         let message = host::chain(&error);
         match &error {
-            ClientError::UnknownScheme { .. } => Self::Usage(message),
+            ClientError::UnknownScheme { .. } => {
+                Self::Usage(format!("{message}; --url also takes a folder, like ./db"))
+            }
             ClientError::MalformedKey => {
                 Self::Usage(format!("{message}: `stemedb key add` makes one"))
             }
@@ -106,7 +108,7 @@ impl From<ClientError> for CommandFailure {
             }
             ClientError::NoListener { .. } => Self::Failed(format!(
                 "{message}: is a node running? Start one with `stemedb serve`, or name another \
-                 with --url or --admin-url"
+                 with --url or --admin-url. A folder, like --url ./db, needs no server"
             )),
             ClientError::UnknownHost { .. } => {
                 Self::Failed(format!("{error}; name another with --url or --admin-url"))

@@ -23,6 +23,7 @@ use crate::identity::keygen::KeygenCommand;
 use crate::key::KeyCommand;
 use crate::key::login::LoginCommand;
 use crate::learn::LearnCommand;
+use crate::local::open::OpenCommand;
 use crate::merge::MergeCommand;
 use crate::node::NodeCommand;
 use crate::node::config::ConfigCommand;
@@ -280,6 +281,11 @@ pub enum NodeTaskCommand {
     /// Run it once, before the node's first start. Nodes that found a cluster together do not need
     /// it, nor does a node that stays alone.
     Init(InitCommand),
+    /// Starts or shares the node of a folder, and prints its dashboard and access key
+    ///
+    /// It holds the node until Ctrl-C or, with --json, until its standard input ends. Other
+    /// commands do not need it: they take the folder as --url.
+    Open(OpenCommand),
     /// Prints every setting of a node with its documentation, default and current value
     Config(ConfigCommand),
     /// Those on the members of the cluster.

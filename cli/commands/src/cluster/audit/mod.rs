@@ -64,7 +64,7 @@ impl AuditCommand {
         let others = admin
             .members()
             .into_iter()
-            .filter(|node| node.url() != client.url());
+            .filter(|node| node.address() != client.address());
         let nodes: Vec<_> = std::iter::once(client.clone()).chain(others).collect();
         if self.requests {
             let at = |request: &AuditedRequest| request.at;

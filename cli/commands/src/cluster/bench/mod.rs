@@ -165,7 +165,7 @@ impl BenchCommand {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let urls = if self.nodes.is_empty() {
-            vec![client.url().to_owned()]
+            vec![client.address().to_owned()]
         } else {
             self.nodes.clone()
         };

@@ -131,8 +131,8 @@ impl<'a> LoginPlace<'a> {
     /// For the host of clients, and for that of operators unless it is only this machine, where
     /// nodes of other clusters may be.
     fn files(&self) -> BTreeSet<PathBuf> {
-        let client = self.client.url();
-        let admin = self.admin.url();
+        let client = self.client.address();
+        let admin = self.admin.address();
         let is_meant = is_here(client) || !is_here(admin);
         let urls = [Some(client), Some(admin).filter(|_| is_meant)];
         let files = urls.into_iter().flatten();
@@ -146,7 +146,7 @@ impl<'a> LoginPlace<'a> {
     /// [`CommandFailure::Refused`] if no login key is stored; [`CommandFailure::Failed`] if the
     /// node does not answer: then the key is kept.
     pub fn log_out(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
-        let Some(key) = kept(self.keys, self.client.url()) else {
+        let Some(key) = kept(self.keys, self.client.address()) else {
             return Err(CommandFailure::Refused(
                 "you are not logged in here".to_owned(),
             ));

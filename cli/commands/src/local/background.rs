@@ -1,0 +1,113 @@
+//! The process that a folder's first user starts: the ordinary node, and a thread that stops it
+//! once nobody holds a lease.
+
+use super::folder::LocalFolder;
+use super::locks::FolderLock;
+use crate::node::config::load_quietly;
+use host::clock::{NodeClock as _, SystemClock};
+use host::stop::StopRequest;
+use node::settings::{GivenFlags, Settings};
+use rustix::process::{Signal, getpid, kill_process, setsid};
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::time::Duration;
+use storage::disk::StdDisk;
+use terminal::console::tell;
+use terminal::failure::CommandFailure;
+
+/// How long the node runs without a lease, so that the commands of a script share it.
+const IDLE_MAX: Duration = Duration::from_secs(3);
+const POLL_EVERY: Duration = Duration::from_millis(100);
+/// How long the node may take to stop. Then its process ends, and the next start recovers.
+pub(super) const STOP_WAIT_MAX: Duration = Duration::from_secs(15);
+/// A longer log replaces the earlier one.
+const LOG_BYTES_MAX: u64 = 1 << 20;
+const FIXED_SETTINGS: [(&str, &str); 4] = [
+    // The working folder: if it is deleted, the node cannot write into a new one of its name.
+    ("data_dir", "."),
+    ("bind_addr", "127.0.0.1:0"),
+    ("admin_addr", "127.0.0.1:0"),
+    // A segment takes its full size at once, and must hold the largest source.
+    ("log.segment_bytes_max", "4MiB"),
+];
+
+/// Runs the node until nobody needs it.
+pub(super) fn run(folder: LocalFolder) -> Result<(), CommandFailure> {
+    setsid().map_err(|error| CommandFailure::of("cannot leave the terminal", &error))?;
+    let settings = settings(&folder)?;
+    let leases = FolderLock::Leases.open(&folder)?;
+    let watch = move || {
+        if let Err(error) = wait_until_idle(&folder, &leases).and_then(|()| stop()) {
+            tell(folder.unusable(&error));
+        }
+        std::process::exit(1);
+    };
+    let thread = std::thread::Builder::new().name("leases".to_owned());
+    (thread.spawn(watch)).map_err(|error| CommandFailure::of("cannot start a thread", &error))?;
+    node::serve::serve(settings).map_err(crate::node_failure)
+}
+
+fn settings(folder: &LocalFolder) -> Result<Settings, CommandFailure> {
+    let flags = GivenFlags {
+        config: folder.settings(),
+        values: FIXED_SETTINGS
+            .map(|(key, value)| (key, value.to_owned()))
+            .into(),
+    };
+    let mut settings = load_quietly(&flags)?.settings;
+    settings.access_root_key_file = settings.access_root_key_file.or_else(|| folder.root_key());
+    let why = if node::serve::has_other_members(&StdDisk, &settings.data_dir) {
+        "it belongs to a cluster of several nodes"
+    } else if !settings.wal_folder().is_dir() && folder.root_key().is_none() {
+        // The node would take a log that `serve` keeps on another disk for lost.
+        "its claim log is elsewhere"
+    } else {
+        return Ok(settings);
+    };
+    Err(CommandFailure::Usage(format!(
+        "{why}: start its node with `stemedb serve`"
+    )))
+}
+
+/// Returns with `leases` locked exclusively, so that new users wait for the end of this process.
+fn wait_until_idle(folder: &LocalFolder, leases: &File) -> io::Result<()> {
+    let path = folder.state_file(FolderLock::Leases.file_name());
+    let mut seen = leases.metadata()?;
+    let mut idle = SystemClock::start();
+    loop {
+        StopRequest::default().wait(POLL_EVERY);
+        let now = fs::metadata(&path)?;
+        if now.ino() != seen.ino() {
+            return Err(io::Error::other("it was replaced"));
+        }
+        // Each user writes to the file, since a short lease falls between two polls.
+        if now.modified()? != seen.modified()? {
+            idle = SystemClock::start();
+        }
+        seen = now;
+        match leases.try_lock() {
+            Ok(()) if idle.monotonic() >= IDLE_MAX => return Ok(()),
+            Ok(()) => leases.unlock()?,
+            Err(TryLockError::WouldBlock) => idle = SystemClock::start(),
+            Err(TryLockError::Error(error)) => return Err(error),
+        }
+        rotate_log(folder).ok(); // the node runs without its log, too
+    }
+}
+
+/// Has the node stop in order. Returns only if it does not.
+fn stop() -> io::Result<()> {
+    kill_process(getpid(), Signal::TERM)?;
+    StopRequest::default().wait(STOP_WAIT_MAX);
+    Err(io::Error::other("its node did not stop in time"))
+}
+
+fn rotate_log(folder: &LocalFolder) -> io::Result<()> {
+    let [log, earlier_log] = folder.logs();
+    if fs::metadata(&log)?.len() <= LOG_BYTES_MAX {
+        return Ok(());
+    }
+    let copied = fs::copy(&log, earlier_log);
+    File::create(log).and(copied).map(drop)
+}

@@ -1,0 +1,37 @@
+//! The rulings that spare the user of a folder an operator's steps.
+//!
+//! Each is made only once, so whatever the user rules later stands.
+
+use super::folder::LocalFolder;
+use crate::agent::AUTHORITIES;
+use api_types::admin::{CurrentAuthorities, DatedRuling};
+use api_types::request::{RulingKind, RulingRequest, SettingsChange};
+use model::AgentId;
+use stemedb_client::typed::{get, post};
+use stemedb_client::{ClientError, NodeClient};
+
+/// Makes `agent` a curator, and opens the tiers that the folder's root key closed.
+pub(super) fn appoint(
+    folder: &LocalFolder,
+    admin: &NodeClient,
+    agent: AgentId,
+) -> Result<(), ClientError> {
+    let CurrentAuthorities { history, .. } = get(admin, AUTHORITIES)?;
+    if folder.root_key().is_some() && history.iter().all(|it| it.ruling != "open_tiers") {
+        let change = SettingsChange {
+            tiers_open: Some(true),
+            ..SettingsChange::default()
+        };
+        post(admin, "/v1/admin/settings", &change)?;
+    }
+    let id = Some(agent.to_string());
+    let appoints = |it: &DatedRuling| it.ruling == "appoint" && it.agent_id == id;
+    if !history.iter().any(appoints) {
+        post(
+            admin,
+            AUTHORITIES,
+            &RulingRequest::new(RulingKind::Appoint, agent),
+        )?;
+    }
+    Ok(())
+}

@@ -1,0 +1,128 @@
+//! A data folder that stands for its node: how it is named and created, and where its files are.
+
+use super::locks::FolderLock;
+use super::waiting::wait_for;
+use crate::identity::secrets::new_access_key;
+use crate::key::lookup::machine_key;
+use node::address_file::PublishedNode;
+use signing::key_folder::write_new;
+use std::fs::{self, DirBuilder, File, Permissions};
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use std::{fmt, io};
+use terminal::failure::CommandFailure;
+
+/// The subfolder for locks, the root key and the log. It is created first, and marks a database.
+const STATE: &str = "local-node";
+const PRIVATE: u32 = 0o700;
+/// How long another process may take to create a few small files.
+const SETUP_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// A data folder, which need not exist yet.
+#[derive(Clone, Debug)]
+pub(super) struct LocalFolder {
+    pub(super) path: PathBuf,
+}
+
+impl LocalFolder {
+    /// The folder that a value of `--url` names; nothing if it is not a path.
+    pub(super) fn named_by(url: &str) -> Option<Self> {
+        let is_folder = match url.split_once("://") {
+            Some((scheme, _)) => scheme == "file",
+            None => url.starts_with(['.', '/']) || url.starts_with("~/") || Path::new(url).is_dir(),
+        };
+        is_folder.then(|| Self::at(url))
+    }
+
+    /// The folder at a path or a `file://` URL. The settings of an agent pass through no shell, so
+    /// `~/` is expanded here.
+    pub(super) fn at(text: &str) -> Self {
+        let path = match text.strip_prefix("file://") {
+            Some(rest) => (url::Url::parse(text).ok())
+                .and_then(|url| url.to_file_path().ok())
+                .unwrap_or_else(|| rest.into()),
+            None => (text.strip_prefix("~/").zip(std::env::home_dir()))
+                .map_or_else(|| text.into(), |(rest, home)| home.join(rest)),
+        };
+        Self {
+            path: std::path::absolute(&path).unwrap_or(path),
+        }
+    }
+
+    /// The default folder of signing keys.
+    pub(super) fn signing_keys(&self) -> PathBuf {
+        self.path.join("signing-keys")
+    }
+
+    /// The access key that closes the node. A folder that `serve` created has none.
+    pub(super) fn root_key(&self) -> Option<PathBuf> {
+        Some(self.state_file("root.key")).filter(|file| file.exists())
+    }
+
+    /// The log of the node, and where its earlier lines go.
+    pub(super) fn logs(&self) -> [PathBuf; 2] {
+        ["node.log", "node.log.1"].map(|name| self.state_file(name))
+    }
+
+    /// The user's settings for the node, if there are any.
+    pub(super) fn settings(&self) -> Option<PathBuf> {
+        Some(self.state_file("settings.toml")).filter(|file| file.exists())
+    }
+
+    pub(super) fn state_file(&self, name: &str) -> PathBuf {
+        self.path.join(STATE).join(name)
+    }
+
+    pub(super) fn running_node(&self) -> Result<Option<PublishedNode>, CommandFailure> {
+        PublishedNode::find(&self.path).map_err(|error| self.unusable(&error))
+    }
+
+    /// Makes it a database, unless it is one. Returns [`FolderLock::Setup`].
+    pub(super) fn create(&self) -> Result<File, CommandFailure> {
+        let unusable = |error| self.unusable(&error);
+        let mut folders = DirBuilder::new();
+        folders.recursive(true).mode(PRIVATE);
+        folders.create(&self.path).map_err(unusable)?;
+        if let Some(why) = self.refusal().map_err(unusable)? {
+            return Err(CommandFailure::Usage(format!("{self} {why}")));
+        }
+        folders.create(self.path.join(STATE)).map_err(unusable)?;
+        let what = format!("another program to set up {self}");
+        let lock = wait_for(&what, SETUP_WAIT_MAX, || FolderLock::Setup.try_take(self))?;
+        // A key would lock out the clients of a database that was served without one.
+        if !self.has_node() && self.root_key().is_none() {
+            fs::set_permissions(&self.path, Permissions::from_mode(PRIVATE)).map_err(unusable)?;
+            fs::write(self.path.join(".gitignore"), "*\n").map_err(unusable)?;
+            write_new(&self.state_file("root.key"), &new_access_key()?)?;
+        }
+        Ok(lock)
+    }
+
+    /// Why nothing may be written into it.
+    fn refusal(&self) -> io::Result<Option<&'static str>> {
+        if fs::metadata(&self.path)?.uid() != rustix::process::geteuid().as_raw() {
+            return Ok(Some(
+                "belongs to another user: name a folder of your own, or the address of a node",
+            ));
+        }
+        let is_empty = fs::read_dir(&self.path)?
+            .all(|entry| entry.is_ok_and(|entry| host::is_system_file(entry.file_name())));
+        let is_usable = is_empty || self.path.join(STATE).is_dir() || self.has_node();
+        Ok((!is_usable).then_some("has files, but no database: name a new or an empty folder"))
+    }
+
+    fn has_node(&self) -> bool {
+        machine_key(&self.path).is_some()
+    }
+
+    pub(super) fn unusable(&self, error: &io::Error) -> CommandFailure {
+        CommandFailure::of(format!("cannot use the folder {self}"), error)
+    }
+}
+
+impl fmt::Display for LocalFolder {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.path.display().fmt(f)
+    }
+}

@@ -1,0 +1,88 @@
+//! `stemedb node open`: holds the node of a folder for a browser, or for another program.
+//!
+//! It ends with its node, so the address that it printed is valid for as long as it runs.
+
+use super::folder::LocalFolder;
+use super::lease::NodeLease;
+use super::{background, curators};
+use model::AgentId;
+use serde_json::json;
+use std::io;
+use std::path::PathBuf;
+use terminal::connection::NodeArguments;
+use terminal::console::CommandConsole;
+use terminal::failure::CommandFailure;
+
+/// Opens a folder.
+#[derive(Clone, Debug, clap::Args)]
+pub struct OpenCommand {
+    /// The folder, which is created if it is missing
+    #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub folder: String,
+    /// Also makes the agent with this id a curator, unless it was one before
+    #[arg(long, value_name = "AGENT", value_parser = agent_id)]
+    pub curator: Option<AgentId>,
+    /// Runs the node itself; only for the process that holds the node lock
+    #[arg(long, hide = true)]
+    pub background: bool,
+}
+
+impl OpenCommand {
+    /// Prints how to reach the node, and holds it.
+    pub(crate) fn run(
+        &self,
+        at: &NodeArguments,
+        key_dir: Option<PathBuf>,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let folder = LocalFolder::at(&self.folder);
+        if self.background {
+            return background::run(folder);
+        }
+        let keys = key_dir.unwrap_or_else(|| folder.signing_keys());
+        let lease = NodeLease::take(&folder, at, &keys)?;
+        let urls = &lease.node.urls;
+        if let Some(agent) = self.curator {
+            curators::appoint(&folder, &lease.client(at, &urls.admin_url)?, agent)?;
+        }
+        let header = lease.key.header();
+        let key = header.trim_start_matches("Bearer ");
+        if console.is_json {
+            let opened = json!({
+                "url": urls.url,
+                "admin_url": urls.admin_url,
+                "access_key": key,
+                "folder": folder.to_string(),
+                "key_dir": keys.to_string_lossy(),
+                "pid": urls.pid,
+            });
+            writeln!(console.out, "{opened}")?;
+            console.out.flush()?;
+            exit_at_end_of_input()?;
+        } else {
+            console.line(format_args!("{folder} is open until Ctrl-C"))?;
+            console.line(format_args!("  dashboard   {}", urls.url))?;
+            console.line(format_args!("  admin       {}", urls.admin_url))?;
+            console.line(format_args!("  access key  {key}"))?;
+            console.out.flush()?;
+        }
+        lease.node.wait().map_err(|error| folder.unusable(&error))?;
+        Err(CommandFailure::Failed(format!(
+            "the node on {folder} has ended: open the folder again"
+        )))
+    }
+}
+
+/// The input ends when the program at its other end does, however that ends.
+fn exit_at_end_of_input() -> Result<(), CommandFailure> {
+    let thread = std::thread::Builder::new().name("input".to_owned());
+    let started = thread.spawn(|| {
+        io::copy(&mut io::stdin(), &mut io::sink()).ok();
+        std::process::exit(0);
+    });
+    (started.map(drop)).map_err(|error| CommandFailure::of("cannot start a thread", &error))
+}
+
+fn agent_id(text: &str) -> Result<AgentId, &'static str> {
+    AgentId::from_hex(text).ok_or("expected 64 lower-case hex digits")
+}

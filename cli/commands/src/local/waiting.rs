@@ -1,0 +1,37 @@
+//! Bounded waits for other processes.
+
+use host::clock::{NodeClock as _, SystemClock};
+use host::stop::StopRequest;
+use std::time::Duration;
+use terminal::console::tell;
+use terminal::failure::CommandFailure;
+
+const PAUSE_MIN: Duration = Duration::from_millis(5);
+const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// A longer wait is explained on standard error.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+
+/// Polls until `poll` finds something or fails. `what` completes "waiting for".
+pub(super) fn wait_for<T>(
+    what: &str,
+    limit: Duration,
+    mut poll: impl FnMut() -> Result<Option<T>, CommandFailure>,
+) -> Result<T, CommandFailure> {
+    let clock = SystemClock::start();
+    let mut is_explained = false;
+    loop {
+        if let Some(found) = poll()? {
+            return Ok(found);
+        }
+        let waited = clock.monotonic();
+        if waited > limit {
+            let message = format!("waited {} s for {what}", limit.as_secs());
+            return Err(CommandFailure::Failed(message));
+        }
+        if waited > SILENCE_MAX && !is_explained {
+            tell(format_args!("Waiting for {what}"));
+            is_explained = true;
+        }
+        StopRequest::default().wait((waited / 20).clamp(PAUSE_MIN, PAUSE_MAX));
+    }
+}
