@@ -11,6 +11,7 @@ from stemedb.memory import AsyncMemory
 if TYPE_CHECKING:
     from collections import Counter
     from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
+    from os import PathLike
     from types import TracebackType
 
     from stemedb.answers import Answer, Answers, Claim, Conflict, Receipt
@@ -30,9 +31,9 @@ class Memory:
 
     def __init__(
         self,
-        name: str | None = None,
+        name: str | PathLike[str] | None = None,
         *,
-        url: str | Sequence[str] | None = None,
+        url: str | PathLike[str] | Sequence[str] | None = None,
         key: AgentKey | None = None,
         access_key: str | None = None,
         embed: Callable[[str], Iterable[float]] | None = None,

@@ -94,9 +94,9 @@ def keys_in(folder: Path) -> dict[str, AgentKey]:
 class LocalNames:
     """The names of the agents of this process, and of those with a key in the key folder."""
 
-    def __init__(self, own: AgentKey) -> None:
+    def __init__(self, own: AgentKey, folder: Path | None = None) -> None:
         """Make the name of `own` known to the other memories of this process."""
-        self._own, self._folder = own, key_folder()
+        self._own, self._folder = own, folder or key_folder()
         self._files = list[Path]()
         self._in_folder = dict[str, str]()
         if own.name and len(_in_process) < _NAMES_MAX:
@@ -114,14 +114,14 @@ class LocalNames:
         return self._in_folder.get(agent)
 
 
-def find_key(name: str | None) -> AgentKey:
+def find_key(name: str | None, folder: Path | None = None) -> AgentKey:
     """Return the key of this name, or the default one.
 
     With `STEMEDB_KEY_SEED` no file is needed: it is the secret of the default key, and the others
     follow from it and their names. Else the default key has its file in `STEMEDB_KEY`, and a key
     that does not exist yet is made and kept.
     """
-    folder, seed = key_folder(), os.environ.get("STEMEDB_KEY_SEED", "").strip()
+    folder, seed = folder or key_folder(), os.environ.get("STEMEDB_KEY_SEED", "").strip()
     if seed:
         if not _SEED.fullmatch(seed):
             raise ValueError("STEMEDB_KEY_SEED is the secret of a key: 64 lower-case hex digits")

@@ -6,6 +6,7 @@ import asyncio
 from bisect import insort
 from contextlib import nullcontext, suppress
 from dataclasses import replace
+from os import PathLike
 from typing import TYPE_CHECKING, Any, Self
 from weakref import WeakKeyDictionary
 
@@ -14,7 +15,8 @@ from stemedb.answers import Answer, Answers, Claim, Conflict, Receipt
 from stemedb.errors import StemeError
 from stemedb.feed import cluster_time, follow_claims
 from stemedb.keys import AgentKey, LocalNames, find_key
-from stemedb.nodes import Nodes, default_access_key, default_nodes, forget_closed
+from stemedb.local import LocalNode, is_path
+from stemedb.nodes import Nodes, default_access_key, find_nodes, forget_closed
 from stemedb.reads import Reads
 from stemedb.searches import find_by_meaning, find_by_words
 from stemedb.signing import ClaimClock, verify_receipt, verify_record
@@ -45,9 +47,9 @@ class AsyncMemory:
 
     def __init__(
         self,
-        name: str | None = None,
+        name: str | PathLike[str] | None = None,
         *,
-        url: str | Sequence[str] | None = None,
+        url: str | PathLike[str] | Sequence[str] | None = None,
         key: AgentKey | None = None,
         access_key: str | None = None,
         embed: Callable[[str], Iterable[float]] | None = None,
@@ -59,13 +61,22 @@ class AsyncMemory:
         `url` has one or more nodes; the variables of the command `stemedb` count here, too. `embed`
         makes vectors of texts, so that claims are found by what they mean. `ack` says what writes
         wait for, such as `zones` or `local`, in place of the cluster's setting.
+
+        A folder, such as `./memory`, needs no server. Give it as `url`, or in place of `name`.
         """
-        urls = [url] if isinstance(url, str) else url
-        self.key = key or find_key(name)
-        access_key = access_key or default_access_key()
-        self._nodes = Nodes(urls or default_nodes(), access_key, transport, ack)
+        if url is None and is_path(name):
+            name, url = None, name
+        if isinstance(name, PathLike):
+            raise TypeError("give either a folder or `url`")
+        nodes, keys = find_nodes(url), None
+        if isinstance(nodes, LocalNode):
+            keys = nodes.lease.key_dir
+        else:
+            access_key = access_key or default_access_key()
+        self.key = key or find_key(name, keys)
+        self._nodes = Nodes(nodes, access_key, transport, ack)
         self.embed = embed
-        self._names = LocalNames(self.key)
+        self._names = LocalNames(self.key, keys)
         self._reads = Reads(self._nodes, self._names)
         self._clock = ClaimClock()
         self._actors = WeakKeyDictionary[asyncio.AbstractEventLoop, Actor]()
@@ -111,6 +122,8 @@ class AsyncMemory:
         self, subject: str, predicate: str, value: Values, *, reason: str, **fields: Any
     ) -> Receipt:
         """Settle a question as a curator, for one `period` or for `"all"`."""
+        if self._nodes.local:
+            await self._nodes.local.appoint(self.key.id)
         return await self._state("decide", subject, predicate, value, fields | {"reason": reason})
 
     async def add(self, subject: str, predicate: str, value: Values, **fields: Any) -> Receipt:

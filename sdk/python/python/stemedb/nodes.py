@@ -15,6 +15,7 @@ from weakref import WeakKeyDictionary
 import httpx
 
 from stemedb.errors import RefusedError, StemeError, UnavailableError
+from stemedb.local import LocalNode, is_folder
 from stemedb.tokens import JoinedTokens
 
 if TYPE_CHECKING:
@@ -34,9 +35,16 @@ _REQUESTS_MAX = 32
 """The most requests of one event loop at once; others wait for their turn."""
 
 
-def default_nodes() -> list[str]:
-    """Return the addresses in `STEMEDB_URL`, parted by commas, or the node on this machine."""
-    return os.environ.get("STEMEDB_URL", DEFAULT_URL).split(",")
+def find_nodes(url: str | os.PathLike[str] | Sequence[str] | None) -> Sequence[str] | LocalNode:
+    """Return addresses, or open a folder. The default is `STEMEDB_URL`, with commas in a list."""
+    if isinstance(url, os.PathLike):
+        return LocalNode(os.fspath(url))
+    if isinstance(url, str):
+        return LocalNode(url) if is_folder(url) else [url]
+    if url:
+        return url
+    default = os.environ.get("STEMEDB_URL", DEFAULT_URL)
+    return LocalNode(default) if is_folder(default) else default.split(",")
 
 
 def default_access_key() -> str | None:
@@ -54,7 +62,7 @@ class Nodes:
 
     def __init__(
         self,
-        urls: Sequence[str],
+        urls: Sequence[str] | LocalNode,
         access_key: str | None,
         transport: httpx.AsyncBaseTransport | None = None,
         ack: str | None = None,
@@ -62,11 +70,16 @@ class Nodes:
         """`transport` takes the place of the network in tests. Writes ask for `ack`."""
         self.write_terms = {"ack": ack} if ack else {}
         self.tokens = JoinedTokens()
+        self.local: LocalNode | None = None
+        if isinstance(urls, LocalNode):
+            self.local, urls = urls, [urls.lease.url]
         self._urls = [url.strip().rstrip("/") for url in urls]
         for url in self._urls:
             if not url.startswith(("http://", "https://")):
-                raise ValueError(f"the address of a node begins with http:// or https://: {url!r}")
-        self._headers = {"authorization": f"Bearer {access_key}"} if access_key else {}
+                raise ValueError(
+                    f"an address begins with http:// or https://, and a folder with ./: {url!r}"
+                )
+        self._access_key = access_key
         self._transport = transport
         self._trusted = ssl.create_default_context(cafile=os.environ.get("STEMEDB_CA"))
         self._clients = WeakKeyDictionary[asyncio.AbstractEventLoop, httpx.AsyncClient]()
@@ -114,10 +127,10 @@ class Nodes:
     async def lines(self, path: str, terms: Mapping[str, Any]) -> AsyncGenerator[dict[str, Any]]:
         """Follow a stream of JSON objects until it ends or breaks."""
         timeout = httpx.Timeout(_FEED_SILENCE_S, connect=5)
-        headers = {"accept": "application/x-ndjson", **self.tokens.header()}
-        url = self._urls[0] + path
+        url, key = await self._next()
+        headers = {"accept": "application/x-ndjson", **key, **self.tokens.header()}
         sent = self._client().stream(
-            "GET", url, params=dict(terms), headers=headers, timeout=timeout
+            "GET", url + path, params=dict(terms), headers=headers, timeout=timeout
         )
         async with sent as response:
             if not response.is_success:
@@ -150,6 +163,16 @@ class Nodes:
         self._is_closed = True
         if client := self._clients.pop(asyncio.get_running_loop(), None):
             await client.aclose()
+        if self.local:
+            self.local.close()
+
+    async def _next(self) -> tuple[str, dict[str, str]]:
+        """Return the node to ask now, and the header with the access key."""
+        key = self._access_key
+        if self.local:
+            lease = await self.local.running()
+            self._urls, key = [lease.url], key or lease.access_key
+        return self._urls[0], {"authorization": f"Bearer {key}"} if key else {}
 
     def _client(self) -> httpx.AsyncClient:
         """Return the connections of this event loop: those of another one are dead here."""
@@ -161,7 +184,6 @@ class Nodes:
             forget_closed(self._turns)
             self._turns[loop] = asyncio.Semaphore(_REQUESTS_MAX)
             self._clients[loop] = httpx.AsyncClient(
-                headers=self._headers,
                 timeout=_TIMEOUT,
                 transport=self._transport,
                 trust_env=False,
@@ -172,12 +194,15 @@ class Nodes:
     async def _request(self, method: str, path: str, **given: Any) -> httpx.Response:
         client, failure = self._client(), UnavailableError("no node was asked")
         turns = self._turns[asyncio.get_running_loop()]
-        given["headers"] = given.get("headers", {}) | self.tokens.header()
+        headers = given.pop("headers", {}) | self.tokens.header()
         for attempt in range(_TRIES_MAX):
             url, asked_to_wait = self._urls[0], None
             try:
                 async with turns:
-                    response = await client.request(method, url + path, **given)
+                    url, key = await self._next()
+                    response = await client.request(
+                        method, url + path, headers=headers | key, **given
+                    )
             except httpx.TransportError as error:
                 failure = unreachable(url, error)
             else:
