@@ -18,6 +18,7 @@ from pathlib import Path
 import crates
 import image
 import packages
+import wheels
 from release import ROOT, Release, checkout_version, fail, output, run, say
 
 CHART = ROOT / "deploy/helm/stemedb"
@@ -48,7 +49,8 @@ def wheel(release: Release) -> Path:
     # In its own folder, so that cargo reads the package's configuration.
     run("maturin", "build", "--release", "--locked", "--out", folder, cwd=ROOT / "sdk/python")
     (file,) = folder.glob("*.whl")
-    return file
+    level = release.xz_level
+    return wheels.with_program(file, release.program, release.work, crates.notices(), level)
 
 
 # What makes each part, and the tools that it needs beyond those for the program.
@@ -63,6 +65,8 @@ PARTS: dict[str, tuple[Callable[[Release], Path], list[str]]] = {
 }
 # These are made from the checkout, whatever the program is.
 OF_CHECKOUT = {"chart", "sbom", "wheel"}
+# These cannot name the libraries that a dynamic program needs.
+NEED_STATIC = {"tarball", "image", "rpm", "wheel"}
 
 
 def main() -> None:
@@ -126,7 +130,7 @@ def check(release: Release, parts: list[str]) -> None:
             f"the program is {release.version} and the checkout is {checkout_version()}: "
             f"leave out {', '.join(sorted(unfit))}"
         )
-    if not release.is_static and (unfit := {"tarball", "image", "rpm"}.intersection(parts)):
+    if not release.is_static and (unfit := NEED_STATIC.intersection(parts)):
         fail(f"the program is not static: use `just ship`, or leave out {', '.join(sorted(unfit))}")
 
 

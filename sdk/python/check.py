@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Checks the Python package as its users have it: installed from a wheel, outside of the checkout.
 
-Lints and type-checks it, runs its tests with a real node, and then the page that people begin with,
-as it is written. The argument is a folder with the wheel; without one it is built from the last
+Runs the pages that people begin with, as they are written, then its lints, type checks and tests
+with real nodes. The argument is a folder with the wheel; without one it is built from the last
 commit. Needs uv. A node that is built already can be named with STEMEDB.
 """
 
@@ -16,8 +16,9 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-sys.path.append(str(ROOT / "trials"))
+sys.path.extend([str(ROOT / "trials"), str(ROOT / "deploy/release")])
 from nodes import Processes, fail, find_stemedb, say, start_alone, url
+from wheels import with_program
 
 PAGE = ROOT / "docs/python.md"
 EXAMPLE = re.compile(r"^```python\n(.*?)^```$", re.MULTILINE | re.DOTALL)
@@ -29,7 +30,10 @@ def main() -> None:
         tempfile.TemporaryDirectory(prefix="stemedb-python-") as work,
         Processes(Path(work)) as processes,
     ):
-        python = install(Path(work), [Path(given) for given in sys.argv[1:]])
+        python = install(Path(work), Path(program), [Path(given) for given in sys.argv[1:]])
+        if "2027-01-15" not in run_example(python, HERE / "README.md", Path(work) / "readme"):
+            sys.exit("the README gives another answer")
+        said = run_example(python, PAGE, Path(work) / "page")
         for command in (["check"], ["format", "--check"]):
             subprocess.run([python, "-m", "ruff", *command], cwd=HERE, check=True)
         # mypy reads the adapters' libraries for about as long as the tests run: both go at once.
@@ -41,8 +45,6 @@ def main() -> None:
             }
             tests = [python, "-m", "pytest", "-q", "-p", "no:cacheprovider", HERE / "tests"]
             subprocess.run(tests, cwd=work, env=user, check=True)
-            (example,) = EXAMPLE.findall(PAGE.read_text())
-            said = subprocess.check_output([python, "-c", example], cwd=work, env=user, text=True)
         if mypy.returncode:
             sys.exit("mypy found errors")
         say(said)
@@ -51,8 +53,16 @@ def main() -> None:
             sys.exit("the first page gives another answer")
 
 
-def install(work: Path, wheels: list[Path]) -> Path:
-    """Return a Python that has the package and what its tests need."""
+def run_example(python: Path, page: Path, home: Path) -> str:
+    """Return what a page's example prints with the wheel alone: no node, and nothing on a PATH."""
+    (example,) = EXAMPLE.findall(page.read_text())
+    home.mkdir()
+    bare = {"HOME": str(home), "PATH": str(home)}
+    return subprocess.check_output([python, "-c", example], cwd=home, env=bare, text=True)
+
+
+def install(work: Path, program: Path, wheels: list[Path]) -> Path:
+    """Return a Python that has the package as it is released, and what its tests need."""
     uv = [shutil.which("uv") or fail("first: pip install uv"), "--quiet"]
     python = work / "venv/bin/python"
     if not wheels:
@@ -61,8 +71,10 @@ def install(work: Path, wheels: list[Path]) -> Path:
         build = ["pip", "wheel", "--quiet", "--no-deps", "--wheel-dir", *wheels, source]
         subprocess.run([sys.executable, "-m", *build], check=True)
     subprocess.run([*uv, "venv", "--python", sys.executable, work / "venv"], check=True)
+    (wheel,) = wheels[0].glob("stemedb-*.whl")
+    wheel = with_program(wheel, program, work, notices="", level=0)
     # Only pinned packages are installed. `check` fails if one of them needs another.
-    packages = [*wheels[0].glob("stemedb-*.whl"), "-r", HERE / "tests/requirements.txt"]
+    packages = [wheel, "-r", HERE / "tests/requirements.txt"]
     for command in (["install", "--no-deps", *packages], ["check"]):
         subprocess.run([*uv, "pip", *command, "--python", python], check=True)
     return python
