@@ -89,6 +89,7 @@ def test_a_killed_node_comes_back_also_for_a_feed(folder: Path) -> None:
             kill_node(folder)
             await asyncio.gather(memory.say("a://2", "is", 2), memory.ask("a://1", "is"))
             assert (await anext(feed)).value == 2
+            await feed.aclose()
 
     asyncio.run(use())
 
