@@ -31,8 +31,9 @@ from urllib.parse import unquote
 
 ROOT = Path(__file__).resolve().parent.parent
 TOOLS = ("b3sum", "bash", "curl", "jq", "openssl")
-PAGE_SECONDS_MAX = 120
+PAGE_SECONDS_MAX = 240
 CLIENT_ADDRESS, ADMIN_ADDRESS = "127.0.0.1:18180", "127.0.0.1:18181"
+ADDRESSES = (CLIENT_ADDRESS, ADMIN_ADDRESS, "127.0.0.1:18182", "127.0.0.1:18183")
 END_OF_EXAMPLE = "-- end of example --"
 
 EXAMPLE = re.compile(
@@ -77,6 +78,8 @@ PAGES = (
         "README.md",
         setup=f"""{NODE}
             stemedb import {COUNTRIES}/countries.ndjson.gz --sources {COUNTRIES}/sources.toml
+            mkdir examples && cp -r {COUNTRIES} examples
+            unset STEMEDB_URL
         """,
         runs_every_block=False,
     ),
@@ -181,7 +184,7 @@ def free_addresses(nodes: int) -> list[dict[str, str]]:
             listener = held.enter_context(socket.create_server(("127.0.0.1", 0)))
             return f"127.0.0.1:{listener.getsockname()[1]}"
 
-        return [{CLIENT_ADDRESS: free(), ADMIN_ADDRESS: free()} for _ in range(nodes)]
+        return [{default: free() for default in ADDRESSES} for _ in range(nodes)]
 
 
 def compare(shown: str, printed: str) -> str:

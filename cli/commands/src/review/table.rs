@@ -134,7 +134,7 @@ fn must_be_unedited(row: &Row, column: &str, written: &str) -> Result<(), String
         return Ok(());
     }
     Err(format!(
-        "`{column}` was changed from {written:?} to {read:?}: change it back, sort only whole rows, \
-         and type another value under `value`"
+        "`{column}` was changed from {written:?} to {read:?}: change it back, sort only whole \
+         rows, and type another value under `value`"
     ))
 }
