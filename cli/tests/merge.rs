@@ -80,9 +80,9 @@ fn files_without_a_shared_key_become_one_table_and_a_second_run_stores_nothing()
     let said = node.run(MERGE).replace(&node.node.url, "URL");
     let said = said.split("Next").next().unwrap();
     expect![[r#"
-        Guessed   atlas.csv: the key is id
-                  guide.csv: the key is id
-                  club.json: the key is name + range
+        Guessed   atlas: the key is id
+                  guide: the key is id
+                  club: the key is name + range
                   atlas_id = id in atlas, whose values no other file has
                   name = peak in guide
                   range = mountains in guide
@@ -90,10 +90,10 @@ fn files_without_a_shared_key_become_one_table_and_a_second_run_stores_nothing()
                   zip = post in guide
                   guide_id = id in guide, whose values no other file has
                   merged.toml has these choices, for you to edit
-        Imported  atlas.csv: 30 values new
-                  guide.csv: 30 values new
-                  club.json: 14 values new
-        Matched   9 rows joined to another row
+        Imported  atlas: 30 values new
+                  guide: 30 values new
+                  club: 14 values new
+        Matched   6 rows of atlas, 5 rows of guide, 4 rows of club
         Disputed  2 cells, with 0 ties; most in height (1), name (1)
         Wrote     merged.csv: 8 rows and 7 columns
     "#]]
@@ -132,7 +132,8 @@ fn a_new_edition_changes_its_cells_and_a_reused_id_loses_its_alias() {
     let done = node.json("merge atlas.csv guide-2.csv club.json");
     assert_eq!(done["files"][1]["claims"]["created"], 1, "{done}");
     assert_eq!(done["table"]["contested"], json!({"name": 1}));
-    assert!(records(&node) <= stored + 2);
+    // The claim, a retraction, and an edition of each file.
+    assert!(records(&node) <= stored + 5);
     assert!(read(&node, "merged.toml").contains("# mine"));
 
     edit(
@@ -180,7 +181,7 @@ fn the_table_follows_a_plan_that_gains_and_loses_files_and_columns() {
     let node = with_files();
     node.run("merge atlas.csv guide.csv");
     let [table, plan] = ["merged.csv", "merged.toml"].map(|name| read(&node, name));
-    assert_eq!(node.json(MERGE)["table"]["rows"], 8);
+    assert_eq!(node.json("merge merged.toml club.json")["table"]["rows"], 8);
     assert_eq!(
         read(&node, "merged.csv").lines().next(),
         table.lines().next()
@@ -221,9 +222,70 @@ fn a_shared_key_joins_rows_whatever_their_values() {
 }
 
 #[test]
+fn a_tie_goes_to_the_earlier_file_whichever_changed_last() {
+    let node = with_files();
+    node.run("merge atlas.csv guide.csv");
+    edit(&node, "guide.csv", ";5500;", ";5600;");
+    node.run("merge");
+    assert!(row(&node, "atlas/2").contains(",1524,"));
+    edit(&node, "club.json", "1524", "1530");
+    node.run(MERGE);
+    assert!(row(&node, "atlas/2").contains(",1524,"));
+}
+
+#[test]
+fn a_series_and_numbers_as_texts_join_a_plain_table() {
+    let node = with_files();
+    let peaks = [
+        ("Widow Spire", 1524),
+        ("Mount Oriel", 4572),
+        ("Crow Stack", 381),
+        ("Little Anvil", 762),
+    ];
+    let year = |year: u32| {
+        peaks
+            .map(|(name, it)| format!("{name},{year},{}\n", it * 7 + year))
+            .concat()
+    };
+    node.write(
+        "visits.csv",
+        &format!("name,year,visitors\n{}{}", year(2020), year(2021)),
+    );
+    let texts = peaks.map(|(name, it)| json!({"name": name, "height": it.to_string()}));
+    node.write("texts.json", &json!(texts).to_string());
+    let done = node.json("merge atlas.csv visits.csv texts.json");
+    assert_eq!(
+        (&done["joined_rows"], &done["table"]["contested"]),
+        (&json!([4, 4, 4]), &json!({})),
+        "{done}"
+    );
+    assert_eq!(
+        row(&node, "atlas/6"),
+        "2020,6,Crow Stack,Pennick Ridge,381,86420,4687"
+    );
+}
+
+#[test]
+fn a_decision_whose_row_got_another_key_is_pointed_out() {
+    let node = with_files();
+    node.run(MERGE);
+    node.run("decide merged://atlas/6 range Pennick --reason map");
+    edit(&node, "atlas.csv", "\n6,", "\n66,");
+    assert!(
+        node.warns("merge")
+            .contains("1 row, like merged://atlas/6:")
+    );
+    node.run("alias add merged://atlas/6 merged://atlas/66");
+    assert_eq!(node.warns("merge"), "");
+    assert!(row(&node, "atlas/66").contains(",Pennick,"));
+}
+
+#[test]
 fn a_mistake_stores_nothing_and_overwrites_no_input() {
     let node = with_files();
-    node.run(&format!("{MERGE} --dry-run"));
+    node.write("merged.csv", "mine");
+    assert!(node.warns(MERGE).contains("no merge has made it"));
+    node.run(&format!("{MERGE} --dry-run --out merged.csv"));
     let stored = records(&node);
     for (line, expected) in [
         ("merge atlas.csv guide.csv", "also has club.json"),

@@ -39,7 +39,7 @@ def rows_of(package: str) -> list[dict[str, object]]:
             column = COLUMNS[package].get(claim["predicate"])
             if column and claim["source"].split()[0] == package:
                 rows[claim["subject"]][column] = claim["object"]["value"]
-    return list(rows.values())
+    return [row for row in rows.values() if len(row) > 1]
 
 
 def write_csv(name: str, package: str) -> None:

@@ -99,6 +99,9 @@ pub struct ColumnRule {
     /// What its cells are read as.
     #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
     pub column_type: Option<ColumnType>,
+    /// Whether its values hold at all times, whatever the period of their row.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub undated: bool,
     /// Whether nothing is claimed by it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip: bool,
@@ -240,6 +243,7 @@ impl Mapping {
             scale: rule.scale.clone().or(general.scale),
             unit: rule.unit.clone().or(general.unit),
             column_type: rule.column_type.or(general.column_type),
+            undated: rule.undated || general.undated,
             skip: rule.skip || general.skip,
         };
         let mut rule = rules.into_iter().fold(ColumnRule::default(), merge);

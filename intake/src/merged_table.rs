@@ -77,10 +77,13 @@ impl Mapping {
             .ok_or_else(|| MappingFault::Unusable("no column can name its rows".to_owned()))?;
         let has_gaps = || table.scan().any(|row| mapping.subject.fill(&row).is_none());
         mapping.partial_subject = shared.is_none() && !is_series && (key.len() > 1 || has_gaps());
-        // A column of the subject is claimed if it has a rule.
-        for column in key.into_iter().filter(|_| !is_series) {
+        // A column of the subject is claimed if it has a rule, unless each row is one claim.
+        let (is_long, is_dated) = (mapping.value.is_some(), mapping.row_period().is_some());
+        for column in key.into_iter().filter(|_| !is_long) {
+            let name = shared.and(shared_key.first()).map(String::as_str);
             let rule = mapping.columns.entry(column.to_owned()).or_default();
-            rule.predicate = shared.and(shared_key.first()).map(|name| snake_case(name));
+            rule.predicate = name.or(is_series.then_some(column)).map(snake_case);
+            rule.undated = is_dated;
         }
         mapping.name_columns(table);
         Ok(mapping)

@@ -13,6 +13,8 @@ const GROUP_ROWS_MAX: usize = 64;
 /// Two rows that a third one links may look unlike by so much, in log-odds, and be as likely one
 /// thing as two.
 const LINK_LOG_ODDS: f32 = 2.0;
+/// What a pair keeps of its chance however unlike those are, so that a person is still asked.
+const LINKED_SHARE_MIN: f32 = 0.25;
 
 /// A candidate beside its rivals.
 pub(crate) struct ScoredPair {
@@ -53,7 +55,9 @@ pub(crate) fn join(
         let linked = groups.pairs_across(pair.rows).filter(|it| *it != pair.rows);
         let linked = linked.filter(|rows| !terms.former_rows.joins(rows.map(subject)));
         let linked = linked.filter_map(|rows| linked_chance(comparer, weights, rows));
-        let chance = linked.fold(pair.chance, f32::min);
+        let chance = linked
+            .fold(pair.chance, f32::min)
+            .max(LINKED_SHARE_MIN * pair.chance);
         let score = hundredths(chance);
         // It waits for its turn, so that no proposal rests on one with a lower score.
         if chance.to_bits() < bits {

@@ -28,6 +28,7 @@ struct RowTexts {
     /// Both are empty where the subject is an id.
     name: TripleSet,
     name_words: Vec<NameWord>,
+    is_name_repeated: bool,
 }
 
 /// What is compared of two rows.
@@ -90,17 +91,24 @@ impl RowComparer {
                 .cells
                 .iter()
                 .filter(|it| Some(it.column) != subject.id_column);
-            let cells = cells.filter(|it| it.number.is_none_or(|it| it.fract() == 0.0));
+            // The many numbers of a series would drown its name.
+            let has_text = row.cells.iter().any(|cell| cell.number.is_none());
+            let cells = cells.filter(|it| {
+                let is_of_series = has_text && Some(it.period) != table.all_time;
+                it.number
+                    .is_none_or(|it| it.fract() == 0.0 && !is_of_series)
+            });
             let name = texts::triples([texts::folded(subject.name).as_str()]);
             [texts::triples(cells.map(|it| &*it.text)), name]
         }));
         let triple_weights = TripleWeights::of(triples.len(), triples.iter().flatten());
-        let rows = (triples.into_iter().zip(names)).zip(&table.rows);
-        let rows = rows.map(|(([whole, name], name_words), row)| RowTexts {
+        let rows = (triples.into_iter().zip(names)).zip(table.rows.iter().zip(&subjects));
+        let rows = rows.map(|(([whole, name], name_words), (row, subject))| RowTexts {
             whole: triple_weights.set(whole),
             has_text: row.cells.iter().any(|cell| cell.number.is_none()),
             name: triple_weights.set(name),
             name_words,
+            is_name_repeated: subject.is_repeated,
         });
         Self {
             rows: rows.collect(),
@@ -177,6 +185,12 @@ impl RowComparer {
 
     /// With its reason; `None` unless both are names.
     pub(crate) fn subject_similarity(&self, rows: [u32; 2]) -> Option<(f32, &'static str)> {
+        if rows
+            .iter()
+            .all(|row| self.rows[*row as usize].is_name_repeated)
+        {
+            return None;
+        }
         let [one, other] = rows.map(|row| self.name_words(row));
         let (similarity, reason) =
             (!one.is_empty() && !other.is_empty()).then(|| names::similarity(one, other))?;

@@ -98,6 +98,8 @@ pub struct TableMatches {
     pub columns: Vec<ProposedAlias>,
     /// In the order of their subjects.
     pub suspects: Vec<SuspectSubject>,
+    /// How many subjects have several sources.
+    pub shared_subjects: usize,
 }
 
 impl RowTable {
@@ -117,6 +119,7 @@ impl RowTable {
             rows: clusters::join(&comparer, &weights, scored, terms),
             columns: columns.proposals,
             suspects: namesakes::find(&comparer),
+            shared_subjects: comparer.table.rows_of_several_sources().count(),
         }
     }
 

@@ -10,10 +10,12 @@ const NAME_LETTERS_MIN: usize = 3;
 const REPEATED_SHARE_MIN: f32 = 0.9;
 
 /// The role of a row's subject.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 pub(crate) struct RowSubject<'t> {
-    /// Empty if it is an id, or if a cell has it too: that is compared in its column.
+    /// Empty if it is an id, or if no row would be compared with it.
     pub(crate) name: &'t str,
+    /// Whether a cell has it too. Two such rows are compared by their cells alone.
+    pub(crate) is_repeated: bool,
     /// The column that repeats it, if it is an id. Sources may well number their rows alike.
     pub(crate) id_column: Option<u32>,
 }
@@ -32,23 +34,26 @@ pub(crate) fn subjects_of(table: &FinishedTable) -> Vec<RowSubject<'_>> {
         *all += 1.0;
         *siblings.entry(parent(row)).or_default() += 1.0;
     }
+    let mut shares = counts.values();
+    let has_bare_subjects = shares.any(|[repeated, all]| *repeated < REPEATED_SHARE_MIN * all);
     let subjects = table.rows.iter().map(|row| {
         let [repeated, all] = counts.get(&row.sources).copied().unwrap_or_default();
         let name = last_segment(row);
         // Otherwise subjects are made of several cells, of which the last may be any value.
         let is_one_cell = siblings.get(parent(row)).is_some_and(|it| *it >= all / 2.0);
-        match (repeated >= REPEATED_SHARE_MIN * all, is_name(name)) {
-            (false, true) => RowSubject {
-                name,
-                id_column: None,
+        let is_repeated = repeated >= REPEATED_SHARE_MIN * all;
+        let is_id = is_repeated && is_one_cell && !is_name(name);
+        RowSubject {
+            name: if is_name(name) && (!is_repeated || is_one_cell && has_bare_subjects) {
+                name
+            } else {
+                ""
             },
-            (true, false) => RowSubject {
-                name: "",
-                id_column: repeating_cell(row)
-                    .filter(|_| is_one_cell)
-                    .map(|cell| cell.column),
-            },
-            (true, true) | (false, false) => RowSubject::default(),
+            is_repeated,
+            id_column: is_id
+                .then(|| repeating_cell(row))
+                .flatten()
+                .map(|cell| cell.column),
         }
     });
     subjects.collect()

@@ -58,6 +58,8 @@ pub(crate) struct FinishedTable {
     pub(crate) columns: Vec<TableColumn>,
     pub(crate) sources: Vec<String>,
     pub(crate) units: Vec<String>,
+    /// The period of undated values, if there are any.
+    pub(crate) all_time: Option<u32>,
 }
 
 #[derive(Debug, Default)]
@@ -165,6 +167,7 @@ impl RowTable {
             columns: self.columns,
             sources: by_number(self.sources),
             units: by_number(self.units),
+            all_time: self.periods.get(&[None; 2]).copied(),
         }
     }
 

@@ -66,6 +66,7 @@ struct CellStatement {
     predicate: String,
     value: Value,
     period: Option<ClaimPeriod>,
+    is_undated: bool,
     /// Its unit, flag and factor, and its place in an array.
     notes: Map<String, Value>,
 }
@@ -273,6 +274,7 @@ impl RowMapper {
                 predicate: predicate.to_owned(),
                 value: scaled(value, column)?,
                 period: period.transpose()?,
+                is_undated: column.rule.undated,
                 notes: notes.collect(),
             });
         }
@@ -325,6 +327,7 @@ impl RowMapper {
         let of_row = of_row.transpose()?;
         let claims = reading.statements.into_iter().map(|statement| {
             let period = statement.period.as_ref().or(of_row.as_ref());
+            let period = period.filter(|_| !statement.is_undated);
             let named =
                 period.map(|period| (PERIOD_META_KEY.to_owned(), period.text.clone().into()));
             if let Some(period) = period {

@@ -107,7 +107,7 @@ fn rule(ProposedRule { rule, order, names }: ProposedRule) -> Result<ReviewPropo
             "That is right in {} of the {} disputes judged here, and the present answer in {}",
             order.right, order.judged, order.right_at_present
         ),
-        false => "That is how they did in the review; now the newer claim wins".to_owned(),
+        false => "That is how they did over all predicates; now the newer claim wins".to_owned(),
     };
     Ok(ReviewProposal {
         predicate: rule.predicate.to_string(),

@@ -10,8 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct ColumnValues {
     /// The first that a number has.
     unit: Option<String>,
-    /// Whether digits were read as a text, like a postal code.
+    has_numbers: bool,
+    /// Texts that are plain numbers, as JSON often has them.
+    has_numerals: bool,
+    /// Texts that would lose something as numbers, like the postal code 01234.
     has_codes: bool,
+    has_words: bool,
     has_fractions: bool,
 }
 
@@ -42,12 +46,21 @@ impl ColumnValues {
             self.unit = Some(cell.unit.to_owned());
         }
         match cell.value {
-            StatedValue::Text(text) => {
-                self.has_codes |= text.parse::<f64>().is_ok_and(f64::is_finite)
+            StatedValue::Text(text) if numeral(text).is_some() => self.has_numerals = true,
+            StatedValue::Text(text) if text.parse::<u128>().is_ok() => self.has_codes = true,
+            StatedValue::Text(_) => self.has_words = true,
+            StatedValue::Number(number) => {
+                self.has_numbers = true;
+                self.has_fractions |= number.fract() != 0.0;
             }
-            StatedValue::Number(number) => self.has_fractions |= number.fract() != 0.0,
         }
     }
+}
+
+/// The number that a text is, unless it has a sign, zeros or digits that a number would lose.
+pub(super) fn numeral(text: &str) -> Option<f64> {
+    let number: f64 = serde_json::from_str(text).ok()?;
+    (text.contains('.') || number.to_string() == text).then_some(number)
 }
 
 /// Changes the mappings of the new files. Different groups get different predicates.
@@ -164,15 +177,23 @@ impl ColumnGroup {
             Template::parse(alike.values.unit.as_ref()?)
         };
         let unit = member.matched.alike.iter().find_map(unit_of);
-        let values = || self.0.iter().map(|it| &it.values);
-        let is_measured = values().any(|it| it.has_fractions || it.unit.is_some());
-        let is_text = values().any(|it| it.has_codes) && !is_measured;
         ColumnRule {
             predicate: Some(predicate.to_owned()),
             unit: unit.filter(|_| member.values.unit.is_none()),
-            column_type: is_text.then_some(ColumnType::Text),
+            column_type: self.column_type(&member.values),
             ..ColumnRule::default()
         }
+    }
+
+    /// What a member must be read as, so that equal values agree in all files.
+    fn column_type(&self, own: &ColumnValues) -> Option<ColumnType> {
+        let any = |has: fn(&ColumnValues) -> bool| self.0.iter().any(|it| has(&it.values));
+        let is_measured = any(|it| it.has_fractions || it.unit.is_some());
+        if any(|it| it.has_codes || it.has_numerals && it.has_words) && !is_measured {
+            return Some(ColumnType::Text);
+        }
+        (own.has_numerals && !own.has_words && any(|it| it.has_numbers))
+            .then_some(ColumnType::Number)
     }
 
     fn guess(&self, predicate: &str) -> Option<String> {

@@ -3,7 +3,7 @@
 //! Columns that hold the same get one predicate there. Aliases of predicates would hold for the
 //! whole cluster, and would leave units and types as each file has them.
 
-use super::columns::{ColumnValues, MergedColumn, name_columns};
+use super::columns::{ColumnValues, MergedColumn, name_columns, numeral};
 use super::plan::{PlannedFile, TablePlace};
 use super::plan_file::{PlanFile, stem};
 use crate::alias::twins::is_overfull;
@@ -108,7 +108,7 @@ impl PlanDraft {
                 .period
                 .as_ref()
                 .map_or("", |_| "; values have periods");
-            format!("{}: {header}the key is {key}{periods}", file.place.path)
+            format!("{}: {header}the key is {key}{periods}", file.source())
         });
         files
             .chain(self.merged.iter().filter_map(|it| it.guess.clone()))
@@ -131,11 +131,14 @@ impl DraftReader<'_> {
         let mut values = BTreeMap::<_, ColumnValues>::new();
         let path = self.plan.resolve(&place.path);
         let draft = TableDraft::read(&path, &place.options(mapping), naming, |claim| {
-            if let Some(cell) = stated_cell(&claim) {
+            if let Some(mut cell) = stated_cell(&claim) {
                 values
                     .entry(cell.column.to_owned())
                     .or_default()
                     .note(&cell);
+                if let StatedValue::Text(text) = cell.value {
+                    cell.value = numeral(text).map_or(cell.value, StatedValue::Number);
+                }
                 self.table.add(cell);
             }
             !is_overfull(&self.table)

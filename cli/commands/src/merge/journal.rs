@@ -2,6 +2,7 @@
 
 use super::plan_file::replace_file;
 use crate::alias::store::NamePair;
+use model::Timestamp;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io;
@@ -15,6 +16,9 @@ pub(super) struct MergeJournal {
     path: PathBuf,
     /// Those that may have claims in the merge.
     pub(super) sources: BTreeSet<String>,
+    /// Of the plan and its files, and when they were first merged, in milliseconds.
+    fingerprint: Option<String>,
+    edition_ms: u64,
     /// Those that it may have made. All others are a person's.
     pub(super) aliases: BTreeSet<NamePair>,
     /// Unless claims may have changed since.
@@ -26,8 +30,10 @@ pub(super) struct MergeJournal {
 pub(super) struct MatchOutcome {
     /// A digest of the settings, aliases and refusals that it holds for.
     pub(super) basis: String,
-    /// How many rows are joined to another.
-    pub(super) joined: u64,
+    /// By file: how many of its rows an alias joins to another.
+    pub(super) joined: Vec<u64>,
+    /// How many rows a shared key joins.
+    pub(super) keyed: u64,
     pub(super) doubtful: u64,
 }
 
@@ -42,6 +48,15 @@ impl MergeJournal {
         let journal = journal
             .map_err(|it| CommandFailure::of(format!("cannot read {}", path.display()), &it))?;
         Ok(Self { path, ..journal })
+    }
+
+    /// The date of these files. Once anything differs, all are a new edition.
+    pub(super) fn edition_ms(&mut self, fingerprint: Option<String>, now: Timestamp) -> u64 {
+        if fingerprint.is_none() || fingerprint != self.fingerprint {
+            self.fingerprint = fingerprint;
+            self.edition_ms = now.ms();
+        }
+        self.edition_ms
     }
 
     pub(super) fn save(&self) -> Result<(), CommandFailure> {

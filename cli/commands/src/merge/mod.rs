@@ -69,13 +69,14 @@ impl MergeCommand {
     ) -> Result<(), CommandFailure> {
         RowFormat::of(self.out_or_default(), false)?;
         let file = &PlanFile::update(self, console)?;
+        if !console.is_json {
+            print_guesses(file, console)?;
+        } else if self.dry_run {
+            let plan = file.path.display().to_string();
+            console.json(&json!({"plan": plan, "guesses": file.guesses}))?;
+        }
         if self.dry_run {
-            return Ok(match console.is_json {
-                true => console.json(
-                    &json!({"plan": file.path.display().to_string(), "guesses": file.guesses}),
-                ),
-                false => print_guesses(file, console),
-            }?);
+            return Ok(());
         }
         let client = &connect()?;
         let (key, time) = self.signing.key_and_time(keys, console.now)?;
@@ -136,13 +137,15 @@ fn import_all(
 ) -> Result<Vec<ImportSummary>, CommandFailure> {
     let sources = BTreeSet::from_iter(file.plan.files.iter().map(|it| as_read(it.source())));
     let last_match = journal.last_match.take();
+    let edition_ms = journal.edition_ms(file.fingerprint(), console.now);
     journal.sources.extend(sources.iter().cloned());
     journal.save()?;
     let mut imports = Vec::new();
-    let began = console.now;
     for (planned, place) in file.plan.files.iter().zip(0..) {
         let import = ImportCommand {
             file: file.resolve(&planned.place.path),
+            // The newer claim wins a tie, so each file is dated just before the one above it.
+            timestamp: Timestamp::from_ms(edition_ms.saturating_sub(place)),
             prune: Some(PruneScope::All),
             merge: Some(MergeScope {
                 prefix: file.plan.settings.prefix.clone(),
@@ -151,8 +154,6 @@ fn import_all(
             table: planned.place.options(Some(planned.mapping.clone())),
             ..ImportCommand::default()
         };
-        // The newer claim wins a tie, so each file is dated just before the one above it.
-        console.now = Timestamp::from_ms(began.ms().saturating_sub(place)).unwrap_or(began);
         let summary = import.run(client, keys, console)?;
         // Otherwise nothing was pruned.
         if summary.refused == 0 {

@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use stemedb_client::NodeClient;
 use tabular::CellDetails;
-use terminal::console::{CommandConsole, SPINNER_TICK, tell};
+use terminal::console::{CommandConsole, SPINNER_TICK, tell, warn};
 use terminal::failure::CommandFailure;
 use terminal::row_writer::{RowFormat, RowWriter};
+use terminal::text::{counted, harmless};
 
 /// What the file has.
 #[derive(Serialize)]
@@ -41,6 +42,14 @@ pub(super) fn write_table(
         .into_iter()
         .chain(spool.mixed_units())
         .for_each(tell);
+    if let Some((rows, first)) = &spool.only_decided {
+        warn(&format!(
+            "only decisions are left of {}, like {}: if its key has changed, `stemedb alias add OLD \
+             NEW` carries them over",
+            counted(*rows, "row"),
+            harmless(first)
+        ));
+    }
     let mut order = Vec::from_iter(spool.columns.units().map(|(name, _)| name.to_owned()));
     let place = |name: &String| settings.first_columns.iter().position(|it| it == name);
     order.sort_by_cached_key(|name| place(name).unwrap_or(usize::MAX));

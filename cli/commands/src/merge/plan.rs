@@ -102,7 +102,7 @@ pub(super) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
          # Whether duplicates within a file are joined, too.\n\
          within_sources = false\n\
          first_columns = {columns}\n\n\
-         # Columns with the same `predicate` are merged. A column may also have a `unit`, a `type`\n\
+         # Columns with the same `predicate` are merged. A column may have a `unit`, a `type`\n\
          # (text or number), the `separator` of a list, or `skip = true`.\n"
     )
 }

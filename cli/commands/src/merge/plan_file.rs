@@ -46,13 +46,25 @@ impl PlanFile {
             guesses: Vec::new(),
         };
         let named = command.tables().map(|it| place_of(it, &file.path));
-        let new = file.take_editions(named.collect::<Result<_, _>>()?)?;
+        let new = file.take_editions(
+            named.collect::<Result<_, _>>()?,
+            command.named_plan().is_none(),
+        )?;
         if command.prefix.is_some() && prefix != file.plan.settings.prefix
             || new.is_empty() && !file.is_keyed_by(&command.on)
         {
             return Err(file.mistake("has other subjects than --prefix or --on: edit or delete it"));
         }
         file.must_spare_inputs(&file.out(command), &new)?;
+        if stored.is_none()
+            && command.out.is_none()
+            && !new.is_empty()
+            && file.out(command).exists()
+        {
+            return Err(CommandFailure::Usage(format!(
+                "{out} exists, and no merge has made it: name the file to write with --out"
+            )));
+        }
         if !new.is_empty() {
             let draft = PlanDraft::of(&file, new, &command.on, console)?;
             if stored.is_none() {
@@ -84,6 +96,17 @@ impl PlanFile {
         }
     }
 
+    /// A digest of the plan and the bytes of its files; `None` if one is a folder or a URL.
+    pub(super) fn fingerprint(&self) -> Option<String> {
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(self.text.as_bytes());
+        for planned in &self.plan.files {
+            let file = std::fs::File::open(self.resolve(&planned.place.path)).ok()?;
+            hasher.update_reader(file).ok()?;
+        }
+        Some(hasher.finalize().to_string())
+    }
+
     /// Where the table goes.
     pub(super) fn out(&self, command: &MergeCommand) -> PathBuf {
         command
@@ -93,7 +116,11 @@ impl PlanFile {
     }
 
     /// Has named tables take the places of their earlier editions, and returns those that are new.
-    fn take_editions(&mut self, named: Vec<TablePlace>) -> Result<Vec<TablePlace>, CommandFailure> {
+    fn take_editions(
+        &mut self,
+        named: Vec<TablePlace>,
+        are_all_named: bool,
+    ) -> Result<Vec<TablePlace>, CommandFailure> {
         let is_named = |planned: &TablePlace, named: &TablePlace| {
             planned.path == named.path && (named.sheet.is_none() || planned.sheet == named.sheet)
         };
@@ -107,7 +134,7 @@ impl PlanFile {
         let planned = self.plan.files.iter().map(|it| &it.place);
         // From the end, so that the spans before a change hold.
         for (place, span) in planned.zip(path_spans(&self.text)).rev() {
-            if named.is_empty() || named.iter().any(|it| is_named(place, it)) {
+            if !are_all_named || named.is_empty() || named.iter().any(|it| is_named(place, it)) {
                 continue;
             }
             let is_edition = |it: &TablePlace| undated(&it.path) == undated(&place.path);

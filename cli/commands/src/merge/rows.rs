@@ -63,7 +63,14 @@ pub(super) fn join_rows(
         &Vec::from_iter(wanted.iter().filter(|it| !kept.contains(it))),
     )?;
     let by_people = names(&verdicts.aliases, AliasKind::Subject);
-    let by_people = by_people.filter(|[from, _]| from.starts_with(&settings.prefix));
+    let by_merge = wanted.iter().map(|it| [&*it.from, &*it.to]);
+    let joined = BTreeSet::from_iter(by_people.chain(by_merge).flatten());
+    let joined_in = |file| {
+        joined
+            .iter()
+            .filter(|it| own_file(plan, it) == Some(file))
+            .count() as u64
+    };
     let outcome = MatchOutcome {
         basis: digest(
             plan,
@@ -75,7 +82,8 @@ pub(super) fn join_rows(
                 .collect(),
             &verdicts,
         ),
-        joined: (wanted.len() + by_people.count()) as u64,
+        joined: (0..plan.files.len()).map(joined_in).collect(),
+        keyed: matches.shared_subjects as u64,
         doubtful: open.iter().filter(|it| it.score < SCORE_SURE).count() as u64,
     };
     journal.aliases = wanted;

@@ -31,9 +31,8 @@ impl MergeSummary<'_> {
         if console.is_json {
             return console.json(&self.json());
         }
-        print_guesses(self.plan, console)?;
         let files = self.plan.plan.files.iter().zip(&self.imports);
-        let imported = files.map(|(file, it)| format!("{}: {}", file.place.path, changes(it)));
+        let imported = files.map(|(file, it)| format!("{}: {}", file.source(), changes(it)));
         section("Imported", imported, console)?;
         section("Matched", [self.matches()], console)?;
         section("Disputed", [self.disputes()], console)?;
@@ -62,33 +61,35 @@ impl MergeSummary<'_> {
             "guesses": self.plan.guesses,
             "files": Vec::from_iter(files),
             "joined_rows": self.matched.joined,
+            "keyed_rows": self.matched.keyed,
             "doubtful_pairs": self.matched.doubtful,
             "table": self.table,
         })
     }
 
     fn matches(&self) -> String {
+        let MatchOutcome {
+            joined,
+            keyed,
+            doubtful,
+            ..
+        } = &self.matched;
         let plan = &self.plan.plan;
-        let is_keyed = plan
-            .files
-            .iter()
-            .any(|it| it.mapping.subject.prefix() == plan.settings.prefix);
-        let joined = match (self.matched.joined, is_keyed) {
-            (0, true) => "rows by their key".to_owned(),
-            (0, false) if self.matched.doubtful > 0 || plan.files.len() < 2 => "no rows".to_owned(),
-            (0, false) => {
-                "no rows; for a key that the files share, use --on and a new plan".to_owned()
+        let files = plan.files.iter().zip(joined);
+        let own = files.filter(|(it, _)| it.mapping.subject.prefix() != plan.settings.prefix);
+        let mut parts = Vec::from_iter(
+            own.map(|(it, rows)| format!("{} of {}", counted(*rows, "row"), it.source())),
+        );
+        let is_keyed = parts.len() < plan.files.len();
+        parts.extend(is_keyed.then(|| format!("{} by their key", counted(*keyed, "row"))));
+        let rest = match doubtful {
+            0 if !is_keyed && joined.len() > 1 && joined.iter().all(|it| *it == 0) => {
+                "; for a key that the files share, use --on and a new plan".to_owned()
             }
-            (rows, true) => format!(
-                "rows by their key, and {} more by their values",
-                grouped(rows)
-            ),
-            (rows, false) => format!("{} joined to another row", counted(rows, "row")),
+            0 => String::new(),
+            pairs => format!("; {}", counted(*pairs, "doubtful pair")),
         };
-        match self.matched.doubtful {
-            0 => joined,
-            pairs => format!("{joined}; {} left apart", counted(pairs, "doubtful pair")),
-        }
+        parts.join(", ") + &rest
     }
 
     fn disputes(&self) -> String {
@@ -122,14 +123,16 @@ impl MergeSummary<'_> {
             "stemedb merge {}",
             shell_word(&self.plan.path.to_string_lossy())
         );
+        // A relative folder would be another database after `cd`.
+        let database = match self.database.strip_prefix("./") {
+            Some(folder) => format!("$PWD/{}", shell_word(folder)),
+            None => shell_word(self.database),
+        };
         let steps = [
-            Some((
-                format!("export STEMEDB_URL={}", shell_word(self.database)),
-                "has all claims",
-            )),
+            Some((format!("export STEMEDB_URL={database}"), "has all claims")),
             (self.matched.doubtful > 0).then_some((pairs, "asks about the doubtful pairs")),
             (!self.table.contested.is_empty()).then_some((values, "finds out whom to believe")),
-            Some((again, "follows your answers, edits and new files")),
+            Some((again, "follows your answers, edits and editions")),
         ];
         let steps = steps.iter().flatten();
         let width = steps
@@ -151,7 +154,8 @@ pub(super) fn print_guesses(plan: &PlanFile, console: &mut CommandConsole<'_>) -
         0 => Some(format!("{path} has these choices, for you to edit")),
         more => Some(format!("{path} has these and {more} more, for you to edit")),
     });
-    section("Guessed", lines, console)
+    section("Guessed", lines, console)?;
+    console.out.flush()
 }
 
 fn section(

@@ -394,9 +394,10 @@ mod tests {
             })
             .found;
             prop_assert_eq!(whole[0].claims.len(), all.len());
-            prop_assert_eq!(&unite(parts.clone(), 1, REACH, |_| Some(OWNERS.to_vec())).found, &whole);
+            let owners = |_| Some(OWNERS.to_vec());
+            prop_assert_eq!(&unite(parts.clone(), 1, REACH, owners).found, &whole);
             parts.reverse();
-            prop_assert_eq!(&unite(parts, 1, REACH, |_| Some(OWNERS.to_vec())).found, &whole);
+            prop_assert_eq!(&unite(parts, 1, REACH, owners).found, &whole);
         }
     }
 }

@@ -32,6 +32,8 @@ pub(crate) struct RowSpool {
     /// How many cells of each predicate are marked as contested.
     pub(crate) contested: BTreeMap<String, u64>,
     first_ties: Vec<String>,
+    /// How many rows have only cells that are marked as decided, and the subject of the first.
+    pub(crate) only_decided: Option<(u64, String)>,
 }
 
 impl RowSpool {
@@ -48,6 +50,7 @@ impl RowSpool {
             ties: 0,
             contested: BTreeMap::new(),
             first_ties: Vec::new(),
+            only_decided: None,
         };
         std::thread::scope(|scope| {
             let (queue, fetched) = sync_channel(1);
@@ -121,6 +124,11 @@ impl RowSpool {
                 CommandFailure::Refused(format!("{error}: choose some with --predicate"))
             })?;
             self.note_ties(row);
+            if row.cells.values().all(|cell| cell.decided_at.is_some()) {
+                self.only_decided
+                    .get_or_insert_with(|| (0, row.subject.clone()))
+                    .0 += 1;
+            }
             for (predicate, _) in row.cells.iter().filter(|(_, cell)| cell.contested) {
                 *self.contested.entry(predicate.clone()).or_default() += 1;
             }
