@@ -2,6 +2,7 @@
 //!
 //! Nothing here touches an entry; every engine stores the same entries.
 
+use super::retraction_filter::RetractionFilter;
 use super::{Index, IndexError, fjall, memory, sled};
 use std::fmt;
 use std::path::Path;
@@ -117,8 +118,12 @@ impl IndexEngine {
         settings: &IndexSettings,
     ) -> Result<Box<dyn Index>, IndexError> {
         Ok(match self {
-            Self::Sled => Box::new(sled::SledIndex::open(folder, settings)?),
-            Self::Fjall => Box::new(fjall::FjallIndex::open(folder, settings)?),
+            Self::Sled => Box::new(RetractionFilter::over(sled::SledIndex::open(
+                folder, settings,
+            )?)),
+            Self::Fjall => Box::new(RetractionFilter::over(fjall::FjallIndex::open(
+                folder, settings,
+            )?)),
             Self::Memory => Box::new(memory::MemoryIndex::default()),
         })
     }

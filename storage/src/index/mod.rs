@@ -14,6 +14,7 @@ pub mod folder;
 mod guard;
 mod memory;
 pub(crate) mod mirror;
+mod retraction_filter;
 mod sled;
 
 #[cfg(test)]
