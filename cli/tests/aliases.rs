@@ -222,3 +222,31 @@ fn a_review_shows_doubtful_pairs_side_by_side_and_keeps_the_verdicts() {
     assert_eq!(refused, ["crm://1 = erp://1"]);
     assert_eq!(pairs(&node, "review --pairs", "pairs"), [""; 0]);
 }
+
+#[test]
+fn every_earlier_state_of_the_aliases_can_be_asked_for_in_any_order() {
+    let node = NodeFolder::start();
+    node.add_curator();
+    node.write("t.csv", "id,is\na,1\nb,1\nc,1\nd,1\n");
+    node.run("import t.csv --subject t://{id}");
+    let mut states = Vec::new();
+    for (change, expected) in [
+        ("add t://a t://b", "subject,is t://b,1 t://c,1 t://d,1"),
+        (
+            "add --predicate is was",
+            "subject,was t://b,1 t://c,1 t://d,1",
+        ),
+        ("add t://c t://d", "subject,was t://b,1 t://d,1"),
+        ("remove --predicate is was", "subject,is t://b,1 t://d,1"),
+        ("remove t://a t://b", "subject,is t://a,1 t://b,1 t://d,1"),
+        ("add t://d t://c", "subject,is t://a,1 t://b,1 t://c,1"),
+    ] {
+        node.run(&format!("alias {change}"));
+        let as_of = node.json("query t://a is")["meta"]["as_of"].clone();
+        states.push((as_of, expected));
+    }
+    for (as_of, expected) in states.iter().rev().chain(&states) {
+        let table = node.prints(&format!("show table --as-of {}", as_of.as_str().unwrap()));
+        assert_eq!(Vec::from_iter(table.lines()).join(" "), *expected);
+    }
+}

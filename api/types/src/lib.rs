@@ -30,3 +30,7 @@ pub const STALE: &str = "stemedb-stale";
 
 /// The header of a request whose answer must show the writes of these tokens.
 pub const WRITE_TOKEN: &str = "stemedb-write-token";
+
+/// The most aliases that count, of subjects and of predicates each. With more, whatever follows
+/// aliases is refused.
+pub const ALIASES_MAX: usize = 250_000;

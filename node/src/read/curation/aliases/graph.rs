@@ -39,11 +39,11 @@ impl AliasReach {
 pub(crate) type SeenNames<'a, Name> = &'a dyn Fn(&Name) -> bool;
 
 /// For each name, the names that an alias links it with.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct NameGraph<Name>(BTreeMap<Name, BTreeMap<Name, NameLink>>);
 
 /// All aliases between one name and another.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct NameLink {
     /// Whether the newest of them prefers the other name.
     prefers_other: bool,

@@ -6,6 +6,7 @@ use crate::read::curation::aliases::graph::{AliasReach, NameGraph};
 use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
 use crate::read::error::to_client_error;
 use api::database::{AliasedNames, ReadError};
+use api_types::ALIASES_MAX;
 use host::lock;
 use model::lens::AuthorStanding;
 use model::record::{OpaqueKind as _, Predicate, PredicateAlias, Subject};
@@ -17,16 +18,13 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{self, GlobalMark, IdLookup, PostedRecords, StoreReader};
 use storage::stored::StoredRecord;
 
-/// The most aliases that count, of subjects and of predicates each. With more, whatever follows
-/// aliases is refused.
-const ALIASES_MAX: usize = 250_000;
 /// How many sets are kept: that of now, and those of earlier times that clients page through.
 const SETS_KEPT_MAX: usize = 4;
 pub(crate) const PREDICATE_ALIASES: ReferenceAnchor =
     ReferenceAnchor::list(PredicateAlias::LIST.unwrap());
 
 /// The aliases that count at one time. By default none.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct AliasSet {
     pub(crate) by_id: BTreeMap<RecordId, AliasedNames>,
     pub(crate) subjects: NameGraph<Subject>,
@@ -78,11 +76,7 @@ impl AliasCache {
         let used = match place.and_then(|place| kept.sets.remove(place)) {
             Some(known) => known,
             None => KeptAliasSet {
-                set: Arc::new(AliasSet::read(
-                    reader,
-                    &standing,
-                    as_of.min(kept.settled_at),
-                )?),
+                set: Arc::new(kept.make_set(reader, &standing, as_of)?),
                 until: if as_of < kept.settled_at {
                     as_of
                 } else {
@@ -99,6 +93,39 @@ impl AliasCache {
 }
 
 impl KeptAliases {
+    /// From the latest earlier set, unless an alias was retracted since: so a new alias holds up
+    /// queries for a copy of the others, and not for a read of each.
+    fn make_set(
+        &self,
+        reader: &StoreReader,
+        standing: &Arc<AuthorStanding>,
+        as_of: Stamp,
+    ) -> Result<AliasSet, ReadError> {
+        let as_of = as_of.min(self.settled_at);
+        let is_earlier = |it: &&KeptAliasSet| {
+            (it.set.changed_at..=as_of).contains(&it.until) && it.standing == *standing
+        };
+        if let Some(earlier) = self
+            .sets
+            .iter()
+            .filter(is_earlier)
+            .max_by_key(|it| it.until)
+        {
+            let after = Some((earlier.until, RecordId([u8::MAX; 32])));
+            let mut has_only_grown = true;
+            let visited = reader.visit_global(after, as_of, &mut |element, kind| {
+                has_only_grown = has_only_grown
+                    && (kind != ArchiveKind::Retraction
+                        || spares_aliases(reader, &element.id) == Some(true));
+            });
+            visited.map_err(|error| to_client_error(&error))?;
+            if has_only_grown {
+                return AliasSet::clone(&earlier.set).extended(reader, standing, after, as_of);
+            }
+        }
+        AliasSet::default().extended(reader, standing, None, as_of)
+    }
+
     fn catch_up(&mut self, reader: &StoreReader) -> Result<(), store::ReadError> {
         let mut changed_at = None;
         let (mark, is_anew) = reader.follow_global(self.mark, &mut |element, kind| {
@@ -122,26 +149,31 @@ impl KeptAliases {
 }
 
 impl AliasSet {
-    /// Cost: a look at every record of the global home, and a read of each alias.
-    fn read(
+    /// Adds the aliases of subjects behind an element of the global home, and reads those of
+    /// predicates anew. Cost: a look at every record from there on, and a read of each alias.
+    fn extended(
+        mut self,
         reader: &StoreReader,
         standing: &AuthorStanding,
+        after: Option<(Stamp, RecordId)>,
         as_of: Stamp,
     ) -> Result<Self, ReadError> {
-        let mut set = Self::default();
+        self.predicates.clear();
+        self.by_id
+            .retain(|_, names| matches!(names, AliasedNames::Subjects(..)));
         let mut added = Ok(());
-        let visited = reader.visit_global(None, as_of, &mut |element, kind| {
+        let visited = reader.visit_global(after, as_of, &mut |element, kind| {
             if changes_aliases(kind) {
-                set.changed_at = element.stamp;
+                self.changed_at = element.stamp;
             }
             if kind == ArchiveKind::Alias && added.is_ok() {
-                added = set.add_subjects((reader, standing), &element.id, as_of);
+                added = self.add_subjects((reader, standing), &element.id, as_of);
             }
         });
         visited.map_err(|error| to_client_error(&error))?;
         added?;
-        set.add_predicates((reader, standing), as_of)?;
-        Ok(set)
+        self.add_predicates((reader, standing), as_of)?;
+        Ok(self)
     }
 
     /// Adds an alias of subjects, if it counts anywhere.
@@ -249,6 +281,17 @@ fn may_count(reader: &StoreReader, id: &RecordId, standing: &AuthorStanding) -> 
         record.kind() == ArchiveKind::Retraction
             || standing.all_curators().any(|it| authors.contains(it)),
     )
+}
+
+/// Whether a retraction has no bearing on aliases of subjects. `None` if that cannot be read.
+fn spares_aliases(reader: &StoreReader, id: &RecordId) -> Option<bool> {
+    let record = posted(reader, id).ok()?.records.pop()?;
+    let target = RecordId::from(&record.retraction()?.body.target);
+    let target = posted(reader, &target).ok()?.records.pop()?;
+    Some(!matches!(
+        target.kind(),
+        ArchiveKind::Alias | ArchiveKind::Retraction
+    ))
 }
 
 fn changes_aliases(kind: ArchiveKind) -> bool {
