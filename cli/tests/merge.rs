@@ -211,6 +211,8 @@ fn a_shared_key_joins_rows_whatever_their_values() {
         "Client,name,staff\n1,Zenith,5\n2,Bolt,7\n4,Cask,9\n",
     );
     node.run("merge a.csv b.csv --on no,client");
+    let warned = node.warns("merge atlas.csv --out other.csv --prefix merged://");
+    assert!(warned.contains("a merge of other files"), "{warned}");
     expect![[r#"
         subject,no,name,staff
         merged://1,1,Acme,5

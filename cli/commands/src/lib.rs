@@ -168,7 +168,7 @@ fn act(
         Show(Manual { folder }) => show::manual::manual(&folder, console),
         Mcp(it) => it.run(at, &target.writable_keys()?, move || target.client()),
 
-        Merge(it) => it.run(&at.url, client, &keys, console),
+        Merge(it) => it.run(&at.url, &target, console),
         Assert(it) => it.run(&client()?, &keys, console),
         Retract(it) => it.run(&client()?, &keys, console),
         Import(ImportAction::File(it)) => it.run(&client()?, &keys, console)?.verdict(),

@@ -1,6 +1,7 @@
 //! The aliases that a node has, and the refused ones: listing, adding and retracting them.
 
 use crate::acts::decide::no_curator;
+use api_types::ALIASES_MAX;
 use api_types::answer::Receipt;
 use importer::bulk::send_all;
 use model::record::{
@@ -145,6 +146,16 @@ pub(crate) fn known(
     listed(client, relation)?.ok_or_else(|| CommandFailure::Failed(why.to_owned()))
 }
 
+/// Refuses to make so many aliases of subjects that nodes would stop following any.
+pub(crate) fn must_fit<'a>(all: impl Iterator<Item = &'a NamePair>) -> Result<(), CommandFailure> {
+    match all.filter(|it| it.kind == AliasKind::Subject).count() {
+        ..=ALIASES_MAX => Ok(()),
+        count => Err(CommandFailure::Refused(format!(
+            "no alias is added: there would be {count}, and nodes follow at most {ALIASES_MAX}"
+        ))),
+    }
+}
+
 impl AliasWriter<'_> {
     /// Stores those that do not count yet, and returns their number.
     pub(crate) fn add(
@@ -166,6 +177,15 @@ impl AliasWriter<'_> {
             if relation == NameRelation::Distinct {
                 new.remove(&alias.pair.reversed());
             }
+        }
+        if relation == NameRelation::Same && !new.is_empty() {
+            must_fit(
+                before
+                    .iter()
+                    .flatten()
+                    .map(|it| &it.pair)
+                    .chain(new.iter().copied()),
+            )?;
         }
         Ok(self.state(relation, &Vec::from_iter(new))?.len())
     }
@@ -283,4 +303,15 @@ impl AliasWriter<'_> {
 
 fn opaque(record: impl OpaqueKind) -> RecordBody {
     RecordBody::Opaque(Box::new(record.into_opaque()))
+}
+
+#[test]
+fn one_alias_more_than_nodes_follow_is_refused() {
+    let pair = NamePair {
+        kind: AliasKind::Subject,
+        from: "a".into(),
+        to: "b".into(),
+    };
+    assert!(must_fit(std::iter::repeat_n(&pair, ALIASES_MAX)).is_ok());
+    assert!(must_fit(std::iter::repeat_n(&pair, ALIASES_MAX + 1)).is_err());
 }

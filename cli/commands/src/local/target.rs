@@ -56,6 +56,11 @@ impl NodeTarget {
         Ok(self.keys.clone())
     }
 
+    /// Where to note what holds for this database alone: folders may share a --key-dir.
+    pub(crate) fn journal_folder(&self) -> PathBuf {
+        (self.folder.as_ref()).map_or_else(|| self.keys.clone(), LocalFolder::signing_keys)
+    }
+
     fn reach(
         &self,
         address: &str,

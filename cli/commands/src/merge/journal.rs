@@ -1,4 +1,4 @@
-//! What earlier runs of a merge have stored. It lies beside the keys that can retract that.
+//! What earlier runs of a merge have stored.
 
 use super::plan_file::replace_file;
 use crate::alias::store::NamePair;
@@ -38,9 +38,9 @@ pub(super) struct MatchOutcome {
 }
 
 impl MergeJournal {
-    pub(super) fn open(keys: &Path, prefix: &str) -> Result<Self, CommandFailure> {
+    pub(super) fn open(folder: &Path, prefix: &str) -> Result<Self, CommandFailure> {
         let name = blake3::hash(prefix.as_bytes());
-        let path = keys.join("merges").join(format!("{name}.json"));
+        let path = folder.join("merges").join(format!("{name}.json"));
         let journal = match std::fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Self::default()),
             read => read.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)),

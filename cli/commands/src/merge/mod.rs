@@ -12,6 +12,7 @@ mod rows;
 mod summary;
 
 use crate::alias::store::AliasWriter;
+use crate::local::target::NodeTarget;
 use importer::report::ImportSummary;
 use importer::{ImportCommand, MergeScope, PruneScope};
 use journal::MergeJournal;
@@ -27,7 +28,7 @@ use summary::{MergeSummary, print_guesses};
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::row_writer::RowFormat;
-use terminal::text::counted;
+use terminal::text::{counted, harmless};
 
 /// The files of a merge.
 #[derive(Clone, Debug, clap::Args)]
@@ -59,12 +60,11 @@ impl MergeCommand {
         folder.to_string_lossy().into_owned()
     }
 
-    /// Plans, and only then calls `connect`, so that a mistake leaves no database behind.
+    /// Plans, and only then reaches the node, so that a mistake leaves no database behind.
     pub(crate) fn run(
         &self,
         database: &str,
-        connect: impl FnOnce() -> Result<NodeClient, CommandFailure>,
-        keys: &Path,
+        target: &NodeTarget,
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         RowFormat::of(self.out_or_default(), false)?;
@@ -78,10 +78,11 @@ impl MergeCommand {
         if self.dry_run {
             return Ok(());
         }
-        let client = &connect()?;
+        let client = &target.client()?;
+        let keys = &target.keys;
         let (key, time) = self.signing.key_and_time(keys, console.now)?;
         let settings = &file.plan.settings;
-        let mut journal = MergeJournal::open(keys, &settings.prefix)?;
+        let mut journal = MergeJournal::open(&target.journal_folder(), &settings.prefix)?;
         let imports = import_all(file, &mut journal, client, keys, console)?;
         let writer = AliasWriter { client, key, time };
         let matched = rows::join_rows(&file.plan, &mut journal, &writer, console)?;
@@ -136,6 +137,18 @@ fn import_all(
     console: &mut CommandConsole<'_>,
 ) -> Result<Vec<ImportSummary>, CommandFailure> {
     let sources = BTreeSet::from_iter(file.plan.files.iter().map(|it| as_read(it.source())));
+    // Its claims would all be retracted.
+    if let Some(other) = journal
+        .sources
+        .first()
+        .filter(|_| journal.sources.is_disjoint(&sources))
+    {
+        return Err(CommandFailure::Usage(harmless(&format!(
+            "this database has a merge of other files under {}, such as {other}: name another \
+             --out or --url",
+            file.plan.settings.prefix
+        ))));
+    }
     let last_match = journal.last_match.take();
     let edition_ms = journal.edition_ms(file.fingerprint(), console.now);
     journal.sources.extend(sources.iter().cloned());

@@ -6,7 +6,7 @@
 use super::journal::{MatchOutcome, MergeJournal};
 use super::plan::MergePlan;
 use crate::alias::propose::{SCORE_DOUBTFUL, SCORE_SURE, warn_of_suspects};
-use crate::alias::store::{AliasKind, AliasWriter, NamePair, NameRelation};
+use crate::alias::store::{AliasKind, AliasWriter, NamePair, NameRelation, must_fit};
 use crate::alias::twins::{NameVerdicts, TwinSearch, names};
 use matching::{JoinedNames, ProposedAlias};
 use model::RecordId;
@@ -51,6 +51,8 @@ pub(super) fn join_rows(
         it.score >= settings.accept_above && !are_keyed
     });
     let wanted = aliases(plan, &accepted);
+    let all = || verdicts.aliases.iter().map(|it| &it.pair).chain(&wanted);
+    must_fit(all())?;
     journal.aliases.extend(wanted.iter().cloned());
     journal.save()?;
     let (kept, ended): (Vec<_>, Vec<_>) = own.iter().partition(|it| wanted.contains(&it.pair));
@@ -72,16 +74,7 @@ pub(super) fn join_rows(
             .count() as u64
     };
     let outcome = MatchOutcome {
-        basis: digest(
-            plan,
-            verdicts
-                .aliases
-                .iter()
-                .map(|it| &it.pair)
-                .chain(&wanted)
-                .collect(),
-            &verdicts,
-        ),
+        basis: digest(plan, all().collect(), &verdicts),
         joined: (0..plan.files.len()).map(joined_in).collect(),
         keyed: matches.shared_subjects as u64,
         doubtful: open.iter().filter(|it| it.score < SCORE_SURE).count() as u64,
