@@ -325,8 +325,12 @@ impl ImportCommand {
             self.print_summary(&outcome, &units, console)?;
         }
         if let Some(name) = lock(&journal).name().filter(|_| has_notes) {
-            // Scripts take the name from behind these words.
-            tell(format_args!("to undo it: stemedb imports undo {name}"));
+            // Scripts take the name from behind the former words, so only a terminal gets the new.
+            let command = match console.progress {
+                true => "import --undo",
+                false => "imports undo",
+            };
+            tell(format_args!("to undo it: stemedb {command} {name}"));
         }
         result?;
         if stop.is_asked() {
