@@ -353,14 +353,17 @@ fn asked_again(
         match run.ask(node, HttpRequest::get(path.clone()))? {
             Ok(answer) if answer.status == 200 => {
                 let now = result(&answer);
-                return Ok(if now == *before {
-                    Ok(())
-                } else {
-                    Err(format!(
-                        "node {by} answered {path} at {at:?}, stable at {stable_at}, with \
-                         {before}, and node {node} in the end with {now}"
-                    ))
-                });
+                if now == *before {
+                    return Ok(Ok(()));
+                }
+                last = format!(
+                    "node {by} answered {path} at {at:?}, stable at {stable_at}, with {before}, \
+                     and node {node} in the end with {now}"
+                );
+                // A node that was cut off calls its answer final only once it has caught up.
+                if self::stable_at(&answer) >= Some(*stable_at) {
+                    return Ok(Err(last));
+                }
             }
             Ok(answer) => last = answer.text(),
             Err(lost) => last = lost.to_string(),
