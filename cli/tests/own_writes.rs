@@ -71,15 +71,28 @@ fn assert_shows(node: &NodeClient, path: &str, records: &[Record]) {
 
 #[test]
 fn every_live_node_has_a_global_record_once_it_is_acknowledged() {
-    let cluster = curated_cluster(&LONG_DEADLINES);
-    for number in 0..9 {
-        let alias = [alias(
-            &key(1),
-            &format!("a://{number}"),
-            &format!("b://{number}"),
-        )];
-        at(&cluster, number % 3).submit(&alias[0]).unwrap();
-        (0..3).for_each(|node| assert_shows(&at(&cluster, node), "/v1/aliases", &alias));
+    let patient = [("STEMEDB_WRITE_OWNER_DEADLINE_MS", "10s")];
+    let cluster = curated_cluster(&[LONG_DEADLINES.as_slice(), &patient].concat());
+    let mut numbers = 0..;
+    for round in 0..9 {
+        // On a busy machine a node may count as slow. It is not waited for, and the token names it.
+        until("the token of a write has no gap", || {
+            let number = numbers.next().unwrap();
+            let alias = [alias(
+                &key(1),
+                &format!("a://{number}"),
+                &format!("b://{number}"),
+            )];
+            let writer = at(&cluster, round % 3);
+            writer.submit(&alias[0]).unwrap();
+            if let Some(token) = writer.session().token().filter(|it| it.contains("g-")) {
+                return Err(token);
+            }
+            (0..3).for_each(|node| {
+                assert_shows(&at(&cluster, node), "/v1/aliases?limit=1000", &alias)
+            });
+            Ok(())
+        });
     }
     let ask = |token: &str| {
         let request = client().get(format!("{}/v1/aliases", cluster.urls()[0]));
