@@ -3,7 +3,7 @@
 
 use crate::access::{NODES, make_key, operator};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
-use crate::support::{alias, claim, key, vote};
+use crate::support::{TestRng, alias, claim, key, vote};
 use api_types::json::envelope_json;
 use model::lens::{Cardinality, PredicatePolicy};
 use model::record::{
@@ -492,6 +492,52 @@ fn a_long_list_is_whole_and_a_thing_with_too_many_names_is_reported(cluster: &Al
         page["meta"]["too_many_names"],
         json!(["many://0", "many://1"])
     );
+}
+
+/// Each claim is made twice: under one name in `one://`, and under any of several in `all://`.
+#[test]
+fn a_table_of_joined_rows_is_that_of_the_same_claims_under_one_name() {
+    let cluster = AliasCluster::start();
+    let mut chance = TestRng(68);
+    let mut records = vec![same_predicate("hue", "colour")];
+    for thing in 0..400 {
+        let names = [
+            format!("all://m{thing}"),
+            format!("all://a{}", 999 - thing),
+            format!("far://{thing}"),
+        ];
+        let names = &names[..=chance.below(3)];
+        records.extend(names[1..].iter().map(|it| same(it, &names[0])));
+        for (author, predicate) in [1, 2, 3]
+            .into_iter()
+            .flat_map(|it| [(it, "colour"), (it, "size"), (it, "tone")])
+        {
+            let value = ["x", "y"][chance.below(2)];
+            let spelled = [predicate, "hue"][usize::from(predicate == "colour") * chance.below(2)];
+            records.push(says(author, &format!("one://m{thing}"), predicate, value));
+            records.push(says(
+                author,
+                &names[chance.below(names.len())],
+                spelled,
+                value,
+            ));
+        }
+    }
+    cluster.store(&records);
+    let queries = [
+        "limit=1000&marks=true",
+        "limit=150&columns=hue",
+        "limit=1000&where=colour=x&columns=size",
+        "limit=1000&consistency=all",
+    ];
+    for (client, query) in cluster.0.clients.iter().cycle().zip(queries) {
+        let [one, all] = ["one://", "all://"].map(|prefix| {
+            let rows = crate::resolved_table::rows(client, &format!("prefix={prefix}&{query}"));
+            Vec::from_iter(rows.iter().map(|it| it.to_string().replace(prefix, "")))
+        });
+        assert!(one.len() > 150, "{query}");
+        assert_eq!(all, one, "{query}");
+    }
 }
 
 #[test]

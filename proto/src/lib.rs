@@ -22,12 +22,13 @@ pub use convert::{
     CallBack, CallRefusal, CompareReply, CompareRequest, ConfirmReply, ConfirmRequest, FetchReply,
     FetchRequest, FindReply, FindRequest, FindTask, FollowPage, FollowRequest, FoundRecord,
     FoundState, GreetReply, GreetRequest, GreetedMembership, HeldRecord, HomeHints, HomeMark,
-    HomeShortfall, HomeSum, KeyUse, MessageHeader, NodeGreeting, NodeReport, NodeStanding, PeerLag,
-    ProposeReply, ProposeRequest, RaftKind, RaftReply, RaftRequest, RecordLoss, RelayOutcome,
-    RelayedQuestion, ReportRequest, RestingSums, RowsReply, RowsRequest, SalvagedRecords, ScanEnd,
-    ScanPage, ScanPiece, ScanRequest, ScanSelector, StoreReply, StoreRequest, StoreVerdict,
-    SupplyReply, SupplyRequest, SyncQuestion, SyncReply, SyncRequest, TableReply, TableRequest,
-    UnnamedRecord, ValidMoments, VoteForm, WireAnswer, WireFinding, WirePlace, WireRecord,
+    HomeShortfall, HomeSum, KeyUse, MessageHeader, NamedQuestions, NodeGreeting, NodeReport,
+    NodeStanding, PeerLag, ProposeReply, ProposeRequest, RaftKind, RaftReply, RaftRequest,
+    RecordLoss, RelayOutcome, RelayedQuestion, ReportRequest, RestingSums, RowsReply, RowsRequest,
+    SalvagedRecords, ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, StoreReply,
+    StoreRequest, StoreVerdict, SupplyReply, SupplyRequest, SyncQuestion, SyncReply, SyncRequest,
+    TableReply, TableRequest, UnnamedRecord, ValidMoments, VoteForm, WireAnswer, WireFinding,
+    WirePlace, WireRecord,
 };
 pub use homes::HomeSet;
 pub use malformed::{FieldFault, MalformedMessage};

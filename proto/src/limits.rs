@@ -33,6 +33,10 @@ pub const ANSWER_IDS_MAX: usize = 64;
 pub const ANSWER_QUESTIONS_MAX: usize = 32;
 /// The most questions that one scan asks for.
 pub const SCAN_QUESTIONS_MAX: u32 = 100_000;
+/// The most subjects that one scan names.
+pub const SCAN_SUBJECTS_MAX: usize = 1_024;
+/// The most predicates that it names.
+pub const SCAN_PREDICATES_MAX: usize = 256;
 /// The most questions or names that one search asks for.
 pub const FOUND_MAX: u32 = 4_096;
 /// The most stretches of time in one question of a comparison.

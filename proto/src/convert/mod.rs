@@ -50,7 +50,9 @@ pub use report::{
     HomeHints, HomeShortfall, KeyUse, NodeReport, PeerLag, RecordLoss, ReportRequest, WireFinding,
 };
 pub use rows::{RowsReply, RowsRequest};
-pub use scan::{ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, ValidMoments, VoteForm};
+pub use scan::{
+    NamedQuestions, ScanEnd, ScanPage, ScanPiece, ScanRequest, ScanSelector, ValidMoments, VoteForm,
+};
 pub use store::{StoreReply, StoreRequest, StoreVerdict};
 pub use supply::{SupplyReply, SupplyRequest};
 pub use table::{TableReply, TableRequest};

@@ -26,6 +26,9 @@ pub struct RowsRequest {
     pub as_of: Stamp,
     /// About how many claims the receiver passes, of any home: up to [`SCAN_QUESTIONS_MAX`].
     pub claims: u32,
+    /// The digest of the sender's aliases of subjects. The receiver leaves out the subjects that
+    /// have one, so it refuses the call if it knows others.
+    pub aliases: u64,
 }
 
 /// Some rows, from an owner that is in sync.
@@ -53,6 +56,7 @@ impl Message for RowsRequest {
             homes: self.homes.into_wire(),
             as_of: self.as_of.to_bits(),
             claims: self.claims,
+            aliases: self.aliases,
         }
     }
 
@@ -73,6 +77,7 @@ impl Message for RowsRequest {
             homes: HomeSet::from_wire(&wire.homes, "homes")?,
             as_of: Stamp::from_bits(wire.as_of),
             claims: wire.claims,
+            aliases: wire.aliases,
         })
     }
 }
@@ -125,6 +130,7 @@ mod tests {
                 homes,
                 as_of,
                 claims,
+                aliases: !as_of.to_bits(),
             }),
         );
         laws::holds(

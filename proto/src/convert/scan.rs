@@ -5,7 +5,9 @@ use crate::convert::find::{subjects_from_wire, subjects_into_wire};
 use crate::convert::record::HeldRecord;
 use crate::field::{clipped, fixed, optional_bits, optional_stamp, required, within};
 use crate::homes::HomeSet;
-use crate::limits::{PAGE_RECORDS_MAX, SCAN_QUESTIONS_MAX, TEXT_BYTES_MAX};
+use crate::limits::{
+    PAGE_RECORDS_MAX, SCAN_PREDICATES_MAX, SCAN_QUESTIONS_MAX, SCAN_SUBJECTS_MAX, TEXT_BYTES_MAX,
+};
 use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Message, MessageHeader, wire};
 use model::id::VisualHash;
@@ -14,6 +16,7 @@ use model::near::SimilarityQuery;
 use model::record::{Predicate, Subject, Vector};
 use model::search::QuestionScope;
 use model::{AgentId, Question, QuestionSelector, RecordId, Stamp, Timestamp, ValidTime, legacy};
+use std::collections::BTreeSet;
 
 /// Which questions are asked for.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,6 +25,24 @@ pub enum ScanSelector {
     Indexed(QuestionSelector),
     /// Those with the claims that look most like this. An older node looks beyond the scope, too.
     Near(SimilarityQuery, QuestionScope),
+    /// Those on some subjects. Nodes understand it once format version 3 is active.
+    Named(NamedQuestions),
+}
+
+/// The questions on several subjects, wherever they stand in the order of all.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedQuestions {
+    /// At most [`SCAN_SUBJECTS_MAX`].
+    pub subjects: BTreeSet<Subject>,
+    /// At most [`SCAN_PREDICATES_MAX`]; none for all.
+    pub predicates: BTreeSet<Predicate>,
+}
+
+impl NamedQuestions {
+    /// Whether the questions with a predicate are among them.
+    pub fn has_predicate(&self, predicate: &Predicate) -> bool {
+        self.predicates.is_empty() || self.predicates.contains(predicate)
+    }
 }
 
 /// Asks for questions.
@@ -296,6 +317,10 @@ impl ScanSelector {
             }
             Self::Indexed(QuestionSelector::Origin(origin)) => Wire::Origin(origin.to_vec()),
             Self::Indexed(QuestionSelector::All) => Wire::Every(wire::EverySelector {}),
+            Self::Named(named) => Wire::Named(wire::NamedSelector {
+                subjects: named.subjects.iter().map(ToString::to_string).collect(),
+                predicates: named.predicates.iter().map(ToString::to_string).collect(),
+            }),
             Self::Near(SimilarityQuery::Vector { vector, similarity }, scope) => {
                 Wire::Vector(wire::VectorSelector {
                     elements: vector.as_slice().to_vec(),
@@ -341,6 +366,18 @@ impl ScanSelector {
                 Self::Indexed(QuestionSelector::Origin(fixed(&origin, "origin")?))
             }
             Wire::Every(wire::EverySelector {}) => Self::Indexed(QuestionSelector::All),
+            Wire::Named(wire) => {
+                within(wire.subjects.len(), SCAN_SUBJECTS_MAX, "named.subjects")?;
+                within(
+                    wire.predicates.len(),
+                    SCAN_PREDICATES_MAX,
+                    "named.predicates",
+                )?;
+                Self::Named(NamedQuestions {
+                    subjects: Result::from_iter(wire.subjects.into_iter().map(subject))?,
+                    predicates: Result::from_iter(wire.predicates.into_iter().map(predicate))?,
+                })
+            }
             Wire::Vector(wire) => {
                 let elements: Vec<_> = wire.elements.into_iter().map(f64::from).collect();
                 let vector =
@@ -499,7 +536,14 @@ mod tests {
 
     fn selectors() -> impl Strategy<Value = ScanSelector> {
         let predicate = || of(laws::predicates());
+        let named = |(subjects, predicates)| {
+            ScanSelector::Named(NamedQuestions {
+                subjects: BTreeSet::from_iter(subjects),
+                predicates: BTreeSet::from_iter(predicates),
+            })
+        };
         prop_oneof![
+            (vec(laws::subjects(), 0..3), vec(laws::predicates(), 0..3)).prop_map(named),
             (laws::subjects(), predicate()).prop_map(|(subject, predicate)| ScanSelector::Indexed(
                 QuestionSelector::Subject { subject, predicate }
             )),

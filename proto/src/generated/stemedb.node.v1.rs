@@ -1928,6 +1928,10 @@ pub struct RowsRequest {
     /// About how many claims the receiver passes, of any home.
     #[prost(uint32, tag = "8")]
     pub claims: u32,
+    /// The digest of the sender's aliases of subjects. The receiver leaves out the subjects that have
+    /// one, so it refuses the call if it knows others.
+    #[prost(fixed64, tag = "9")]
+    pub aliases: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RowsReply {
@@ -1990,7 +1994,7 @@ pub struct ScanRequest {
     /// Questions whose claims all state the same value are not needed.
     #[prost(bool, tag = "22")]
     pub only_differing: bool,
-    #[prost(oneof = "scan_request::Selector", tags = "2, 3, 4, 5, 6, 13, 14")]
+    #[prost(oneof = "scan_request::Selector", tags = "2, 3, 4, 5, 6, 13, 14, 23")]
     pub selector: ::core::option::Option<scan_request::Selector>,
 }
 /// Nested message and enum types in `ScanRequest`.
@@ -2015,6 +2019,9 @@ pub mod scan_request {
         /// The questions with the claims whose image has the most similar hash.
         #[prost(message, tag = "14")]
         Image(super::ImageSelector),
+        /// Sent only once format version 3 is active.
+        #[prost(message, tag = "23")]
+        Named(super::NamedSelector),
     }
 }
 /// What the votes on a claim come to.
@@ -2028,6 +2035,15 @@ pub struct Poll {
     pub weight: i64,
     #[prost(uint32, tag = "3")]
     pub voters: u32,
+}
+/// The questions on several subjects.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NamedSelector {
+    #[prost(string, repeated, tag = "1")]
+    pub subjects: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Only these; empty for all.
+    #[prost(string, repeated, tag = "2")]
+    pub predicates: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SubjectSelector {

@@ -6,14 +6,15 @@
 
 use crate::read::curation::aliases::{FollowedAliases, SubjectRows};
 use crate::read::gather::ClaimGatherer;
-use crate::read::gather::by_name::{NamedThing, ThingRequest, gather_by};
+use crate::read::gather::by_name::{NamedThing, ThingRequest, gather_by, read_names};
 use crate::read::gather::owners::GatheredAnswers;
 use crate::read::scan::{SCAN_BYTES_MAX, ScannedQuestion};
 use api::database::{QueryPlan, QuestionSelection, ReadError};
-use futures_util::future::try_join_all;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use model::record::{Predicate, Subject};
 use model::search::SubjectPart;
 use model::{Question, QuestionSelector};
+use proto::limits::SCAN_QUESTIONS_MAX;
 use proto::{ScanRequest, ScanSelector, VoteForm};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,11 +26,15 @@ const STRETCH_QUESTIONS_MIN: u32 = 32;
 const STRETCH_QUESTIONS_MAX: u32 = 2_048;
 /// The most subjects with aliases in one stretch.
 const STRETCH_ALIASES_MAX: usize = 2_048;
-/// How many things are read at once.
+/// The most things whose other names are read with one scan, and how many questions that may find
+/// for each one that the page takes.
+const THINGS_A_SCAN_MAX: usize = 256;
+const QUESTIONS_AHEAD: u32 = 4;
+/// How many things are read at once, where each name takes a scan.
 const THINGS_IN_FLIGHT_MAX: usize = 8;
 /// A page ends early, with a cursor, after so many questions were scanned for it.
 const PAGE_QUESTIONS_MAX: usize = 20_000;
-/// The same for names that were read one by one.
+/// The same for other names that were read.
 const PAGE_NAMES_MAX: usize = 2_048;
 
 /// One page of a list, while it is gathered.
@@ -84,10 +89,9 @@ impl AliasedList {
     fn subjects(&self, stretch: &ScannedStretch) -> (BTreeSet<Subject>, bool) {
         let first = stretch.after.as_ref().map(|after| &after.subject);
         let aliases = &self.rows.aliases;
-        let aliased = aliases.aliased_subjects(self.part.as_ref(), first, STRETCH_ALIASES_MAX);
         let end = stretch.end.as_ref().map(|end| &end.subject);
-        let last =
-            (aliased.get(STRETCH_ALIASES_MAX - 1)).filter(|last| end.is_none_or(|end| *last < end));
+        let aliased = aliases.aliased_subjects(self.part.as_ref(), first, end, STRETCH_ALIASES_MAX);
+        let last = (aliased.get(STRETCH_ALIASES_MAX - 1)).filter(|last| Some(*last) != end);
         let subjects = stretch.by_subject.keys().chain(&aliased).chain(first);
         let is_due = |subject: &&Subject| {
             self.is_in_part(subject) && last.or(end).is_none_or(|last| *subject <= last)
@@ -152,13 +156,13 @@ pub(crate) async fn gather_list(
     let mut subjects = subjects.iter();
     let mut bytes = 0;
     'subjects: while subjects.len() > 0 {
-        let mut reads = Vec::new();
-        for subject in subjects.by_ref().take(THINGS_IN_FLIGHT_MAX) {
-            if let Some(thing) = list.thing(subject, &stretch) {
-                reads.push(gather_by(gatherer, thing, wanted));
-            }
-        }
-        for gathered in try_join_all(reads).await? {
+        let at_once = (scan.limit as usize).clamp(THINGS_IN_FLIGHT_MAX, THINGS_A_SCAN_MAX);
+        let next = subjects.by_ref().take(at_once);
+        let mut things = Vec::from_iter(next.filter_map(|it| list.thing(it, &stretch)));
+        all.count_in(Box::pin(read_ahead(gatherer, &mut things, wanted)).await?);
+        let reads = Vec::from_iter(things.into_iter().map(|it| gather_by(gatherer, it, wanted)));
+        let mut reads = stream::iter(reads).buffered(THINGS_IN_FLIGHT_MAX);
+        while let Some(gathered) = reads.try_next().await? {
             let united = all.count_in(gathered);
             bytes += united.found.iter().map(ScannedQuestion::bytes).sum::<u64>();
             all.united.found.extend(united.found);
@@ -177,6 +181,25 @@ pub(crate) async fn gather_list(
     all.united.looked_to = end.and_then(|end| Some(end).max(last));
     all.united.cut(scan.limit);
     Ok(all)
+}
+
+/// Reads the names of several things together. Those of a single one need only their own owners.
+async fn read_ahead(
+    gatherer: &Arc<ClaimGatherer>,
+    things: &mut [NamedThing],
+    wanted: ThingRequest<'_>,
+) -> Result<GatheredAnswers, ReadError> {
+    if things.iter().filter(|it| !it.unread.is_empty()).count() < 2 {
+        return Ok(GatheredAnswers::nothing());
+    }
+    let names = wanted.predicate.map(|it| wanted.aliases.predicates(it));
+    let predicates = names.into_iter().flatten().cloned().collect();
+    let limit = wanted.scan.limit * QUESTIONS_AHEAD;
+    let scan = ScanRequest {
+        limit: limit.clamp(STRETCH_QUESTIONS_MIN, SCAN_QUESTIONS_MAX),
+        ..wanted.scan.clone()
+    };
+    read_names(gatherer, things, &predicates, wanted.consistency, &scan).await
 }
 
 /// Questions that were found in no order of names, each once and with the claims under all its

@@ -139,7 +139,7 @@ impl ClaimGatherer {
         // that all reads share.
         let turn = match request.selector {
             ScanSelector::Near(..) => Some(Arc::clone(&self.similarity_turn).lock_owned().await),
-            ScanSelector::Indexed(_) => None,
+            ScanSelector::Indexed(_) | ScanSelector::Named(_) => None,
         };
         let caches = Arc::clone(&self.caches);
         let standing = self.node.standing(request.as_of);

@@ -6,12 +6,14 @@ use crate::read::gather::ClaimGatherer;
 use crate::read::gather::merge::UnitedAnswers;
 use crate::read::gather::owners::GatheredAnswers;
 use crate::read::scan::ScannedQuestion;
+use ::cluster::control::TYPED_SINCE;
 use api::database::{Consistency, QueryPlan, ReadError};
 use model::record::{Predicate, Subject};
 use model::{Question, QuestionSelector};
-use proto::{ScanRequest, ScanSelector, VoteForm};
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
+use proto::limits::{SCAN_PREDICATES_MAX, SCAN_SUBJECTS_MAX};
+use proto::{NamedQuestions, ScanRequest, ScanSelector, VoteForm};
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::{from_fn, repeat_n};
 use std::sync::Arc;
 
 /// The most bytes of claims that are read on one thing at a time, under all its names.
@@ -19,13 +21,13 @@ const THING_BYTES_MAX: u64 = 512 << 20;
 
 /// One thing, and where the claims on it are.
 #[derive(Debug)]
-pub(super) struct NamedThing {
+pub(crate) struct NamedThing {
     /// The name under which it is answered.
-    pub(super) shown: Subject,
+    pub(crate) shown: Subject,
     /// Its names whose claims are still to be read.
-    pub(super) unread: Vec<Subject>,
+    pub(crate) unread: Vec<Subject>,
     /// All claims under its other names.
-    pub(super) read: Vec<ScannedQuestion>,
+    pub(crate) read: Vec<ScannedQuestion>,
 }
 
 /// What is wanted of a thing.
@@ -95,16 +97,15 @@ pub(super) async fn gather_by(
             reading.read(gatherer, name, Some(predicate)).await?;
         }
     }
-    let mut questions = BTreeMap::new();
-    for found in reading.found.into_iter().chain(thing.read) {
-        let own = aliases.preferred(&found.question.predicate);
-        let shown = wanted.predicate.unwrap_or(own);
-        if aliases.preferred(shown) == own && is_due(shown) {
-            join(&mut questions, on(shown), found);
-        }
+    reading.found.extend(thing.read);
+    let mut found = under_one_name(&thing.shown, reading.found, aliases);
+    if let Some(asked) = wanted.predicate {
+        found.retain(|it| it.question.predicate == *aliases.preferred(asked));
+        found.iter_mut().for_each(|it| it.question = on(asked));
     }
+    found.retain(|it| is_due(&it.question.predicate));
     let united = UnitedAnswers {
-        found: questions.into_values().collect(),
+        found,
         looked_to: end,
         ..UnitedAnswers::default()
     };
@@ -114,6 +115,85 @@ pub(super) async fn gather_by(
     };
     gathered.united.cut(wanted.scan.limit);
     Ok(gathered)
+}
+
+/// Reads the names of many things with one scan, as far as that goes; the other names stay unread.
+/// Without `predicates` it reads all. The selector of `scan` does not count.
+pub(crate) async fn read_names(
+    gatherer: &Arc<ClaimGatherer>,
+    things: &mut [NamedThing],
+    predicates: &BTreeSet<Predicate>,
+    consistency: Consistency,
+    scan: &ScanRequest,
+) -> Result<GatheredAnswers, ReadError> {
+    if !gatherer.node.is_alone() && gatherer.node.version() < Some(TYPED_SINCE) {
+        return Ok(GatheredAnswers::nothing());
+    }
+    // Under the aliases of curators with prefixes, a name may belong to several things.
+    let mut places = BTreeMap::<_, Vec<_>>::new();
+    for (place, thing) in things.iter().enumerate() {
+        for name in &thing.unread {
+            places.entry(name.clone()).or_default().push(place);
+        }
+    }
+    let are_few = predicates.len() <= SCAN_PREDICATES_MAX;
+    let named = NamedQuestions {
+        subjects: places.keys().take(SCAN_SUBJECTS_MAX).cloned().collect(),
+        predicates: predicates.iter().filter(|_| are_few).cloned().collect(),
+    };
+    let request = ScanRequest {
+        selector: ScanSelector::Named(named),
+        after: None,
+        votes: joinable_votes(scan.votes),
+        ..scan.clone()
+    };
+    let mut heard = Box::pin(gatherer.gather(consistency, &None, request)).await?;
+    let united = std::mem::take(&mut heard.united);
+    let end = united.looked_to.map(|last| last.subject);
+    let asked = places.into_iter().take(SCAN_SUBJECTS_MAX);
+    let mut found = united.found.into_iter().peekable();
+    for (name, places) in asked.take_while(|(name, _)| end.as_ref().is_none_or(|end| name < end)) {
+        let own = Vec::from_iter(from_fn(|| found.next_if(|it| it.question.subject == name)));
+        for (own, place) in repeat_n(own, places.len()).zip(places) {
+            let thing = things.get_mut(place).ok_or(ReadError::Fault)?;
+            thing.unread.retain(|it| *it != name);
+            thing.read.extend(own);
+        }
+    }
+    Ok(heard)
+}
+
+/// Questions in ascending order, as if all was said on one subject and with preferred predicates.
+pub(crate) fn under_one_name(
+    shown: &Subject,
+    mut found: Vec<ScannedQuestion>,
+    aliases: &FollowedAliases,
+) -> Vec<ScannedQuestion> {
+    for ScannedQuestion { question, .. } in &mut found {
+        if let [preferred, _other, ..] = aliases.predicates(&question.predicate) {
+            question.predicate = preferred.clone();
+        }
+    }
+    found.sort_by(|one, other| one.question.predicate.cmp(&other.question.predicate));
+    let mut joined = Vec::<ScannedQuestion>::with_capacity(found.len());
+    for mut next in found {
+        match joined.last_mut() {
+            Some(last) if last.question.predicate == next.question.predicate => last.join(next),
+            Some(_) | None => {
+                next.question.subject.clone_from(shown);
+                joined.push(next);
+            }
+        }
+    }
+    joined
+}
+
+/// An agent that votes under two names has one vote: counted for each name, it would have two.
+pub(crate) fn joinable_votes(votes: VoteForm) -> VoteForm {
+    match votes {
+        VoteForm::Counted => VoteForm::Whole,
+        VoteForm::None | VoteForm::Whole | VoteForm::Newest(_) => votes,
+    }
 }
 
 /// The scans of the names of one thing.
@@ -134,9 +214,8 @@ impl ThingReading {
             Some(only) => wanted.aliases.predicates(only).len() > 1,
             None => wanted.aliases.aliased_predicates().next().is_some(),
         };
-        // An agent that votes under two names has one vote: counted per name, it would have two.
-        if scan.votes == VoteForm::Counted && (thing.unread.len() > 1 || joins_predicates) {
-            scan.votes = VoteForm::Whole;
+        if thing.unread.len() > 1 || !thing.read.is_empty() || joins_predicates {
+            scan.votes = joinable_votes(scan.votes);
         }
         let after = (scan.after.take()).filter(|after| after.subject == thing.shown);
         Self {
@@ -179,13 +258,5 @@ impl ThingReading {
         }
         self.found.extend(united.found);
         Ok(united.looked_to.map(|end| end.predicate))
-    }
-}
-
-/// Takes what was found as said on `question`.
-fn join(all: &mut BTreeMap<Question, ScannedQuestion>, question: Question, found: ScannedQuestion) {
-    match all.entry(question.clone()) {
-        Entry::Vacant(place) => drop(place.insert(ScannedQuestion { question, ..found })),
-        Entry::Occupied(mut place) => place.get_mut().join(found),
     }
 }

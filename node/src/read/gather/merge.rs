@@ -83,7 +83,7 @@ impl AnswerReach {
 }
 
 /// Unites what was heard: of the first `limit` questions. `owners` says who ought to hold all
-/// claims of a home; nothing if only owners were asked.
+/// claims of a home; nothing if only owners were asked, and then none is repaired.
 pub(crate) fn unite(
     received: Vec<NodeAnswer>,
     limit: usize,
@@ -137,6 +137,10 @@ pub(crate) fn unite(
         }
         gathered.join(&loose);
         let owners = owners(Home::of(&question.subject));
+        // An owner does not lack the claims that it left out of its answer.
+        if let Some(owners) = owners.as_ref().filter(|_| gathered.left_out == 0) {
+            united.repair(&gathered.claims, owners);
+        }
         let owners = owners.unwrap_or_else(|| gathered.claims.keys().copied().collect());
         united.add(question, gathered, reach, &owners);
     }
@@ -165,10 +169,6 @@ impl UnitedAnswers {
             polls,
             left_out,
         } = gathered;
-        // An owner does not lack the claims that it left out of its answer.
-        if left_out == 0 {
-            self.repair(&claims, owners);
-        }
         // One owner without damage makes up for the damaged ones.
         let is_whole = owners
             .iter()

@@ -3,7 +3,7 @@
 pub(crate) mod aliased_list;
 mod all_owners;
 pub(crate) mod ask;
-mod by_name;
+pub(crate) mod by_name;
 mod catch_up;
 pub(crate) mod companions;
 pub(crate) mod find;

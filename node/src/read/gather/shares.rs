@@ -30,9 +30,14 @@ impl ScanCores {
         }
     }
 
+    /// How many of them one scan uses.
+    pub(crate) fn for_one_scan(&self) -> usize {
+        self.count.min(CORES_MAX)
+    }
+
     /// Some of the homes for each core.
     pub(crate) fn shares(&self, homes: HomeSet) -> Vec<HomeSet> {
-        let shares = self.count.min(CORES_MAX);
+        let shares = self.for_one_scan();
         let share = |number| homes.iter().skip(number).step_by(shares).collect();
         (0..shares).map(share).collect()
     }

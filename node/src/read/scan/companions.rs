@@ -85,7 +85,25 @@ impl<'a> CompanionFinder<'a> {
         Ok(missing)
     }
 
-    /// Adds them from this node's own store, where they have no other names.
+    /// Gives each question on one subject its companions from among the others.
+    pub(crate) fn pick(
+        &mut self,
+        plan: &QueryPlan,
+        questions: &mut [ScannedQuestion],
+    ) -> Result<(), ContextError> {
+        let mut picked = Vec::with_capacity(questions.len());
+        for found in &*questions {
+            let missing = self.missing(plan, found)?;
+            let find = |wanted: &Question| questions.iter().find(|it| it.question == *wanted);
+            picked.push(Vec::from_iter(missing.iter().filter_map(find).cloned()));
+        }
+        for (found, companions) in questions.iter_mut().zip(picked) {
+            found.companions.extend(companions);
+        }
+        Ok(())
+    }
+
+    /// Adds them from this node's own store, where their subject has no other name.
     pub(crate) fn read(
         &mut self,
         plan: &QueryPlan,
@@ -95,7 +113,15 @@ impl<'a> CompanionFinder<'a> {
         let store = (sweep.reader, sweep.caches);
         for question in self.missing(plan, found)? {
             let terms = (sweep.request, sweep.standing);
-            (found.companions).push(claims(store, &question, terms, SCAN_BYTES_MAX)?);
+            let mut companion = ScannedQuestion::of(question.clone(), Vec::new());
+            for name in self.view.names(&question.predicate) {
+                let named = Question {
+                    subject: question.subject.clone(),
+                    predicate: name.clone(),
+                };
+                companion.join(claims(store, &named, terms, SCAN_BYTES_MAX)?);
+            }
+            found.companions.push(companion);
         }
         Ok(())
     }

@@ -201,6 +201,10 @@ fn is_asked(request: &ScanRequest, question: &Question) -> bool {
             ScanSelector::Indexed(QuestionSelector::Predicate(predicate)) => {
                 *predicate == question.predicate
             }
+            ScanSelector::Named(named) => {
+                named.subjects.contains(&question.subject)
+                    && named.has_predicate(&question.predicate)
+            }
             ScanSelector::Indexed(QuestionSelector::Origin(_))
             | ScanSelector::Indexed(QuestionSelector::All)
             | ScanSelector::Near(..) => true,

@@ -276,6 +276,7 @@ pub(crate) fn scan(
             QuestionSource::Listed(quarantined(reader, standing, request.as_of)?)
         }
         proto::ScanSelector::Indexed(selector) => QuestionSource::Index(selector),
+        proto::ScanSelector::Named(_) => unreachable!("the sweep has read them"),
     };
     let is_ranked = matches!(request.selector, proto::ScanSelector::Near(..));
     let limit = usize::try_from(request.limit).unwrap_or(usize::MAX);

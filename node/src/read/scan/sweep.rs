@@ -3,11 +3,12 @@
 use super::{
     ReadCaches, ScanError, ScanLimits, ScanResult, ScannedQuestion, claims, length, with_judgements,
 };
+use crate::read::plan::behind;
 use model::lens::{AuthorStanding, StoredClaim};
 use model::record::Subject;
 use model::search::SubjectPart;
-use model::{AgentId, Home, Question, QuestionSelector};
-use proto::{ScanRequest, ScanSelector, VoteForm};
+use model::{Home, QuestionSelector};
+use proto::{NamedQuestions, ScanRequest, ScanSelector, VoteForm};
 use std::sync::atomic::{AtomicBool, Ordering};
 use storage::reference::ReferenceKind;
 use storage::store::{
@@ -29,7 +30,7 @@ pub(crate) struct ClaimSweep<'a> {
     pub(crate) standing: &'a AuthorStanding,
 }
 
-impl ClaimSweep<'_> {
+impl<'a> ClaimSweep<'a> {
     /// `None` unless the request is for all claims on its subjects.
     pub(super) fn scan(self, abandoned: &AtomicBool) -> Result<Option<ScanResult>, ScanError> {
         let request = self.request;
@@ -48,8 +49,13 @@ impl ClaimSweep<'_> {
             } else {
                 limit - scanned.found.len()
             };
-            let Some(listing) =
-                self.list(scanned.looked_to.as_ref(), LISTED_CLAIMS, wanted, None)?
+            let Some(listing) = self.list(
+                ListingTerms {
+                    after: scanned.looked_to.as_ref(),
+                    ..self.terms(LISTED_CLAIMS, wanted)
+                },
+                &|_| true,
+            )?
             else {
                 return Ok(None);
             };
@@ -90,17 +96,32 @@ impl ClaimSweep<'_> {
         Ok(Some(scanned))
     }
 
-    /// The next questions in the homes of the request, as [`ListingTerms`] limit them. `None`
-    /// unless it is for all claims on its subjects.
+    /// The terms of a listing of all authors' claims, from where the request begins.
+    pub(crate) fn terms(self, entries: usize, questions_max: usize) -> ListingTerms<'a> {
+        ListingTerms {
+            part: None,
+            after: self.request.after.as_ref(),
+            authors: None,
+            as_of: self.request.as_of,
+            claims_max: self.caches.whole_claims_max,
+            entries,
+            questions_max,
+        }
+    }
+
+    /// The next questions on wanted subjects in the homes of the request. `None` unless it is for
+    /// all claims on its subjects.
     pub(crate) fn list(
         self,
-        after: Option<&Question>,
-        entries: usize,
-        questions_max: usize,
-        authors: Option<&[AgentId]>,
+        terms: ListingTerms<'_>,
+        is_wanted: &dyn Fn(&Subject) -> bool,
     ) -> Result<Option<ClaimListing>, store::ReadError> {
         let request = self.request;
+        let is_wanted = &|it: &Subject| request.homes.contains(Home::of(it)) && is_wanted(it);
         let part = match (&request.selector, request.agent) {
+            (ScanSelector::Named(named), _) => {
+                return self.list_named(named, terms, is_wanted).map(Some);
+            }
             (ScanSelector::Indexed(QuestionSelector::All), None) => None,
             (
                 ScanSelector::Indexed(QuestionSelector::Subject {
@@ -121,18 +142,40 @@ impl ClaimSweep<'_> {
             },
             _ => return Ok(None),
         };
-        let terms = ListingTerms {
-            part: part.as_ref(),
-            after,
-            authors,
-            as_of: request.as_of,
-            claims_max: self.caches.whole_claims_max,
-            entries,
-            questions_max,
-        };
-        self.reader
-            .list_claims(terms, &|subject| request.homes.contains(Home::of(subject)))
-            .map(Some)
+        let part = part.as_ref();
+        let terms = ListingTerms { part, ..terms };
+        self.reader.list_claims(terms, is_wanted).map(Some)
+    }
+
+    /// Cost: a look into the index for each subject.
+    fn list_named(
+        self,
+        named: &NamedQuestions,
+        terms: ListingTerms<'_>,
+        is_wanted: &dyn Fn(&Subject) -> bool,
+    ) -> Result<ClaimListing, store::ReadError> {
+        let first = terms.after.map(|after| &after.subject);
+        let subjects = named.subjects.iter().skip_while(|it| Some(*it) < first);
+        let mut all = ClaimListing::default();
+        for subject in subjects.filter(|it| is_wanted(it)) {
+            let on_subject = ListingTerms {
+                part: Some(&SubjectPart::One(subject.clone())),
+                questions_max: terms.questions_max - all.questions.len(),
+                ..terms
+            };
+            let mut own = self.reader.list_claims(on_subject, &|_| true)?;
+            own.questions
+                .retain(|it| named.has_predicate(&it.question.predicate));
+            all.questions.extend(own.questions);
+            all.entries += own.entries;
+            let is_full =
+                all.entries >= terms.entries || all.questions.len() >= terms.questions_max;
+            if is_full || own.looked_to.is_some() {
+                all.looked_to = own.looked_to.or_else(|| behind(subject));
+                break;
+            }
+        }
+        Ok(all)
     }
 
     /// Whether retractions or votes must be looked for.

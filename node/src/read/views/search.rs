@@ -250,7 +250,10 @@ fn homes_of(search: &ClaimSearch) -> Option<HomeSet> {
 fn under_all_names(search: &ClaimSearch, rows: &mut SubjectRows) -> Vec<ClaimSearch> {
     let mut outside = BTreeSet::new();
     for part in &search.subjects {
-        for subject in rows.aliases.aliased_subjects(Some(part), None, usize::MAX) {
+        for subject in rows
+            .aliases
+            .aliased_subjects(Some(part), None, None, usize::MAX)
+        {
             let names = rows.of(&subject);
             outside.extend(names.iter().filter(|name| !rows.lists(name)).cloned());
         }

@@ -2,7 +2,7 @@
 //!
 //! It reads nothing, and serves subjects and predicates alike.
 
-use model::SubjectPrefix;
+use model::{RecordId, SubjectPrefix};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Display;
 use std::ops::Bound;
@@ -42,12 +42,21 @@ pub(crate) type SeenNames<'a, Name> = &'a dyn Fn(&Name) -> bool;
 #[derive(Clone, Debug)]
 pub(crate) struct NameGraph<Name>(BTreeMap<Name, BTreeMap<Name, NameLink>>);
 
-/// All aliases between one name and another.
+/// All aliases between one name and another, the newest last.
 #[derive(Clone, Debug, Default)]
-struct NameLink {
-    /// Whether the newest of them prefers the other name.
+struct NameLink(Vec<LinkingAlias>);
+
+#[derive(Clone, Debug)]
+struct LinkingAlias {
+    id: RecordId,
     prefers_other: bool,
-    reaches: Vec<AliasReach>,
+    reach: AliasReach,
+}
+
+impl NameLink {
+    fn prefers_other(&self) -> bool {
+        self.0.last().is_some_and(|newest| newest.prefers_other)
+    }
 }
 
 impl<Name> Default for NameGraph<Name> {
@@ -58,12 +67,33 @@ impl<Name> Default for NameGraph<Name> {
 
 impl<Name: Ord + Clone + Display> NameGraph<Name> {
     /// Adds an alias that is newer than all before it.
-    pub(crate) fn link(&mut self, from: &Name, to: &Name, reach: &AliasReach) {
+    pub(crate) fn link(&mut self, id: RecordId, from: &Name, to: &Name, reach: &AliasReach) {
         for (name, other, prefers_other) in [(from, to, true), (to, from, false)] {
             let links = self.0.entry(name.clone()).or_default();
-            let link = links.entry(other.clone()).or_default();
-            link.prefers_other = prefers_other;
-            link.reaches.push(reach.clone());
+            let NameLink(aliases) = links.entry(other.clone()).or_default();
+            aliases.reserve_exact(1);
+            aliases.push(LinkingAlias {
+                id,
+                prefers_other,
+                reach: reach.clone(),
+            });
+        }
+    }
+
+    /// Takes an alias out, as if it had never been added.
+    pub(crate) fn unlink(&mut self, id: RecordId, from: &Name, to: &Name) {
+        for (name, other) in [(from, to), (to, from)] {
+            if let Some(links) = self.0.get_mut(name)
+                && let Some(NameLink(aliases)) = links.get_mut(other)
+            {
+                aliases.retain(|it| it.id != id);
+                if aliases.is_empty() {
+                    links.remove(other);
+                }
+                if links.is_empty() {
+                    self.0.remove(name);
+                }
+            }
         }
     }
 
@@ -101,7 +131,7 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         names: &[Name],
         is_seen: SeenNames<'_, Name>,
     ) -> Option<Vec<Name>> {
-        let counts = |link: &NameLink| link.reaches.iter().any(|reach| reach.covers(asked));
+        let counts = |link: &NameLink| link.0.iter().any(|it| it.reach.covers(asked));
         let names = self.walk(names, is_seen, &counts, NAMES_MAX + 1);
         (names.len() <= NAMES_MAX).then(|| names.into_iter().cloned().collect())
     }
@@ -143,7 +173,7 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
     ) -> Vec<&'a Name> {
         let is_end = |name: &Name| {
             let mut links = self.links(name);
-            !links.any(|(other, link)| link.prefers_other && is_seen(other))
+            !links.any(|(other, link)| link.prefers_other() && is_seen(other))
         };
         let ends = names.iter().copied().filter(|name| is_end(name));
         let mut waiting: VecDeque<_> = ends.map(|name| (name, 0)).collect();
@@ -152,7 +182,8 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
             if !distances.contains_key(name) {
                 distances.insert(name, distance);
                 let links = self.links(name);
-                let pointing = links.filter(|(other, link)| !link.prefers_other && is_seen(other));
+                let pointing =
+                    links.filter(|(other, link)| !link.prefers_other() && is_seen(other));
                 waiting.extend(pointing.map(|(other, _)| (other, distance + 1)));
             }
         }
@@ -194,12 +225,20 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
 mod tests {
     use super::*;
 
-    /// The rows of a list of the lower-case names, where `?` may not be seen.
+    const ID: RecordId = RecordId([0; 32]);
+
+    /// The rows of a list of the lower-case names, where `?` may not be seen. An alias that is
+    /// named twice is taken out.
     fn rows(aliases: &str) -> String {
         let mut graph = NameGraph::default();
+        let mut known = BTreeSet::new();
         for alias in aliases.split(' ') {
             let [from, to]: [char; 2] = Vec::from_iter(alias.chars()).try_into().unwrap();
-            graph.link(&from, &to, &AliasReach::EVERYWHERE);
+            let id = RecordId(blake3::hash(alias.as_bytes()).into());
+            match known.insert(id) {
+                true => graph.link(id, &from, &to, &AliasReach::EVERYWHERE),
+                false => graph.unlink(id, &from, &to),
+            }
         }
         let rows = graph.rows(&'a', &|name| *name != '?', &|name| name.is_lowercase());
         let rows: BTreeSet<String> = rows.values().map(|row| row.iter().collect()).collect();
@@ -219,6 +258,10 @@ mod tests {
             ("aZ bZ", "aZb"),
             ("a? b?", "a"),
             ("ab b?", "ba"),
+            ("ab ab", "a"),
+            ("ab bc bc", "ba"),
+            ("ab ba ba", "ba"),
+            ("ab ba ab", "ab"),
         ] {
             assert_eq!(rows(aliases), expected, "{aliases}");
         }
@@ -228,10 +271,10 @@ mod tests {
     fn too_many_names_are_not_joined_at_all() {
         let mut graph = NameGraph::default();
         for name in 1..NAMES_MAX {
-            graph.link(&name, &0, &AliasReach::EVERYWHERE);
+            graph.link(ID, &name, &0, &AliasReach::EVERYWHERE);
         }
         assert_eq!(graph.names(&[7], &|_| true).unwrap().len(), NAMES_MAX);
-        graph.link(&NAMES_MAX, &0, &AliasReach::EVERYWHERE);
+        graph.link(ID, &NAMES_MAX, &0, &AliasReach::EVERYWHERE);
         assert_eq!(graph.names(&[7], &|_| true), None);
         let rows = graph.rows(&7, &|_| true, &|_| true);
         assert!(rows.iter().all(|(name, row)| **row == [*name]));
@@ -244,8 +287,8 @@ mod tests {
             elsewhere: false,
         };
         let mut graph = NameGraph::default();
-        graph.link(&"own/a", &"own/b", &own);
-        graph.link(&"own/b", &"other", &AliasReach::EVERYWHERE);
+        graph.link(ID, &"own/a", &"own/b", &own);
+        graph.link(ID, &"own/b", &"other", &AliasReach::EVERYWHERE);
         let rows = graph.rows(&"other", &|_| true, &|_| true);
         assert_eq!(
             graph.names_for(&"other", &["own/a"], &|_| true).unwrap(),

@@ -1,8 +1,8 @@
 //! Finds the other names of subjects and predicates: aliases that curators have stated, and the
 //! other Unicode spelling of a subject.
 //!
-//! Only the coordinator of a read knows of them. It asks owners about each name as about any other,
-//! so an owner need not be of a release that follows aliases.
+//! The coordinator of a read joins the names of a subject. It asks owners about each as about any
+//! other, so an owner need not be of a release that follows aliases.
 
 mod graph;
 pub(crate) mod refusals;
@@ -135,15 +135,18 @@ impl FollowedAliases {
         self.set.predicates.keys()
     }
 
-    /// The subjects of a part that have an alias, ascending from `first`.
+    /// The subjects of a part that have an alias, ascending from `first` to `last`.
     pub(crate) fn aliased_subjects(
         &self,
         part: Option<&SubjectPart>,
         first: Option<&Subject>,
+        last: Option<&Subject>,
         max: usize,
     ) -> Vec<Subject> {
         let start = part.map(|(SubjectPart::One(start) | SubjectPart::Beginning(start))| start);
-        let is_in_part = |name: &Subject| part.is_none_or(|part| part.contains(name));
+        let is_in_part = |name: &Subject| {
+            part.is_none_or(|part| part.contains(name)) && last.is_none_or(|last| name <= last)
+        };
         let is_seen = |name: &Subject| self.sees(name);
         let names = (self.set.subjects).linked(first.max(start), is_in_part, &is_seen);
         names.take(max).cloned().collect()
@@ -154,7 +157,7 @@ impl FollowedAliases {
     pub(crate) fn concern(&self, part: Option<&SubjectPart>, only: Option<&Predicate>) -> bool {
         let predicates = &self.set.predicates;
         only.map_or(!predicates.is_empty(), |only| predicates.contains_key(only))
-            || !self.aliased_subjects(part, None, 1).is_empty()
+            || !self.aliased_subjects(part, None, None, 1).is_empty()
     }
 
     /// A question under each of its names, itself among them.
@@ -202,7 +205,8 @@ impl FollowedAliases {
         self.within.contains(subject) && self.below.as_ref().is_none_or(is_below)
     }
 
-    fn is_aliased(&self, subject: &Subject) -> bool {
+    /// Whether a subject has an alias.
+    pub(crate) fn is_aliased(&self, subject: &Subject) -> bool {
         (self.set.subjects).is_linked(subject, &|name| self.sees(name))
     }
 }

@@ -28,6 +28,8 @@ pub(crate) const PREDICATE_ALIASES: ReferenceAnchor =
 pub(crate) struct AliasSet {
     pub(crate) by_id: BTreeMap<RecordId, AliasedNames>,
     pub(crate) subjects: NameGraph<Subject>,
+    /// Of the ids of the aliases of subjects: nodes that know the same ones have the same.
+    pub(crate) digest: u64,
     /// For each predicate with an alias all its names, the preferred one first.
     pub(crate) predicates: BTreeMap<Predicate, Arc<[Predicate]>>,
     /// The stamp of the last record that may have changed it.
@@ -93,7 +95,7 @@ impl AliasCache {
 }
 
 impl KeptAliases {
-    /// From the latest earlier set, unless an alias was retracted since: so a new alias holds up
+    /// From the latest earlier set where that can be done: so a new or retracted alias holds up
     /// queries for a copy of the others, and not for a read of each.
     fn make_set(
         &self,
@@ -112,15 +114,16 @@ impl KeptAliases {
             .max_by_key(|it| it.until)
         {
             let after = Some((earlier.until, RecordId([u8::MAX; 32])));
-            let mut has_only_grown = true;
+            let mut set = Some(AliasSet::clone(&earlier.set));
             let visited = reader.visit_global(after, as_of, &mut |element, kind| {
-                has_only_grown = has_only_grown
-                    && (kind != ArchiveKind::Retraction
-                        || spares_aliases(reader, &element.id) == Some(true));
+                if kind == ArchiveKind::Retraction {
+                    set = (set.take())
+                        .and_then(|it| it.after_retraction(reader, standing, &element.id, as_of));
+                }
             });
             visited.map_err(|error| to_client_error(&error))?;
-            if has_only_grown {
-                return AliasSet::clone(&earlier.set).extended(reader, standing, after, as_of);
+            if let Some(set) = set {
+                return set.extended(reader, standing, after, as_of);
             }
         }
         AliasSet::default().extended(reader, standing, None, as_of)
@@ -176,6 +179,30 @@ impl AliasSet {
         Ok(self)
     }
 
+    /// Without the alias that a retraction ends. `None` if it has another effect on aliases of
+    /// subjects, or cannot be read.
+    fn after_retraction(
+        mut self,
+        reader: &StoreReader,
+        standing: &AuthorStanding,
+        id: &RecordId,
+        as_of: Stamp,
+    ) -> Option<Self> {
+        let retraction = posted(reader, id).ok()?.records.pop()?;
+        let id = RecordId::from(&retraction.retraction()?.body.target);
+        let target = posted(reader, &id).ok()?.records.pop()?;
+        let Some((from, to)) = subjects_of(&target) else {
+            return (target.kind() != ArchiveKind::Retraction).then_some(self);
+        };
+        if self.by_id.remove(&id).is_none() {
+            return Some(self);
+        }
+        self.subjects.unlink(id, &from, &to);
+        self.digest ^= digest_of(&id);
+        let reach = reach_of((reader, standing), &target, [&from, &to], as_of).ok()?;
+        (!reach.covers(&from)).then_some(self)
+    }
+
     /// Adds an alias of subjects, if it counts anywhere.
     fn add_subjects(
         &mut self,
@@ -191,7 +218,8 @@ impl AliasSet {
         };
         let reach = reach_of((reader, standing), &alias, [&from, &to], as_of)?;
         if reach.covers(&from) {
-            self.subjects.link(&from, &to, &reach);
+            self.subjects.link(*id, &from, &to, &reach);
+            self.digest ^= digest_of(id);
             self.by_id.insert(*id, AliasedNames::Subjects(from, to));
         }
         within_limit(self.by_id.len())
@@ -213,7 +241,7 @@ impl AliasSet {
         let mut graph = NameGraph::default();
         for record in upheld(reader, said, standing, as_of)? {
             if let Some(PredicateAlias { from, to, .. }) = record.view() {
-                graph.link(&from, &to, &AliasReach::EVERYWHERE);
+                graph.link(record.id(), &from, &to, &AliasReach::EVERYWHERE);
                 let names = AliasedNames::Predicates(from, to);
                 self.by_id.insert(record.id(), names);
             }
@@ -283,15 +311,8 @@ fn may_count(reader: &StoreReader, id: &RecordId, standing: &AuthorStanding) -> 
     )
 }
 
-/// Whether a retraction has no bearing on aliases of subjects. `None` if that cannot be read.
-fn spares_aliases(reader: &StoreReader, id: &RecordId) -> Option<bool> {
-    let record = posted(reader, id).ok()?.records.pop()?;
-    let target = RecordId::from(&record.retraction()?.body.target);
-    let target = posted(reader, &target).ok()?.records.pop()?;
-    Some(!matches!(
-        target.kind(),
-        ArchiveKind::Alias | ArchiveKind::Retraction
-    ))
+fn digest_of(id: &RecordId) -> u64 {
+    u64::from_le_bytes(id.0.first_chunk().copied().unwrap_or_default())
 }
 
 fn changes_aliases(kind: ArchiveKind) -> bool {

@@ -170,7 +170,7 @@ impl ChangesWalk<'_> {
                 .aliases_within(&selection.within, self.plan.to)
                 .await?;
             let list = selection.prefix.clone().map(SubjectPart::Beginning);
-            let aliased = aliases.aliased_subjects(list.as_ref(), after, BATCH.get());
+            let aliased = aliases.aliased_subjects(list.as_ref(), after, None, BATCH.get());
             end = end
                 .into_iter()
                 .chain(aliased.get(BATCH.get() - 1).cloned())

@@ -8,12 +8,14 @@
 //! | `rows` | the rows of a subject, and whether they meet the conditions |
 //! | `statements`, `comparison` | in place of rows: what authors say last; changes, counted |
 //! | `own_store` | a stretch of some homes, resolved by their owner on all cores |
+//! | `joined` | a stretch of the subjects with aliases, resolved by the coordinator on all cores |
 //! | `walk` | the stretches of all homes, in the order of their subjects |
 //! | `pages`, `counts`, `slices` | what a client gets of them |
 
 mod cells;
 mod comparison;
 mod counts;
+mod joined;
 mod own_store;
 mod pages;
 mod rows;

@@ -4,7 +4,9 @@
 
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
+use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
+use crate::read::gather::by_name::{joinable_votes, under_one_name};
 use crate::read::gather::owners::older;
 use crate::read::gather::tenure::HomeTenure;
 use crate::read::plan::{behind, request};
@@ -19,7 +21,7 @@ use model::{InputRefusal, Question, RefusalCode, Stamp};
 use proto::limits::ANSWER_BYTES_MAX;
 use proto::{HomeSet, RowsReply, RowsRequest, ScanRequest};
 use std::sync::Arc;
-use storage::store::{ListedQuestion, StoreReader};
+use storage::store::{ListedQuestion, ListingTerms, StoreReader};
 
 /// A stretch ends with the subject by which its rows exceed this, so that it fits a message.
 const STRETCH_BYTES_FULL: usize = ANSWER_BYTES_MAX * 3 / 4;
@@ -50,6 +52,9 @@ pub(crate) async fn rows_for_another(
     let mut plan = plan.ok_or_else(|| declined("this release cannot read the parameters"))?;
     plan.terms.selection.within = SubjectScope::of(&request.readable);
     let task = Arc::new(TableTask::new(gatherer, plan, request.as_of).await?);
+    if task.aliases.set.digest != request.aliases {
+        return Err(declined("this node knows other aliases"));
+    }
     let stretch = own_stretch(gatherer, &task, &request).await?;
     tenure.confirm()?;
     let stretch = serde_json::to_vec(&stretch).or(Err(ReadError::Fault))?;
@@ -63,7 +68,7 @@ pub(crate) async fn rows_for_another(
     })
 }
 
-/// The next rows in some homes of this node. No subject or predicate there may have an alias.
+/// The next rows in some homes of this node, but for those of subjects with aliases.
 pub(super) async fn own_stretch(
     gatherer: &ClaimGatherer,
     task: &Arc<TableTask>,
@@ -132,7 +137,7 @@ impl StretchShare {
     ) -> Result<TableStretch, StretchError> {
         let mut terms = task.scanned_terms();
         terms.selection.prefix.clone_from(&self.prefix);
-        let request = ScanRequest {
+        let mut request = ScanRequest {
             homes: self.homes,
             ..request(
                 &terms,
@@ -141,6 +146,10 @@ impl StretchShare {
                 1,
             )
         };
+        let aliases = &task.aliases;
+        if aliases.aliased_predicates().next().is_some() {
+            request.votes = joinable_votes(request.votes);
+        }
         let sweep = ClaimSweep {
             reader,
             caches,
@@ -157,9 +166,12 @@ impl StretchShare {
         // A curator's claim may supersede those of the author.
         let curators = task.standing.all_curators().copied();
         let authors = author.map(|author| Vec::from_iter(curators.chain([author])));
-        let after = request.after.as_ref();
+        let terms = ListingTerms {
+            authors: authors.as_deref(),
+            ..sweep.terms(self.claims, QUESTIONS_MAX)
+        };
         let listing = sweep
-            .list(after, self.claims, QUESTIONS_MAX, authors.as_deref())?
+            .list(terms, &|subject| !aliases.is_aliased(subject))?
             .ok_or(ReadError::Fault)?;
         if let Some(last) = listing.questions.get(QUESTIONS_MAX - 1) {
             return Err(too_large(&last.question.subject).into());
@@ -169,7 +181,8 @@ impl StretchShare {
         let mut companions = TableCompanions::new(task, sweep);
         let mut subjects = ListedSubjects::new();
         for listed in listing.questions {
-            let is_old = since.is_some_and(|time| !listed.may_have_claims_after(time));
+            let is_old = since.is_some_and(|time| !listed.may_have_claims_after(time))
+                && aliases.predicates(&listed.question.predicate).len() == 1;
             if !task.reads(&listed.question.predicate)
                 || is_old && !companions.has_any(&listed.question)?
             {
@@ -185,7 +198,7 @@ impl StretchShare {
         if !task.plan.conditions.is_empty() {
             subjects = candidates(subjects, task, &mut companions, &mut maker)?;
         }
-        for read in read_subjects(subjects, sweep)? {
+        for read in read_subjects(subjects, sweep, aliases)? {
             let (subject, mut found) = read?;
             companions.add_to(&mut found)?;
             maker.add(&subject, &found)?;
@@ -207,19 +220,10 @@ struct TableCompanions<'a> {
 
 impl<'a> TableCompanions<'a> {
     fn new(task: &'a TableTask, sweep: ClaimSweep<'a>) -> Self {
-        let earlier = task
-            .earlier
-            .iter()
-            .map(|(from, standing)| (*from, standing));
-        let times = earlier.chain([(task.as_of, &task.standing)]);
-        let resolves = !matches!(task.plan.product, TableProduct::Statements { .. });
-        let finders = times.filter(|_| resolves).map(|(as_of, standing)| {
-            CompanionFinder::new(sweep.reader, sweep.caches, standing, as_of)
-        });
         Self {
             plan: &task.plan.terms,
             sweep,
-            finders: finders.collect(),
+            finders: task.companion_finders(sweep.reader, sweep.caches),
         }
     }
 
@@ -245,12 +249,14 @@ fn candidates(
     companions: &mut TableCompanions<'_>,
     maker: &mut RowMaker<'_>,
 ) -> Result<ListedSubjects, StretchError> {
-    let is_tested = |listed: &&ListedQuestion| {
-        task.plan
-            .conditions
-            .iter()
-            .any(|it| it.column.predicate() == Some(&listed.question.predicate))
-    };
+    let aliases = &task.aliases;
+    let named = task
+        .plan
+        .conditions
+        .iter()
+        .filter_map(|it| it.column.predicate());
+    let named = Vec::from_iter(named.flat_map(|it| aliases.predicates(it)));
+    let is_tested = |listed: &&ListedQuestion| named.contains(&&listed.question.predicate);
     let tested = subjects.iter().map(|(subject, questions)| {
         (
             subject.clone(),
@@ -258,32 +264,33 @@ fn candidates(
         )
     });
     let mut kept = Vec::new();
-    for (read, listed) in read_subjects(tested.collect(), companions.sweep)?.zip(subjects) {
+    for (read, listed) in read_subjects(tested.collect(), companions.sweep, aliases)?.zip(subjects)
+    {
         let (subject, mut found) = read?;
         companions.add_to(&mut found)?;
         if !maker.rules_out(&subject, &found)? {
             kept.push(listed);
-        } else if maker.stretch.present.len() < task.names.len() {
+        } else if maker.stretch.present.len() < task.names.values().flatten().count() {
             // A column is not misspelt because no row matches.
             let unread = listed
                 .1
                 .iter()
                 .filter(|it| !is_tested(it))
-                .map(|it| &it.question.predicate);
-            maker.stretch.present.extend(
-                unread
-                    .filter(|it| task.names.contains_key(*it))
-                    .map(ToString::to_string),
-            );
+                .filter_map(|it| task.names.get(aliases.preferred(&it.question.predicate)));
+            maker
+                .stretch
+                .present
+                .extend(unread.flatten().map(ToString::to_string));
         }
     }
     Ok(kept)
 }
 
-/// Each subject with the records on its questions.
+/// Each subject with the records on its questions, under their preferred predicates.
 fn read_subjects(
     subjects: ListedSubjects,
     sweep: ClaimSweep<'_>,
+    aliases: &FollowedAliases,
 ) -> Result<impl Iterator<Item = ReadSubject>, StretchError> {
     let is_judged = sweep.may_be_judged()?;
     let mut all = Vec::new();
@@ -303,6 +310,9 @@ fn read_subjects(
                 return Err(too_large(&subject).into());
             }
             found.push(question);
+        }
+        if aliases.aliased_predicates().next().is_some() {
+            found = under_one_name(&subject, found, aliases);
         }
         Ok((subject, found))
     }))

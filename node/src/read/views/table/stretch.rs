@@ -2,6 +2,8 @@
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
+use crate::read::scan::ReadCaches;
+use crate::read::scan::companions::CompanionFinder;
 use api::database::{QueryPlan, ReadError, TableGap, TablePlan, TableProduct, ValidAt};
 use api_types::answer::{ChangeCounts, ListedStatement, ResolvedCell, ResolvedRow};
 use model::Stamp;
@@ -11,6 +13,7 @@ use model::table::{CellView, TableColumn};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use storage::store::StoreReader;
 
 /// About what JSON adds to a row, a cell, or an item of a list.
 const FRAMING_BYTES: usize = 16;
@@ -123,6 +126,22 @@ impl TableTask {
         terms
     }
 
+    /// One for each time as of which it resolves questions, the latest last.
+    pub(super) fn companion_finders<'a>(
+        &'a self,
+        reader: &'a StoreReader,
+        caches: &'a ReadCaches,
+    ) -> Vec<CompanionFinder<'a>> {
+        if matches!(self.plan.product, TableProduct::Statements { .. }) {
+            return Vec::new();
+        }
+        let earlier = self.earlier.iter().map(|(from, it)| (*from, it));
+        let times = earlier.chain([(self.as_of, &self.standing)]);
+        Vec::from_iter(times.map(|(as_of, standing)| {
+            CompanionFinder::new(reader, caches, standing, as_of).under(&self.aliases, &[])
+        }))
+    }
+
     /// Drops the cells that only conditions and orders needed.
     pub(super) fn keep_shown_columns(&self, rows: &mut [ResolvedRow]) {
         let columns = &self.plan.columns;
@@ -144,7 +163,7 @@ impl TableTask {
 }
 
 impl TableStretch {
-    /// Joins stretches of different homes that begin together. It ends where the first one does.
+    /// Joins stretches of different subjects that begin together. It ends where the first one does.
     pub(super) fn merged(parts: Vec<Self>) -> Self {
         let mut all = Self::default();
         for part in parts {

@@ -1,9 +1,10 @@
 //! Goes over a table in the order of its subjects, a stretch at a time.
 //!
-//! Owners resolve their own homes and send rows. Where they cannot, this node gathers the claims as
-//! for a query: if aliases join claims of several homes, all owners must be heard, or one fails, is
-//! behind or is of an earlier release.
+//! Owners resolve their own homes and send rows, and this node adds those that aliases join. Where
+//! that cannot be done, it gathers all claims as for a query: if all owners must be heard, or one
+//! fails, is behind or is of an earlier release.
 
+use super::joined::joined_stretch;
 use super::own_store::{SUBJECT_BYTES_MAX, own_stretch, too_large};
 use super::rows::{RowMaker, StretchError};
 use super::stretch::{TableStretch, TableTask};
@@ -31,6 +32,8 @@ use std::sync::Arc;
 /// second number.
 const FIRST_CLAIMS: u32 = 2_048;
 const CLAIMS_MAX: u32 = 16_384;
+/// Joined rows may read so many times that, since most of their names lie elsewhere.
+const JOINED_CLAIMS_FACTOR: usize = 4;
 /// How many questions are gathered at once.
 const GATHERED_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
 
@@ -188,7 +191,7 @@ impl<'a> TableWalk<'a> {
             Some(SubjectPart::Beginning(prefix)) => Some(prefix.clone()),
             None => None,
         };
-        if self.task.aliases.concern(part, None) || !std::mem::take(&mut self.asks_owners) {
+        if !std::mem::take(&mut self.asks_owners) {
             return None;
         }
         let plan = &self.task.plan;
@@ -201,6 +204,7 @@ impl<'a> TableWalk<'a> {
             homes: HomeSet::all(),
             as_of: self.task.as_of,
             claims: self.claims,
+            aliases: self.task.aliases.set.digest,
         };
         let asks = self.owners()?.into_iter().map(|(node, homes)| {
             self.ask(
@@ -217,12 +221,43 @@ impl<'a> TableWalk<'a> {
             self.count_in(owned.age_ms, owned.stable_at);
             stretches.push(owned.stretch);
         }
+        let end = stretches.iter().filter_map(|it| it.end.as_ref()).min();
+        let end = end.map(Subject::new).transpose().ok()?;
+        stretches.push(Box::pin(self.joined(part, end.as_ref())).await?);
         let stretch = TableStretch::merged(stretches);
         self.asks_owners = stretch
             .gaps
             .iter()
             .all(|(_, gap)| *gap != TableGap::Damaged);
         self.asks_owners.then_some(stretch)
+    }
+
+    /// The next rows of subjects with aliases, to `end` at most.
+    async fn joined(
+        &mut self,
+        part: Option<&SubjectPart>,
+        end: Option<&Subject>,
+    ) -> Option<TableStretch> {
+        let after = self.after.as_ref();
+        let subjects_max = self.claims as usize;
+        let mut subjects = self
+            .task
+            .aliases
+            .aliased_subjects(part, after, end, subjects_max);
+        let cut_at = subjects.get(subjects_max - 1).map(ToString::to_string);
+        subjects.retain(|it| Some(it) != after);
+        let claims_full = self.claims as usize * JOINED_CLAIMS_FACTOR;
+        loop {
+            match joined_stretch(self.gatherer, &self.task, &subjects, claims_full).await {
+                Ok(mut joined) => {
+                    self.count_in(joined.heard.freshness_ms, joined.heard.stable_at);
+                    joined.stretch.end = joined.stretch.end.or(cut_at);
+                    return Some(joined.stretch);
+                }
+                Err(StretchError::LacksVotes) => self.task = Arc::new(self.task.with_votes()),
+                Err(StretchError::Read(_)) => return None,
+            }
+        }
     }
 
     /// Few owners that are in sync, and hold all homes between them.

@@ -1,0 +1,180 @@
+//! Resolves the rows of subjects with aliases. Their names lie in several homes, so owners leave
+//! them out, and the coordinator gathers their claims a batch of rows at a time.
+
+use super::rows::{RowMaker, StretchError};
+use super::stretch::{TableStretch, TableTask};
+use crate::read::gather::ClaimGatherer;
+use crate::read::gather::by_name::{NamedThing, read_names, under_one_name};
+use crate::read::gather::owners::GatheredAnswers;
+use crate::read::plan::request;
+use crate::read::scan::{ReadCaches, SCAN_BYTES_MAX, ScannedQuestion};
+use api::database::ReadError;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use model::Question;
+use model::record::{Predicate, Subject};
+use model::search::SubjectPart;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use storage::store::StoreReader;
+
+/// The most subjects in a batch.
+const BATCH_SUBJECTS_MAX: usize = 256;
+
+/// Some joined rows.
+pub(super) struct JoinedStretch {
+    pub(super) stretch: TableStretch,
+    /// How far the owners of their names are in sync.
+    pub(super) heard: GatheredAnswers,
+    claims: usize,
+    bytes: u64,
+}
+
+/// The things that are shown under some subjects.
+struct ThingBatch {
+    things: Vec<NamedThing>,
+    /// Those that are read, under all their names; none for all.
+    predicates: BTreeSet<Predicate>,
+}
+
+/// The rows that are shown under some of these ascending subjects. It ends early once it has read
+/// `claims_full` claims, and fails where a batch has more than scans take.
+pub(super) async fn joined_stretch(
+    gatherer: &Arc<ClaimGatherer>,
+    task: &Arc<TableTask>,
+    subjects: &[Subject],
+    claims_full: usize,
+) -> Result<JoinedStretch, StretchError> {
+    let cores = gatherer.scan_cores().for_one_scan();
+    let batches = subjects.chunks(subjects.len().div_ceil(cores).clamp(1, BATCH_SUBJECTS_MAX));
+    let resolved = Vec::from_iter(batches.clone().map(|it| resolve_batch(gatherer, task, it)));
+    let mut resolved = stream::iter(resolved).buffered(cores);
+    let mut all = JoinedStretch::empty();
+    let mut parts = Vec::new();
+    for batch in batches {
+        let mut next = resolved.try_next().await?.ok_or(ReadError::Fault)?;
+        all.heard.count_in(next.heard);
+        all.claims += next.claims;
+        all.bytes += next.bytes;
+        let is_full = all.claims >= claims_full || all.bytes >= SCAN_BYTES_MAX;
+        next.stretch.end = batch.last().filter(|_| is_full).map(ToString::to_string);
+        parts.push(next.stretch);
+        if is_full {
+            break;
+        }
+    }
+    all.stretch = TableStretch::merged(parts);
+    Ok(all)
+}
+
+async fn resolve_batch(
+    gatherer: &Arc<ClaimGatherer>,
+    task: &Arc<TableTask>,
+    subjects: &[Subject],
+) -> Result<JoinedStretch, StretchError> {
+    let turn = gatherer.scan_cores().turn().await;
+    let subjects = subjects.to_vec();
+    let shared = Arc::clone(task);
+    let batch = gatherer
+        .read_store(move |reader, caches| ThingBatch::of(subjects, &shared, reader, caches));
+    let mut batch = batch.await?;
+    let mut joined = Box::pin(batch.gather(gatherer, task)).await?;
+    let task = Arc::clone(task);
+    let resolved = gatherer.read_store(move |reader, caches| {
+        let _turn = turn; // until it is done, even if the caller no longer waits
+        Ok(batch.resolve(&task, reader, caches))
+    });
+    joined.stretch = resolved.await??;
+    Ok(joined)
+}
+
+impl JoinedStretch {
+    fn empty() -> Self {
+        Self {
+            stretch: TableStretch::default(),
+            heard: GatheredAnswers::nothing(),
+            claims: 0,
+            bytes: 0,
+        }
+    }
+}
+
+impl ThingBatch {
+    fn of(
+        subjects: Vec<Subject>,
+        task: &TableTask,
+        reader: &StoreReader,
+        caches: &ReadCaches,
+    ) -> Result<Self, ReadError> {
+        let prefix = task.plan.terms.selection.prefix.clone();
+        let mut rows = task
+            .aliases
+            .rows(Vec::from_iter(prefix.map(SubjectPart::Beginning)));
+        let things = Vec::from_iter(subjects.into_iter().filter_map(|shown| {
+            let names = rows.of(&shown);
+            (names.first() == Some(&shown)).then(|| NamedThing {
+                shown,
+                unread: names.to_vec(),
+                read: Vec::new(),
+            })
+        }));
+        let named = Vec::from_iter(task.names.keys().filter(|_| !task.reads_all).cloned());
+        let mut needed = BTreeSet::from_iter(named.iter().cloned());
+        for mut finder in task.companion_finders(reader, caches) {
+            for thing in &things {
+                for predicate in named.iter().cloned() {
+                    let subject = thing.shown.clone();
+                    let companions = finder.of(&Question { subject, predicate })?;
+                    needed.extend(companions.into_iter().map(|it| it.predicate));
+                }
+            }
+        }
+        let names = needed.iter().flat_map(|it| task.aliases.predicates(it));
+        let predicates = names.cloned().collect();
+        Ok(Self { things, predicates })
+    }
+
+    /// Reads all names. The stretch that it returns has no rows yet.
+    async fn gather(
+        &mut self,
+        gatherer: &Arc<ClaimGatherer>,
+        task: &TableTask,
+    ) -> Result<JoinedStretch, ReadError> {
+        let terms = task.scanned_terms();
+        let scan = request(&terms, (task.as_of, task.as_of), None, usize::MAX);
+        let mut joined = JoinedStretch::empty();
+        let mut unread_before = usize::MAX;
+        while let unread @ 1.. = self.things.iter().map(|it| it.unread.len()).sum() {
+            if unread == unread_before || joined.bytes > SCAN_BYTES_MAX {
+                let bytes_max = SCAN_BYTES_MAX;
+                return Err(ReadError::TooLarge { bytes_max });
+            }
+            unread_before = unread;
+            let Self { things, predicates } = self;
+            let heard = read_names(gatherer, things, predicates, terms.consistency, &scan).await?;
+            joined.heard.count_in(heard);
+            let found = things.iter().flat_map(|it| &it.read);
+            joined.claims = found.clone().map(|it| it.claims.len()).sum();
+            joined.bytes = found.map(ScannedQuestion::bytes).sum();
+        }
+        Ok(joined)
+    }
+
+    fn resolve(
+        self,
+        task: &TableTask,
+        reader: &StoreReader,
+        caches: &ReadCaches,
+    ) -> Result<TableStretch, StretchError> {
+        let mut maker = RowMaker::new(task, reader, caches);
+        let mut finders = task.companion_finders(reader, caches);
+        for thing in self.things {
+            let mut found = under_one_name(&thing.shown, thing.read, &task.aliases);
+            for finder in &mut finders {
+                (finder.pick(&task.plan.terms, &mut found)).map_err(ReadError::from)?;
+            }
+            found.retain(|it| task.reads(&it.question.predicate));
+            maker.add(&thing.shown, &found)?;
+        }
+        Ok(maker.stretch)
+    }
+}
