@@ -10,7 +10,7 @@ use super::news::TableNews;
 use super::source::TableSource;
 use crate::feed::FeedRelays;
 use crate::read::gather::ClaimGatherer;
-use crate::read::views::table::{RowsBySubject, SliceSubjects};
+use crate::read::views::table::{RowsBySubject, SliceSubjects, TableSlice};
 use api::database::{
     DatabaseFuture, Feed, FeedError, FeedItem, FeedStart, ReadError, TableFeedPlan,
 };
@@ -377,14 +377,17 @@ impl TableFollower {
             .slice(subjects, to.unwrap_or(Stamp::MAX))
             .await?;
         let as_of = later.reading.page.as_of;
-        let is_recent = self.source.present().ms() < as_of.ms() + EVERYWHERE_AFTER_MS;
-        if later.reading.page.stable_at < to && is_recent {
+        if to.is_some_and(|to| self.may_change(&later, to)) {
             return Ok(SliceOutcome::TooEarly);
         }
         let mut end = later.end;
         let mut earlier = RowsBySubject::new();
         if from > Stamp::ZERO {
             let slice = self.source.slice(subjects, from).await?;
+            // Other owners may have answered this time.
+            if to.is_some() && self.may_change(&slice, from) {
+                return Ok(SliceOutcome::TooEarly);
+            }
             end = end.into_iter().chain(slice.end).min();
             earlier = slice.rows;
         }
@@ -417,5 +420,12 @@ impl TableFollower {
         }
         self.unsent.note(later.reading.into_meta(None));
         Ok(SliceOutcome::Compared(end))
+    }
+
+    /// Whether the nodes that read a slice may have lacked records from before a stable time.
+    fn may_change(&self, slice: &TableSlice, time: Stamp) -> bool {
+        let page = &slice.reading.page;
+        page.stable_at < Some(time)
+            && self.source.present().ms() < page.as_of.ms() + EVERYWHERE_AFTER_MS
     }
 }
