@@ -156,6 +156,43 @@ fn a_new_edition_changes_its_cells_and_a_reused_id_loses_its_alias() {
 }
 
 #[test]
+fn an_edition_named_after_the_plan_does_not_vote_beside_the_one_before() {
+    let node = with_files();
+    node.run(MERGE);
+    for name in ["guide-2.csv", "guide-3.csv", "guide-4.csv"] {
+        node.write(name, FILES[1].1);
+    }
+    let sources = |line| node.json(line)["files"].as_array().unwrap().len();
+    assert_eq!(sources("merge merged.toml guide-2.csv"), 3);
+    assert_eq!(sources("merge merged.toml guide-2.csv guide-3.csv"), 4);
+    let plan = read(&node, "merged.toml");
+    let unclear = node.warns("merge merged.toml guide-4.csv");
+    assert!(unclear.contains("also has guide-2.csv"), "{unclear}");
+    assert_eq!(read(&node, "merged.toml"), plan);
+}
+
+#[test]
+fn versions_stay_as_written_beside_a_file_in_which_they_pass_for_numbers() {
+    let node = with_files();
+    node.write(
+        "a.csv",
+        "name,version,price\nawl,1.2,3.5\nbit,2.4,7\nsaw,1.1,2\n",
+    );
+    let tools = [
+        ["awl", "1.2", "3.50"],
+        ["bit", "2.4", "7.00"],
+        ["saw", "1.10", "2.00"],
+        ["vice", "3.20", "1.10"],
+    ];
+    let tools = tools
+        .map(|[name, version, price]| json!({"name": name, "version": version, "price": price}));
+    node.write("b.json", &json!(tools).to_string());
+    let done = node.json("merge a.csv b.json --on name");
+    assert_eq!(done["table"]["contested"], json!({"version": 1}));
+    assert_eq!(row(&node, "vice"), "vice,3.20,1.1");
+}
+
+#[test]
 fn aliases_refusals_and_decisions_of_a_person_hold_in_later_merges() {
     let node = with_files();
     node.run(MERGE);

@@ -51,7 +51,7 @@ pub use cell_counts::{CellCounts, PeriodSpan};
 pub use columnar::{is_parquet, read_parquet};
 pub use dates::{DateOrder, ReadDay, day as read_day, day_start_ms};
 pub use json_fault::json_fault;
-pub use mapper::{RowMapper, TextProposal, TextReason};
+pub use mapper::{RowMapper, TextProposal, TextReason, holds_codes};
 pub use mapping::{
     ColumnRule, ColumnType, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal,
 };

@@ -47,6 +47,7 @@ use journal::ImportJournal;
 use ledger::ImportLedger;
 pub use merging::{MergeScope, TableDraft};
 use model::Timestamp;
+pub use places::is_address;
 use places::{ImportFile, ImportFiles};
 use progress::ImportProgress;
 use report::{ImportReport, ImportSummary};

@@ -228,7 +228,8 @@ pub(super) fn url_of(name: &Path) -> Option<String> {
     Some(url.into())
 }
 
-fn is_address(text: &str) -> bool {
+/// Whether an input is downloaded.
+pub fn is_address(text: &str) -> bool {
     text.starts_with("http://") || text.starts_with("https://")
 }
 

@@ -6,7 +6,7 @@
 mod doubts;
 mod types;
 
-pub use types::{TextProposal, TextReason};
+pub use types::{TextProposal, TextReason, holds_codes};
 
 use self::types::TypeEvidence;
 use crate::cell::{CellContext, CellReading, parts};

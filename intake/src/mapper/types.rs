@@ -52,6 +52,11 @@ impl TextReason {
     }
 }
 
+/// Whether the name of a column says that its digits are no amounts: versions, ids, postal codes.
+pub fn holds_codes(name: &str) -> bool {
+    holds_names(name) || is_id(name) || has_word(name, &CODE_WORDS)
+}
+
 /// How many cells are of one kind, and the first of them.
 #[derive(Clone, Debug, Default)]
 struct SeenCells {
@@ -181,8 +186,7 @@ impl TypeEvidence {
         let is_open = |column: &&ColumnFacts| !column.is_decided && predicate != OTHER_PROPERTIES;
         let column = self.column.as_ref().filter(is_open)?;
         let name = column.name.as_deref().unwrap_or(predicate);
-        let is_code = |name| holds_names(name) || is_id(name) || has_word(name, &CODE_WORDS);
-        Some((column, name, is_code(name) || is_code(predicate)))
+        Some((column, name, holds_codes(name) || holds_codes(predicate)))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Gives each group of matched columns one predicate, unit and type. No I/O.
 
 use super::drafting::DraftedFile;
-use intake::{ClaimedColumn, ColumnRule, ColumnType, Template};
+use intake::{ClaimedColumn, ColumnRule, ColumnType, Template, holds_codes};
 use matching::{SourceColumn, StatedCell, StatedValue};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +15,8 @@ pub(super) struct ColumnValues {
     has_numerals: bool,
     /// Texts that would lose something as numbers, like the postal code 01234.
     has_codes: bool,
+    /// Texts that are amounts unless their column holds codes, like 1.10.
+    has_trailing_zeros: bool,
     has_words: bool,
     has_fractions: bool,
 }
@@ -46,7 +48,10 @@ impl ColumnValues {
             self.unit = Some(cell.unit.to_owned());
         }
         match cell.value {
-            StatedValue::Text(text) if numeral(text).is_some() => self.has_numerals = true,
+            StatedValue::Text(text) if numeral(text).is_some() => {
+                self.has_numerals = true;
+                self.has_trailing_zeros |= text.contains('.') && text.ends_with('0');
+            }
             StatedValue::Text(text) if text.parse::<u128>().is_ok() => self.has_codes = true,
             StatedValue::Text(_) => self.has_words = true,
             StatedValue::Number(number) => {
@@ -188,8 +193,11 @@ impl ColumnGroup {
     /// What a member must be read as, so that equal values agree in all files.
     fn column_type(&self, own: &ColumnValues) -> Option<ColumnType> {
         let any = |has: fn(&ColumnValues) -> bool| self.0.iter().any(|it| has(&it.values));
-        let is_measured = any(|it| it.has_fractions || it.unit.is_some());
-        if any(|it| it.has_codes || it.has_numerals && it.has_words) && !is_measured {
+        let is_named = self.0.iter().any(|it| holds_codes(&it.matched.name));
+        let is_measured = any(|it| it.unit.is_some()) || !is_named && any(|it| it.has_fractions);
+        let has_codes = any(|it| it.has_codes || it.has_numerals && it.has_words)
+            || is_named && any(|it| it.has_trailing_zeros);
+        if has_codes && !is_measured {
             return Some(ColumnType::Text);
         }
         (own.has_numerals && !own.has_words && any(|it| it.has_numbers))

@@ -4,6 +4,7 @@ use super::MergeCommand;
 use super::drafting::{DraftedFile, PlanDraft};
 use super::plan::{MergePlan, TablePlace, head, path_spans};
 use host::text_input;
+use importer::is_address;
 use std::io::{self, Write as _};
 use std::path::{Component, Path, PathBuf, absolute};
 use terminal::console::{CommandConsole, tell};
@@ -90,7 +91,7 @@ impl PlanFile {
 
     /// A path of the plan, as this process reaches it.
     pub(super) fn resolve(&self, path: &str) -> PathBuf {
-        match self.path.parent().filter(|_| !is_url(path)) {
+        match self.path.parent().filter(|_| !is_address(path)) {
             Some(folder) => folder.join(path),
             None => path.into(),
         }
@@ -132,26 +133,30 @@ impl PlanFile {
             }
         }
         let planned = self.plan.files.iter().map(|it| &it.place);
+        let mut unnamed = Vec::from_iter(planned.zip(path_spans(&self.text)));
+        unnamed.retain(|(place, _)| !named.iter().any(|it| is_named(place, it)));
+        if !are_all_named || named.is_empty() {
+            unnamed.retain(|(place, _)| new.iter().any(|it| may_be_edition(it, place)));
+        }
         // From the end, so that the spans before a change hold.
-        for (place, span) in planned.zip(path_spans(&self.text)).rev() {
-            if !are_all_named || named.is_empty() || named.iter().any(|it| is_named(place, it)) {
-                continue;
-            }
-            let is_edition = |it: &TablePlace| undated(&it.path) == undated(&place.path);
-            let Some(edition) = new.iter().rposition(is_edition).map(|at| new.remove(at)) else {
+        let mut taken = Vec::new();
+        for (place, span) in unnamed.into_iter().rev() {
+            let edition = new.iter().rposition(|it| may_be_edition(it, place));
+            let Some(edition) = edition.map(|at| new.remove(at)) else {
                 return Err(self.mistake(&format!(
                     "also has {}: name it too, or change its [[file]] there; another --out begins \
                      another merge",
                     place.path
                 )));
             };
-            tell(harmless(&format!(
+            taken.push(format!(
                 "{} is the new edition of {}.",
                 edition.path, place.path
-            )));
+            ));
             self.text
                 .replace_range(span, &toml::Value::from(edition.path).to_string());
         }
+        taken.iter().rev().for_each(|line| tell(harmless(line)));
         self.plan = parsed(&self.text, &self.path)?;
         Ok(new)
     }
@@ -223,7 +228,7 @@ fn place_of(argument: &str, plan: &Path) -> Result<TablePlace, CommandFailure> {
         .filter(|_| !Path::new(argument).exists());
     let (path, sheet) = parts.map_or((argument, None), |(path, sheet)| (path, Some(sheet)));
     Ok(TablePlace {
-        path: if is_url(path) {
+        path: if is_address(path) {
             path.to_owned()
         } else {
             relative(path.as_ref(), plan)?
@@ -256,8 +261,11 @@ fn relative(file: &Path, plan: &Path) -> Result<String, CommandFailure> {
     Ok(way.to_string_lossy().into_owned())
 }
 
-fn is_url(path: &str) -> bool {
-    path.contains("://")
+/// Whether a table is in another file than a planned one, whose name has the same letters.
+fn may_be_edition(named: &TablePlace, planned: &TablePlace) -> bool {
+    named.path != planned.path
+        && undated(&named.path) == undated(&planned.path)
+        && (named.sheet.is_none() || named.sheet == planned.sheet)
 }
 
 /// The letters of a file's name, which its editions share.
