@@ -274,8 +274,31 @@ fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
     );
     elsewhere.run("import part.ndjson");
     assert_eq!(day(&elsewhere, "t://Cove area"), 14);
-    let told = office.warns("import --undo towns-1");
-    assert!(told.contains("import towns.csv again"), "{told}");
+}
+
+#[test]
+fn an_undone_import_leaves_what_later_editions_confirm_until_those_are_undone() {
+    let office = NodeFolder::start();
+    let people =
+        || json!(["Ash", "Bay", "Cove"].map(|it| winner(&office, &format!("t://{it} people"))));
+    for (year, rows) in [
+        (2001, "Ash,1\nBay,2\nCove,3"),
+        (2002, "Ash,1\nBay,5"),
+        (2003, "Ash,7\nBay,5"),
+    ] {
+        import(
+            &office,
+            &format!("Town,People\n{rows}\n"),
+            &format!("--date {year}-01-01"),
+        );
+    }
+    let told = office.prints("import --undo towns-1");
+    assert_eq!(told, "2 retracted, 1 kept for a later edition\n");
+    assert_eq!(people(), json!([7, 5, null]));
+    office.run("import --undo towns-3");
+    assert_eq!(people(), json!([1, 5, null]));
+    office.run("import --undo towns-2");
+    assert_eq!(people(), json!([null, null, null]));
 }
 
 /// A table that changes by chance: the values of each subject, predicate and year (0 for none).
@@ -324,13 +347,25 @@ fn editions_give_the_answers_of_whole_files_at_every_node() {
     let [file, keys] = [&file, &keys].map(|path| path.to_str().unwrap());
     let mut chance = TestRng(66);
     let mut tables = [DriftingTable::default(), DriftingTable::default()];
+    let table = |prefix: &str, node: usize| {
+        let terms = format!("prefix={prefix}&lens=recency&consistency=all&limit=1000");
+        let mut rows = get(&cluster.clients[(node + 1) % 3], "/v1/table", &terms)["result"].take();
+        // Where a source has two lists for one time, ids order their values.
+        for row in rows["rows"].as_array_mut().unwrap() {
+            if let Some(Value::Array(values)) = row.pointer_mut("/cells/p2/value") {
+                values.sort_by_key(Value::as_u64);
+            }
+        }
+        rows.to_string().replace(prefix, "")
+    };
     let mut confirmed = 0;
+    let mut imports = Vec::new();
     for day in 0..16 {
         let source = usize::try_from(day % 2).unwrap();
         tables[source].drift(&mut chance, if day < 2 { 40 } else { 5 });
         let prune = (chance.below(3) == 0).then_some("--prune");
         let node = chance.below(3);
-        let [by_edition, whole] =
+        imports.push(
             [("a://", None), ("b://", Some("--whole"))].map(|(prefix, flag)| {
                 let lines = tables[source].lines(prefix, &source.to_string(), day);
                 std::fs::write(file, lines).unwrap();
@@ -338,20 +373,24 @@ fn editions_give_the_answers_of_whole_files_at_every_node() {
                 arguments.extend(prune.into_iter().chain(flag));
                 let done = summary(&cluster.done(node, &arguments));
                 confirmed += done["confirmed"].as_u64().unwrap_or(0);
-                let terms = format!("prefix={prefix}&lens=recency&consistency=all&limit=1000");
-                let mut rows =
-                    get(&cluster.clients[(node + 1) % 3], "/v1/table", &terms)["result"].take();
-                // Where a source has two lists for one time, ids order their values.
-                for row in rows["rows"].as_array_mut().unwrap() {
-                    if let Some(Value::Array(values)) = row.pointer_mut("/cells/p2/value") {
-                        values.sort_by_key(Value::as_u64);
-                    }
-                }
-                rows.to_string().replace(prefix, "")
-            });
-        assert_eq!(by_edition, whole, "day {day}");
+                format!("edition-{}", 2 * day + 1 + u64::from(flag.is_some()))
+            }),
+        );
+        assert_eq!(table("a://", node), table("b://", node), "day {day}");
     }
     assert!(confirmed > 100, "{confirmed}");
+    while !imports.is_empty() {
+        let names = imports.remove(chance.below(imports.len()));
+        let node = chance.below(3);
+        for name in &names {
+            cluster.done(node, &["import", "--undo", name, "--key-dir", keys]);
+        }
+        assert_eq!(
+            table("a://", node),
+            table("b://", node),
+            "without {names:?}"
+        );
+    }
 }
 
 #[test]

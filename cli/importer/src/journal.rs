@@ -29,6 +29,24 @@ pub(super) struct OwnRecord {
     pub subject: Option<Subject>,
 }
 
+impl OwnRecord {
+    /// Bytes that sort by subject, and then by agent.
+    pub(super) fn packed(&self) -> Vec<u8> {
+        let subject = self.subject.as_ref().map_or("", Subject::as_str);
+        [subject.as_bytes(), &[0], &self.agent.0, &self.id.0].concat()
+    }
+
+    pub(super) fn parse(packed: &[u8]) -> Option<Self> {
+        let (rest, id) = packed.split_last_chunk()?;
+        let (rest, agent) = rest.split_last_chunk()?;
+        Some(Self {
+            agent: AgentId(*agent),
+            id: RecordId(*id),
+            subject: Subject::new(str::from_utf8(rest.strip_suffix(&[0])?).ok()?).ok(),
+        })
+    }
+}
+
 /// The journal of an import that runs.
 #[derive(Debug)]
 pub(super) struct ImportJournal {
@@ -155,6 +173,8 @@ pub(super) struct PastImport {
     pub undo: Option<Timestamp>,
     /// Whether all of it is undone.
     pub is_undone: bool,
+    /// How many of its claims were left then, since editions of other imports confirm them.
+    pub kept: u64,
 }
 
 #[derive(Debug)]
@@ -165,7 +185,8 @@ enum JournalLine {
     Agent(AgentId),
     Record(RecordId, Option<Subject>),
     Undo(Timestamp),
-    Undone,
+    /// With the claims that were kept.
+    Undone(u64),
 }
 
 impl JournalLine {
@@ -186,7 +207,7 @@ impl JournalLine {
                 ))
             }
             "undo" => time().map(Self::Undo),
-            "undone" => Some(Self::Undone),
+            "undone" => Some(Self::Undone(rest.parse().unwrap_or(0))),
             _ => None,
         }
     }
@@ -226,6 +247,7 @@ impl PastImport {
             records: 0,
             undo: None,
             is_undone: false,
+            kept: 0,
             path,
         };
         for line in lines(&import.path)? {
@@ -236,7 +258,7 @@ impl PastImport {
                 JournalLine::Agent(_) => {}
                 JournalLine::Record(..) => import.records += 1,
                 JournalLine::Undo(at) => import.undo = Some(at),
-                JournalLine::Undone => import.is_undone = true,
+                JournalLine::Undone(kept) => (import.is_undone, import.kept) = (true, kept),
             }
         }
         Ok(import)
@@ -263,7 +285,7 @@ impl PastImport {
                 | JournalLine::Node(_)
                 | JournalLine::At(_)
                 | JournalLine::Undo(_)
-                | JournalLine::Undone,
+                | JournalLine::Undone(_),
             ) => None,
             Err(error) => Some(Err(error)),
         }))
@@ -283,14 +305,15 @@ impl PastImport {
         Ok(*self.undo.insert(now))
     }
 
-    /// Notes that all of it is undone.
+    /// Notes that it is undone, but for so many claims.
     ///
     /// # Errors
     ///
     /// Those of the disk.
-    pub(super) fn end_undo(&mut self) -> io::Result<()> {
+    pub(super) fn end_undo(&mut self, kept: u64) -> io::Result<()> {
         self.is_undone = true;
-        self.append("undone")
+        self.kept = kept;
+        self.append(&format!("undone {kept}"))
     }
 
     /// A line by itself, also behind a torn one.
@@ -377,9 +400,9 @@ mod tests {
         assert_eq!(past.begin_undo(at(7)).unwrap(), at(7));
         let mut again = PastImport::read(past.path.clone()).unwrap();
         assert_eq!(again.begin_undo(at(8)).unwrap(), at(7));
-        again.end_undo().unwrap();
+        again.end_undo(2).unwrap();
         let again = PastImport::read(past.path).unwrap();
-        assert!(again.is_undone);
+        assert_eq!((again.is_undone, again.kept), (true, 2));
         let records: io::Result<Vec<_>> = again.own_records().unwrap().collect();
         assert_eq!(records.unwrap(), noted);
     }

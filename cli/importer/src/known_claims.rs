@@ -1,14 +1,19 @@
-//! Fetches one agent's claims on a question from a node, whether they count or not.
+//! Fetches one agent's claims on a question or a subject from a node, whether they count or not.
 
 use api_types::answer::{Answer, Claim, QueryAnswer};
 use host::text_input::composed;
 use intake::PERIOD_META_KEY;
 use model::lens::POSITION_META_KEY;
+use model::record::Subject;
 use model::{AgentId, RecordId, Timestamp};
-use std::collections::BTreeMap;
-use stemedb_client::NodeClient;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use stemedb_client::whole_answer::whole_query;
+use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
+
+/// How many requests are in flight.
+const ASKING: usize = 8;
 
 /// A claim that one agent signed alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,6 +74,63 @@ impl AgentQuestion<'_> {
         ];
         Ok(known_claims(&whole_query(client, &parameters)?))
     }
+}
+
+/// The claims of an agent on a subject that an edition confirms.
+pub(crate) fn confirmed_claims(
+    client: &NodeClient,
+    agent: AgentId,
+    subject: &Subject,
+) -> Result<BTreeSet<RecordId>, CommandFailure> {
+    let mut confirmed = BTreeSet::new();
+    let mut cursor = None;
+    loop {
+        let mut parameters = vec![
+            ("lens", "none".to_owned()),
+            ("subject", subject.to_string()),
+            ("agent", agent.to_string()),
+            ("valid_at", "any".to_owned()),
+        ];
+        parameters.extend(cursor.map(|it| ("cursor", it)));
+        let page = match whole_query(client, &parameters) {
+            // A key that only writes makes no editions.
+            Err(ClientError::Problem { status: 403, .. }) => return Ok(confirmed),
+            page => page?,
+        };
+        for answer in &page.result.answers {
+            let excluded = answer.excluded().iter().map(|it| &it.claim);
+            let claims = answer.candidates().iter().chain(excluded);
+            let claims = claims.filter(|it| it.confirmed.is_some());
+            confirmed.extend(claims.filter_map(|it| RecordId::from_hex(&it.id)));
+        }
+        cursor = page.meta.cursor;
+        if cursor.is_none() {
+            return Ok(confirmed);
+        }
+    }
+}
+
+/// Asks about several items at a time, and returns the replies in their order.
+pub(crate) fn ask_each<Item: Sync, Reply: Send>(
+    items: &[Item],
+    ask: impl Fn(&Item) -> Result<Reply, CommandFailure> + Sync,
+) -> Result<Vec<Reply>, CommandFailure> {
+    let next = AtomicUsize::new(0);
+    let ask_some = || {
+        let places = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+        let taken = places.map_while(|at| Some((at, items.get(at)?)));
+        taken
+            .map(|(at, item)| Ok((at, ask(item)?)))
+            .collect::<Result<Vec<_>, CommandFailure>>()
+    };
+    let mut replies = BTreeMap::new();
+    std::thread::scope(|scope| {
+        for thread in Vec::from_iter(items.iter().take(ASKING).map(|_| scope.spawn(ask_some))) {
+            let ended = thread.join();
+            replies.extend(ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
+        }
+        Ok(replies.into_values().collect())
+    })
 }
 
 fn known_claims(page: &QueryAnswer) -> Vec<KnownClaim> {

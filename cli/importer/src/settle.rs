@@ -9,14 +9,13 @@ use super::report::{ImportReport, ReplacedClaim};
 use super::send::{BatchSender, SendItem, SendPayload};
 use super::stated::{Settlement, SourceQuestion, StatedAnswer};
 use super::stated_questions::StatedQuestions;
-use crate::known_claims::{AgentQuestion, ClaimState, KnownClaim};
+use crate::known_claims::{AgentQuestion, ClaimState, KnownClaim, ask_each};
 use api_types::json::parse_envelope;
 use model::record::{Brief, Edition, OpaqueKind as _, Subject};
 use model::{AgentId, Assertion, RecordBody, RecordId, Timestamp};
 use signing::key_folder::NamedKey;
 use signing::{refused, signed_line, signed_retraction};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
@@ -25,8 +24,6 @@ use terminal::failure::CommandFailure;
 const REASON: &str = "its source no longer lists it";
 /// How many questions are asked between two requests that write.
 const QUESTIONS_AT_ONCE: usize = 512;
-/// How many are asked at a time.
-const ASKING: usize = 8;
 /// How often a question is looked at; two times are enough unless others write with the same key.
 const ROUNDS_MAX: usize = 5;
 
@@ -350,35 +347,16 @@ impl FileSettler<'_> {
 
 /// Asks the node what it knows on each question.
 fn ask_all(client: &NodeClient, open: &mut [OpenQuestion]) -> Result<(), CommandFailure> {
-    let next = AtomicUsize::new(0);
-    let ask = || {
-        let mut answers = Vec::new();
-        while let Some((at, open)) = {
-            let at = next.fetch_add(1, Ordering::Relaxed);
-            open.get(at).map(|open| (at, open))
-        } {
-            let question = AgentQuestion {
-                agent: open.question.agent,
-                subject: &open.question.subject,
-                predicate: &open.question.predicate,
-            };
-            answers.push((at, question.ask(client)?));
-        }
-        Ok::<_, CommandFailure>(answers)
-    };
-    let answers: Result<Vec<_>, _> = std::thread::scope(|scope| {
-        let asking: Vec<_> = (0..ASKING.min(open.len()))
-            .map(|_| scope.spawn(ask))
-            .collect();
-        let ended = asking.into_iter().map(std::thread::ScopedJoinHandle::join);
-        ended
-            .map(|ended| ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
-            .collect()
-    });
-    for (at, known) in answers?.into_iter().flatten() {
-        if let Some(open) = open.get_mut(at) {
-            open.known = known;
-        }
+    let known = ask_each(open, |OpenQuestion { question, .. }| {
+        let question = AgentQuestion {
+            agent: question.agent,
+            subject: &question.subject,
+            predicate: &question.predicate,
+        };
+        question.ask(client)
+    })?;
+    for (open, known) in open.iter_mut().zip(known) {
+        open.known = known;
     }
     Ok(())
 }

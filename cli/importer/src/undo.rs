@@ -1,13 +1,17 @@
 //! `stemedb imports`: lists and undoes the imports made with the keys of this machine.
+//!
+//! A claim that a later edition confirms belongs to that import too, which did not sign it again.
+//! It is retracted when the last of these imports is undone.
 
 use super::journal::{OwnRecord, PastImport};
+use super::known_claims::{ask_each, confirmed_claims};
 use super::report::ImportReport;
 use super::send::{BatchSender, SendItem, SendPayload};
-use super::stated_questions::StatedQuestions;
+use super::stated_questions::{StatedQuestions, no_temporary_file};
 use super::{BATCH_LINES_MAX, lock};
 use host::stop::StopRequest;
-use model::record::{Brief, Retraction};
-use model::{AgentId, Timestamp};
+use model::record::{Brief, Retraction, Subject};
+use model::{AgentId, RecordId, Timestamp};
 use serde_json::json;
 use signing::key_folder::{KeyFolder, NamedKey};
 use signing::{refused, signed_line, sole_author};
@@ -16,8 +20,9 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
-use terminal::console::{CommandConsole, warn};
+use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
+use terminal::sorter::EntrySorter;
 use terminal::text::{ago, grouped, harmless};
 
 /// Commands for imports that ended.
@@ -50,65 +55,87 @@ impl ImportsCommand {
             return list(&imports, console);
         };
         let import = PastImport::find(keys, name).map_err(|error| unreadable(&error))?;
-        let Some(import) = import else {
+        let Some(mut import) = import else {
             let name = harmless(name);
             return Err(CommandFailure::Refused(format!(
                 "there is no import {name}: `stemedb import --history` lists them"
             )));
         };
-        must_be_known(&import, client)?;
+        // Another cluster would take the retractions, and the claims would stand.
+        if !is_known(&import, client)? {
+            return Err(CommandFailure::Refused(format!(
+                "{} does not have this import: it went to {}, which --url can name",
+                client.url(),
+                harmless(&import.node)
+            )));
+        }
         super::resume::forget(keys)?;
-        let confirming = confirming(&import, keys).map_err(|error| unreadable(&error))?;
-        let retracted = undo(import, client, keys, console.now)?;
-        if let Some(later) = confirming {
-            warn(&format!(
-                "the later import {} confirmed claims of the same source, and those of {name} are \
-                 gone: import {} again",
-                later.name,
-                harmless(&later.file)
-            ));
+        let stop = &StopRequest::default();
+        let retracted = stop.on_interrupt(|| {
+            let undo = |import: &mut _| Undoing::run(import, client, keys, console.now, stop);
+            undo(&mut import)?;
+            let mut retracted = import.records - import.kept;
+            for mut earlier in kept_for(&import, keys).map_err(|error| unreadable(&error))? {
+                let kept = earlier.kept;
+                if is_known(&earlier, client)? {
+                    undo(&mut earlier)?;
+                }
+                retracted += kept.saturating_sub(earlier.kept);
+            }
+            Ok::<_, CommandFailure>(retracted)
+        })?;
+        let mut json = json!({"import": name, "retracted": retracted});
+        let mut line = format!("{} retracted", grouped(retracted));
+        if let Some(fields) = json.as_object_mut().filter(|_| import.kept > 0) {
+            fields.insert("kept".to_owned(), import.kept.into());
+            line += &format!(", {} kept for a later edition", grouped(import.kept));
         }
-        if console.is_json {
-            return Ok(console.json(&json!({"import": name, "retracted": retracted}))?);
-        }
-        Ok(console.line(format_args!("{} retracted", grouped(retracted)))?)
+        Ok(if console.is_json {
+            console.json(&json)
+        } else {
+            console.line(line)
+        }?)
     }
 }
 
-/// Refuses a node of another cluster: it would take the retractions, and the claims would stand.
-fn must_be_known(import: &PastImport, client: &NodeClient) -> Result<(), CommandFailure> {
+/// Whether a node is of the cluster that an import went to.
+fn is_known(import: &PastImport, client: &NodeClient) -> Result<bool, CommandFailure> {
     let first = import
         .own_records()
         .and_then(|mut all| all.next().transpose());
     let first = first.map_err(|error| unreadable(&error))?;
-    if let Some(first) = first.filter(|_| import.node != client.url())
-        && client
+    match first.filter(|_| import.node != client.url()) {
+        Some(first) => Ok(client
             .get(&format!("/v1/records/{}", first.id), &[])?
             .status
-            == 404
-    {
-        return Err(CommandFailure::Refused(format!(
-            "{} does not have this import: it went to {}, which --url can name",
-            client.url(),
-            harmless(&import.node)
-        )));
+            != 404),
+        None => Ok(true),
     }
-    Ok(())
 }
 
-/// The last import after this one that has an edition by one of its sources.
-fn confirming(import: &PastImport, keys: &Path) -> io::Result<Option<PastImport>> {
-    let agents = import.own_records()?.map(|record| Ok(record?.agent));
-    let agents = agents.collect::<io::Result<BTreeSet<_>>>()?;
-    let mut later = PastImport::all(keys)?;
-    later.retain(|it| it.at > import.at && it.undo.is_none());
-    for later in later {
-        let is_edition = |it: OwnRecord| it.subject.is_none() && agents.contains(&it.agent);
-        if later.own_records()?.flatten().any(is_edition) {
-            return Ok(Some(later));
+/// The undone imports whose claims may have been kept for the editions of this one.
+fn kept_for(import: &PastImport, keys: &Path) -> io::Result<Vec<PastImport>> {
+    let editions = import
+        .own_records()?
+        .flatten()
+        .filter(|it| it.subject.is_none());
+    let sources = BTreeSet::from_iter(editions.map(|it| it.agent));
+    let mut concerned = Vec::new();
+    if sources.is_empty() {
+        return Ok(concerned);
+    }
+    for other in PastImport::all(keys)? {
+        if other.kept > 0
+            && other.name != import.name
+            && other
+                .own_records()?
+                .flatten()
+                .any(|it| sources.contains(&it.agent))
+        {
+            concerned.push(other);
         }
     }
-    Ok(None)
+    Ok(concerned)
 }
 
 fn unreadable(error: &io::Error) -> CommandFailure {
@@ -153,60 +180,99 @@ fn as_json(import: &PastImport) -> serde_json::Value {
     })
 }
 
-/// Retracts what an import created, and returns how many records that are. It can be stopped and
-/// repeated: the same retractions are the same records.
-fn undo(
-    mut import: PastImport,
-    client: &NodeClient,
-    keys: &Path,
-    now: Timestamp,
-) -> Result<u64, CommandFailure> {
-    let stop = StopRequest::default();
-    let report = Mutex::new(ImportReport::default());
-    let stated = Mutex::new(StatedQuestions::default());
-    let sender = BatchSender {
-        client,
-        dry_run: false,
-        report: &report,
-        stated: &stated,
-        journal: None,
-        stop: &stop,
-    };
-    let undoing = Undoing {
-        keys: KeyFolder::new(keys, false).all_by_agent(),
-        reason: format!("the import {} is undone", import.name),
-        at: import.begin_undo(now).map_err(|error| unreadable(&error))?,
-    };
-    let mut records = import.own_records().map_err(|error| unreadable(&error))?;
-    stop.on_interrupt(|| {
-        while !stop.is_asked() {
-            let batch: io::Result<Vec<_>> = records.by_ref().take(BATCH_LINES_MAX).collect();
-            let batch = batch.map_err(|error| unreadable(&error))?;
-            if batch.is_empty() {
-                return Ok(());
-            }
-            let items = batch.iter().map(|record| undoing.retraction(record));
-            sender.deliver(items.collect::<Result<_, _>>()?)?;
-            if let Some(refused) = lock(&report).take_refused().first() {
-                let why = format!("a retraction was refused: {}", refused.text());
-                return Err(CommandFailure::Refused(why));
-            }
-        }
-        let again = "stopped before the end; run the same command again to resume";
-        Err(CommandFailure::Failed(again.to_owned()))
-    })?;
-    drop(records);
-    import.end_undo().map_err(|error| unreadable(&error))?;
-    Ok(import.records)
-}
-
-struct Undoing {
+/// The retraction of one import.
+struct Undoing<'a> {
+    client: &'a NodeClient,
+    stop: &'a StopRequest,
     keys: BTreeMap<AgentId, Arc<NamedKey>>,
     reason: String,
     at: Timestamp,
+    /// The confirmed claims on the subjects of the last batch, by subject and author.
+    confirmed: BTreeMap<(Subject, AgentId), BTreeSet<RecordId>>,
 }
 
-impl Undoing {
+impl<'a> Undoing<'a> {
+    /// It can be stopped and repeated: the same retractions are the same records.
+    fn run(
+        import: &mut PastImport,
+        client: &'a NodeClient,
+        keys: &Path,
+        now: Timestamp,
+        stop: &'a StopRequest,
+    ) -> Result<(), CommandFailure> {
+        let mut undoing = Self {
+            client,
+            stop,
+            keys: KeyFolder::new(keys, false).all_by_agent(),
+            reason: format!("the import {} is undone", import.name),
+            at: import.begin_undo(now).map_err(|error| unreadable(&error))?,
+            confirmed: BTreeMap::new(),
+        };
+        // Its own editions go first: they confirm its claims too.
+        let mut sorter = EntrySorter::default();
+        for record in import.own_records().map_err(|error| unreadable(&error))? {
+            let record = record.map_err(|error| unreadable(&error))?;
+            match record.subject {
+                Some(_) => sorter.push(record.packed()).map_err(no_temporary_file)?,
+                None => undoing.retract(&[record])?,
+            }
+        }
+        let mut sorted = sorter.sorted().map_err(no_temporary_file)?;
+        let mut kept = 0;
+        while sorted.peek().is_some() {
+            let packed = std::iter::from_fn(|| sorted.pop().transpose()).take(BATCH_LINES_MAX);
+            let batch =
+                packed.map(|it| OwnRecord::parse(&it?).ok_or(io::ErrorKind::InvalidData.into()));
+            kept += undoing
+                .retract_unconfirmed(Result::from_iter(batch).map_err(no_temporary_file)?)?;
+        }
+        import.end_undo(kept).map_err(|error| unreadable(&error))
+    }
+
+    /// Returns how many of these sorted records it keeps.
+    fn retract_unconfirmed(&mut self, batch: Vec<OwnRecord>) -> Result<u64, CommandFailure> {
+        let place = |it: &OwnRecord| Some((it.subject.clone()?, it.agent));
+        let mut unknown = BTreeSet::from_iter(batch.iter().filter_map(place));
+        self.confirmed.retain(|known, _| unknown.remove(known));
+        let unknown = Vec::from_iter(unknown);
+        let found = ask_each(&unknown, |(subject, agent)| {
+            confirmed_claims(self.client, *agent, subject)
+        })?;
+        self.confirmed.extend(unknown.into_iter().zip(found));
+        let (kept, others): (Vec<_>, Vec<_>) = batch.into_iter().partition(|record| {
+            let confirmed = place(record).and_then(|it| self.confirmed.get(&it));
+            confirmed.is_some_and(|ids| ids.contains(&record.id))
+        });
+        self.retract(&others)?;
+        Ok(kept.len() as u64)
+    }
+
+    fn retract(&self, records: &[OwnRecord]) -> Result<(), CommandFailure> {
+        let report = Mutex::new(ImportReport::default());
+        let sender = BatchSender {
+            client: self.client,
+            dry_run: false,
+            report: &report,
+            stated: &Mutex::new(StatedQuestions::default()),
+            journal: None,
+            stop: self.stop,
+        };
+        if !records.is_empty() {
+            sender.deliver(Result::from_iter(
+                records.iter().map(|it| self.retraction(it)),
+            )?)?;
+        }
+        if let Some(refused) = lock(&report).take_refused().first() {
+            let why = format!("a retraction was refused: {}", refused.text());
+            return Err(CommandFailure::Refused(why));
+        }
+        if self.stop.is_asked() {
+            let again = "stopped before the end; run the same command again to resume";
+            return Err(CommandFailure::Failed(again.to_owned()));
+        }
+        Ok(())
+    }
+
     fn retraction(&self, record: &OwnRecord) -> Result<SendItem, CommandFailure> {
         let OwnRecord { agent, id, subject } = record;
         let Some(key) = self.keys.get(agent) else {
