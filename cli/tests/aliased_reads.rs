@@ -492,6 +492,10 @@ fn a_long_list_is_whole_and_a_thing_with_too_many_names_is_reported(cluster: &Al
         page["meta"]["too_many_names"],
         json!(["many://0", "many://1"])
     );
+    let table = |query| get(&cluster.0.clients[1], "/v1/table", query);
+    assert_eq!(table("prefix=many://")["meta"]["gaps"][0]["count"], 2);
+    let by_other_name = table("prefix=t://&where=subject = t://a999");
+    assert_eq!(by_other_name["result"]["rows"][0]["subject"], "t://z000");
 }
 
 /// Each claim is made twice: under one name in `one://`, and under any of several in `all://`.

@@ -66,10 +66,18 @@ impl ColumnCondition {
         self.test == CellTest::Contested
     }
 
-    /// Has `refers to` accept every name of its subject.
+    /// Has `refers to`, and `=` on the subject's column, accept every name of a subject.
     pub fn follow_aliases(&mut self, names_of: impl Fn(&Subject) -> Vec<Subject>) {
         if let CellTest::Value(ValueTest::RefersTo(names)) = &mut self.test {
             *names = names.iter().flat_map(names_of).collect();
+        } else if let CellTest::Value(ValueTest::OneOf(operands)) = &mut self.test
+            && self.column == TableColumn::Subject
+        {
+            let subjects = Vec::from_iter(operands.iter().flat_map(Subject::new));
+            let other_names = subjects
+                .iter()
+                .flat_map(|it| names_of(it).into_iter().filter(move |name| name != it));
+            operands.extend(other_names.map(|it| it.to_string()));
         }
     }
 }

@@ -179,15 +179,26 @@ impl FollowedAliases {
     /// The subject and the predicate of a question, as far as they have too many names to follow.
     pub(crate) fn unfollowed(&self, question: &Question) -> impl Iterator<Item = String> {
         let Question { subject, predicate } = question;
-        let names = || {
-            let subject = std::slice::from_ref(subject);
-            self.set.subjects.names(subject, &|name| self.sees(name))
-        };
-        let is_alone = |names: &Arc<[Predicate]>| names.len() == 1;
-        let of_predicate = self.set.predicates.get(predicate).is_some_and(is_alone);
-        let of_subject = self.is_aliased(subject) && names().is_none();
-        let subject = of_subject.then(|| subject.to_string());
-        (subject.into_iter()).chain(of_predicate.then(|| predicate.to_string()))
+        let subject = self
+            .has_too_many_names(subject)
+            .then(|| subject.to_string());
+        let predicate = self.is_unfollowed(predicate).then(|| predicate.to_string());
+        subject.into_iter().chain(predicate)
+    }
+
+    /// Whether the aliases of a subject are too many to follow.
+    pub(crate) fn has_too_many_names(&self, subject: &Subject) -> bool {
+        let names =
+            || (self.set.subjects).names(std::slice::from_ref(subject), &|it| self.sees(it));
+        self.is_aliased(subject) && names().is_none()
+    }
+
+    /// The same for a predicate.
+    pub(crate) fn is_unfollowed(&self, predicate: &Predicate) -> bool {
+        self.set
+            .predicates
+            .get(predicate)
+            .is_some_and(|names| names.len() == 1)
     }
 
     /// The rows of a list of these subjects, or of all if there are none.

@@ -89,6 +89,10 @@ impl<'a> RowMaker<'a> {
                 }
             }
         }
+        if self.task.aliases.has_too_many_names(subject) {
+            gaps.retain(|gap| *gap != TableGap::TooManyNames);
+            gaps.extend(found.iter().map(|_| TableGap::TooManyNames));
+        }
         self.bytes += gaps.len() * (subject.as_str().len() + size_of::<String>());
         self.stretch
             .gaps
@@ -270,8 +274,8 @@ impl TableTask {
         gaps: &mut Vec<TableGap>,
     ) -> Result<Option<LoadedQuestion<'q>>, StretchError> {
         gaps.extend((found.left_out > 0).then_some(TableGap::Abridged));
-        let unfollowed = self.aliases.unfollowed(&found.question).next();
-        gaps.extend(unfollowed.map(|_| TableGap::TooManyNames));
+        let is_unfollowed = self.aliases.is_unfollowed(&found.question.predicate);
+        gaps.extend(is_unfollowed.then_some(TableGap::TooManyNames));
         let plan = &self.plan.terms;
         match LoadedQuestion::load(plan, plan.terms(context.as_of), found, context) {
             Ok(Some(question)) if question.lacks_votes() => Err(StretchError::LacksVotes),
