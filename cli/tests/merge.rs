@@ -156,19 +156,16 @@ fn a_new_edition_changes_its_cells_and_a_reused_id_loses_its_alias() {
 }
 
 #[test]
-fn an_edition_named_after_the_plan_does_not_vote_beside_the_one_before() {
+fn a_file_that_may_be_an_edition_becomes_a_source_only_beside_the_one_before() {
     let node = with_files();
     node.run(MERGE);
-    for name in ["guide-2.csv", "guide-3.csv", "guide-4.csv"] {
-        node.write(name, FILES[1].1);
-    }
-    let sources = |line| node.json(line)["files"].as_array().unwrap().len();
-    assert_eq!(sources("merge merged.toml guide-2.csv"), 3);
-    assert_eq!(sources("merge merged.toml guide-2.csv guide-3.csv"), 4);
+    node.write("guide-2.csv", FILES[1].1);
     let plan = read(&node, "merged.toml");
-    let unclear = node.warns("merge merged.toml guide-4.csv");
-    assert!(unclear.contains("also has guide-2.csv"), "{unclear}");
+    let unclear = node.warns("merge merged.toml guide-2.csv");
+    assert!(unclear.contains("if guide-2.csv is its new"), "{unclear}");
     assert_eq!(read(&node, "merged.toml"), plan);
+    let done = node.json("merge merged.toml guide.csv guide-2.csv");
+    assert_eq!(done["files"][3]["path"], "guide-2.csv");
 }
 
 #[test]
@@ -190,6 +187,26 @@ fn versions_stay_as_written_beside_a_file_in_which_they_pass_for_numbers() {
     let done = node.json("merge a.csv b.json --on name");
     assert_eq!(done["table"]["contested"], json!({"version": 1}));
     assert_eq!(row(&node, "vice"), "vice,3.20,1.1");
+}
+
+#[test]
+fn a_list_in_one_cell_agrees_with_that_of_another_file() {
+    let node = with_files();
+    node.write(
+        "a.csv",
+        "name,uses\nawl,leather; wood\nbit,\"steel, mild\"\nsaw,wood;bone\n",
+    );
+    let tools = json!([
+        {"name": "awl", "uses": ["leather", "wood"]},
+        {"name": "bit", "uses": ["steel, mild"]},
+        {"name": "saw", "uses": ["wood", "bone"]},
+    ]);
+    node.write("b.json", &tools.to_string());
+    let table = &node.json("merge a.csv b.json --on name")["table"];
+    assert_eq!(
+        (&table["columns"], &table["contested"]),
+        (&json!(3), &json!({}))
+    );
 }
 
 #[test]

@@ -124,7 +124,7 @@ impl Mapping {
             .collect())
     }
 
-    /// Completes the rules of a predicate's columns with a new name, unit or type.
+    /// Completes the rules of a predicate's columns with a new name, unit, type or separator.
     pub fn change_claimed(&mut self, claimed: &ClaimedColumn, mut change: ColumnRule) {
         if let Some(name) = change.predicate.take_if(|_| claimed.is_measure) {
             self.predicate = Some(constant(&name));
@@ -137,6 +137,7 @@ impl Mapping {
             let rule = self.columns.entry(column.clone()).or_default();
             rule.predicate = change.predicate.clone().or(rule.predicate.take());
             rule.unit = change.unit.clone().or(rule.unit.take());
+            rule.separator = change.separator.clone().or(rule.separator.take());
             rule.column_type = change.column_type.or(rule.column_type);
         }
     }

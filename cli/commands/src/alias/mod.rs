@@ -288,7 +288,7 @@ fn refuse(writer: &AliasWriter<'_>, pairs: &[NamePair]) -> Result<usize, Command
         if pairs.contains(&pair) || pairs.contains(&pair.reversed()) {
             warn(&harmless(&format!(
                 "an alias still joins {} and {}: `stemedb alias remove` takes it back, and \
-                 `stemedb merge` those that it made",
+                 so does the next `stemedb merge` if a merge made it",
                 pair.from, pair.to
             )));
         }

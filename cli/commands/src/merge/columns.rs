@@ -1,9 +1,12 @@
-//! Gives each group of matched columns one predicate, unit and type. No I/O.
+//! Gives each group of matched columns one predicate, unit, type and form of lists. No I/O.
 
 use super::drafting::DraftedFile;
 use intake::{ClaimedColumn, ColumnRule, ColumnType, Template, holds_codes};
 use matching::{SourceColumn, StatedCell, StatedValue};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// What may stand between the values of a list in one cell, the likeliest first.
+const SEPARATORS: [char; 3] = [';', '|', ','];
 
 /// What the cells of a column are.
 #[derive(Clone, Default)]
@@ -19,6 +22,10 @@ pub(super) struct ColumnValues {
     has_trailing_zeros: bool,
     has_words: bool,
     has_fractions: bool,
+    /// Whether a cell has several values.
+    pub(super) has_lists: bool,
+    /// Those that its texts have.
+    separators: BTreeSet<char>,
 }
 
 /// A column of the merged table.
@@ -53,7 +60,11 @@ impl ColumnValues {
                 self.has_trailing_zeros |= text.contains('.') && text.ends_with('0');
             }
             StatedValue::Text(text) if text.parse::<u128>().is_ok() => self.has_codes = true,
-            StatedValue::Text(_) => self.has_words = true,
+            StatedValue::Text(text) => {
+                self.has_words = true;
+                self.separators
+                    .extend(text.chars().filter(|it| SEPARATORS.contains(it)));
+            }
             StatedValue::Number(number) => {
                 self.has_numbers = true;
                 self.has_fractions |= number.fract() != 0.0;
@@ -186,8 +197,19 @@ impl ColumnGroup {
             predicate: Some(predicate.to_owned()),
             unit: unit.filter(|_| member.values.unit.is_none()),
             column_type: self.column_type(&member.values),
+            separator: self.separator(&member.values).map(String::from),
             ..ColumnRule::default()
         }
+    }
+
+    /// Where other files have lists, a sign in a member's texts that none of their values has.
+    fn separator(&self, own: &ColumnValues) -> Option<char> {
+        let lists = || self.0.iter().map(|it| &it.values).filter(|it| it.has_lists);
+        lists().next()?;
+        let mut signs = SEPARATORS
+            .into_iter()
+            .filter(|it| own.separators.contains(it));
+        signs.find(|sign| lists().all(|it| !it.separators.contains(sign)))
     }
 
     /// What a member must be read as, so that equal values agree in all files.

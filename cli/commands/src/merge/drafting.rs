@@ -10,6 +10,7 @@ use crate::alias::twins::is_overfull;
 use importer::TableDraft;
 use intake::{ClaimedColumn, MappedClaim, Mapping, RowNaming};
 use matching::{RowTable, StatedCell, StatedValue};
+use model::lens::POSITION_META_KEY;
 use signing::key_folder::as_read;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -132,10 +133,10 @@ impl DraftReader<'_> {
         let path = self.plan.resolve(&place.path);
         let draft = TableDraft::read(&path, &place.options(mapping), naming, |claim| {
             if let Some(mut cell) = stated_cell(&claim) {
-                values
-                    .entry(cell.column.to_owned())
-                    .or_default()
-                    .note(&cell);
+                let column = values.entry(cell.column.to_owned()).or_default();
+                column.note(&cell);
+                let position = claim.get("meta").and_then(|it| it.get(POSITION_META_KEY));
+                column.has_lists |= position.is_some();
                 if let StatedValue::Text(text) = cell.value {
                     cell.value = numeral(text).map_or(cell.value, StatedValue::Number);
                 }

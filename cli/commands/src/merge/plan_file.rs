@@ -136,7 +136,17 @@ impl PlanFile {
         let mut unnamed = Vec::from_iter(planned.zip(path_spans(&self.text)));
         unnamed.retain(|(place, _)| !named.iter().any(|it| is_named(place, it)));
         if !are_all_named || named.is_empty() {
-            unnamed.retain(|(place, _)| new.iter().any(|it| may_be_edition(it, place)));
+            // As a source, an edition would vote twice; as an edition, `part-2` would end `part-1`.
+            for (place, _) in unnamed {
+                if let Some(alike) = new.iter().find(|it| may_be_edition(it, place)) {
+                    return Err(self.mistake(&format!(
+                        "has {}: if {} is its new edition, change the `path` there; if it is \
+                         another source, name both",
+                        place.path, alike.path
+                    )));
+                }
+            }
+            return Ok(new);
         }
         // From the end, so that the spans before a change hold.
         let mut taken = Vec::new();

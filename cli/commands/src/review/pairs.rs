@@ -142,7 +142,9 @@ impl PairReview<'_> {
                 );
                 let line = lines.entry(name.trim_end().to_owned()).or_default();
                 if let (Some(shown), Some(value)) = (line.get_mut(side), &cell.value) {
-                    *shown = shortened(format!("{} {}", value_text(value), cell.unit).trim_end());
+                    let separator = if shown.is_empty() { "" } else { "; " };
+                    let all = format!("{shown}{separator}{} {}", value_text(value), cell.unit);
+                    *shown = shortened(all.trim_end());
                 }
             }
         }
