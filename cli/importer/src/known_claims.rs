@@ -76,12 +76,13 @@ impl AgentQuestion<'_> {
     }
 }
 
-/// The claims of an agent on a subject that an edition confirms.
+/// The claims of an agent on a subject that an edition confirms; `None` if the access key may read
+/// nothing.
 pub(crate) fn confirmed_claims(
     client: &NodeClient,
     agent: AgentId,
     subject: &Subject,
-) -> Result<BTreeSet<RecordId>, CommandFailure> {
+) -> Result<Option<BTreeSet<RecordId>>, CommandFailure> {
     let mut confirmed = BTreeSet::new();
     let mut cursor = None;
     loop {
@@ -93,8 +94,7 @@ pub(crate) fn confirmed_claims(
         ];
         parameters.extend(cursor.map(|it| ("cursor", it)));
         let page = match whole_query(client, &parameters) {
-            // A key that only writes makes no editions.
-            Err(ClientError::Problem { status: 403, .. }) => return Ok(confirmed),
+            Err(ClientError::Problem { status: 403, .. }) => return Ok(None),
             page => page?,
         };
         for answer in &page.result.answers {
@@ -105,7 +105,7 @@ pub(crate) fn confirmed_claims(
         }
         cursor = page.meta.cursor;
         if cursor.is_none() {
-            return Ok(confirmed);
+            return Ok(Some(confirmed));
         }
     }
 }

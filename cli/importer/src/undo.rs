@@ -18,6 +18,7 @@ use signing::{refused, signed_line, sole_author};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
 use terminal::console::CommandConsole;
@@ -187,6 +188,8 @@ struct Undoing<'a> {
     keys: BTreeMap<AgentId, Arc<NamedKey>>,
     reason: String,
     at: Timestamp,
+    /// Set by the first refusal. An access key that only writes makes no editions.
+    is_write_only: AtomicBool,
     /// The confirmed claims on the subjects of the last batch, by subject and author.
     confirmed: BTreeMap<(Subject, AgentId), BTreeSet<RecordId>>,
 }
@@ -206,6 +209,7 @@ impl<'a> Undoing<'a> {
             keys: KeyFolder::new(keys, false).all_by_agent(),
             reason: format!("the import {} is undone", import.name),
             at: import.begin_undo(now).map_err(|error| unreadable(&error))?,
+            is_write_only: AtomicBool::new(false),
             confirmed: BTreeMap::new(),
         };
         // Its own editions go first: they confirm its claims too.
@@ -236,7 +240,13 @@ impl<'a> Undoing<'a> {
         self.confirmed.retain(|known, _| unknown.remove(known));
         let unknown = Vec::from_iter(unknown);
         let found = ask_each(&unknown, |(subject, agent)| {
-            confirmed_claims(self.client, *agent, subject)
+            if self.is_write_only.load(Ordering::Relaxed) {
+                return Ok(BTreeSet::new());
+            }
+            let found = confirmed_claims(self.client, *agent, subject)?;
+            self.is_write_only
+                .fetch_or(found.is_none(), Ordering::Relaxed);
+            Ok(found.unwrap_or_default())
         })?;
         self.confirmed.extend(unknown.into_iter().zip(found));
         let (kept, others): (Vec<_>, Vec<_>) = batch.into_iter().partition(|record| {
