@@ -301,6 +301,36 @@ fn an_undone_import_leaves_what_later_editions_confirm_until_those_are_undone() 
     assert_eq!(people(), json!([null, null, null]));
 }
 
+#[test]
+fn a_key_that_cannot_read_undoes_an_import_only_if_no_later_edition_needs_it() {
+    for reads in ["", "--read other://", "--read t://Ash"] {
+        let office = NodeFolder::start();
+        import(&office, FIRST, "--date 2001-01-01");
+        import(&office, SECOND, "--date 2002-01-01");
+        let first = office
+            .command("key add root --root --out root.key")
+            .env("STEMEDB_DATA_DIR", "data")
+            .output();
+        assert!(first.unwrap().status.success());
+        office.run(&format!(
+            "key add w --access-key root.key --out w.key --write * {reads}"
+        ));
+        let people = || winner(&office, "t://Dell people --access-key root.key");
+        let undo = |name: &str| format!("import --undo {name} --access-key w.key");
+
+        let refusal = office.warns(&undo("towns-1"));
+        assert!(
+            refusal.contains("the edition towns-2 may confirm"),
+            "{refusal}"
+        );
+        assert!(!office.prints("import --history").contains("undone"));
+        assert_eq!(people(), 4);
+        office.run(&undo("towns-2"));
+        office.run(&undo("towns-1"));
+        assert_eq!(people(), Value::Null);
+    }
+}
+
 /// A table that changes by chance: the values of each subject, predicate and year (0 for none).
 #[derive(Default)]
 struct DriftingTable(BTreeMap<(usize, usize, usize), Vec<usize>>);

@@ -7,6 +7,7 @@
 use model::record::Subject;
 use model::{AgentId, RecordId, Timestamp};
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
@@ -169,6 +170,9 @@ pub(super) struct PastImport {
     pub at: Timestamp,
     /// How many records it created.
     pub records: u64,
+    /// The sources that signed one of them, and those that signed an edition.
+    pub authors: BTreeSet<AgentId>,
+    pub edition_authors: BTreeSet<AgentId>,
     /// When somebody began to undo it.
     pub undo: Option<Timestamp>,
     /// Whether all of it is undone.
@@ -245,18 +249,29 @@ impl PastImport {
             node: String::new(),
             at: Timestamp::EPOCH,
             records: 0,
+            authors: BTreeSet::new(),
+            edition_authors: BTreeSet::new(),
             undo: None,
             is_undone: false,
             kept: 0,
             path,
         };
+        let mut author = None;
         for line in lines(&import.path)? {
             match line? {
                 JournalLine::File(file) => import.file = file,
                 JournalLine::Node(node) => import.node = node,
                 JournalLine::At(at) => import.at = at,
-                JournalLine::Agent(_) => {}
-                JournalLine::Record(..) => import.records += 1,
+                JournalLine::Agent(agent) => {
+                    import.authors.insert(agent);
+                    author = Some(agent);
+                }
+                JournalLine::Record(_, subject) => {
+                    import.records += 1;
+                    import
+                        .edition_authors
+                        .extend(author.filter(|_| subject.is_none()));
+                }
                 JournalLine::Undo(at) => import.undo = Some(at),
                 JournalLine::Undone(kept) => (import.is_undone, import.kept) = (true, kept),
             }

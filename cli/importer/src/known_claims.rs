@@ -8,8 +8,8 @@ use model::record::Subject;
 use model::{AgentId, RecordId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
+use stemedb_client::NodeClient;
 use stemedb_client::whole_answer::whole_query;
-use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 
 /// How many requests are in flight.
@@ -76,13 +76,12 @@ impl AgentQuestion<'_> {
     }
 }
 
-/// The claims of an agent on a subject that an edition confirms; `None` if the access key may read
-/// nothing.
+/// The claims of an agent on a subject that an edition confirms.
 pub(crate) fn confirmed_claims(
     client: &NodeClient,
     agent: AgentId,
     subject: &Subject,
-) -> Result<Option<BTreeSet<RecordId>>, CommandFailure> {
+) -> Result<BTreeSet<RecordId>, CommandFailure> {
     let mut confirmed = BTreeSet::new();
     let mut cursor = None;
     loop {
@@ -93,10 +92,7 @@ pub(crate) fn confirmed_claims(
             ("valid_at", "any".to_owned()),
         ];
         parameters.extend(cursor.map(|it| ("cursor", it)));
-        let page = match whole_query(client, &parameters) {
-            Err(ClientError::Problem { status: 403, .. }) => return Ok(None),
-            page => page?,
-        };
+        let page = whole_query(client, &parameters)?;
         for answer in &page.result.answers {
             let excluded = answer.excluded().iter().map(|it| &it.claim);
             let claims = answer.candidates().iter().chain(excluded);
@@ -105,7 +101,7 @@ pub(crate) fn confirmed_claims(
         }
         cursor = page.meta.cursor;
         if cursor.is_none() {
-            return Ok(Some(confirmed));
+            return Ok(confirmed);
         }
     }
 }

@@ -9,16 +9,16 @@ use super::report::ImportReport;
 use super::send::{BatchSender, SendItem, SendPayload};
 use super::stated_questions::{StatedQuestions, no_temporary_file};
 use super::{BATCH_LINES_MAX, lock};
+use api_types::access::SubjectScope;
 use host::stop::StopRequest;
 use model::record::{Brief, Retraction, Subject};
-use model::{AgentId, RecordId, Timestamp};
+use model::{AgentId, RecordId, SubjectPrefix, Timestamp};
 use serde_json::json;
 use signing::key_folder::{KeyFolder, NamedKey};
 use signing::{refused, signed_line, sole_author};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
 use terminal::console::CommandConsole;
@@ -70,17 +70,34 @@ impl ImportsCommand {
                 harmless(&import.node)
             )));
         }
+        let mut earlier = Vec::new();
+        for other in kept_for(&import, keys).map_err(|error| unreadable(&error))? {
+            earlier.extend(is_known(&other, client)?.then_some(other));
+        }
+        let readable = &readable_subjects(client)?;
+        must_see_confirmations(&import, &earlier, readable, keys)?;
         super::resume::forget(keys)?;
         let stop = &StopRequest::default();
         let retracted = stop.on_interrupt(|| {
-            let undo = |import: &mut _| Undoing::run(import, client, keys, console.now, stop);
+            let undo = |import: &mut PastImport| {
+                let undoing = Undoing {
+                    client,
+                    stop,
+                    readable,
+                    keys: KeyFolder::new(keys, false).all_by_agent(),
+                    reason: format!("the import {} is undone", import.name),
+                    at: import
+                        .begin_undo(console.now)
+                        .map_err(|error| unreadable(&error))?,
+                    confirmed: BTreeMap::new(),
+                };
+                undoing.run(import)
+            };
             undo(&mut import)?;
             let mut retracted = import.records - import.kept;
-            for mut earlier in kept_for(&import, keys).map_err(|error| unreadable(&error))? {
+            for mut earlier in earlier {
                 let kept = earlier.kept;
-                if is_known(&earlier, client)? {
-                    undo(&mut earlier)?;
-                }
+                undo(&mut earlier)?;
                 retracted += kept.saturating_sub(earlier.kept);
             }
             Ok::<_, CommandFailure>(retracted)
@@ -116,27 +133,61 @@ fn is_known(import: &PastImport, client: &NodeClient) -> Result<bool, CommandFai
 
 /// The undone imports whose claims may have been kept for the editions of this one.
 fn kept_for(import: &PastImport, keys: &Path) -> io::Result<Vec<PastImport>> {
-    let editions = import
-        .own_records()?
-        .flatten()
-        .filter(|it| it.subject.is_none());
-    let sources = BTreeSet::from_iter(editions.map(|it| it.agent));
-    let mut concerned = Vec::new();
-    if sources.is_empty() {
-        return Ok(concerned);
+    if import.edition_authors.is_empty() {
+        return Ok(Vec::new());
     }
-    for other in PastImport::all(keys)? {
-        if other.kept > 0
-            && other.name != import.name
-            && other
-                .own_records()?
-                .flatten()
-                .any(|it| sources.contains(&it.agent))
-        {
-            concerned.push(other);
+    let mut others = PastImport::all(keys)?;
+    others.retain(|it| {
+        it.kept > 0 && it.name != import.name && !it.authors.is_disjoint(&import.edition_authors)
+    });
+    Ok(others)
+}
+
+/// What the access key may read. A node that is too old to say so has no editions to ask about.
+fn readable_subjects(client: &NodeClient) -> Result<SubjectScope, CommandFailure> {
+    let reply = client.get("/v1/access", &[])?;
+    if matches!(reply.status, 403 | 404) {
+        return Ok(SubjectScope::of([]));
+    }
+    let rights = reply.taken()?;
+    let listed = rights
+        .get("read")
+        .and_then(|it| it.as_array())
+        .into_iter()
+        .flatten();
+    let prefixes = Vec::from_iter(listed.filter_map(|it| SubjectPrefix::parse(it.as_str()?)));
+    Ok(SubjectScope::of(&prefixes))
+}
+
+/// Refuses if a later edition may confirm a claim that the access key cannot read. The node would
+/// show no confirmation, and that edition would lose the claim.
+fn must_see_confirmations(
+    undone: &PastImport,
+    earlier: &[PastImport],
+    readable: &SubjectScope,
+    keys: &Path,
+) -> Result<(), CommandFailure> {
+    if readable.prefixes().is_none() {
+        return Ok(());
+    }
+    let mut standing = PastImport::all(keys).map_err(|error| unreadable(&error))?;
+    standing.retain(|it| !it.is_undone && it.name != undone.name && !it.edition_authors.is_empty());
+    for import in [undone].into_iter().chain(earlier) {
+        for record in import.own_records().map_err(|error| unreadable(&error))? {
+            let OwnRecord { agent, subject, .. } = record.map_err(|error| unreadable(&error))?;
+            let mut later = standing.iter().filter(|it| it.at >= import.at);
+            if let Some(subject) = subject.filter(|it| !readable.contains(it))
+                && let Some(edition) = later.find(|it| it.edition_authors.contains(&agent))
+            {
+                return Err(CommandFailure::Refused(harmless(&format!(
+                    "the edition {} may confirm claims of {}, which must then stay: use an access \
+                     key that also reads their subjects, such as {subject}",
+                    edition.name, import.name
+                ))));
+            }
         }
     }
-    Ok(concerned)
+    Ok(())
 }
 
 fn unreadable(error: &io::Error) -> CommandFailure {
@@ -188,37 +239,22 @@ struct Undoing<'a> {
     keys: BTreeMap<AgentId, Arc<NamedKey>>,
     reason: String,
     at: Timestamp,
-    /// Set by the first refusal. An access key that only writes makes no editions.
-    is_write_only: AtomicBool,
+    /// Claims on other subjects count as unconfirmed.
+    readable: &'a SubjectScope,
     /// The confirmed claims on the subjects of the last batch, by subject and author.
     confirmed: BTreeMap<(Subject, AgentId), BTreeSet<RecordId>>,
 }
 
-impl<'a> Undoing<'a> {
+impl Undoing<'_> {
     /// It can be stopped and repeated: the same retractions are the same records.
-    fn run(
-        import: &mut PastImport,
-        client: &'a NodeClient,
-        keys: &Path,
-        now: Timestamp,
-        stop: &'a StopRequest,
-    ) -> Result<(), CommandFailure> {
-        let mut undoing = Self {
-            client,
-            stop,
-            keys: KeyFolder::new(keys, false).all_by_agent(),
-            reason: format!("the import {} is undone", import.name),
-            at: import.begin_undo(now).map_err(|error| unreadable(&error))?,
-            is_write_only: AtomicBool::new(false),
-            confirmed: BTreeMap::new(),
-        };
+    fn run(mut self, import: &mut PastImport) -> Result<(), CommandFailure> {
         // Its own editions go first: they confirm its claims too.
         let mut sorter = EntrySorter::default();
         for record in import.own_records().map_err(|error| unreadable(&error))? {
             let record = record.map_err(|error| unreadable(&error))?;
             match record.subject {
                 Some(_) => sorter.push(record.packed()).map_err(no_temporary_file)?,
-                None => undoing.retract(&[record])?,
+                None => self.retract(&[record])?,
             }
         }
         let mut sorted = sorter.sorted().map_err(no_temporary_file)?;
@@ -227,8 +263,8 @@ impl<'a> Undoing<'a> {
             let packed = std::iter::from_fn(|| sorted.pop().transpose()).take(BATCH_LINES_MAX);
             let batch =
                 packed.map(|it| OwnRecord::parse(&it?).ok_or(io::ErrorKind::InvalidData.into()));
-            kept += undoing
-                .retract_unconfirmed(Result::from_iter(batch).map_err(no_temporary_file)?)?;
+            kept +=
+                self.retract_unconfirmed(Result::from_iter(batch).map_err(no_temporary_file)?)?;
         }
         import.end_undo(kept).map_err(|error| unreadable(&error))
     }
@@ -238,15 +274,10 @@ impl<'a> Undoing<'a> {
         let place = |it: &OwnRecord| Some((it.subject.clone()?, it.agent));
         let mut unknown = BTreeSet::from_iter(batch.iter().filter_map(place));
         self.confirmed.retain(|known, _| unknown.remove(known));
+        unknown.retain(|(subject, _)| self.readable.contains(subject));
         let unknown = Vec::from_iter(unknown);
         let found = ask_each(&unknown, |(subject, agent)| {
-            if self.is_write_only.load(Ordering::Relaxed) {
-                return Ok(BTreeSet::new());
-            }
-            let found = confirmed_claims(self.client, *agent, subject)?;
-            self.is_write_only
-                .fetch_or(found.is_none(), Ordering::Relaxed);
-            Ok(found.unwrap_or_default())
+            confirmed_claims(self.client, *agent, subject)
         })?;
         self.confirmed.extend(unknown.into_iter().zip(found));
         let (kept, others): (Vec<_>, Vec<_>) = batch.into_iter().partition(|record| {

@@ -35,7 +35,7 @@ impl NodeFolder {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    fn command(&self, line: &str) -> Command {
+    pub fn command(&self, line: &str) -> Command {
         let separator = if line.contains('|') { '|' } else { ' ' };
         let mut command = Command::new(program());
         command
