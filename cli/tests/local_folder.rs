@@ -290,4 +290,9 @@ fn a_folder_is_served_later_and_grows_into_a_cluster() {
     assert!(home.run(&line).contains("kept"));
     cluster.stop();
     assert!(home.refusal("status").contains("cluster of several nodes"));
+    // A node that got past the missing cluster key would fail at this address, rather than run on.
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = taken.local_addr().unwrap();
+    let refusal = home.refusal(&format!("serve --data-dir db --bind-addr {address}"));
+    assert!(refusal.contains("name the file with its key"), "{refusal}");
 }

@@ -4,7 +4,7 @@
 //! A node without a cluster key is a cluster of one and opens no socket for others. Its control
 //! plane is that of any cluster, so its decisions remain valid when it gets a key and others join.
 
-use super::StartError;
+use super::{StartError, has_other_members};
 use crate::access::{openness, stored_bytes};
 use crate::advertise::Advertiser;
 use crate::anti_entropy::{corruption_repair, handover, hint_delivery, salvage, sessions};
@@ -96,6 +96,7 @@ impl ClusterIdentity {
                 FoundingPromise::Nothing => true,
                 FoundingPromise::Promise(list) | FoundingPromise::Founded(list) => {
                     list.nodes().count() == 1
+                        && !has_other_members(world.disk.as_ref(), &settings.data_dir)
                 }
                 FoundingPromise::Joined(_) => false,
             };
