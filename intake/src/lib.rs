@@ -56,13 +56,13 @@ pub use mapping::{
     ColumnRule, ColumnType, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal,
 };
 pub use marks::ValueKinds;
-pub use merged_table::{ClaimedColumn, RowNaming};
+pub use merged_table::{ClaimedColumn, DUMPED_NULL, RowNaming};
 pub use quantity::UnitTest;
 pub use rdf::RenamedPredicate;
 pub use row_key::{RepeatedSubjects, SubjectChoice};
 pub use row_time::PERIOD_META_KEY;
 pub use scale::ScaleFactor;
-pub use table::{Row, Table, TableError, TableLayout};
+pub use table::{Row, Table, TableError, TableLayout, is_same_name};
 pub use template::Template;
 pub use text::{TextReader, from_windows_1252};
 pub use unit_suffix::NamedUnit;

@@ -11,7 +11,7 @@ use crate::unique_key::unique_key;
 use std::collections::BTreeMap;
 
 /// How dumps of PostgreSQL and MySQL mark a missing value.
-const DUMPED_NULL: &str = r"\N";
+pub const DUMPED_NULL: &str = r"\N";
 
 /// What the subjects of a table's rows are made of.
 #[derive(Clone, Copy, Debug)]
@@ -31,8 +31,10 @@ pub struct ClaimedColumn {
     pub predicate: String,
     /// The columns with its values, one for each period.
     pub columns: Vec<String>,
+    /// What the mapping says of the first of them, by its name or by patterns.
+    pub rule: ColumnRule,
     /// Whether it is the mapping's own `predicate`.
-    is_measure: bool,
+    pub is_measure: bool,
 }
 
 impl Mapping {
@@ -111,6 +113,7 @@ impl Mapping {
                 let first = ClaimedColumn {
                     predicate: predicate.to_owned(),
                     columns: Vec::new(),
+                    rule: values.rule.clone(),
                     is_measure: values.predicate.is_none(),
                 };
                 let (_, of_predicate) = claimed
@@ -124,21 +127,55 @@ impl Mapping {
             .collect())
     }
 
-    /// Completes the rules of a predicate's columns with a new name, unit, type or separator.
-    pub fn change_claimed(&mut self, claimed: &ClaimedColumn, mut change: ColumnRule) {
-        if let Some(name) = change.predicate.take_if(|_| claimed.is_measure) {
-            self.predicate = Some(constant(&name));
+    /// The columns of further periods, like `GDP 2027`, each with the rule that those of the other
+    /// periods share.
+    pub fn rules_of_new_periods<'c>(
+        &self,
+        claimed: &'c [ClaimedColumn],
+    ) -> Vec<(&'c str, &ColumnRule)> {
+        let mut series = BTreeMap::<_, Vec<_>>::new();
+        for column in claimed.iter().flat_map(|it| &it.columns) {
+            let heading = self.heading(column);
+            if heading.period.is_some() {
+                series
+                    .entry(heading.rest)
+                    .or_default()
+                    .push(column.as_str());
+            }
         }
-        for column in claimed
-            .columns
-            .iter()
-            .filter(|_| change != ColumnRule::default())
-        {
-            let rule = self.columns.entry(column.clone()).or_default();
-            rule.predicate = change.predicate.clone().or(rule.predicate.take());
-            rule.unit = change.unit.clone().or(rule.unit.take());
-            rule.separator = change.separator.clone().or(rule.separator.take());
-            rule.column_type = change.column_type.or(rule.column_type);
+        let mut found = Vec::new();
+        for mut columns in series.into_values() {
+            let rules = Vec::from_iter(columns.iter().filter_map(|it| self.columns.get(*it)));
+            columns.retain(|it| !self.columns.contains_key(*it));
+            // A person may have meant a unit or a factor for a few periods alone.
+            if let Some(rule) = rules.first()
+                && rules.iter().all(|it| it == rule)
+                && (rule.predicate.is_some() || rules.len() > columns.len())
+            {
+                found.extend(columns.into_iter().map(|column| (column, *rule)));
+            }
+        }
+        found
+    }
+
+    /// In the plan of a merge an empty separator says that a column has no lists. An import would
+    /// split it into letters.
+    #[must_use]
+    pub fn without_empty_separators(mut self) -> Self {
+        for rule in self.columns.values_mut() {
+            rule.separator.take_if(|it| it.is_empty());
+        }
+        self
+    }
+
+    /// Gives a predicate another name.
+    pub fn rename_claimed(&mut self, claimed: &ClaimedColumn, predicate: &str) {
+        if claimed.is_measure {
+            self.predicate = Some(constant(predicate));
+            return;
+        }
+        for column in &claimed.columns {
+            self.columns.entry(column.clone()).or_default().predicate = Some(predicate.to_owned());
         }
     }
 }

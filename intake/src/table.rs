@@ -388,7 +388,7 @@ pub(crate) fn is_empty(cell: &Value) -> bool {
 }
 
 /// Whether two names differ at most in case.
-pub(crate) fn is_same_name(one: &str, other: &str) -> bool {
+pub fn is_same_name(one: &str, other: &str) -> bool {
     let lower = char::to_lowercase;
     (one.chars().flat_map(lower)).eq(other.chars().flat_map(lower))
 }

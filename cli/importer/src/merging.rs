@@ -52,14 +52,20 @@ impl TableDraft {
                 path.display()
             ))
         })?;
-        let unfit = |fault| unfit(fault, &table, path);
+        let unfit = |fault| match unfit(fault, &table, path) {
+            CommandFailure::Refused(why) if options.planned.is_some() => CommandFailure::Refused(
+                format!("{why}\nIf it is gone or has another name, change its line in the plan."),
+            ),
+            failure => failure,
+        };
         let mut mapping = match options.planned.clone() {
             Some(mapping) => mapping,
             None => Mapping::guess_for_merge(&table, naming).map_err(unfit)?,
         };
         mapping.respell(&table.columns);
         let columns = mapping.claimed_columns(&table).map_err(unfit)?;
-        let mut mapper = RowMapper::new(&mapping, &table, is_unit).map_err(unfit)?;
+        let followed = mapping.clone().without_empty_separators();
+        let mut mapper = RowMapper::new(&followed, &table, is_unit).map_err(unfit)?;
         for proposal in mapper
             .text_proposals()
             .iter()

@@ -349,7 +349,7 @@ impl TableOptions {
 
     fn saved_mapping(&self) -> Result<Option<Mapping>, CommandFailure> {
         let Some(path) = &self.mapping else {
-            return Ok(self.planned.clone());
+            return Ok(self.planned.clone().map(Mapping::without_empty_separators));
         };
         let file = path.display();
         let text = text_input::read(path)

@@ -62,10 +62,14 @@ impl ImportsCommand {
                 "there is no import {name}: `stemedb import --history` lists them"
             )));
         };
+        let readable = &readable_subjects(client)?;
         // Another cluster would take the retractions, and the claims would stand.
         if !is_known(&import, client)? {
+            let or_hidden = readable
+                .prefixes()
+                .map_or("", |_| ", or the access key cannot read it");
             return Err(CommandFailure::Refused(format!(
-                "{} does not have this import: it went to {}, which --url can name",
+                "{} does not have this import{or_hidden}: it went to {}, which --url can name",
                 client.url(),
                 harmless(&import.node)
             )));
@@ -74,7 +78,6 @@ impl ImportsCommand {
         for other in kept_for(&import, keys).map_err(|error| unreadable(&error))? {
             earlier.extend(is_known(&other, client)?.then_some(other));
         }
-        let readable = &readable_subjects(client)?;
         must_see_confirmations(&import, &earlier, readable, keys)?;
         super::resume::forget(keys)?;
         let stop = &StopRequest::default();

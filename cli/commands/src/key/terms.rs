@@ -175,7 +175,8 @@ fn warnings(scopes: &[String]) -> Vec<String> {
     let unread = write.iter().filter(is_unread).map(|prefix| {
         format!(
             "the key writes on `{prefix}` and cannot read there: `import` and `retract` will not \
-             find earlier claims. `--read {prefix}` lets them"
+             find earlier claims. `--read {}` lets them",
+            crate::learn::shell_word(&prefix.to_string())
         )
     });
     bare.chain(unread).collect()

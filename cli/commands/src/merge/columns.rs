@@ -1,38 +1,19 @@
-//! Gives each group of matched columns one predicate, unit, type and form of lists. No I/O.
+//! Gives each group of matched columns one predicate, and its bare numbers a unit. No I/O.
 
 use super::drafting::DraftedFile;
-use intake::{ClaimedColumn, ColumnRule, ColumnType, Template, holds_codes};
-use matching::{SourceColumn, StatedCell, StatedValue};
+use super::plan::{PlanAddition, PlanEntry};
+use intake::{ClaimedColumn, Template};
+use matching::SourceColumn;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// What may stand between the values of a list in one cell, the likeliest first.
-const SEPARATORS: [char; 3] = [';', '|', ','];
-
-/// What the cells of a column are.
-#[derive(Clone, Default)]
-pub(super) struct ColumnValues {
-    /// The first that a number has.
-    unit: Option<String>,
-    has_numbers: bool,
-    /// Texts that are plain numbers, as JSON often has them.
-    has_numerals: bool,
-    /// Texts that would lose something as numbers, like the postal code 01234.
-    has_codes: bool,
-    /// Texts that are amounts unless their column holds codes, like 1.10.
-    has_trailing_zeros: bool,
-    has_words: bool,
-    has_fractions: bool,
-    /// Whether a cell has several values.
-    pub(super) has_lists: bool,
-    /// Those that its texts have.
-    separators: BTreeSet<char>,
-}
 
 /// A column of the merged table.
 pub(super) struct MergedColumn {
     pub(super) predicate: String,
     /// What was joined or kept apart, where the names do not say it.
     pub(super) guess: Option<String>,
+    /// What gives the predicate to new columns of files that the plan has already.
+    pub(super) entries: Vec<PlanEntry>,
+    pub(super) units: Vec<PlanAddition>,
 }
 
 /// One file's column in a group.
@@ -41,43 +22,14 @@ struct GroupMember {
     position: [usize; 2],
     matched: SourceColumn,
     claimed: ClaimedColumn,
-    values: ColumnValues,
+    /// The first that its numbers have.
+    unit: Option<String>,
     is_settled: bool,
     has_header: bool,
 }
 
 /// Columns that hold the same, in the order of their files. There is at least one.
 struct ColumnGroup(Vec<GroupMember>);
-
-impl ColumnValues {
-    pub(super) fn note(&mut self, cell: &StatedCell<'_>) {
-        if self.unit.is_none() && !cell.unit.is_empty() {
-            self.unit = Some(cell.unit.to_owned());
-        }
-        match cell.value {
-            StatedValue::Text(text) if numeral(text).is_some() => {
-                self.has_numerals = true;
-                self.has_trailing_zeros |= text.contains('.') && text.ends_with('0');
-            }
-            StatedValue::Text(text) if text.parse::<u128>().is_ok() => self.has_codes = true,
-            StatedValue::Text(text) => {
-                self.has_words = true;
-                self.separators
-                    .extend(text.chars().filter(|it| SEPARATORS.contains(it)));
-            }
-            StatedValue::Number(number) => {
-                self.has_numbers = true;
-                self.has_fractions |= number.fract() != 0.0;
-            }
-        }
-    }
-}
-
-/// The number that a text is, unless it has a sign, zeros or digits that a number would lose.
-pub(super) fn numeral(text: &str) -> Option<f64> {
-    let number: f64 = serde_json::from_str(text).ok()?;
-    (text.contains('.') || number.to_string() == text).then_some(number)
-}
 
 /// Changes the mappings of the new files. Different groups get different predicates.
 pub(super) fn name_columns(
@@ -103,14 +55,27 @@ pub(super) fn name_columns(
     for group in &groups {
         let has_namesake = rivals.get(&group.plain_name()) > Some(&1);
         let predicate = group.predicate(has_namesake, &mut taken);
-        for member in group.0.iter().filter(|it| !it.is_settled) {
-            if let Some(DraftedFile { file, .. }) = files.get_mut(member.position[0]) {
-                file.mapping
-                    .change_claimed(&member.claimed, group.rule(member, &predicate));
+        let mut entries = Vec::new();
+        for GroupMember {
+            position, claimed, ..
+        } in group.0.iter().filter(|it| !it.is_settled)
+        {
+            match files.get_mut(position[0]) {
+                Some(file) if file.is_new => file.file.mapping.rename_claimed(claimed, &predicate),
+                Some(file) => {
+                    entries.extend(file.column_entries(&claimed.columns, "predicate", &predicate))
+                }
+                None => {}
             }
         }
         merged.push(MergedColumn {
             guess: group.guess(&predicate),
+            entries,
+            units: group
+                .0
+                .iter()
+                .filter_map(|it| group.unit(it, &predicate, files))
+                .collect(),
             predicate,
         });
     }
@@ -121,20 +86,17 @@ impl ColumnGroup {
     /// `None` if rows name all its predicates: a mapping cannot change those.
     fn of(columns: Vec<SourceColumn>, files: &[DraftedFile]) -> Option<Self> {
         let member = |matched: SourceColumn| {
-            let (file, number) = files
-                .iter()
-                .zip(0..)
-                .find(|(it, _)| it.file.source() == matched.source)?;
+            let file = files.iter().find(|it| it.file.source() == matched.source)?;
             let (claimed, place) = file
                 .columns
                 .iter()
                 .zip(0..)
                 .find(|(it, _)| it.predicate == matched.name)?;
             Some(GroupMember {
-                position: [number, place],
+                position: [file.number, place],
                 claimed: claimed.clone(),
-                values: file.values.get(&matched.name)?.clone(),
-                is_settled: !file.is_new,
+                unit: file.values.get(&matched.name)?.unit.clone(),
+                is_settled: !file.is_new_column(claimed),
                 has_header: file.file.place.header != Some(0),
                 matched,
             })
@@ -144,24 +106,20 @@ impl ColumnGroup {
         (!members.is_empty()).then_some(Self(members))
     }
 
-    /// The member after which it is named.
+    /// The member after which it is named. Columns of bare years have only their file's name.
     fn lead(&self) -> &GroupMember {
-        let lead = self
-            .0
-            .iter()
-            .min_by_key(|it| (!it.is_settled, !it.has_header));
+        let lead = self.0.iter().min_by_key(|it| {
+            let has_file_name =
+                it.claimed.is_measure && it.matched.name == it.matched.source.replace('-', "_");
+            (!it.is_settled, !it.has_header, has_file_name)
+        });
         lead.expect("a group has a member")
     }
 
     /// Without a unit at its end, which the header of the merged table has anyway.
     fn plain_name(&self) -> String {
-        let GroupMember {
-            matched, values, ..
-        } = self.lead();
-        let suffix = values
-            .unit
-            .as_ref()
-            .map(|it| format!("_{}", it.to_lowercase()));
+        let GroupMember { matched, unit, .. } = self.lead();
+        let suffix = unit.as_ref().map(|it| format!("_{}", it.to_lowercase()));
         let bare = suffix.and_then(|it| matched.name.strip_suffix(&it));
         bare.unwrap_or(&matched.name).to_owned()
     }
@@ -186,44 +144,39 @@ impl ColumnGroup {
         name
     }
 
-    fn rule(&self, member: &GroupMember, predicate: &str) -> ColumnRule {
-        // Bare numbers are in the unit of a column that has the same numbers.
-        let unit_of = |source: &String| {
-            let alike = self.0.iter().find(|it| it.matched.source == *source)?;
-            Template::parse(alike.values.unit.as_ref()?)
-        };
-        let unit = member.matched.alike.iter().find_map(unit_of);
-        ColumnRule {
-            predicate: Some(predicate.to_owned()),
-            unit: unit.filter(|_| member.values.unit.is_none()),
-            column_type: self.column_type(&member.values),
-            separator: self.separator(&member.values).map(String::from),
-            ..ColumnRule::default()
+    /// Bare numbers are in the unit of a column that has the same numbers, whichever came first.
+    fn unit(
+        &self,
+        member: &GroupMember,
+        predicate: &str,
+        files: &[DraftedFile],
+    ) -> Option<PlanAddition> {
+        let GroupMember {
+            matched, claimed, ..
+        } = member;
+        let is_kept_apart = member.is_settled && matched.name != predicate;
+        if member.unit.is_some() || claimed.rule.unit.is_some() || is_kept_apart {
+            return None;
         }
-    }
-
-    /// Where other files have lists, a sign in a member's texts that none of their values has.
-    fn separator(&self, own: &ColumnValues) -> Option<char> {
-        let lists = || self.0.iter().map(|it| &it.values).filter(|it| it.has_lists);
-        lists().next()?;
-        let mut signs = SEPARATORS
-            .into_iter()
-            .filter(|it| own.separators.contains(it));
-        signs.find(|sign| lists().all(|it| !it.separators.contains(sign)))
-    }
-
-    /// What a member must be read as, so that equal values agree in all files.
-    fn column_type(&self, own: &ColumnValues) -> Option<ColumnType> {
-        let any = |has: fn(&ColumnValues) -> bool| self.0.iter().any(|it| has(&it.values));
-        let is_named = self.0.iter().any(|it| holds_codes(&it.matched.name));
-        let is_measured = any(|it| it.unit.is_some()) || !is_named && any(|it| it.has_fractions);
-        let has_codes = any(|it| it.has_codes || it.has_numerals && it.has_words)
-            || is_named && any(|it| it.has_trailing_zeros);
-        if has_codes && !is_measured {
-            return Some(ColumnType::Text);
-        }
-        (own.has_numerals && !own.has_words && any(|it| it.has_numbers))
-            .then_some(ColumnType::Number)
+        let file = files.get(member.position[0])?;
+        matched.alike.iter().find_map(|source| {
+            let mut others = self
+                .0
+                .iter()
+                .filter(|it| !(it.is_settled && member.is_settled));
+            let alike = others.find(|it| it.matched.source == *source)?;
+            let unit = alike
+                .unit
+                .as_ref()
+                .filter(|it| Template::parse(it).is_some())?;
+            Some(PlanAddition {
+                guess: format!(
+                    "{predicate} in {} is in {unit}, as in {source}",
+                    matched.source
+                ),
+                entries: file.column_entries(&claimed.columns, "unit", unit),
+            })
+        })
     }
 
     fn guess(&self, predicate: &str) -> Option<String> {

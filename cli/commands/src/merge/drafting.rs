@@ -1,14 +1,15 @@
-//! Guesses the mappings of the files that are new to a plan, before anything is stored.
+//! Reads the files of a plan before anything is stored, and guesses the mappings of the new ones.
 //!
 //! Columns that hold the same get one predicate there. Aliases of predicates would hold for the
 //! whole cluster, and would leave units and types as each file has them.
 
-use super::columns::{ColumnValues, MergedColumn, name_columns, numeral};
-use super::plan::{PlannedFile, TablePlace};
+use super::column_values::{ColumnValues, numeral};
+use super::columns::{MergedColumn, name_columns};
+use super::plan::{PlanEntry, PlannedFile, TablePlace};
 use super::plan_file::{PlanFile, stem};
 use crate::alias::twins::is_overfull;
 use importer::TableDraft;
-use intake::{ClaimedColumn, MappedClaim, Mapping, RowNaming};
+use intake::{ClaimedColumn, MappedClaim, Mapping, RowNaming, is_same_name};
 use matching::{RowTable, StatedCell, StatedValue};
 use model::lens::POSITION_META_KEY;
 use signing::key_folder::as_read;
@@ -17,6 +18,9 @@ use std::path::Path;
 use terminal::console::{CommandConsole, SPINNER_TICK};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
+
+/// The most predicates of one file whose values are looked at.
+const PREDICATES_SURVEYED_MAX: usize = 10_000;
 
 /// What is added to a plan.
 pub(super) struct PlanDraft {
@@ -29,61 +33,110 @@ pub(super) struct PlanDraft {
 /// A file that was read.
 pub(super) struct DraftedFile {
     pub(super) file: PlannedFile,
-    /// The mapping of any other is settled.
+    /// Its place in the plan, from 0.
+    pub(super) number: usize,
     pub(super) is_new: bool,
     pub(super) columns: Vec<ClaimedColumn>,
     /// By predicate.
     pub(super) values: BTreeMap<String, ColumnValues>,
+    /// The plan's names for the columns that the file spells in another case.
+    respelled: Vec<String>,
 }
 
-/// Reads files into one table.
+/// Reads files in the order of the plan.
 struct DraftReader<'a> {
     plan: &'a PlanFile,
     shared_key: &'a [String],
-    table: RowTable,
+    /// Takes their cells, if columns are to be matched.
+    table: Option<&'a mut RowTable>,
     files: Vec<DraftedFile>,
+}
+
+/// Reads all files as the plan says.
+pub(super) fn survey_files(
+    plan: &PlanFile,
+    console: &CommandConsole<'_>,
+) -> Result<Vec<DraftedFile>, CommandFailure> {
+    let reader = DraftReader {
+        plan,
+        shared_key: &[],
+        table: None,
+        files: Vec::new(),
+    };
+    reader.read_all(Vec::new(), console)
+}
+
+impl DraftedFile {
+    pub(super) fn entry(&self, keys: &[&str], value: impl Into<toml_edit::Value>) -> PlanEntry {
+        PlanEntry {
+            file: self.number,
+            keys: keys.iter().map(|it| (*it).to_owned()).collect(),
+            value: value.into(),
+        }
+    }
+
+    /// Entries that give the rules of some columns a value.
+    pub(super) fn column_entries(
+        &self,
+        columns: &[String],
+        key: &str,
+        value: &str,
+    ) -> Vec<PlanEntry> {
+        let entry = |it: &String| self.entry(&["columns", self.planned_name(it), key], value);
+        columns.iter().map(entry).collect()
+    }
+
+    /// A column as the plan spells it.
+    pub(super) fn planned_name<'a>(&'a self, column: &'a str) -> &'a str {
+        let mut names = self.respelled.iter().map(String::as_str);
+        names.find(|it| is_same_name(it, column)).unwrap_or(column)
+    }
+
+    /// Whether it has values, and no predicate in the plan yet.
+    pub(super) fn is_new_column(&self, column: &ClaimedColumn) -> bool {
+        let is_named = column.is_measure || column.rule.predicate.is_some();
+        (self.is_new || !is_named) && self.values.contains_key(&column.predicate)
+    }
 }
 
 impl PlanDraft {
     pub(super) fn of(
         plan: &PlanFile,
         new: Vec<TablePlace>,
-        shared_key: &[String],
+        named_key: &[String],
         console: &CommandConsole<'_>,
     ) -> Result<Self, CommandFailure> {
-        let spinner = console.spinner("");
-        spinner.enable_steady_tick(SPINNER_TICK);
-        let table = RowTable::with_columns_apart();
-        let mut reader = DraftReader {
-            plan,
-            shared_key,
-            table,
-            files: Vec::new(),
-        };
-        let planned = plan
+        let prefix = &plan.plan.settings.prefix;
+        let planned_key = plan
             .plan
             .files
             .iter()
-            .cloned()
-            .map(|it| (it.place, Some(it.mapping)));
-        for (place, mapping) in planned.chain(new.into_iter().map(|place| (place, None))) {
-            spinner.set_message(harmless(&format!("reading {}", place.path)));
-            reader.read(place, mapping)?;
-        }
-        let DraftReader {
-            table, mut files, ..
-        } = reader;
-        let prefix = &plan.plan.settings.prefix;
+            .filter_map(|it| it.shared_key(prefix));
+        let shared_key = &Vec::from_iter(
+            named_key
+                .iter()
+                .cloned()
+                .chain(planned_key.map(str::to_owned)),
+        );
+        let mut table = RowTable::with_columns_apart();
+        let reader = DraftReader {
+            plan,
+            shared_key,
+            table: Some(&mut table),
+            files: Vec::new(),
+        };
+        let mut files = reader.read_all(new, console)?;
         let keyed = files
             .iter()
             .filter(|it| it.file.mapping.subject.prefix() == prefix);
-        if !shared_key.is_empty() && keyed.count() < files.len().min(2) {
+        if !named_key.is_empty() && keyed.count() < files.len().min(2) {
             return Err(CommandFailure::Usage(harmless(&format!(
                 "no two files have a column {}: give --on each of its names, comma-separated",
-                shared_key.join(" or ")
+                named_key.join(" or ")
             ))));
         }
-        spinner.set_message("matching columns");
+        let spinner = console.spinner("matching columns");
+        spinner.enable_steady_tick(SPINNER_TICK);
         let merged = name_columns(&mut files, table.group_columns());
         spinner.finish_and_clear();
         files.retain(|it| it.is_new);
@@ -95,8 +148,17 @@ impl PlanDraft {
         })
     }
 
+    /// The predicates of new columns in planned files, and the units of bare numbers.
+    pub(super) fn into_entries(self) -> Vec<PlanEntry> {
+        let entries = self.merged.into_iter().flat_map(|column| {
+            let units = column.units.into_iter().flat_map(|it| it.entries);
+            column.entries.into_iter().chain(units)
+        });
+        entries.collect()
+    }
+
     /// What a person should check, a line each.
-    pub(super) fn guesses(&self) -> Vec<String> {
+    pub(super) fn guesses(&self, prefix: &str) -> Vec<String> {
         let files = self.files.iter().map(|DraftedFile { file, .. }| {
             let key = Vec::from_iter(file.mapping.subject.columns()).join(" + ");
             let header = if file.place.header == Some(0) {
@@ -109,21 +171,50 @@ impl PlanDraft {
                 .period
                 .as_ref()
                 .map_or("", |_| "; values have periods");
-            format!("{}: {header}the key is {key}{periods}", file.source())
+            let shared = file.shared_key(prefix).map_or("", |_| "shared ");
+            format!(
+                "{}: {header}the {shared}key is {key}{periods}",
+                file.source()
+            )
         });
         files
             .chain(self.merged.iter().filter_map(|it| it.guess.clone()))
+            .chain(
+                self.merged
+                    .iter()
+                    .flat_map(|it| &it.units)
+                    .map(|it| it.guess.clone()),
+            )
             .collect()
     }
 }
 
 impl DraftReader<'_> {
+    fn read_all(
+        mut self,
+        new: Vec<TablePlace>,
+        console: &CommandConsole<'_>,
+    ) -> Result<Vec<DraftedFile>, CommandFailure> {
+        let spinner = console.spinner("");
+        spinner.enable_steady_tick(SPINNER_TICK);
+        let planned = self.plan.plan.files.iter().cloned();
+        let planned = planned.map(|it| (it.place, Some(it.mapping)));
+        for (place, mapping) in planned.chain(new.into_iter().map(|place| (place, None))) {
+            spinner.set_message(harmless(&format!("reading {}", place.path)));
+            self.read(place, mapping)?;
+        }
+        spinner.finish_and_clear();
+        Ok(self.files)
+    }
+
     fn read(
         &mut self,
         mut place: TablePlace,
         mapping: Option<Mapping>,
     ) -> Result<(), CommandFailure> {
         let is_new = mapping.is_none();
+        let mut respelled =
+            Vec::from_iter(mapping.iter().flat_map(|it| it.columns.keys().cloned()));
         let naming = RowNaming {
             prefix: &self.plan.plan.settings.prefix,
             source: &self.free_source_name(&place),
@@ -132,19 +223,24 @@ impl DraftReader<'_> {
         let mut values = BTreeMap::<_, ColumnValues>::new();
         let path = self.plan.resolve(&place.path);
         let draft = TableDraft::read(&path, &place.options(mapping), naming, |claim| {
-            if let Some(mut cell) = stated_cell(&claim) {
+            let Some(mut cell) = stated_cell(&claim) else {
+                return true;
+            };
+            if values.len() < PREDICATES_SURVEYED_MAX || values.contains_key(cell.column) {
                 let column = values.entry(cell.column.to_owned()).or_default();
                 column.note(&cell);
                 let position = claim.get("meta").and_then(|it| it.get(POSITION_META_KEY));
-                column.has_lists |= position.is_some();
+                column.has_arrays |= position.is_some();
+            }
+            self.table.as_mut().is_none_or(|table| {
                 if let StatedValue::Text(text) = cell.value {
                     cell.value = numeral(text).map_or(cell.value, StatedValue::Number);
                 }
-                self.table.add(cell);
-            }
-            !is_overfull(&self.table)
+                table.add(cell);
+                !is_overfull(table)
+            })
         })?;
-        if is_overfull(&self.table) {
+        if self.table.as_deref().is_some_and(is_overfull) {
             return Err(CommandFailure::Refused(
                 "the files have more rows or cells than can be matched: merge them in parts, or \
                  use `stemedb import` with a key that they share"
@@ -152,15 +248,18 @@ impl DraftReader<'_> {
             ));
         }
         place.header = place.header.or((!draft.has_header).then_some(0));
+        respelled.retain(|it| !draft.mapping.columns.contains_key(it));
         let file = PlannedFile {
             place,
             mapping: draft.mapping,
         };
         self.files.push(DraftedFile {
             file,
+            number: self.files.len(),
             is_new,
             columns: draft.columns,
             values,
+            respelled,
         });
         Ok(())
     }

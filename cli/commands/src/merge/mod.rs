@@ -2,6 +2,8 @@
 //!
 //! Each run brings the database in line with the plan and its files, and writes only what differs.
 
+mod agreement;
+mod column_values;
 mod columns;
 mod drafting;
 mod journal;

@@ -1,16 +1,15 @@
 //! The choices of a merge, as a TOML file that a person edits. No I/O.
 //!
-//! Its text is only added to, so comments and edits stay.
+//! Its text is changed in place, so comments and edits stay.
 
 use crate::alias::propose::SCORE_SURE;
 use importer::{HeaderLine, TableOptions};
-use intake::Mapping;
+use intake::{ColumnRule, Mapping};
 use serde::{Deserialize, Serialize};
 use signing::key_folder::as_read;
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
-use std::ops::Range;
-use toml::{Spanned, Table, Value};
+use toml::{Table, Value};
+use toml_edit::{DocumentMut, Item};
 
 /// What a merge does. Paths are relative to its file.
 #[derive(Debug)]
@@ -50,6 +49,21 @@ pub(super) struct TablePlace {
     /// The line with the names of the columns; 0 if there is none.
     pub(super) header: Option<u64>,
     pub(super) separator: Option<char>,
+}
+
+/// A guess, and what records it in the plan.
+pub(super) struct PlanAddition {
+    pub(super) guess: String,
+    pub(super) entries: Vec<PlanEntry>,
+}
+
+/// One value in a `[[file]]`.
+pub(super) struct PlanEntry {
+    /// The place of that file, from 0.
+    pub(super) file: usize,
+    /// The way from there to the value.
+    pub(super) keys: Vec<String>,
+    pub(super) value: toml_edit::Value,
 }
 
 impl MergePlan {
@@ -103,24 +117,36 @@ pub(super) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
          within_sources = false\n\
          first_columns = {columns}\n\n\
          # Columns with the same `predicate` are merged. A column may have a `unit`, a `type`\n\
-         # (text or number), the `separator` of a list, or `skip = true`.\n"
+         # (text, number or mixed), the `separator` of a list (\"\" for none), or `skip = true`.\n"
     )
 }
 
-/// Where the `path` of each file stands in the text of a plan.
-pub(super) fn path_spans(text: &str) -> Vec<Range<usize>> {
-    #[derive(Deserialize)]
-    struct SpannedPlan {
-        file: Vec<SpannedFile>,
+/// The text of a plan with these entries; `None` if it has no table where one of them belongs.
+pub(super) fn with_entries(text: &str, entries: Vec<PlanEntry>) -> Option<String> {
+    let mut plan: DocumentMut = text.parse().ok()?;
+    for PlanEntry {
+        file,
+        keys,
+        mut value,
+    } in entries
+    {
+        let (key, tables) = keys.split_last()?;
+        let mut table = plan.get_mut("file")?.get_mut(file)?;
+        for name in tables {
+            table = table.get_mut(name)?;
+        }
+        let item = table.get_mut(key)?;
+        if let Some(former) = item.as_value() {
+            value.decor_mut().clone_from(former.decor());
+        }
+        *item = Item::Value(value);
+        // Its last value had the blank before the brace. One of several lines may have comments.
+        let inline = table.as_inline_table_mut();
+        if let Some(inline) = inline.filter(|it| !it.to_string().contains('\n')) {
+            inline.fmt();
+        }
     }
-    #[derive(Deserialize)]
-    struct SpannedFile {
-        path: Spanned<String>,
-    }
-    let files = toml::from_str(text)
-        .into_iter()
-        .flat_map(|it: SpannedPlan| it.file);
-    files.map(|it| it.path.span()).collect()
+    Some(plan.to_string())
 }
 
 impl PlannedFile {
@@ -132,14 +158,17 @@ impl PlannedFile {
     pub(super) fn block(&self) -> String {
         let [place, mut mapping] = [fields(&self.place), fields(&self.mapping)];
         mapping.retain(|key, _| !["columns", "types"].contains(&key));
-        let mut text = format!("\n[[file]]\n{place}{mapping}[file.columns]\n");
-        for (column, rule) in &self.mapping.columns {
-            let rule = Value::from(fields(rule));
-            // As a value, a name with a line break would be a literal of several lines.
-            let line = Table::from_iter([(column.clone(), true.into())]).to_string();
-            writeln!(text, "{}{rule}", line.trim_end_matches("true\n")).ok();
-        }
-        text
+        let rules = self.mapping.columns.iter();
+        let columns = toml_edit::Table::from_iter(rules.map(|(it, rule)| (it, inline_rule(rule))));
+        format!("\n[[file]]\n{place}{mapping}[file.columns]\n{columns}")
+    }
+
+    /// The column that joins its rows to those of other files, if its subjects are made so.
+    pub(super) fn shared_key(&self, prefix: &str) -> Option<&str> {
+        let subject = &self.mapping.subject;
+        subject
+            .columns()
+            .find(|it| subject.as_str() == format!("{prefix}{{{it}}}"))
     }
 
     fn parse(mut block: Table) -> Result<Self, toml::de::Error> {
@@ -167,6 +196,13 @@ impl TablePlace {
     }
 }
 
+/// A rule as it stands in one line of a plan.
+pub(super) fn inline_rule(rule: &ColumnRule) -> toml_edit::Value {
+    let text = Value::from(fields(rule)).to_string();
+    text.parse()
+        .unwrap_or_else(|error| unreachable!("it was written as TOML: {error}"))
+}
+
 fn fields(value: &impl Serialize) -> Table {
     Table::try_from(value).unwrap_or_else(|error| unreachable!("it is plain values: {error}"))
 }
@@ -192,6 +228,47 @@ id = {}
     #[test]
     fn a_file_is_written_as_it_is_read() {
         assert_eq!(parsed(BLOCK).unwrap().files[0].block(), BLOCK);
+    }
+
+    #[test]
+    fn entries_leave_comments_and_the_layout_of_a_person() {
+        let text = "[[file]]
+path = 'a.csv' # mine
+[file.columns]
+# why
+zip = { unit = '' } # so
+[file.columns.tel]
+skip = false
+[[file]]
+path = 'b.csv'
+";
+        let entries = [
+            (0, "path"),
+            (0, "columns.zip.type"),
+            (0, "columns.tel.type"),
+            (0, "columns.a b.type"),
+            (1, "columns.zip.type"),
+        ];
+        let entries = entries.map(|(file, keys)| PlanEntry {
+            file,
+            keys: keys.split('.').map(str::to_owned).collect(),
+            value: "new".into(),
+        });
+        expect_test::expect![[r#"
+            [[file]]
+            path = "new" # mine
+            [file.columns]
+            # why
+            zip = { unit = '', type = "new" } # so
+            "a b" = { type = "new" }
+            [file.columns.tel]
+            skip = false
+            type = "new"
+            [[file]]
+            path = 'b.csv'
+            columns = { zip = { type = "new" } }
+        "#]]
+        .assert_eq(&with_entries(text, entries.into()).unwrap());
     }
 
     #[test]

@@ -1,10 +1,12 @@
 //! Brings the plan on disk in line with the files that the command line names.
 
 use super::MergeCommand;
-use super::drafting::{DraftedFile, PlanDraft};
-use super::plan::{MergePlan, TablePlace, head, path_spans};
+use super::agreement::{cell_formats, new_periods, set_number_types, text_types};
+use super::drafting::{DraftedFile, PlanDraft, survey_files};
+use super::plan::{MergePlan, PlanAddition, PlanEntry, TablePlace, head, with_entries};
 use host::text_input;
 use importer::is_address;
+use intake::is_same_name;
 use std::io::{self, Write as _};
 use std::path::{Component, Path, PathBuf, absolute};
 use terminal::console::{CommandConsole, tell};
@@ -53,6 +55,7 @@ impl PlanFile {
         )?;
         if command.prefix.is_some() && prefix != file.plan.settings.prefix
             || new.is_empty() && !file.is_keyed_by(&command.on)
+            || file.ignores_key(&command.on)
         {
             return Err(file.mistake("has other subjects than --prefix or --on: edit or delete it"));
         }
@@ -66,7 +69,13 @@ impl PlanFile {
                 "{out} exists, and no merge has made it: name the file to write with --out"
             )));
         }
-        if !new.is_empty() {
+        let mut surveyed = survey_files(&file, console)?;
+        if file.add(new_periods(&surveyed))? {
+            surveyed = survey_files(&file, console)?;
+        }
+        let has_new_column =
+            |file: &DraftedFile| file.columns.iter().any(|it| file.is_new_column(it));
+        if !new.is_empty() || surveyed.iter().any(has_new_column) {
             let draft = PlanDraft::of(&file, new, &command.on, console)?;
             if stored.is_none() {
                 file.text = head(&out, &prefix, &draft.columns);
@@ -77,12 +86,16 @@ impl PlanFile {
                     .iter()
                     .map(|DraftedFile { file, .. }| file.block()),
             );
-            file.guesses = draft.guesses();
+            file.guesses
+                .extend(draft.guesses(&file.plan.settings.prefix));
             file.plan = parsed(&file.text, &file.path)?;
+            file.set(draft.into_entries())?;
+            surveyed = survey_files(&file, console)?;
         }
         if file.plan.files.is_empty() {
             return Err(file.mistake("is missing or has no file: name the tables to merge"));
         }
+        file.make_values_agree(surveyed, console)?;
         if stored.as_ref() != Some(&file.text) {
             replace_file(&file.path, file.text.as_bytes())?;
         }
@@ -116,6 +129,39 @@ impl PlanFile {
             .unwrap_or_else(|| self.resolve(&self.plan.settings.out))
     }
 
+    fn make_values_agree(
+        &mut self,
+        mut files: Vec<DraftedFile>,
+        console: &CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        if self.add(cell_formats(&files))? {
+            files = survey_files(self, console)?;
+        }
+        self.add(text_types(&files))?;
+        self.guesses
+            .extend(set_number_types(&files, &mut self.plan));
+        Ok(())
+    }
+
+    /// Returns whether there were any.
+    fn add(&mut self, additions: Vec<PlanAddition>) -> Result<bool, CommandFailure> {
+        let has_any = !additions.is_empty();
+        self.guesses
+            .extend(additions.iter().map(|it| it.guess.clone()));
+        self.set(additions.into_iter().flat_map(|it| it.entries).collect())?;
+        Ok(has_any)
+    }
+
+    fn set(&mut self, entries: Vec<PlanEntry>) -> Result<(), CommandFailure> {
+        if !entries.is_empty() {
+            self.text = with_entries(&self.text, entries).ok_or_else(|| {
+                self.mistake("has a list where a table of columns or rules belongs")
+            })?;
+            self.plan = parsed(&self.text, &self.path)?;
+        }
+        Ok(())
+    }
+
     /// Has named tables take the places of their earlier editions, and returns those that are new.
     fn take_editions(
         &mut self,
@@ -133,7 +179,7 @@ impl PlanFile {
             }
         }
         let planned = self.plan.files.iter().map(|it| &it.place);
-        let mut unnamed = Vec::from_iter(planned.zip(path_spans(&self.text)));
+        let mut unnamed = Vec::from_iter(planned.zip(0..));
         unnamed.retain(|(place, _)| !named.iter().any(|it| is_named(place, it)));
         if !are_all_named || named.is_empty() {
             // As a source, an edition would vote twice; as an edition, `part-2` would end `part-1`.
@@ -148,9 +194,8 @@ impl PlanFile {
             }
             return Ok(new);
         }
-        // From the end, so that the spans before a change hold.
-        let mut taken = Vec::new();
-        for (place, span) in unnamed.into_iter().rev() {
+        let (mut taken, mut paths) = (Vec::new(), Vec::new());
+        for (place, file) in unnamed.into_iter().rev() {
             let edition = new.iter().rposition(|it| may_be_edition(it, place));
             let Some(edition) = edition.map(|at| new.remove(at)) else {
                 return Err(self.mistake(&format!(
@@ -163,11 +208,14 @@ impl PlanFile {
                 "{} is the new edition of {}.",
                 edition.path, place.path
             ));
-            self.text
-                .replace_range(span, &toml::Value::from(edition.path).to_string());
+            paths.push(PlanEntry {
+                file,
+                keys: vec!["path".to_owned()],
+                value: edition.path.into(),
+            });
         }
         taken.iter().rev().for_each(|line| tell(harmless(line)));
-        self.plan = parsed(&self.text, &self.path)?;
+        self.set(paths)?;
         Ok(new)
     }
 
@@ -175,7 +223,15 @@ impl PlanFile {
         let subjects = self.plan.files.iter().map(|it| &it.mapping.subject);
         let shared = subjects.filter(|it| it.prefix() == self.plan.settings.prefix);
         let mut keys = shared.flat_map(intake::Template::columns);
-        names.is_empty() || keys.any(|key| names.iter().any(|it| it.eq_ignore_ascii_case(key)))
+        names.is_empty() || keys.any(|key| names.iter().any(|it| is_same_name(it, key)))
+    }
+
+    /// Whether a file has a column of one of these names, and subjects of its own.
+    fn ignores_key(&self, names: &[String]) -> bool {
+        let mappings = self.plan.files.iter().map(|it| &it.mapping);
+        let own = mappings.filter(|it| it.subject.prefix() != self.plan.settings.prefix);
+        let mut columns = own.flat_map(intake::Mapping::named_columns);
+        columns.any(|column| names.iter().any(|it| is_same_name(it, column)))
     }
 
     /// As after `merge *.csv`, the second time.

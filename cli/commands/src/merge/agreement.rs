@@ -1,0 +1,214 @@
+//! Decides how the files of a plan are read, so that equal values agree. No I/O.
+//!
+//! Every run decides this from all files, since a new file or edition may bring the first list or
+//! leading zero. What the plan already says is never changed.
+
+use super::column_values::ColumnValues;
+use super::drafting::DraftedFile;
+use super::plan::{MergePlan, PlanAddition, PlannedFile, inline_rule};
+use intake::{ColumnRule, ColumnType, DUMPED_NULL, ScaleFactor, holds_codes};
+use std::collections::BTreeMap;
+
+/// The files that have a predicate, in the order of the plan.
+struct PredicateFiles<'a> {
+    predicate: &'a str,
+    files: Vec<FileValues<'a>>,
+}
+
+/// What one file has of a predicate.
+struct FileValues<'a> {
+    file: &'a DraftedFile,
+    values: &'a ColumnValues,
+    /// None if its rows name the predicate.
+    columns: &'a [String],
+    rule: ColumnRule,
+}
+
+/// Gives the column of a further period the rule of the earlier ones.
+pub(super) fn new_periods(files: &[DraftedFile]) -> Vec<PlanAddition> {
+    let mut additions = Vec::new();
+    for file in files {
+        let source = file.file.source();
+        let rules = file.file.mapping.rules_of_new_periods(&file.columns);
+        additions.extend(rules.into_iter().map(|(column, rule)| PlanAddition {
+            guess: format!("{column} in {source} is read like its other periods"),
+            entries: vec![file.entry(&["columns", column], inline_rule(rule))],
+        }));
+    }
+    additions
+}
+
+/// The separators of lists and the marks for missing values. They change what a cell holds, so the
+/// files must be read with them before types are decided.
+pub(super) fn cell_formats(files: &[DraftedFile]) -> Vec<PlanAddition> {
+    let marks = files.iter().filter_map(dumped_null);
+    let predicates = by_predicate(files);
+    marks
+        .chain(predicates.iter().flat_map(PredicateFiles::separators))
+        .collect()
+}
+
+/// The columns that become text. That loses nothing, so it goes into the plan and lasts.
+pub(super) fn text_types(files: &[DraftedFile]) -> Vec<PlanAddition> {
+    let mut additions = Vec::new();
+    for group in by_predicate(files).iter().filter(|it| it.is_text()) {
+        let predicate = group.predicate;
+        let entries = Vec::from_iter(group.untyped().flat_map(|it| match it.columns {
+            [] => vec![it.file.entry(&["types", predicate], "text")],
+            columns => it.file.column_entries(columns, "type", "text"),
+        }));
+        additions.extend((!entries.is_empty()).then(|| PlanAddition {
+            guess: format!("{predicate} is text in all files, also where it has only digits"),
+            entries,
+        }));
+    }
+    additions
+}
+
+/// Has the digits of all other predicates with numbers read as numbers. That holds for this run
+/// only: in the plan, it would cost the next edition its leading zeros. Returns a line for each
+/// column whose texts lose a zero at their end.
+pub(super) fn set_number_types(files: &[DraftedFile], plan: &mut MergePlan) -> Vec<String> {
+    let mut guesses = Vec::new();
+    for group in by_predicate(files) {
+        if group.is_text() || !group.any(|it| it.values.has_numbers) {
+            continue;
+        }
+        let (predicate, planned_type) = (group.predicate, group.planned_type());
+        for FileValues {
+            file,
+            values,
+            columns,
+            rule,
+        } in group.untyped()
+        {
+            let Some(PlannedFile { mapping, .. }) = plan.files.get_mut(file.number) else {
+                continue;
+            };
+            let converts = values.has_numerals && planned_type != Some(ColumnType::Mixed);
+            // Without a type, the import would go by the claims of earlier runs.
+            let column_type = match converts && !values.has_words {
+                true => ColumnType::Number,
+                false => ColumnType::Mixed,
+            };
+            mapping
+                .types
+                .get_or_insert_default()
+                .insert(predicate.to_owned(), column_type);
+            // The type `number` would refuse the rows with words. A factor of 1 leaves them text.
+            if converts && values.has_words && rule.scale.is_none() {
+                for column in *columns {
+                    let name = file.planned_name(column).to_owned();
+                    mapping.columns.entry(name).or_default().scale = ScaleFactor::parse("1").ok();
+                }
+            }
+            if let Some(text) = values
+                .trailing_zero
+                .as_ref()
+                .filter(|_| converts && planned_type.is_none())
+            {
+                let source = file.file.source();
+                guesses.push(format!(
+                    "{predicate} in {source}: {text:?} is a number, unless it gets type = \"text\""
+                ));
+            }
+        }
+    }
+    guesses
+}
+
+fn dumped_null(file: &DraftedFile) -> Option<PlanAddition> {
+    let mapping = &file.file.mapping;
+    let is_kept = mapping.keep.iter().any(|it| it == DUMPED_NULL);
+    let marks = mapping
+        .missing
+        .iter()
+        .map(String::as_str)
+        .chain([DUMPED_NULL]);
+    (!is_kept && file.values.values().any(|it| it.has_dumped_null)).then(|| PlanAddition {
+        guess: format!("{}: {DUMPED_NULL} is a missing value", file.file.source()),
+        entries: vec![file.entry(&["missing"], toml_edit::Array::from_iter(marks))],
+    })
+}
+
+fn by_predicate(files: &[DraftedFile]) -> Vec<PredicateFiles<'_>> {
+    let mut groups = BTreeMap::<_, Vec<_>>::new();
+    for file in files {
+        let types = file.file.mapping.types.as_ref();
+        for (predicate, values) in &file.values {
+            let claimed = file.columns.iter().find(|it| it.predicate == *predicate);
+            let mut rule = claimed.map(|it| it.rule.clone()).unwrap_or_default();
+            rule.column_type = rule.column_type.or_else(|| types?.get(predicate).copied());
+            groups.entry(predicate).or_default().push(FileValues {
+                file,
+                values,
+                columns: claimed.map_or(&[], |it| &it.columns),
+                rule,
+            });
+        }
+    }
+    let groups = groups.into_iter();
+    groups
+        .map(|(predicate, files)| PredicateFiles { predicate, files })
+        .collect()
+}
+
+impl PredicateFiles<'_> {
+    fn separators(&self) -> Vec<PlanAddition> {
+        let lists = self.files.iter().filter(|it| {
+            it.values.has_arrays || it.rule.separator.as_ref().is_some_and(|it| !it.is_empty())
+        });
+        let lists = Vec::from_iter(lists.map(|it| it.values));
+        let addition = |it: &FileValues<'_>| {
+            let sign = it.values.separator(&lists)?.to_string();
+            let source = it.file.file.source();
+            Some(PlanAddition {
+                guess: format!(
+                    "{} in {source} is a list, split at {sign:?}",
+                    self.predicate
+                ),
+                entries: it.file.column_entries(it.columns, "separator", &sign),
+            })
+        };
+        let open = self
+            .files
+            .iter()
+            .filter(|it| it.rule.separator.is_none() && !it.columns.is_empty());
+        open.filter_map(addition).collect()
+    }
+
+    /// Whether its digits are codes.
+    fn is_text(&self) -> bool {
+        if self.any(|it| it.values.unit.is_some() || it.rule.scale.is_some()) {
+            return false;
+        }
+        if let Some(planned) = self.planned_type() {
+            return planned == ColumnType::Text;
+        }
+        let is_named = holds_codes(self.predicate)
+            || self.any(|it| it.columns.iter().any(|name| holds_codes(name)));
+        let has_codes = self.any(|FileValues { values, .. }| {
+            // A file keeps its numbers beside a stray 05.
+            values.has_codes && (is_named || !values.has_numbers)
+                || values.has_numerals && values.has_words
+                || values.trailing_zero.is_some() && is_named
+        });
+        has_codes && (is_named || !self.any(|it| it.values.has_fractions))
+            || self.any(|it| it.values.has_versions())
+    }
+
+    /// The first that the plan gives it. The files without one follow that.
+    fn planned_type(&self) -> Option<ColumnType> {
+        self.files.iter().find_map(|it| it.rule.column_type)
+    }
+
+    fn untyped(&self) -> impl Iterator<Item = &FileValues<'_>> {
+        self.files
+            .iter()
+            .filter(|it| it.rule.column_type.is_none() && it.values.has_digits())
+    }
+
+    fn any(&self, has: impl Fn(&FileValues<'_>) -> bool) -> bool {
+        self.files.iter().any(has)
+    }
+}

@@ -1,0 +1,110 @@
+//! What the cells of a column look like. No I/O.
+
+use intake::DUMPED_NULL;
+use matching::{StatedCell, StatedValue};
+use std::collections::BTreeSet;
+
+/// What may stand between the values of a list in one cell, the likeliest first.
+const SEPARATORS: [char; 3] = [';', '|', ','];
+/// The memory for the sample of one column.
+const SAMPLE_BYTES_MAX: usize = 1 << 20;
+
+/// What the cells of a column are.
+#[derive(Default)]
+pub(super) struct ColumnValues {
+    /// The first that a number has.
+    pub(super) unit: Option<String>,
+    pub(super) has_numbers: bool,
+    /// Texts that are plain numbers, as JSON often has them.
+    pub(super) has_numerals: bool,
+    /// Texts that would lose something as numbers, like the postal code 01234.
+    pub(super) has_codes: bool,
+    /// The first text that is an amount unless its column holds codes, like 1.10.
+    pub(super) trailing_zero: Option<String>,
+    pub(super) has_words: bool,
+    pub(super) has_fractions: bool,
+    pub(super) has_dumped_null: bool,
+    /// Whether a cell is an array of several values.
+    pub(super) has_arrays: bool,
+    /// Those that its texts have.
+    separators: BTreeSet<char>,
+    /// Its first distinct values, in lower case.
+    sample: BTreeSet<String>,
+    sample_bytes: usize,
+}
+
+impl ColumnValues {
+    pub(super) fn note(&mut self, cell: &StatedCell<'_>) {
+        if self.unit.is_none() && !cell.unit.is_empty() {
+            self.unit = Some(cell.unit.to_owned());
+        }
+        match cell.value {
+            StatedValue::Text(text) if numeral(text).is_some() => {
+                self.has_numerals = true;
+                if text.contains('.') && text.ends_with('0') {
+                    self.trailing_zero.get_or_insert_with(|| text.to_owned());
+                }
+            }
+            StatedValue::Text(text) if text.parse::<u128>().is_ok() => self.has_codes = true,
+            StatedValue::Text(text) => {
+                self.has_words = true;
+                self.has_dumped_null |= text == DUMPED_NULL;
+                self.separators
+                    .extend(text.chars().filter(|it| SEPARATORS.contains(it)));
+            }
+            StatedValue::Number(number) => {
+                self.has_numbers = true;
+                self.has_fractions |= number.fract() != 0.0;
+            }
+        }
+        if self.sample_bytes < SAMPLE_BYTES_MAX {
+            let text = match cell.value {
+                StatedValue::Text(text) => text.to_lowercase(),
+                StatedValue::Number(number) => number.to_string(),
+            };
+            let bytes = size_of::<String>() + text.len();
+            self.sample_bytes += usize::from(self.sample.insert(text)) * bytes;
+        }
+    }
+
+    /// Whether it has values that may be read as numbers or as text.
+    pub(super) fn has_digits(&self) -> bool {
+        self.has_numbers || self.has_numerals || self.has_codes
+    }
+
+    /// Whether more than a stray value is like 1.2.3.
+    pub(super) fn has_versions(&self) -> bool {
+        let is_version = |text: &&String| {
+            let is_part = |part: &str| part.len() <= 2 && part.parse::<u8>().is_ok();
+            text.split('.').count() > 2 && text.split('.').all(is_part)
+        };
+        100 * self.sample.iter().filter(is_version).count() > self.sample.len()
+    }
+
+    /// The sign at which its texts fall into values of other files' lists, none of which has it.
+    pub(super) fn separator(&self, lists: &[&Self]) -> Option<char> {
+        let is_listed = |part: &&str| lists.iter().any(|it| it.sample.contains(*part));
+        // One known part speaks against it, as in `Washington, D.C.`. Other files may just lack
+        // the rows of which no part is known.
+        let vote = |text: &str, sign: char| match BTreeSet::from_iter(
+            text.split(sign).map(str::trim).filter(is_listed),
+        )
+        .len()
+        {
+            0 => 0,
+            1 => -1,
+            _ => 1,
+        };
+        SEPARATORS.into_iter().find(|sign| {
+            let texts = self.sample.iter().filter(|it| it.contains(*sign));
+            lists.iter().all(|it| !it.separators.contains(sign))
+                && texts.map(|it| vote(it, *sign)).sum::<i64>() > 0
+        })
+    }
+}
+
+/// The number that a text is, unless it has a sign, zeros or digits that a number would lose.
+pub(super) fn numeral(text: &str) -> Option<f64> {
+    let number: f64 = serde_json::from_str(text).ok()?;
+    (text.contains('.') || number.to_string() == text).then_some(number)
+}
