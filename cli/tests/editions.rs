@@ -326,7 +326,7 @@ fn a_key_that_cannot_read_undoes_an_import_only_if_no_later_edition_needs_it() {
         assert!(!office.prints("import --history").contains("undone"));
         assert_eq!(people(), 4);
         office.run(&undo("towns-2"));
-        office.run(&undo("towns-1"));
+        assert!(office.run(&undo("towns-1")).contains("another key folder"));
         assert_eq!(people(), Value::Null);
     }
 }

@@ -55,6 +55,7 @@ mod long_questions;
 mod lost_log;
 mod mcp;
 mod merge;
+mod merge_columns;
 mod own_writes;
 #[path = "support/pem.rs"]
 mod pem;

@@ -45,29 +45,29 @@ const FILES: [(&str, &str); 3] = [
 ];
 const MERGE: &str = "merge atlas.csv guide.csv club.json";
 
-fn with_files() -> NodeFolder {
+pub(crate) fn with_files() -> NodeFolder {
     let node = NodeFolder::start();
     node.add_curator();
     FILES.iter().for_each(|(name, text)| node.write(name, text));
     node
 }
 
-fn read(node: &NodeFolder, name: &str) -> String {
+pub(crate) fn read(node: &NodeFolder, name: &str) -> String {
     fs::read_to_string(node.folder.path().join(name)).unwrap()
 }
 
-fn edit(node: &NodeFolder, name: &str, from: &str, to: &str) {
+pub(crate) fn edit(node: &NodeFolder, name: &str, from: &str, to: &str) {
     let text = read(node, name);
     assert!(text.contains(from), "{text}");
     node.write(name, &text.replace(from, to));
 }
 
-fn records(node: &NodeFolder) -> usize {
+pub(crate) fn records(node: &NodeFolder) -> usize {
     node.prints("record export").lines().count()
 }
 
 /// The row of the merged table with a subject.
-fn row(node: &NodeFolder, subject: &str) -> String {
+pub(crate) fn row(node: &NodeFolder, subject: &str) -> String {
     let table = read(node, "merged.csv");
     let start = format!("merged://{subject},");
     let found = table.lines().find_map(|line| line.strip_prefix(&start));
@@ -167,244 +167,6 @@ fn a_file_that_may_be_an_edition_becomes_a_source_only_beside_the_one_before() {
     assert_eq!(read(&node, "merged.toml"), plan);
     let done = node.json("merge merged.toml guide.csv guide-2.csv");
     assert_eq!(done["files"][3]["path"], "guide-2.csv");
-}
-
-#[test]
-fn versions_stay_as_written_beside_a_file_in_which_they_pass_for_numbers() {
-    let node = with_files();
-    node.write(
-        "a.csv",
-        "name,version,price\nawl,1.2,3.5\nbit,2.4,7\nsaw,1.1,2\n",
-    );
-    let tools = [
-        ["awl", "1.2", "3.50"],
-        ["bit", "2.4", "7.00"],
-        ["saw", "1.10", "2.00"],
-        ["vice", "3.20", "1.10"],
-    ];
-    let tools = tools
-        .map(|[name, version, price]| json!({"name": name, "version": version, "price": price}));
-    node.write("b.json", &json!(tools).to_string());
-    let done = node.json("merge a.csv b.json --on name");
-    assert_eq!(done["table"]["contested"], json!({"version": 1}));
-    assert_eq!(row(&node, "vice"), "vice,3.20,1.1");
-}
-
-#[test]
-fn a_list_in_one_cell_agrees_with_that_of_another_file() {
-    let node = with_files();
-    node.write(
-        "a.csv",
-        "name,uses\nawl,leather; wood\nbit,\"steel, mild\"\nsaw,wood;bone\n",
-    );
-    let tools = json!([
-        {"name": "awl", "uses": ["leather", "wood"]},
-        {"name": "bit", "uses": ["steel, mild"]},
-        {"name": "saw", "uses": ["wood", "bone"]},
-    ]);
-    node.write("b.json", &tools.to_string());
-    let table = &node.json("merge a.csv b.json --on name")["table"];
-    assert_eq!(
-        (&table["columns"], &table["contested"]),
-        (&json!(3), &json!({}))
-    );
-}
-
-#[test]
-fn a_comma_makes_a_list_only_if_its_parts_are_listed_and_the_plan_allows_it() {
-    let node = with_files();
-    node.write(
-        "a.csv",
-        "name,capital,speaks\nus,\"Washington, D.C.\",\"en, es\"\nbo,Sucre,es\nfr,Paris,fr\n",
-    );
-    let countries = json!([
-        {"name": "us", "capital": ["Washington"], "speaks": ["en", "es"]},
-        {"name": "bo", "capital": ["Sucre", "La Paz"], "speaks": ["es"]},
-        {"name": "fr", "capital": ["Paris"], "speaks": ["fr"]},
-    ]);
-    node.write("b.json", &countries.to_string());
-    let told = node.prints("merge a.csv b.json --on name");
-    assert!(
-        told.contains("speaks in a is a list, split at \",\""),
-        "{told}"
-    );
-    assert_eq!(row(&node, "us"), "us,\"Washington, D.C.\",en; es");
-    edit(
-        &node,
-        "merged.toml",
-        "separator = \",\"",
-        "separator = \"\"",
-    );
-    assert_eq!(node.json("merge")["guesses"], json!([]));
-    assert_eq!(row(&node, "us"), "us,\"Washington, D.C.\",\"en, es\"");
-}
-
-/// Two files whose codes and versions pass for numbers, with neither arrays nor units.
-fn with_plain_tools() -> NodeFolder {
-    let node = with_files();
-    let rows =
-        "awl,56789,1.2,hide; wood,120\nbit,24680,2.4,steel,75\nsaw,13579,3.1,bone; ice,610\n";
-    node.write("a.csv", &format!("name,zip,version,uses,length\n{rows}"));
-    let tools = [["awl", "56789"], ["bit", "24680"], ["saw", "13579"]];
-    let tools = tools.map(|[name, zip]| json!({"name": name, "zip": zip}));
-    node.write("b.json", &json!(tools).to_string());
-    node
-}
-
-#[test]
-fn a_file_that_brings_codes_lists_or_units_gives_the_same_table_whenever_it_comes() {
-    let tools = [
-        json!(["awl", "56789", "1.2", ["hide", "wood"], 120]),
-        json!(["bit", "24680", "2.4", ["steel"], 75]),
-        json!(["saw", "13579", "3.1", ["bone", "ice"], 610]),
-        json!(["vice", "01234", "1.10", ["all"], 300]),
-    ];
-    let tools = tools.map(|it| {
-        json!({"name": it[0], "zip": it[1], "version": it[2], "uses": it[3], "length_mm": it[4]})
-    });
-    for earlier in [None, Some("merge a.csv b.json --on name")] {
-        let node = with_plain_tools();
-        node.write("c.json", &json!(tools).to_string());
-        if let Some(earlier) = earlier {
-            node.run(earlier);
-        }
-        let done = node.json("merge a.csv b.json c.json --on name");
-        assert_eq!(done["table"]["contested"], json!({}), "{done}");
-        assert_eq!(
-            read(&node, "merged.csv"),
-            "subject,name,zip,version,uses,length (mm)\n\
-             merged://awl,awl,56789,1.2,hide; wood,120\n\
-             merged://bit,bit,24680,2.4,steel,75\n\
-             merged://saw,saw,13579,3.1,bone; ice,610\n\
-             merged://vice,vice,01234,1.10,all,300\n"
-        );
-        let stored = records(&node);
-        assert_eq!(node.json("merge")["guesses"], json!([]));
-        assert_eq!(records(&node), stored);
-    }
-}
-
-#[test]
-fn an_edition_may_bring_the_first_leading_zero_or_dumped_null() {
-    let node = with_plain_tools();
-    node.run("merge a.csv b.json --on name");
-    edit(&node, "merged.toml", "\nzip = ", "\nZIP = ");
-    edit(
-        &node,
-        "b.json",
-        "]",
-        r#",{"name": "vice", "zip": "01234"}]"#,
-    );
-    edit(&node, "a.csv", "steel", r"\N");
-    let done = node.json("merge");
-    assert_eq!(done["table"]["contested"], json!({}), "{done}");
-    assert_eq!(
-        ["bit", "vice"].map(|it| row(&node, it)),
-        ["bit,24680,2.4,,75", "vice,01234,,,"]
-    );
-}
-
-#[test]
-fn the_type_that_a_person_gives_one_file_holds_for_the_others() {
-    for (column_type, zip) in [("text", json!("56789")), ("number", json!(56789))] {
-        let node = with_plain_tools();
-        node.run("merge a.csv b.json --on name");
-        let typed = format!("\"zip\", type = \"{column_type}\"");
-        node.write(
-            "merged.toml",
-            &read(&node, "merged.toml").replacen("\"zip\" }", &(typed + " }"), 1),
-        );
-        assert_eq!(node.json("merge")["table"]["contested"], json!({}));
-        let answer = &node.json("query merged://awl zip")["result"]["answers"][0];
-        assert_eq!(answer["winner"]["object"]["value"], zip);
-    }
-}
-
-#[test]
-fn a_later_file_is_joined_by_the_key_of_the_plan() {
-    let node = with_files();
-    node.write("a.csv", "id,name\n1,Ann Lee\n2,Bob Ray\n3,Cy Fox\n");
-    node.write("b.csv", "id,age\n1,30\n2,40\n3,50\n");
-    node.write(
-        "c.csv",
-        "ID,name,pay\n4,Ann Lee,7\n2,Bob Ray,900\n3,Cy Fox,2\n",
-    );
-    node.run("merge a.csv b.csv --on id");
-    node.run("merge merged.toml c.csv");
-    assert_eq!(
-        ["1", "4"].map(|it| row(&node, it)),
-        ["1,Ann Lee,30,", "4,Ann Lee,,7"]
-    );
-    edit(&node, "merged.toml", "//{ID}", "//c/{ID}");
-    assert!(node.warns("merge --on id").contains("other subjects"));
-}
-
-#[test]
-fn a_column_that_an_edition_brings_is_matched_and_one_that_it_loses_is_named() {
-    let node = with_files();
-    node.write("a.csv", "id,height_m\nx,101\ny,2020\nz,33\n");
-    let first = "id,kind\nx,hill\ny,peak\nz,dune\n";
-    node.write("b.csv", first);
-    node.run("merge a.csv b.csv --on id");
-    node.write(
-        "b.csv",
-        "id,kind,top\nx,hill,101\ny,peak,2020\nz,dune,33\nw,tor,7\n",
-    );
-    assert_eq!(
-        node.json("merge")["guesses"],
-        json!(["height = top in b", "height in b is in m, as in a"])
-    );
-    assert_eq!(row(&node, "w"), "w,7,tor");
-    node.write("b.csv", first);
-    assert!(node.warns("merge").contains("change its line in the plan"));
-}
-
-#[test]
-fn the_column_of_a_further_year_continues_its_series() {
-    for name in ["", "Crop "] {
-        let node = with_files();
-        let header = format!("id,{name}2020,{name}2021,{name}2022");
-        node.write(
-            "a.csv",
-            "id,year,harvest (t)\nx,2020,11\nx,2021,520\ny,2020,3300\ny,2021,74\n",
-        );
-        node.write("b.csv", &format!("{header}\nx,11,520,5\ny,3300,74,6\n"));
-        node.run("merge a.csv b.csv --on id");
-        node.write(
-            "b.csv",
-            &format!("{header},{name}2023\nx,11,520,5,8\ny,3300,74,6,9\n"),
-        );
-        node.run("merge");
-        let table = read(&node, "merged.csv");
-        assert!(
-            table.starts_with("subject,period,id,harvest (t)\n"),
-            "{table}"
-        );
-        assert!(table.ends_with("merged://y,2023,y,9\n"), "{table}");
-    }
-}
-
-#[test]
-fn a_word_among_numbers_as_texts_makes_no_disputes_and_a_longer_version_makes_text() {
-    let node = with_files();
-    node.write("a.csv", "id,v,price\nx,1.10,3.5\ny,1.1,70\nz,2.20,0.2\n");
-    let rows = [
-        ["x", "1.10", "3.50"],
-        ["y", "1.1", "70"],
-        ["z", "2.20", "0.2"],
-        ["w", "1.2.3", "on request"],
-    ];
-    let rows = rows.map(|[id, v, price]| json!({"id": id, "v": v, "price": price}));
-    node.write("b.json", &json!(rows).to_string());
-    let told = node.prints("merge a.csv b.json --on id");
-    assert!(
-        told.contains("Disputed  nothing") && told.contains("\"3.50\" is a number"),
-        "{told}"
-    );
-    assert_eq!(
-        ["x", "w"].map(|it| row(&node, it)),
-        ["x,1.10,3.5", "w,1.2.3,on request"]
-    );
 }
 
 #[test]

@@ -4,6 +4,7 @@
 use crate::guess::constant;
 use crate::heading::snake_case;
 use crate::mapping::{ColumnRule, Mapping, MappingFault};
+use crate::pattern::matches;
 use crate::plan::{ColumnRole, TablePlan};
 use crate::table::{Table, is_same_name};
 use crate::template::Template;
@@ -88,7 +89,53 @@ impl Mapping {
             rule.undated = is_dated;
         }
         mapping.name_columns(table);
+        // Beside columns of years, the others describe the subject if it has only one row.
+        let notes = mapping.note_columns(table);
+        let has_one_measure = mapping
+            .predicate
+            .as_ref()
+            .is_some_and(|it| it.columns().next().is_none());
+        if !is_long
+            && has_one_measure
+            && !notes.is_empty()
+            && mapping.try_subject(table, source).repeated.is_none()
+        {
+            for column in notes {
+                let predicate = mapping.heading(&column).predicate;
+                mapping
+                    .columns
+                    .entry(column)
+                    .or_default()
+                    .predicate
+                    .get_or_insert(predicate);
+            }
+        }
         Ok(mapping)
+    }
+
+    /// The columns that are only kept in the `meta` of claims.
+    pub fn note_columns(&self, table: &Table) -> Vec<String> {
+        let Ok(mut plan) = TablePlan::new(self.clone(), &table.columns) else {
+            return Vec::new();
+        };
+        let notes = table
+            .columns
+            .iter()
+            .filter(|it| matches!(*plan.role(it), ColumnRole::Note(_)));
+        notes.map(ToString::to_string).collect()
+    }
+
+    /// Drops the rules of columns that a table lacks, as one file of a folder may. That of a
+    /// skipped column stays and refuses the table, which may have it under another name.
+    pub fn forget_absent_columns(&mut self, table: &Table) {
+        let is_present = |name: &str| {
+            table
+                .columns
+                .iter()
+                .any(|it| is_same_name(name, it) || matches(name, it))
+        };
+        self.columns
+            .retain(|name, rule| rule.skip || is_present(name));
     }
 
     /// In the order of the table.

@@ -31,6 +31,9 @@ const VALUES_NEUTRAL: f32 = 0.25;
 const ROOM_MIN: f32 = 0.15;
 /// With so many values compared, they have half their weight.
 const HALF_TRUSTED_VALUES: f32 = 3.0;
+/// So many values, with less than this lead over chance, keep even columns of one name apart.
+const UNRELATED_COUNT_MIN: f32 = 8.0;
+const UNRELATED_LEAD: f32 = 0.05;
 
 /// The columns that hold the same.
 pub(crate) struct ColumnAlignment {
@@ -153,7 +156,11 @@ pub(crate) fn group(comparer: &RowComparer, twins: Vec<[u32; 2]>) -> Vec<Vec<Sou
         let has_own_ids = pair.iter().any(|it| id_leads[*it as usize] > 0)
             && evidence.in_twins.equal_share() < ALIKE_VALUES;
         let is_likely = hundredths(chance(*log_odds)) >= score_min || evidence.has_equal_values();
-        if is_likely && !has_own_ids && !groups.share_a_source(*pair) {
+        if is_likely
+            && !has_own_ids
+            && !evidence.has_unrelated_values()
+            && !groups.share_a_source(*pair)
+        {
             groups.join(*pair);
         }
     }
@@ -266,6 +273,13 @@ impl ColumnEvidence {
     fn has_equal_values(&self) -> bool {
         let lead = self.in_twins.equal_share() - self.by_chance.equal_share();
         self.in_twins.equal >= HALF_TRUSTED_VALUES && lead >= ALIKE_VALUES
+    }
+
+    fn has_unrelated_values(&self) -> bool {
+        let twins = &self.in_twins;
+        twins.count >= UNRELATED_COUNT_MIN
+            && twins.equal == 0.0
+            && twins.mean() < ALIKE_VALUES.min(self.by_chance.mean() + UNRELATED_LEAD)
     }
 
     fn reason(&self) -> String {

@@ -28,6 +28,8 @@ pub struct TableDraft {
     pub mapping: Mapping,
     /// The predicates that it names.
     pub columns: Vec<ClaimedColumn>,
+    /// The columns that it keeps only in the `meta` of claims.
+    pub note_columns: Vec<String>,
     /// Whether the file names its columns.
     pub has_header: bool,
 }
@@ -52,11 +54,12 @@ impl TableDraft {
                 path.display()
             ))
         })?;
-        let unfit = |fault| match unfit(fault, &table, path) {
-            CommandFailure::Refused(why) if options.planned.is_some() => CommandFailure::Refused(
-                format!("{why}\nIf it is gone or has another name, change its line in the plan."),
-            ),
-            failure => failure,
+        let unfit = |fault| {
+            let mut failure = unfit(fault, &table, path);
+            if let (CommandFailure::Refused(why), Some(_)) = (&mut failure, &options.planned) {
+                why.push_str("\nIf it is gone or has another name, change its line in the plan.");
+            }
+            failure
         };
         let mut mapping = match options.planned.clone() {
             Some(mapping) => mapping,
@@ -73,6 +76,7 @@ impl TableDraft {
         {
             mapper.decide(&proposal.predicate, ColumnType::Text);
         }
+        let note_columns = mapping.note_columns(&table);
         let has_header = table.has_header;
         let rows = table.rows().map_while(Result::ok);
         rows.flat_map(|row| mapper.claims(&row).unwrap_or_default())
@@ -80,6 +84,7 @@ impl TableDraft {
         Ok(Self {
             mapping,
             columns,
+            note_columns,
             has_header,
         })
     }

@@ -385,6 +385,9 @@ impl TableOptions {
             None if self.is_gold => guess_gold(table, name),
             None => Mapping::guess(table, name),
         };
+        if self.planned.is_some() {
+            mapping.forget_absent_columns(table);
+        }
         self.warn_of_missing_braces(table, file);
         let Self {
             subject,

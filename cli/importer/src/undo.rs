@@ -21,7 +21,7 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use stemedb_client::NodeClient;
-use terminal::console::CommandConsole;
+use terminal::console::{CommandConsole, warn};
 use terminal::failure::CommandFailure;
 use terminal::sorter::EntrySorter;
 use terminal::text::{ago, grouped, harmless};
@@ -175,11 +175,14 @@ fn must_see_confirmations(
     }
     let mut standing = PastImport::all(keys).map_err(|error| unreadable(&error))?;
     standing.retain(|it| !it.is_undone && it.name != undone.name && !it.edition_authors.is_empty());
+    let mut has_unreadable = false;
     for import in [undone].into_iter().chain(earlier) {
         for record in import.own_records().map_err(|error| unreadable(&error))? {
             let OwnRecord { agent, subject, .. } = record.map_err(|error| unreadable(&error))?;
             let mut later = standing.iter().filter(|it| it.at >= import.at);
-            if let Some(subject) = subject.filter(|it| !readable.contains(it))
+            let unread = subject.filter(|it| !readable.contains(it));
+            has_unreadable |= unread.is_some();
+            if let Some(subject) = unread
                 && let Some(edition) = later.find(|it| it.edition_authors.contains(&agent))
             {
                 return Err(CommandFailure::Refused(harmless(&format!(
@@ -189,6 +192,12 @@ fn must_see_confirmations(
                 ))));
             }
         }
+    }
+    if has_unreadable {
+        warn(
+            "the access key cannot see what is confirmed: if a later edition was imported with \
+             another key folder, import it again",
+        );
     }
     Ok(())
 }

@@ -86,8 +86,9 @@ pub(super) fn set_number_types(files: &[DraftedFile], plan: &mut MergePlan) -> V
                 continue;
             };
             let converts = values.has_numerals && planned_type != Some(ColumnType::Mixed);
+            let is_strict = !values.has_words && (planned_type.is_some() || columns.is_empty());
             // Without a type, the import would go by the claims of earlier runs.
-            let column_type = match converts && !values.has_words {
+            let column_type = match converts && is_strict {
                 true => ColumnType::Number,
                 false => ColumnType::Mixed,
             };
@@ -95,8 +96,8 @@ pub(super) fn set_number_types(files: &[DraftedFile], plan: &mut MergePlan) -> V
                 .types
                 .get_or_insert_default()
                 .insert(predicate.to_owned(), column_type);
-            // The type `number` would refuse the rows with words. A factor of 1 leaves them text.
-            if converts && values.has_words && rule.scale.is_none() {
+            // Unlike the type `number`, a factor of 1 leaves words and codes as they are.
+            if converts && !is_strict && rule.scale.is_none() {
                 for column in *columns {
                     let name = file.planned_name(column).to_owned();
                     mapping.columns.entry(name).or_default().scale = ScaleFactor::parse("1").ok();

@@ -5,7 +5,7 @@
 
 use super::column_values::{ColumnValues, numeral};
 use super::columns::{MergedColumn, name_columns};
-use super::plan::{PlanEntry, PlannedFile, TablePlace};
+use super::plan::{PlanEntry, PlannedFile, TablePlace, fields};
 use super::plan_file::{PlanFile, stem};
 use crate::alias::twins::is_overfull;
 use importer::TableDraft;
@@ -37,6 +37,7 @@ pub(super) struct DraftedFile {
     pub(super) number: usize,
     pub(super) is_new: bool,
     pub(super) columns: Vec<ClaimedColumn>,
+    note_columns: Vec<String>,
     /// By predicate.
     pub(super) values: BTreeMap<String, ColumnValues>,
     /// The plan's names for the columns that the file spells in another case.
@@ -75,7 +76,7 @@ impl DraftedFile {
         }
     }
 
-    /// Entries that give the rules of some columns a value.
+    /// Entries that give the rules of some columns a value, unless they have one.
     pub(super) fn column_entries(
         &self,
         columns: &[String],
@@ -83,7 +84,20 @@ impl DraftedFile {
         value: &str,
     ) -> Vec<PlanEntry> {
         let entry = |it: &String| self.entry(&["columns", self.planned_name(it), key], value);
-        columns.iter().map(entry).collect()
+        let rules = &self.file.mapping.columns;
+        let is_open = |it: &&String| {
+            rules
+                .get(*it)
+                .is_none_or(|rule| !fields(rule).contains_key(key))
+        };
+        columns.iter().filter(is_open).map(entry).collect()
+    }
+
+    /// A line on its columns that the table lacks, though the plan does not skip them.
+    pub(super) fn left_out(&self) -> Option<String> {
+        let (source, names) = (self.file.source(), self.note_columns.join(", "));
+        (!names.is_empty())
+            .then(|| format!("{source}: notes on its values, not in the table: {names}"))
     }
 
     /// A column as the plan spells it.
@@ -258,6 +272,7 @@ impl DraftReader<'_> {
             number: self.files.len(),
             is_new,
             columns: draft.columns,
+            note_columns: draft.note_columns,
             values,
             respelled,
         });

@@ -203,7 +203,8 @@ pub(super) fn inline_rule(rule: &ColumnRule) -> toml_edit::Value {
         .unwrap_or_else(|error| unreachable!("it was written as TOML: {error}"))
 }
 
-fn fields(value: &impl Serialize) -> Table {
+/// What it is written as.
+pub(super) fn fields(value: &impl Serialize) -> Table {
     Table::try_from(value).unwrap_or_else(|error| unreachable!("it is plain values: {error}"))
 }
 

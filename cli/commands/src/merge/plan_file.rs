@@ -95,8 +95,13 @@ impl PlanFile {
         if file.plan.files.is_empty() {
             return Err(file.mistake("is missing or has no file: name the tables to merge"));
         }
+        file.guesses
+            .extend(surveyed.iter().filter_map(DraftedFile::left_out));
         file.make_values_agree(surveyed, console)?;
         if stored.as_ref() != Some(&file.text) {
+            if stored.is_some_and(|it| it.contains("\r\n")) {
+                file.text = file.text.replace("\r\n", "\n").replace('\n', "\r\n");
+            }
             replace_file(&file.path, file.text.as_bytes())?;
         }
         Ok(file)
