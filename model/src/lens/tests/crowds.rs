@@ -5,6 +5,7 @@ use crate::id::{AgentId, ArchivedAgentId, RecordId};
 use crate::lens::*;
 use crate::record::{Lifecycle, SourceClass, Validity};
 use crate::time::{Stamp, Timestamp};
+use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 
 /// As many claims as `like`, with names that no other claim has; each by another author if
@@ -140,13 +141,14 @@ fn claims(crowd: &[([ArchivedAgentId; 1], String)]) -> Vec<StoredClaim<'_>> {
     claims.collect()
 }
 
-/// The fastest of a few rounds.
-#[expect(clippy::disallowed_methods, reason = "a rule about time needs a clock")]
+/// The CPU time of the fastest of a few rounds. On a busy machine, only short rounds escape being
+/// interrupted.
 fn fastest(mut round: impl FnMut()) -> Duration {
+    let cpu_time = || Duration::try_from(clock_gettime(ClockId::ThreadCPUTime)).unwrap();
     let rounds = (0..3).map(|_| {
-        let start = std::time::Instant::now();
+        let start = cpu_time();
         round();
-        start.elapsed()
+        cpu_time().saturating_sub(start)
     });
     rounds.min().unwrap_or_default()
 }
