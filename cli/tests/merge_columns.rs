@@ -292,3 +292,119 @@ fn a_dozen_rows_keep_unrelated_columns_of_one_name_apart() {
     node.run("merge a.csv b.csv --on name");
     assert_eq!(row(&node, "n2"), "n2,2,open,502,140.5");
 }
+
+#[test]
+fn predicates_that_rows_name_are_merged_like_columns() {
+    let rows = [
+        json!(["x", "price", "3.5"]),
+        json!(["y", "price", "70"]),
+        json!(["z", "price", "0.2"]),
+        json!(["w", "price", "on request"]),
+        json!(["x", "uses", "hide; wood"]),
+        json!(["y", "uses", "bone; ice"]),
+        json!(["x", "Top", 101]),
+        json!(["y", "Top", 2020]),
+        json!(["z", "Top", 33]),
+    ];
+    let rows = rows.map(|it| json!({"subject": it[0], "predicate": it[1], "value": it[2]}));
+    let wide = json!([
+        {"subject": "x", "price": 3.5, "uses": ["hide", "wood"], "height_m": 101},
+        {"subject": "y", "price": 70, "uses": ["bone", "ice"], "height_m": 2020},
+        {"subject": "z", "price": 0.2, "height_m": 33},
+    ]);
+    for first in ["a.json", "b.json"] {
+        let node = with_files();
+        node.write("a.json", &wide.to_string());
+        node.write("b.json", &json!(rows).to_string());
+        node.write(
+            "c.csv",
+            "subject,predicate,value\nx,price,3.5\ny,price,70\nz,price,0.2\n",
+        );
+        node.run(&format!("merge {first} --on subject"));
+        let done = node.json("merge a.json b.json c.csv");
+        assert_eq!(done["table"]["contested"], json!({}), "{done}");
+        let row = row(&node, "y");
+        let mut cells = Vec::from_iter(row.split(','));
+        cells.sort_unstable();
+        assert_eq!(cells, ["2020", "70", "bone; ice", "y"]);
+        assert!(read(&node, "merged.csv").contains("on request"));
+        let stored = records(&node);
+        assert_eq!(node.json("merge")["guesses"], json!([]));
+        assert_eq!(records(&node), stored);
+    }
+}
+
+#[test]
+fn the_rule_of_a_predicate_in_rows_skips_it_or_gives_the_unit_that_a_row_lacks() {
+    let node = with_files();
+    node.write(
+        "a.csv",
+        "subject,predicate,value,unit\nx,top,3,m\ny,top,5,\nz,top,2,km\nx,pay,9,\n",
+    );
+    node.run("merge a.csv --on subject --dry-run");
+    edit(
+        &node,
+        "merged.toml",
+        "predicate = \"top\"",
+        "predicate = \"height\", unit = \"m\"",
+    );
+    edit(&node, "merged.toml", "predicate = \"pay\"", "skip = true");
+    node.run("merge");
+    assert_eq!(
+        read(&node, "merged.csv"),
+        "subject,height (m)\nmerged://x,3\nmerged://y,5\nmerged://z,2000\n"
+    );
+}
+
+#[test]
+fn a_new_column_never_shares_the_cells_of_another_of_its_file() {
+    let wide = "id,top\nx,101\ny,2020\nz,33\n";
+    let long = "id,predicate,value\nx,top,101\ny,top,2020\nz,top,33\n";
+    for (first, edition, columns, cells) in [
+        (wide, "id,top,height\nx,101,5\n", "b_height", "5"),
+        (wide, "id,height,top\nx,5,101\n", "b_height", "5"),
+        (wide, "id,top,alt\nx,,101\ny,,2020\nz,,33\n", "alt", "101"),
+        (
+            wide,
+            "id,top,Fee (EUR),Fee (USD)\nx,101,5,6\n",
+            "b_fee_eur (EUR),b_fee_usd (USD)",
+            "5,6",
+        ),
+        (long, &format!("{long}x,height,5\n"), "b_height", "5"),
+    ] {
+        let node = with_files();
+        node.write("a.csv", &wide.replace("top", "height"));
+        node.write("b.csv", first);
+        node.run("merge a.csv b.csv --on id");
+        node.write("b.csv", edition);
+        node.run("merge");
+        let table = read(&node, "merged.csv");
+        let start = format!("subject,id,height,{columns}\nmerged://x,x,101,{cells}\n");
+        assert!(table.starts_with(&start), "{table}");
+        assert_eq!(node.json("merge")["guesses"], json!([]));
+    }
+}
+
+#[test]
+fn a_later_file_of_a_folder_may_bring_columns_and_codes() {
+    let node = with_files();
+    fs::create_dir(node.folder.path().join("parts")).unwrap();
+    node.write(
+        "a.csv",
+        "id,height,zip\nx,101,56789\ny,2020,24680\nz,33,13579\n",
+    );
+    node.write("parts/1.csv", "id,top\ny,2020\nz,33\n");
+    node.write("parts/2.csv", "ID,Top,zip\nx,101,56789\nw,7,01234\n");
+    node.run("merge a.csv parts --on id");
+    node.write("parts/3.csv", "id,top,height\nv,8,900\n");
+    let done = node.json("merge");
+    assert_eq!(done["table"]["contested"], json!({}), "{done}");
+    assert_eq!(
+        done["guesses"],
+        json!(["parts_height = height in parts, where another column has that predicate"])
+    );
+    assert_eq!(
+        ["v", "w"].map(|it| row(&node, it)),
+        ["v,8,,900", "w,7,01234,"]
+    );
+}

@@ -99,6 +99,7 @@ impl Mapping {
             keep: Vec::new(),
             types: Some(BTreeMap::new()),
             columns: BTreeMap::new(),
+            predicates: BTreeMap::new(),
         };
         if counts_rows(table) && !mapping.uses(UNNAMED) {
             mapping.columns.entry(UNNAMED.to_owned()).or_default().skip = true;

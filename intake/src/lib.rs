@@ -7,6 +7,7 @@
 mod budget;
 mod cell;
 mod cell_counts;
+mod column_survey;
 mod columnar;
 mod contained;
 mod conventions;
@@ -48,6 +49,7 @@ mod xml;
 mod yaml;
 
 pub use cell_counts::{CellCounts, PeriodSpan};
+pub use column_survey::{ClaimedColumn, ColumnSurvey, PREDICATES_SURVEYED_MAX, PredicateOrigin};
 pub use columnar::{is_parquet, read_parquet};
 pub use dates::{DateOrder, ReadDay, day as read_day, day_start_ms};
 pub use json_fault::json_fault;
@@ -56,7 +58,7 @@ pub use mapping::{
     ColumnRule, ColumnType, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal,
 };
 pub use marks::ValueKinds;
-pub use merged_table::{ClaimedColumn, DUMPED_NULL, RowNaming};
+pub use merged_table::{DUMPED_NULL, RowNaming};
 pub use quantity::UnitTest;
 pub use rdf::RenamedPredicate;
 pub use row_key::{RepeatedSubjects, SubjectChoice};

@@ -65,6 +65,9 @@ pub struct Mapping {
     /// What other columns mean, by name or pattern.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub columns: BTreeMap<String, ColumnRule>,
+    /// The same for the predicates that rows name. A row's own unit holds unless it is scaled.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub predicates: BTreeMap<String, ColumnRule>,
 }
 
 /// Where a table names the time that its values are about.
@@ -105,6 +108,37 @@ pub struct ColumnRule {
     /// Whether nothing is claimed by it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip: bool,
+}
+
+impl ColumnRule {
+    /// With what a more general rule says where this one says nothing.
+    pub(crate) fn completed_by(&self, general: Self) -> Self {
+        Self {
+            predicate: self.predicate.clone().or(general.predicate),
+            separator: self.separator.clone().or(general.separator),
+            scale: self.scale.clone().or(general.scale),
+            unit: self.unit.clone().or(general.unit),
+            column_type: self.column_type.or(general.column_type),
+            undated: self.undated || general.undated,
+            skip: self.skip || general.skip,
+        }
+    }
+
+    /// What both say.
+    pub(crate) fn shared_with(self, other: Self) -> Self {
+        fn shared<T: PartialEq>(one: Option<T>, other: Option<T>) -> Option<T> {
+            one.filter(|one| other.is_some_and(|other| other == *one))
+        }
+        Self {
+            predicate: shared(self.predicate, other.predicate),
+            separator: shared(self.separator, other.separator),
+            scale: shared(self.scale, other.scale),
+            unit: shared(self.unit, other.unit),
+            column_type: shared(self.column_type, other.column_type),
+            undated: self.undated && other.undated,
+            skip: self.skip && other.skip,
+        }
+    }
 }
 
 /// What the cells of a column are read as.
@@ -237,15 +271,7 @@ impl Mapping {
             .filter(|(name, _)| selects(name, column, columns))
             .collect();
         rules.sort_by_key(|(name, _)| (*name == column, name.len()));
-        let merge = |general: ColumnRule, (_, rule): (_, &ColumnRule)| ColumnRule {
-            predicate: rule.predicate.clone().or(general.predicate),
-            separator: rule.separator.clone().or(general.separator),
-            scale: rule.scale.clone().or(general.scale),
-            unit: rule.unit.clone().or(general.unit),
-            column_type: rule.column_type.or(general.column_type),
-            undated: rule.undated || general.undated,
-            skip: rule.skip || general.skip,
-        };
+        let merge = |general, (_, rule): (_, &ColumnRule)| rule.completed_by(general);
         let mut rule = rules.into_iter().fold(ColumnRule::default(), merge);
         let mut only = self.only.iter();
         rule.skip |= !self.only.is_empty() && !only.any(|name| selects(name, column, columns));

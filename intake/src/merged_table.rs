@@ -1,6 +1,7 @@
 //! Maps a table as one of several that are merged: it is one source, each of its rows has a subject
 //! of its own, and every column is claimed.
 
+use crate::column_survey::{ClaimedColumn, PredicateOrigin};
 use crate::guess::constant;
 use crate::heading::snake_case;
 use crate::mapping::{ColumnRule, Mapping, MappingFault};
@@ -25,17 +26,12 @@ pub struct RowNaming<'a> {
     pub shared_key: &'a [String],
 }
 
-/// A predicate that a mapping names, unlike those that rows name.
-#[derive(Clone, Debug)]
-pub struct ClaimedColumn {
-    /// The predicate.
-    pub predicate: String,
-    /// The columns with its values, one for each period.
-    pub columns: Vec<String>,
-    /// What the mapping says of the first of them, by its name or by patterns.
-    pub rule: ColumnRule,
-    /// Whether it is the mapping's own `predicate`.
-    pub is_measure: bool,
+impl Table {
+    /// Whether a name or a pattern stands for one of its columns.
+    pub(crate) fn has_column(&self, name: &str) -> bool {
+        let mut columns = self.columns.iter();
+        columns.any(|it| is_same_name(name, it) || matches(name, it))
+    }
 }
 
 impl Mapping {
@@ -101,7 +97,10 @@ impl Mapping {
             && mapping.try_subject(table, source).repeated.is_none()
         {
             for column in notes {
-                let predicate = mapping.heading(&column).predicate;
+                let mut predicate = mapping.heading(&column).predicate;
+                if mapping.predicate == Some(constant(&predicate)) {
+                    predicate.push_str("_column");
+                }
                 mapping
                     .columns
                     .entry(column)
@@ -125,53 +124,17 @@ impl Mapping {
         notes.map(ToString::to_string).collect()
     }
 
-    /// Drops the rules of columns that a table lacks, as one file of a folder may. That of a
-    /// skipped column stays and refuses the table, which may have it under another name.
-    pub fn forget_absent_columns(&mut self, table: &Table) {
-        let is_present = |name: &str| {
-            table
-                .columns
-                .iter()
-                .any(|it| is_same_name(name, it) || matches(name, it))
-        };
-        self.columns
-            .retain(|name, rule| rule.skip || is_present(name));
-    }
-
-    /// In the order of the table.
-    ///
-    /// # Errors
-    ///
-    /// Why it does not fit the table.
-    pub fn claimed_columns(&self, table: &Table) -> Result<Vec<ClaimedColumn>, MappingFault> {
-        let mut plan = TablePlan::new(self.clone(), &table.columns)?;
-        let measure = self
-            .predicate
-            .as_ref()
-            .filter(|it| it.columns().next().is_none());
-        let mut claimed = BTreeMap::new();
-        for (place, column) in table.columns.iter().enumerate() {
-            if let ColumnRole::Values(values) = &*plan.role(column)
-                && let Some(predicate) = values
-                    .predicate
-                    .as_deref()
-                    .or(measure.map(Template::as_str))
-            {
-                let first = ClaimedColumn {
-                    predicate: predicate.to_owned(),
-                    columns: Vec::new(),
-                    rule: values.rule.clone(),
-                    is_measure: values.predicate.is_none(),
-                };
-                let (_, of_predicate) = claimed
-                    .entry(predicate.to_owned())
-                    .or_insert((place, first));
-                of_predicate.columns.push(column.to_string());
-            }
-        }
-        Ok(BTreeMap::from_iter(claimed.into_values())
-            .into_values()
-            .collect())
+    /// In the spelling of a table, and without the rules of columns that it lacks, as one file of a
+    /// folder may. That of a skipped column stays and refuses the table, which may have it under
+    /// another name.
+    #[must_use]
+    pub fn fitted_to(&self, table: &Table) -> Self {
+        let mut mapping = self.clone();
+        mapping
+            .columns
+            .retain(|name, rule| rule.skip || table.has_column(name));
+        mapping.respell(&table.columns);
+        mapping
     }
 
     /// The columns of further periods, like `GDP 2027`, each with the rule that those of the other
@@ -179,9 +142,12 @@ impl Mapping {
     pub fn rules_of_new_periods<'c>(
         &self,
         claimed: &'c [ClaimedColumn],
-    ) -> Vec<(&'c str, &ColumnRule)> {
+    ) -> Vec<(&'c str, ColumnRule)> {
         let mut series = BTreeMap::<_, Vec<_>>::new();
-        for column in claimed.iter().flat_map(|it| &it.columns) {
+        let in_header = claimed
+            .iter()
+            .filter(|it| it.origin != PredicateOrigin::Rows);
+        for column in in_header.flat_map(|it| &it.names) {
             let heading = self.heading(column);
             if heading.period.is_some() {
                 series
@@ -195,11 +161,15 @@ impl Mapping {
             let rules = Vec::from_iter(columns.iter().filter_map(|it| self.columns.get(*it)));
             columns.retain(|it| !self.columns.contains_key(*it));
             // A person may have meant a unit or a factor for a few periods alone.
-            if let Some(rule) = rules.first()
-                && rules.iter().all(|it| it == rule)
+            if let Some(rule) = rules
+                .iter()
+                .copied()
+                .cloned()
+                .reduce(ColumnRule::shared_with)
+                && rule != ColumnRule::default()
                 && (rule.predicate.is_some() || rules.len() > columns.len())
             {
-                found.extend(columns.into_iter().map(|column| (column, *rule)));
+                found.extend(columns.into_iter().map(|column| (column, rule.clone())));
             }
         }
         found
@@ -209,20 +179,13 @@ impl Mapping {
     /// split it into letters.
     #[must_use]
     pub fn without_empty_separators(mut self) -> Self {
-        for rule in self.columns.values_mut() {
+        for rule in self
+            .columns
+            .values_mut()
+            .chain(self.predicates.values_mut())
+        {
             rule.separator.take_if(|it| it.is_empty());
         }
         self
-    }
-
-    /// Gives a predicate another name.
-    pub fn rename_claimed(&mut self, claimed: &ClaimedColumn, predicate: &str) {
-        if claimed.is_measure {
-            self.predicate = Some(constant(predicate));
-            return;
-        }
-        for column in &claimed.columns {
-            self.columns.entry(column.clone()).or_default().predicate = Some(predicate.to_owned());
-        }
     }
 }

@@ -2,7 +2,8 @@
 
 use crate::heading::ColumnHeading;
 use crate::mapping::{ColumnRule, Mapping, MappingFault, PeriodRule};
-use crate::table::some_of;
+use crate::scale::ScaleFactor;
+use crate::table::{Row, some_of};
 use crate::template::Template;
 use crate::value::holds_names;
 use dates::{PeriodStyle, period};
@@ -36,6 +37,15 @@ pub(crate) struct ValueColumn {
     pub(crate) rule: ColumnRule,
     /// Whether its name or its own predicate says that it holds codes or versions.
     pub(crate) is_name: bool,
+}
+
+/// The predicate that a row names, and what the mapping says of it.
+pub(crate) struct RowPredicate {
+    /// What its values are claimed as; empty if the row names none.
+    pub(crate) predicate: String,
+    rule: Option<ColumnRule>,
+    /// Whether the row's name for it says that it holds codes or versions.
+    is_name: bool,
 }
 
 /// The roles of a table's columns.
@@ -102,6 +112,58 @@ impl TablePlan {
             self.roles.insert(Arc::clone(column), Arc::clone(&role));
         }
         role
+    }
+
+    pub(crate) fn row_predicate(&self, row: &Row) -> RowPredicate {
+        let Mapping {
+            predicate,
+            predicates,
+            unit,
+            ..
+        } = &self.mapping;
+        let name = predicate
+            .as_ref()
+            .and_then(|it| it.fill(row))
+            .unwrap_or_default();
+        let mut rule = predicates.get(&name).cloned();
+        if let Some(rule) = &mut rule
+            && rule.scale.as_ref().is_none_or(ScaleFactor::is_one)
+            && let Some(of_row) = unit.as_ref().filter(|it| it.columns().next().is_some())
+            && of_row.fill_partly(row).is_some()
+        {
+            rule.unit = None;
+        }
+        RowPredicate {
+            is_name: rule.is_some() && holds_names(&name),
+            predicate: rule
+                .as_mut()
+                .and_then(|it| it.predicate.take())
+                .unwrap_or(name),
+            rule,
+        }
+    }
+
+    /// The role of a column in a row that names this predicate.
+    pub(crate) fn role_in_row(
+        &mut self,
+        column: &Arc<str>,
+        of_row: &RowPredicate,
+    ) -> Arc<ColumnRole> {
+        let role = self.role(column);
+        let (ColumnRole::Values(values), Some(rule)) = (&*role, &of_row.rule) else {
+            return role;
+        };
+        match values.predicate {
+            Some(_) => role,
+            None if rule.skip => Arc::new(ColumnRole::Skipped),
+            None => Arc::new(ColumnRole::Values(Box::new(ValueColumn {
+                name: Arc::clone(column),
+                predicate: None,
+                heading: values.heading.clone(),
+                rule: rule.completed_by(values.rule.clone()),
+                is_name: values.is_name || of_row.is_name,
+            }))),
+        }
     }
 
     fn find_role(&self, column: &Arc<str>) -> ColumnRole {

@@ -2,12 +2,14 @@
 //! file that replaces all that its source said.
 
 use crate::input::ImportInput;
-use crate::places::ImportFiles;
-use crate::table::{TableOptions, unfit};
+use crate::places::{ImportFile, ImportFiles};
+use crate::table::{HeaderLine, TableOptions, unfit};
 use crate::units::is_unit;
 use intake::{
-    ClaimedColumn, ColumnType, MappedClaim, Mapping, RowMapper, RowNaming, Table, TableError,
+    ClaimedColumn, ColumnSurvey, ColumnType, MappedClaim, Mapping, MappingFault, RowMapper,
+    RowNaming, Table, TableError,
 };
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 use terminal::failure::CommandFailure;
@@ -26,7 +28,7 @@ pub struct MergeScope {
 pub struct TableDraft {
     /// The given one, or else a guess.
     pub mapping: Mapping,
-    /// The predicates that it names.
+    /// Its predicates.
     pub columns: Vec<ClaimedColumn>,
     /// The columns that it keeps only in the `meta` of claims.
     pub note_columns: Vec<String>,
@@ -35,8 +37,8 @@ pub struct TableDraft {
 }
 
 impl TableDraft {
-    /// Reads a file, or the first of a folder or an archive, and passes on its claims for as long
-    /// as `take` returns true. Rows that cannot be read are left for the import to name.
+    /// Reads a file, or all of a folder or an archive, and passes on its claims for as long as
+    /// `take` returns true. Rows that cannot be read are left for the import to name.
     ///
     /// # Errors
     ///
@@ -45,58 +47,88 @@ impl TableDraft {
         path: &Path,
         options: &TableOptions,
         naming: RowNaming<'_>,
-        take: impl FnMut(MappedClaim) -> bool,
+        mut take: impl FnMut(MappedClaim) -> bool,
     ) -> Result<Self, CommandFailure> {
         let found = ImportFiles::of(path, &Arc::default())?;
-        let table = first_table(&found, options)?.ok_or_else(|| {
+        let no_table = || {
             CommandFailure::Refused(format!(
                 "{} is no file with a table: `stemedb import` reads streams, claims and graphs",
                 path.display()
             ))
-        })?;
-        let unfit = |fault| {
-            let mut failure = unfit(fault, &table, path);
+        };
+        let files = found.files.split_first().filter(|_| found.stream.is_none());
+        let (first_file, later_files) = files.ok_or_else(no_table)?;
+        let first = read_table(first_file, options)?.ok_or_else(no_table)?;
+        let unfit = |fault, table: &Table, file: &ImportFile| {
+            let mut failure = unfit(fault, table, &file.name);
             if let (CommandFailure::Refused(why), Some(_)) = (&mut failure, &options.planned) {
                 why.push_str("\nIf it is gone or has another name, change its line in the plan.");
             }
             failure
         };
-        let mut mapping = match options.planned.clone() {
+        let unfit_first = |fault| unfit(fault, &first, first_file);
+        let mapping = match options.planned.clone() {
             Some(mapping) => mapping,
-            None => Mapping::guess_for_merge(&table, naming).map_err(unfit)?,
+            None => Mapping::guess_for_merge(&first, naming).map_err(unfit_first)?,
         };
-        mapping.respell(&table.columns);
-        let columns = mapping.claimed_columns(&table).map_err(unfit)?;
-        let followed = mapping.clone().without_empty_separators();
-        let mut mapper = RowMapper::new(&followed, &table, is_unit).map_err(unfit)?;
-        for proposal in mapper
-            .text_proposals()
-            .iter()
-            .filter(|it| it.reason.is_evident())
-        {
-            mapper.decide(&proposal.predicate, ColumnType::Text);
+        let has_header = first.has_header;
+        let later_options = TableOptions {
+            planned: Some(mapping.clone()),
+            header: options.header.or((!has_header).then_some(HeaderLine(None))),
+            ..options.clone()
+        };
+        let later = || {
+            later_files
+                .iter()
+                .filter_map(|file| Some((file, read_table(file, &later_options).transpose()?)))
+        };
+        let mut survey = ColumnSurvey::new(&mapping);
+        survey.separate(&first).map_err(unfit_first)?;
+        for (file, table) in later() {
+            let table = table?;
+            survey
+                .separate(&table)
+                .map_err(|it| unfit(it, &table, file))?;
         }
-        let note_columns = mapping.note_columns(&table);
-        let has_header = table.has_header;
-        let rows = table.rows().map_while(Result::ok);
-        rows.flat_map(|row| mapper.claims(&row).unwrap_or_default())
-            .all(take);
+        if let Some(column) = survey.absent_column() {
+            return Err(unfit_first(MappingFault::NoColumn(column.to_owned())));
+        }
+        let mut note_columns = BTreeSet::new();
+        for (file, table) in [(first_file, Ok(first))].into_iter().chain(later()) {
+            let table = table?;
+            let mapper = survey.add(&table).and_then(|it| typed_mapper(&it, &table));
+            let mut mapper = mapper.map_err(|it| unfit(it, &table, file))?;
+            note_columns.extend(mapper.mapping().note_columns(&table));
+            let rows = table.rows().map_while(Result::ok);
+            if !rows
+                .flat_map(|row| mapper.claims(&row).unwrap_or_default())
+                .all(&mut take)
+            {
+                break;
+            }
+        }
         Ok(Self {
             mapping,
-            columns,
-            note_columns,
+            columns: survey.into_columns(),
+            note_columns: note_columns.into_iter().collect(),
             has_header,
         })
     }
 }
 
-fn first_table(
-    found: &ImportFiles,
-    options: &TableOptions,
-) -> Result<Option<Table>, CommandFailure> {
-    let Some(file) = found.files.first().filter(|_| found.stream.is_none()) else {
-        return Ok(None);
-    };
+/// A mapper that reads as text what the table alone shows to be so.
+fn typed_mapper(mapping: &Mapping, table: &Table) -> Result<RowMapper, MappingFault> {
+    let mut mapper = RowMapper::new(mapping, table, is_unit)?;
+    for proposal in mapper.text_proposals() {
+        if proposal.reason.is_evident() {
+            mapper.decide(&proposal.predicate, ColumnType::Text);
+        }
+    }
+    Ok(mapper)
+}
+
+/// `None` if it has claims or a graph.
+fn read_table(file: &ImportFile, options: &TableOptions) -> Result<Option<Table>, CommandFailure> {
     let name = file.name.display();
     let refused = |error: TableError| CommandFailure::Refused(format!("{name}: {error}"));
     let mut input = ImportInput::open(&file.path)?;

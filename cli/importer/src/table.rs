@@ -386,7 +386,7 @@ impl TableOptions {
             None => Mapping::guess(table, name),
         };
         if self.planned.is_some() {
-            mapping.forget_absent_columns(table);
+            mapping = mapping.fitted_to(table);
         }
         self.warn_of_missing_braces(table, file);
         let Self {

@@ -54,12 +54,12 @@ impl RowMapper {
     /// A column of texts that begins with nothing but numbers with units.
     fn units_in_texts(&mut self, table: &Table) -> Option<String> {
         let row = table.sample().next()?;
-        let of_row = self.row_predicate(row);
+        let of_row = self.plan.row_predicate(row);
         table.columns.iter().find_map(|name| {
-            let ColumnRole::Values(column) = &*self.plan.role(name) else {
+            let ColumnRole::Values(column) = &*self.plan.role_in_row(name, &of_row) else {
                 return None;
             };
-            let predicate = column.predicate.as_ref().unwrap_or(&of_row);
+            let predicate = column.predicate.as_ref().unwrap_or(&of_row.predicate);
             let context = context((&self.plan.mapping, self.is_unit), row, column, predicate);
             let kinds = &self.kinds.get(predicate)?.known;
             let has_units = (kinds.examples.iter()).all(|text| context.quantity(text).is_some());

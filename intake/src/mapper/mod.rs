@@ -160,10 +160,10 @@ impl RowMapper {
     /// Notes what kinds of values a row has.
     fn survey(&mut self, row: &Row) {
         let is_kept = self.keeps(row);
-        let of_row = self.row_predicate(row);
+        let of_row = self.plan.row_predicate(row);
         for (name, cell) in &row.cells {
-            if let ColumnRole::Values(column) = &*self.plan.role(name) {
-                let predicate = column.predicate.as_ref().unwrap_or(&of_row);
+            if let ColumnRole::Values(column) = &*self.plan.role_in_row(name, &of_row) {
+                let predicate = column.predicate.as_ref().unwrap_or(&of_row.predicate);
                 let context = context((&self.plan.mapping, self.is_unit), row, column, predicate);
                 let kinds = kinds_of(&mut self.kinds, predicate);
                 for part in parts(cell, column.rule.separator.as_deref()).iter() {
@@ -178,20 +178,15 @@ impl RowMapper {
         }
     }
 
-    fn row_predicate(&self, row: &Row) -> String {
-        let predicate = self.plan.mapping.predicate.as_ref();
-        predicate.and_then(|one| one.fill(row)).unwrap_or_default()
-    }
-
     fn read(&mut self, row: &Row) -> Result<RowReading, RowRefusal> {
         if let Some(fault) = &row.fault {
             return Err(fault.clone());
         }
-        let of_row = self.row_predicate(row);
+        let of_row = self.plan.row_predicate(row);
         let mut reading = RowReading::default();
         reading.counts.empty = self.plan.width().saturating_sub(row.cells.len()) as u64;
         for (name, cell) in &row.cells {
-            let role = self.plan.role(name);
+            let role = self.plan.role_in_row(name, &of_row);
             match &*role {
                 ColumnRole::Skipped => reading.counts.skipped += 1,
                 _ if is_empty(cell) => reading.counts.empty += 1,
@@ -201,7 +196,7 @@ impl RowMapper {
                     reading.notes.insert(key.clone(), plain(cell).into());
                 }
                 ColumnRole::Values(column) => {
-                    let predicate = column.predicate.as_ref().unwrap_or(&of_row);
+                    let predicate = column.predicate.as_ref().unwrap_or(&of_row.predicate);
                     self.read_values((row, cell), (column, predicate), &mut reading)?;
                 }
             }

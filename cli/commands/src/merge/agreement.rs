@@ -6,7 +6,7 @@
 use super::column_values::ColumnValues;
 use super::drafting::DraftedFile;
 use super::plan::{MergePlan, PlanAddition, PlannedFile, inline_rule};
-use intake::{ColumnRule, ColumnType, DUMPED_NULL, ScaleFactor, holds_codes};
+use intake::{ClaimedColumn, ColumnRule, ColumnType, DUMPED_NULL, ScaleFactor, holds_codes};
 use std::collections::BTreeMap;
 
 /// The files that have a predicate, in the order of the plan.
@@ -19,8 +19,8 @@ struct PredicateFiles<'a> {
 struct FileValues<'a> {
     file: &'a DraftedFile,
     values: &'a ColumnValues,
-    /// None if its rows name the predicate.
-    columns: &'a [String],
+    column: &'a ClaimedColumn,
+    /// With the type that the plan gives its predicate.
     rule: ColumnRule,
 }
 
@@ -32,7 +32,7 @@ pub(super) fn new_periods(files: &[DraftedFile]) -> Vec<PlanAddition> {
         let rules = file.file.mapping.rules_of_new_periods(&file.columns);
         additions.extend(rules.into_iter().map(|(column, rule)| PlanAddition {
             guess: format!("{column} in {source} is read like its other periods"),
-            entries: vec![file.entry(&["columns", column], inline_rule(rule))],
+            entries: vec![file.entry(&["columns", column], inline_rule(&rule))],
         }));
     }
     additions
@@ -53,10 +53,10 @@ pub(super) fn text_types(files: &[DraftedFile]) -> Vec<PlanAddition> {
     let mut additions = Vec::new();
     for group in by_predicate(files).iter().filter(|it| it.is_text()) {
         let predicate = group.predicate;
-        let entries = Vec::from_iter(group.untyped().flat_map(|it| match it.columns {
-            [] => vec![it.file.entry(&["types", predicate], "text")],
-            columns => it.file.column_entries(columns, "type", "text"),
-        }));
+        let entries = group
+            .untyped()
+            .flat_map(|it| it.file.column_entries(it.column, "type", "text"));
+        let entries = Vec::from_iter(entries);
         additions.extend((!entries.is_empty()).then(|| PlanAddition {
             guess: format!("{predicate} is text in all files, also where it has only digits"),
             entries,
@@ -78,7 +78,7 @@ pub(super) fn set_number_types(files: &[DraftedFile], plan: &mut MergePlan) -> V
         for FileValues {
             file,
             values,
-            columns,
+            column,
             rule,
         } in group.untyped()
         {
@@ -86,7 +86,7 @@ pub(super) fn set_number_types(files: &[DraftedFile], plan: &mut MergePlan) -> V
                 continue;
             };
             let converts = values.has_numerals && planned_type != Some(ColumnType::Mixed);
-            let is_strict = !values.has_words && (planned_type.is_some() || columns.is_empty());
+            let is_strict = !values.has_words && planned_type.is_some();
             // Without a type, the import would go by the claims of earlier runs.
             let column_type = match converts && is_strict {
                 true => ColumnType::Number,
@@ -98,10 +98,7 @@ pub(super) fn set_number_types(files: &[DraftedFile], plan: &mut MergePlan) -> V
                 .insert(predicate.to_owned(), column_type);
             // Unlike the type `number`, a factor of 1 leaves words and codes as they are.
             if converts && !is_strict && rule.scale.is_none() {
-                for column in *columns {
-                    let name = file.planned_name(column).to_owned();
-                    mapping.columns.entry(name).or_default().scale = ScaleFactor::parse("1").ok();
-                }
+                mapping.change_claimed(column, |it| it.scale = ScaleFactor::parse("1").ok());
             }
             if let Some(text) = values
                 .trailing_zero
@@ -136,14 +133,16 @@ fn by_predicate(files: &[DraftedFile]) -> Vec<PredicateFiles<'_>> {
     let mut groups = BTreeMap::<_, Vec<_>>::new();
     for file in files {
         let types = file.file.mapping.types.as_ref();
-        for (predicate, values) in &file.values {
-            let claimed = file.columns.iter().find(|it| it.predicate == *predicate);
-            let mut rule = claimed.map(|it| it.rule.clone()).unwrap_or_default();
+        for column in &file.columns {
+            let Some((predicate, values)) = file.values.get_key_value(&column.predicate) else {
+                continue;
+            };
+            let mut rule = column.rule.clone();
             rule.column_type = rule.column_type.or_else(|| types?.get(predicate).copied());
             groups.entry(predicate).or_default().push(FileValues {
                 file,
                 values,
-                columns: claimed.map_or(&[], |it| &it.columns),
+                column,
                 rule,
             });
         }
@@ -168,13 +167,10 @@ impl PredicateFiles<'_> {
                     "{} in {source} is a list, split at {sign:?}",
                     self.predicate
                 ),
-                entries: it.file.column_entries(it.columns, "separator", &sign),
+                entries: it.file.column_entries(it.column, "separator", &sign),
             })
         };
-        let open = self
-            .files
-            .iter()
-            .filter(|it| it.rule.separator.is_none() && !it.columns.is_empty());
+        let open = self.files.iter().filter(|it| it.rule.separator.is_none());
         open.filter_map(addition).collect()
     }
 
@@ -187,7 +183,7 @@ impl PredicateFiles<'_> {
             return planned == ColumnType::Text;
         }
         let is_named = holds_codes(self.predicate)
-            || self.any(|it| it.columns.iter().any(|name| holds_codes(name)));
+            || self.any(|it| it.column.names.iter().any(|name| holds_codes(name)));
         let has_codes = self.any(|FileValues { values, .. }| {
             // A file keeps its numbers beside a stray 05.
             values.has_codes && (is_named || !values.has_numbers)

@@ -2,7 +2,7 @@
 
 use super::drafting::DraftedFile;
 use super::plan::{PlanAddition, PlanEntry};
-use intake::{ClaimedColumn, Template};
+use intake::{ClaimedColumn, PredicateOrigin, Template};
 use matching::SourceColumn;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,16 +31,19 @@ struct GroupMember {
 /// Columns that hold the same, in the order of their files. There is at least one.
 struct ColumnGroup(Vec<GroupMember>);
 
+/// By file: the predicates that its columns keep, even those without values.
+struct PlannedPredicates(Vec<BTreeSet<String>>);
+
 /// Changes the mappings of the new files. Different groups get different predicates.
 pub(super) fn name_columns(
     files: &mut [DraftedFile],
     groups: Vec<Vec<SourceColumn>>,
 ) -> Vec<MergedColumn> {
-    let mut groups = Vec::from_iter(
-        groups
-            .into_iter()
-            .filter_map(|it| ColumnGroup::of(it, files)),
-    );
+    let planned = &PlannedPredicates::of(files);
+    let groups = groups
+        .into_iter()
+        .filter_map(|it| ColumnGroup::of(it, files));
+    let mut groups = Vec::from_iter(groups.flat_map(|it| it.split(planned)));
     groups.sort_by_key(|group| group.0.first().map(|it| it.position));
     let mut rivals = BTreeMap::<_, usize>::new();
     for group in &groups {
@@ -54,7 +57,7 @@ pub(super) fn name_columns(
     let mut merged = Vec::new();
     for group in &groups {
         let has_namesake = rivals.get(&group.plain_name()) > Some(&1);
-        let predicate = group.predicate(has_namesake, &mut taken);
+        let predicate = group.predicate(has_namesake, planned, &mut taken);
         let mut entries = Vec::new();
         for GroupMember {
             position, claimed, ..
@@ -63,7 +66,7 @@ pub(super) fn name_columns(
             match files.get_mut(position[0]) {
                 Some(file) if file.is_new => file.file.mapping.rename_claimed(claimed, &predicate),
                 Some(file) => {
-                    entries.extend(file.column_entries(&claimed.columns, "predicate", &predicate));
+                    entries.extend(file.column_entries(claimed, "predicate", &predicate));
                 }
                 None => {}
             }
@@ -82,8 +85,40 @@ pub(super) fn name_columns(
     merged
 }
 
+impl PlannedPredicates {
+    fn of(files: &[DraftedFile]) -> Self {
+        let of_file = |file: &DraftedFile| {
+            let kept = file
+                .columns
+                .iter()
+                .filter(|it| it.is_planned && !file.is_new_column(it));
+            kept.map(|it| it.predicate.clone()).collect()
+        };
+        Self(files.iter().map(of_file).collect())
+    }
+
+    /// Whether a new column would share its cells with another of its file under this predicate.
+    fn bar(&self, member: &GroupMember, predicate: &str) -> bool {
+        !member.is_settled
+            && self
+                .0
+                .get(member.position[0])
+                .is_some_and(|it| it.contains(predicate))
+    }
+}
+
+impl GroupMember {
+    /// The predicate that its file gives it.
+    fn own_name(&self) -> &str {
+        self.claimed
+            .displaced_from
+            .as_ref()
+            .unwrap_or(&self.matched.name)
+    }
+}
+
 impl ColumnGroup {
-    /// `None` if rows name all its predicates: a mapping cannot change those.
+    /// `None` if all its columns are beyond the limit of the survey.
     fn of(columns: Vec<SourceColumn>, files: &[DraftedFile]) -> Option<Self> {
         let member = |matched: SourceColumn| {
             let file = files.iter().find(|it| it.file.source() == matched.source)?;
@@ -97,7 +132,8 @@ impl ColumnGroup {
                 claimed: claimed.clone(),
                 unit: file.values.get(&matched.name)?.unit.clone(),
                 is_settled: !file.is_new_column(claimed),
-                has_header: file.file.place.header != Some(0),
+                has_header: file.file.place.header != Some(0)
+                    || claimed.origin == PredicateOrigin::Rows,
                 matched,
             })
         };
@@ -106,11 +142,24 @@ impl ColumnGroup {
         (!members.is_empty()).then_some(Self(members))
     }
 
+    /// Makes a second group of the new columns that cannot have its planned predicate.
+    fn split(self, planned: &PlannedPredicates) -> impl Iterator<Item = Self> {
+        let lead = self.lead();
+        let predicate = lead.is_settled.then(|| lead.matched.name.clone());
+        let is_barred =
+            |it: &GroupMember| predicate.as_ref().is_some_and(|name| planned.bar(it, name));
+        let (barred, others) = self.0.into_iter().partition(is_barred);
+        [others, barred]
+            .into_iter()
+            .map(Self)
+            .filter(|it| !it.0.is_empty())
+    }
+
     /// The member after which it is named. Columns of bare years have only their file's name.
     fn lead(&self) -> &GroupMember {
         let lead = self.0.iter().min_by_key(|it| {
-            let has_file_name =
-                it.claimed.is_measure && it.matched.name == it.matched.source.replace('-', "_");
+            let has_file_name = it.claimed.origin == PredicateOrigin::Measure
+                && it.matched.name == it.matched.source.replace('-', "_");
             (!it.is_settled, !it.has_header, has_file_name)
         });
         lead.expect("a group has a member")
@@ -125,22 +174,30 @@ impl ColumnGroup {
     }
 
     /// Its plain name if that is clear, and else one that begins with its source.
-    fn predicate(&self, has_namesake: bool, taken: &mut BTreeSet<String>) -> String {
+    fn predicate(
+        &self,
+        has_namesake: bool,
+        planned: &PlannedPredicates,
+        taken: &mut BTreeSet<String>,
+    ) -> String {
         let lead = self.lead();
         if lead.is_settled {
             return lead.matched.name.clone();
         }
+        let is_taken =
+            |name: &String| taken.contains(name) || self.0.iter().any(|it| planned.bar(it, name));
         let mut name = self.plain_name();
-        if has_namesake && self.0.len() == 1 || !lead.has_header || taken.contains(&name) {
+        if has_namesake && self.0.len() == 1 || !lead.has_header || is_taken(&name) {
             name = format!(
                 "{}_{}",
                 lead.matched.source.replace('-', "_"),
                 lead.matched.name
             );
         }
-        while !taken.insert(name.clone()) {
+        while is_taken(&name) {
             name.push('_');
         }
+        taken.insert(name.clone());
         name
     }
 
@@ -174,7 +231,7 @@ impl ColumnGroup {
                     "{predicate} in {} is in {unit}, as in {source}",
                     matched.source
                 ),
-                entries: file.column_entries(&claimed.columns, "unit", unit),
+                entries: file.column_entries(claimed, "unit", unit),
             })
         })
     }
@@ -183,11 +240,14 @@ impl ColumnGroup {
         let renamed = self
             .0
             .iter()
-            .filter(|it| !it.is_settled && it.matched.name != predicate);
-        let renamed = renamed.map(|it| format!("{} in {}", it.matched.name, it.matched.source));
+            .filter(|it| !it.is_settled && it.own_name() != predicate);
+        let renamed = renamed.map(|it| format!("{} in {}", it.own_name(), it.matched.source));
         let renamed = Vec::from_iter(renamed).join(", ");
         match self.0.as_slice() {
             _ if renamed.is_empty() => None,
+            [only] if only.claimed.displaced_from.is_some() => Some(format!(
+                "{predicate} = {renamed}, where another column has that predicate"
+            )),
             [only] => (only.has_header && self.plain_name() != predicate)
                 .then(|| format!("{predicate} = {renamed}, whose values no other file has")),
             _ => Some(format!("{predicate} = {renamed}")),

@@ -9,7 +9,9 @@ use super::plan::{PlanEntry, PlannedFile, TablePlace, fields};
 use super::plan_file::{PlanFile, stem};
 use crate::alias::twins::is_overfull;
 use importer::TableDraft;
-use intake::{ClaimedColumn, MappedClaim, Mapping, RowNaming, is_same_name};
+use intake::{
+    ClaimedColumn, MappedClaim, Mapping, PREDICATES_SURVEYED_MAX, PredicateOrigin, RowNaming,
+};
 use matching::{RowTable, StatedCell, StatedValue};
 use model::lens::POSITION_META_KEY;
 use signing::key_folder::as_read;
@@ -18,9 +20,6 @@ use std::path::Path;
 use terminal::console::{CommandConsole, SPINNER_TICK};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
-
-/// The most predicates of one file whose values are looked at.
-const PREDICATES_SURVEYED_MAX: usize = 10_000;
 
 /// What is added to a plan.
 pub(super) struct PlanDraft {
@@ -40,8 +39,6 @@ pub(super) struct DraftedFile {
     note_columns: Vec<String>,
     /// By predicate.
     pub(super) values: BTreeMap<String, ColumnValues>,
-    /// The plan's names for the columns that the file spells in another case.
-    respelled: Vec<String>,
 }
 
 /// Reads files in the order of the plan.
@@ -76,21 +73,25 @@ impl DraftedFile {
         }
     }
 
-    /// Entries that give the rules of some columns a value, unless they have one.
+    /// Entries that give the rules of a predicate a value, unless they have one.
     pub(super) fn column_entries(
         &self,
-        columns: &[String],
+        column: &ClaimedColumn,
         key: &str,
         value: &str,
     ) -> Vec<PlanEntry> {
-        let entry = |it: &String| self.entry(&["columns", self.planned_name(it), key], value);
-        let rules = &self.file.mapping.columns;
+        let mapping = &self.file.mapping;
+        let (table, rules) = match column.origin {
+            PredicateOrigin::Columns | PredicateOrigin::Measure => ("columns", &mapping.columns),
+            PredicateOrigin::Rows => ("predicates", &mapping.predicates),
+        };
+        let entry = |it: &String| self.entry(&[table, it, key], value);
         let is_open = |it: &&String| {
             rules
                 .get(*it)
                 .is_none_or(|rule| !fields(rule).contains_key(key))
         };
-        columns.iter().filter(is_open).map(entry).collect()
+        column.names.iter().filter(is_open).map(entry).collect()
     }
 
     /// A line on its columns that the table lacks, though the plan does not skip them.
@@ -100,16 +101,9 @@ impl DraftedFile {
             .then(|| format!("{source}: notes on its values, not in the table: {names}"))
     }
 
-    /// A column as the plan spells it.
-    pub(super) fn planned_name<'a>(&'a self, column: &'a str) -> &'a str {
-        let mut names = self.respelled.iter().map(String::as_str);
-        names.find(|it| is_same_name(it, column)).unwrap_or(column)
-    }
-
     /// Whether it has values, and no predicate in the plan yet.
     pub(super) fn is_new_column(&self, column: &ClaimedColumn) -> bool {
-        let is_named = column.is_measure || column.rule.predicate.is_some();
-        (self.is_new || !is_named) && self.values.contains_key(&column.predicate)
+        (self.is_new || !column.is_planned) && self.values.contains_key(&column.predicate)
     }
 }
 
@@ -227,8 +221,6 @@ impl DraftReader<'_> {
         mapping: Option<Mapping>,
     ) -> Result<(), CommandFailure> {
         let is_new = mapping.is_none();
-        let mut respelled =
-            Vec::from_iter(mapping.iter().flat_map(|it| it.columns.keys().cloned()));
         let naming = RowNaming {
             prefix: &self.plan.plan.settings.prefix,
             source: &self.free_source_name(&place),
@@ -262,7 +254,6 @@ impl DraftReader<'_> {
             ));
         }
         place.header = place.header.or((!draft.has_header).then_some(0));
-        respelled.retain(|it| !draft.mapping.columns.contains_key(it));
         let file = PlannedFile {
             place,
             mapping: draft.mapping,
@@ -274,7 +265,6 @@ impl DraftReader<'_> {
             columns: draft.columns,
             note_columns: draft.note_columns,
             values,
-            respelled,
         });
         Ok(())
     }

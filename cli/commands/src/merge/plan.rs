@@ -122,8 +122,7 @@ pub(super) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
 }
 
 /// The text of a plan with these entries; `None` if it has no table where one of them belongs.
-pub(super) fn with_entries(text: &str, entries: Vec<PlanEntry>) -> Option<String> {
-    let mut plan: DocumentMut = text.parse().ok()?;
+pub(super) fn with_entries(mut plan: DocumentMut, entries: Vec<PlanEntry>) -> Option<String> {
     for PlanEntry {
         file,
         keys,
@@ -157,10 +156,21 @@ impl PlannedFile {
     /// Its text in a plan, with a line for each column.
     pub(super) fn block(&self) -> String {
         let [place, mut mapping] = [fields(&self.place), fields(&self.mapping)];
-        mapping.retain(|key, _| !["columns", "types"].contains(&key));
-        let rules = self.mapping.columns.iter();
-        let columns = toml_edit::Table::from_iter(rules.map(|(it, rule)| (it, inline_rule(rule))));
-        format!("\n[[file]]\n{place}{mapping}[file.columns]\n{columns}")
+        mapping.retain(|key, _| !["columns", "predicates", "types"].contains(&key));
+        let Mapping {
+            columns,
+            predicates,
+            ..
+        } = &self.mapping;
+        let [columns, predicates] = [columns, predicates].map(|rules| {
+            toml_edit::Table::from_iter(rules.iter().map(|(it, rule)| (it, inline_rule(rule))))
+        });
+        let heading = if predicates.is_empty() {
+            ""
+        } else {
+            "[file.predicates]\n"
+        };
+        format!("\n[[file]]\n{place}{mapping}[file.columns]\n{columns}{heading}{predicates}")
     }
 
     /// The column that joins its rows to those of other files, if its subjects are made so.
@@ -269,7 +279,7 @@ path = 'b.csv'
             path = 'b.csv'
             columns = { zip = { type = "new" } }
         "#]]
-        .assert_eq(&with_entries(text, entries.into()).unwrap());
+        .assert_eq(&with_entries(text.parse().unwrap(), entries.into()).unwrap());
     }
 
     #[test]

@@ -159,7 +159,9 @@ impl PlanFile {
 
     fn set(&mut self, entries: Vec<PlanEntry>) -> Result<(), CommandFailure> {
         if !entries.is_empty() {
-            self.text = with_entries(&self.text, entries).ok_or_else(|| {
+            let plan = self.text.parse::<toml_edit::DocumentMut>();
+            let plan = plan.map_err(|it| CommandFailure::of(self.path.display(), &it))?;
+            self.text = with_entries(plan, entries).ok_or_else(|| {
                 self.mistake("has a list where a table of columns or rules belongs")
             })?;
             self.plan = parsed(&self.text, &self.path)?;

@@ -1,0 +1,255 @@
+//! Finds the predicates that a mapping makes of the tables of one source, and keeps those that it
+//! does not name yet apart from all others.
+
+use crate::guess::constant;
+use crate::mapping::{ColumnRule, Mapping, MappingFault};
+use crate::plan::{ColumnRole, TablePlan};
+use crate::table::{Table, is_same_name, spelled};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The most predicates of one source that are looked at.
+pub const PREDICATES_SURVEYED_MAX: usize = 10_000;
+
+/// One predicate of a source.
+#[derive(Clone, Debug)]
+pub struct ClaimedColumn {
+    /// What its values are claimed as.
+    pub predicate: String,
+    /// What names it.
+    pub origin: PredicateOrigin,
+    /// The keys of its rules: a column for each period, or what the rows call it.
+    pub names: Vec<String>,
+    /// What the mapping says of the first of them, by its name or by patterns.
+    pub rule: ColumnRule,
+    /// Whether the mapping states its predicate.
+    pub is_planned: bool,
+    /// The predicate that its name gives, if another column of its table has that.
+    pub displaced_from: Option<String>,
+}
+
+/// What names a predicate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PredicateOrigin {
+    /// The header.
+    Columns,
+    /// The mapping's own `predicate`.
+    Measure,
+    /// A cell of each row.
+    Rows,
+}
+
+/// Takes all tables of a source twice: for [`Self::separate`], and then for [`Self::add`].
+#[derive(Debug)]
+pub struct ColumnSurvey {
+    planned: Mapping,
+    /// With provisional predicates for the columns that would share one by accident.
+    followed: Mapping,
+    /// By provisional predicate: the one that was taken.
+    displaced: BTreeMap<String, String>,
+    /// The columns with rules that no table has had yet.
+    absent: BTreeSet<String>,
+    columns: Vec<ClaimedColumn>,
+    /// Their places, by predicate.
+    places: BTreeMap<String, usize>,
+}
+
+impl ColumnSurvey {
+    /// Before the first table.
+    pub fn new(planned: &Mapping) -> Self {
+        Self {
+            planned: planned.clone(),
+            followed: planned.clone(),
+            displaced: BTreeMap::new(),
+            absent: planned.columns.keys().cloned().collect(),
+            columns: Vec::new(),
+            places: BTreeMap::new(),
+        }
+    }
+
+    /// Gives a new column another predicate if its own is taken in this table.
+    ///
+    /// # Errors
+    ///
+    /// Why the mapping does not fit the table.
+    pub fn separate(&mut self, table: &Table) -> Result<(), MappingFault> {
+        self.absent.retain(|name| !table.has_column(name));
+        let mut columns = self.single_columns(table)?;
+        columns.sort_by_key(|it| !it.is_planned);
+        let source = self.planned.source.as_str().replace('-', "_");
+        // By predicate: the name without a period that has it.
+        let mut owners = BTreeMap::new();
+        for column in &columns {
+            let name = column.names.concat();
+            let series = match column.origin {
+                PredicateOrigin::Rows => name,
+                PredicateOrigin::Columns | PredicateOrigin::Measure => {
+                    self.planned.heading(&name).rest
+                }
+            };
+            let mut predicate = column.predicate.clone();
+            while *owners.entry(predicate.clone()).or_insert(series.clone()) != series
+                && !column.is_planned
+            {
+                predicate = format!("{source}_{predicate}");
+            }
+            let is_displaced = predicate != column.predicate;
+            // A name like `price_usd` beside `price_eur` must hold in the other tables, too.
+            if is_displaced || !column.is_planned && column.rule.predicate.is_some() {
+                self.followed.rename_claimed(column, &predicate);
+            }
+            if is_displaced {
+                self.displaced.insert(predicate, column.predicate.clone());
+            }
+        }
+        Ok(())
+    }
+
+    /// A column that has a rule, and is in none of the tables.
+    pub fn absent_column(&self) -> Option<&str> {
+        self.absent.first().map(String::as_str)
+    }
+
+    /// Notes the predicates of a table, and returns the mapping that makes them.
+    ///
+    /// # Errors
+    ///
+    /// Why the mapping does not fit the table.
+    pub fn add(&mut self, table: &Table) -> Result<Mapping, MappingFault> {
+        for mut column in self.single_columns(table)? {
+            let place = self.places.get(&column.predicate);
+            if let Some(known) = place.and_then(|it| self.columns.get_mut(*it)) {
+                let is_known = |name: &str| {
+                    let mut names = known.names.iter();
+                    names.any(|it| it == name || !column.is_planned && is_same_name(it, name))
+                };
+                column
+                    .names
+                    .retain(|it| !is_known(it) && column.origin == known.origin);
+                known.names.extend(column.names);
+                known.is_planned |= column.is_planned;
+            } else if self.columns.len() < PREDICATES_SURVEYED_MAX {
+                self.places
+                    .insert(column.predicate.clone(), self.columns.len());
+                self.columns.push(column);
+            }
+        }
+        Ok(self.mapping_of(table).without_empty_separators())
+    }
+
+    /// In the order of the tables.
+    pub fn into_columns(self) -> Vec<ClaimedColumn> {
+        self.columns
+    }
+
+    fn mapping_of(&self, table: &Table) -> Mapping {
+        let mut mapping = self.followed.fitted_to(table);
+        mapping.name_columns(table);
+        mapping
+    }
+
+    /// Each with one name.
+    fn single_columns(&self, table: &Table) -> Result<Vec<ClaimedColumn>, MappingFault> {
+        let planned = self.planned.fitted_to(table);
+        let mut plan = TablePlan::new(self.mapping_of(table), &table.columns)?;
+        let measure = planned
+            .predicate
+            .as_ref()
+            .filter(|it| it.columns().next().is_none());
+        let mut columns = Vec::new();
+        let mut of_rows = None;
+        for column in &table.columns {
+            let ColumnRole::Values(values) = &*plan.role(column) else {
+                continue;
+            };
+            let (predicate, origin) = match (&values.predicate, measure) {
+                (Some(own), _) => (own.as_str(), PredicateOrigin::Columns),
+                (None, Some(measure)) => (measure.as_str(), PredicateOrigin::Measure),
+                (None, None) => {
+                    of_rows
+                        .get_or_insert_with(|| self.row_predicates(table, &planned, &values.rule));
+                    continue;
+                }
+            };
+            columns.push(ClaimedColumn {
+                predicate: predicate.to_owned(),
+                origin,
+                names: vec![self.rule_key(column, table).to_owned()],
+                rule: values.rule.clone(),
+                is_planned: origin == PredicateOrigin::Measure
+                    || planned.rule(column, &table.columns).predicate.is_some(),
+                displaced_from: self.displaced.get(predicate).cloned(),
+            });
+        }
+        columns.extend(of_rows.into_iter().flatten());
+        Ok(columns)
+    }
+
+    fn row_predicates(
+        &self,
+        table: &Table,
+        planned: &Mapping,
+        of_values: &ColumnRule,
+    ) -> Vec<ClaimedColumn> {
+        let mut seen = BTreeSet::new();
+        let names = table
+            .scan()
+            .filter_map(|row| planned.predicate.as_ref()?.fill(&row));
+        let names = names.filter(|name| seen.insert(name.clone()));
+        let columns = names.take(PREDICATES_SURVEYED_MAX).map(|name| {
+            let rule = self
+                .followed
+                .predicates
+                .get(&name)
+                .cloned()
+                .unwrap_or_default();
+            let predicate = rule.predicate.clone().unwrap_or_else(|| name.clone());
+            ClaimedColumn {
+                displaced_from: self.displaced.get(&predicate).cloned(),
+                predicate,
+                origin: PredicateOrigin::Rows,
+                rule: rule.completed_by(of_values.clone()),
+                is_planned: planned
+                    .predicates
+                    .get(&name)
+                    .is_some_and(|it| it.predicate.is_some()),
+                names: vec![name],
+            }
+        });
+        columns.collect()
+    }
+
+    /// A column as the mapping spells it.
+    fn rule_key<'a>(&'a self, column: &'a str, table: &Table) -> &'a str {
+        let rules = &self.followed.columns;
+        if rules.contains_key(column) {
+            return column;
+        }
+        let mut alike = rules.keys().filter(|key| is_same_name(key, column));
+        alike
+            .find(|key| spelled(key, &table.columns) == column)
+            .map_or(column, String::as_str)
+    }
+}
+
+impl Mapping {
+    /// Gives a predicate another name.
+    pub fn rename_claimed(&mut self, claimed: &ClaimedColumn, predicate: &str) {
+        match claimed.origin {
+            PredicateOrigin::Measure => self.predicate = Some(constant(predicate)),
+            PredicateOrigin::Columns | PredicateOrigin::Rows => {
+                self.change_claimed(claimed, |rule| rule.predicate = Some(predicate.to_owned()));
+            }
+        }
+    }
+
+    /// Changes all rules of a predicate.
+    pub fn change_claimed(&mut self, claimed: &ClaimedColumn, change: impl Fn(&mut ColumnRule)) {
+        let rules = match claimed.origin {
+            PredicateOrigin::Columns | PredicateOrigin::Measure => &mut self.columns,
+            PredicateOrigin::Rows => &mut self.predicates,
+        };
+        for name in &claimed.names {
+            change(rules.entry(name.clone()).or_default());
+        }
+    }
+}
