@@ -393,6 +393,7 @@ fn a_later_file_of_a_folder_may_bring_columns_and_codes() {
         "a.csv",
         "id,height,zip\nx,101,56789\ny,2020,24680\nz,33,13579\n",
     );
+    node.write("parts/0.csv", "");
     node.write("parts/1.csv", "id,top\ny,2020\nz,33\n");
     node.write("parts/2.csv", "ID,Top,zip\nx,101,56789\nw,7,01234\n");
     node.run("merge a.csv parts --on id");
@@ -407,4 +408,69 @@ fn a_later_file_of_a_folder_may_bring_columns_and_codes() {
         ["v", "w"].map(|it| row(&node, it)),
         ["v,8,,900", "w,7,01234,"]
     );
+}
+
+#[test]
+fn bare_numbers_get_no_unit_from_numbers_that_agree_with_them_by_its_scale() {
+    let node = with_files();
+    let rest = "q,2,0\nr,3,0\ns,4,0\nt,6,0\n";
+    node.write(
+        "b.csv",
+        &format!("id,pop (thousands),cars (millions)\nx,715,4\n{rest}"),
+    );
+    let rest = rest.replace(",0", "000,0");
+    node.write(
+        "a.csv",
+        &format!("id,pop,cars\nx,715000,4000000\n{rest}w,9000,70\n"),
+    );
+    let done = node.json("merge a.csv b.csv --on id");
+    assert_eq!(done["table"]["contested"], json!({}), "{done}");
+    assert_eq!(
+        ["x", "w"].map(|it| row(&node, it)),
+        ["x,715000,4000000", "w,9000,70"]
+    );
+}
+
+#[test]
+fn a_renamed_predicate_stays_apart_if_it_returns_beside_its_successor() {
+    let node = with_files();
+    node.write("a.csv", "id,height\nx,101\ny,2020\nz,33\n");
+    let first = "id,predicate,value\nx,top,101\ny,top,2020\nz,top,33\n";
+    let renamed = first.replace("top", "height");
+    for (edition, cells) in [
+        (first, "x,101"),
+        (&renamed, "x,101"),
+        (&format!("{renamed}x,top,5\n"), "x,101,5"),
+    ] {
+        node.write("b.csv", edition);
+        node.run("merge a.csv b.csv --on id");
+        assert_eq!(row(&node, "x"), cells);
+    }
+}
+
+#[test]
+fn an_edition_whose_rows_have_got_periods_waits_for_the_plan() {
+    for (header, start) in [("id,rain", "x"), ("id,predicate,value", "x,rain")] {
+        let node = with_files();
+        node.write("a.csv", &format!("{header}\n{start},10.5\n"));
+        node.run("merge a.csv --on id");
+        node.write(
+            "a.csv",
+            &format!("{header},Year\n{start},10.5,2020\n{start},17.5,2021\n"),
+        );
+        let period = "period = \"{Year}\"";
+        assert!(node.warns("merge").contains(period));
+        edit(
+            &node,
+            "merged.toml",
+            "[[file]]",
+            &format!("[[file]]\n{period}"),
+        );
+        node.run("merge");
+        let first = row(&node, "x");
+        assert!(
+            first.starts_with("2020,") && first.ends_with(",10.5"),
+            "{first}"
+        );
+    }
 }

@@ -46,10 +46,7 @@ impl Mapping {
             source,
             shared_key,
         } = naming;
-        let mut mapping = Self::guess(table, source);
-        mapping.source = constant(source);
-        mapping.date = mapping.date.filter(|_| mapping.value.is_some());
-        mapping.guess_period(table);
+        let mut mapping = Self::guess_with_period(table, source);
         mapping.guess_measure(table, source);
         if table
             .scan()
@@ -110,6 +107,36 @@ impl Mapping {
             }
         }
         Ok(mapping)
+    }
+
+    fn guess_with_period(table: &Table, source: &str) -> Self {
+        let mut mapping = Self::guess(table, source);
+        mapping.source = constant(source);
+        mapping.date = mapping.date.filter(|_| mapping.value.is_some());
+        mapping.guess_period(table);
+        mapping
+    }
+
+    /// Refuses a table whose rows have got periods since the mapping was made, if the values of
+    /// several would share a cell.
+    pub(crate) fn must_know_periods(&self, table: &Table) -> Result<(), MappingFault> {
+        let source = self.source.as_str();
+        if self.period.is_some()
+            || self.value.is_none() && self.try_subject(table, source).repeated.is_none()
+        {
+            return Ok(());
+        }
+        let guessed = Self::guess_with_period(table, source);
+        let unused = guessed
+            .row_period()
+            .filter(|it| !it.columns().all(|name| self.uses(name)));
+        unused.map_or(Ok(()), |period| {
+            Err(MappingFault::Unusable(format!(
+                "its rows have periods, and the plan has none: add period = {:?} to its [[file]], \
+                 or period = \"none\" to have their values side by side",
+                period.as_str()
+            )))
+        })
     }
 
     /// The columns that are only kept in the `meta` of claims.

@@ -49,7 +49,8 @@ pub struct SourceColumn {
     pub source: String,
     /// The column.
     pub name: String,
-    /// The sources whose columns in the group have nearly the same values, the nearest first.
+    /// The sources whose columns in the group have nearly the same numbers as they are written, the
+    /// nearest first. 5,000 beside 5 thousand is not that.
     pub alike: Vec<String>,
 }
 
@@ -66,6 +67,10 @@ struct ScoredColumns {
 #[derive(Default)]
 struct ColumnEvidence {
     in_twins: RunningMean,
+    /// The numbers among those, without conversion.
+    as_written: RunningMean,
+    /// How much more alike conversion makes them, in sum.
+    conversion_gain: f32,
     /// What is as alike in unrelated rows, such as two columns of yes and no, says nothing.
     by_chance: RunningMean,
 }
@@ -164,8 +169,8 @@ pub(crate) fn group(comparer: &RowComparer, twins: Vec<[u32; 2]>) -> Vec<Vec<Sou
             groups.join(*pair);
         }
     }
-    let nearness = |it: &ScoredColumns| it.evidence.in_twins.mean();
-    scored.retain(|it| groups.are_joined(it.pair) && nearness(it) >= ALIKE_VALUES);
+    let nearness = |it: &ScoredColumns| it.evidence.as_written.mean();
+    scored.retain(|it| groups.are_joined(it.pair) && it.evidence.are_written_alike());
     scored.sort_by(|one, other| nearness(other).total_cmp(&nearness(one)));
     let mut grouped = BTreeMap::<_, Vec<_>>::new();
     for (preferred, column) in groups.preferred().iter().zip(0..) {
@@ -228,7 +233,12 @@ fn evidence(comparer: &RowComparer, twins: &[[u32; 2]]) -> BTreeMap<[u32; 2], Co
             }
             let pair = [one.column.min(other.column), one.column.max(other.column)];
             let of_pair = evidence.entry(pair).or_default();
-            of_pair.in_twins.add(comparer.similarity(one, other));
+            let similarity = comparer.similarity(one, other);
+            of_pair.in_twins.add(similarity);
+            if let Some(written) = comparer.written_similarity(one, other) {
+                of_pair.as_written.add(written);
+                of_pair.conversion_gain += similarity - written;
+            }
             let unrelated = stranger.and_then(|it| table.rows[*it as usize].cell(other.place()));
             if let Some(unrelated) = unrelated {
                 of_pair.by_chance.add(comparer.similarity(one, unrelated));
@@ -273,6 +283,11 @@ impl ColumnEvidence {
     fn has_equal_values(&self) -> bool {
         let lead = self.in_twins.equal_share() - self.by_chance.equal_share();
         self.in_twins.equal >= HALF_TRUSTED_VALUES && lead >= ALIKE_VALUES
+    }
+
+    /// Zeros are alike at any scale, so a column with many must also gain nothing by conversion.
+    fn are_written_alike(&self) -> bool {
+        self.as_written.mean() >= ALIKE_VALUES && self.conversion_gain <= 0.0
     }
 
     fn has_unrelated_values(&self) -> bool {

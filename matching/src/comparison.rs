@@ -201,11 +201,7 @@ impl RowComparer {
     pub(crate) fn similarity(&self, one: &TableCell, other: &TableCell) -> f32 {
         if let (Some(a), Some(b)) = (one.number, other.number) {
             let b = self.units.convert(b, [other.unit, one.unit]);
-            let near = self.numbers[one.column as usize].similarity(a, b);
-            return match a.fract() == 0.0 && b.fract() == 0.0 && other.number == Some(b) {
-                true => near.max(digit_similarity(&one.text, &other.text)),
-                false => near,
-            };
+            return self.number_similarity(one, other, [a, b]);
         }
         if texts::have_the_same_letters(&one.text, &other.text) {
             return 1.0;
@@ -213,6 +209,19 @@ impl RowComparer {
         let weights = &self.triple_weights;
         let [one, other] = [one, other].map(|it| weights.set(texts::triples([&*it.text])));
         weights.overlap(&one, &other).cosine
+    }
+
+    /// Of two numbers as they are written, whatever their units.
+    pub(crate) fn written_similarity(&self, one: &TableCell, other: &TableCell) -> Option<f32> {
+        Some(self.number_similarity(one, other, [one.number?, other.number?]))
+    }
+
+    fn number_similarity(&self, one: &TableCell, other: &TableCell, [a, b]: [f64; 2]) -> f32 {
+        let near = self.numbers[one.column as usize].similarity(a, b);
+        match a.fract() == 0.0 && b.fract() == 0.0 && other.number == Some(b) {
+            true => near.max(digit_similarity(&one.text, &other.text)),
+            false => near,
+        }
     }
 }
 

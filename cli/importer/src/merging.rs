@@ -56,9 +56,10 @@ impl TableDraft {
                 path.display()
             ))
         };
-        let files = found.files.split_first().filter(|_| found.stream.is_none());
-        let (first_file, later_files) = files.ok_or_else(no_table)?;
-        let first = read_table(first_file, options)?.ok_or_else(no_table)?;
+        let mut files = found.files.iter().filter(|_| found.stream.is_none());
+        let first = tables(files.by_ref(), options).next();
+        let (first_file, first) = first.ok_or_else(no_table)?;
+        let first = first?;
         let unfit = |fault, table: &Table, file: &ImportFile| {
             let mut failure = unfit(fault, table, &file.name);
             if let (CommandFailure::Refused(why), Some(_)) = (&mut failure, &options.planned) {
@@ -77,11 +78,7 @@ impl TableDraft {
             header: options.header.or((!has_header).then_some(HeaderLine(None))),
             ..options.clone()
         };
-        let later = || {
-            later_files
-                .iter()
-                .filter_map(|file| Some((file, read_table(file, &later_options).transpose()?)))
-        };
+        let later = || tables(files.clone(), &later_options);
         let mut survey = ColumnSurvey::new(&mapping);
         survey.separate(&first).map_err(unfit_first)?;
         for (file, table) in later() {
@@ -127,7 +124,15 @@ fn typed_mapper(mapping: &Mapping, table: &Table) -> Result<RowMapper, MappingFa
     Ok(mapper)
 }
 
-/// `None` if it has claims or a graph.
+/// Reads one at a time.
+fn tables<'a>(
+    files: impl Iterator<Item = &'a ImportFile>,
+    options: &TableOptions,
+) -> impl Iterator<Item = (&'a ImportFile, Result<Table, CommandFailure>)> {
+    files.filter_map(|file| Some((file, read_table(file, options).transpose()?)))
+}
+
+/// `None` if it is empty, or has claims or a graph.
 fn read_table(file: &ImportFile, options: &TableOptions) -> Result<Option<Table>, CommandFailure> {
     let name = file.name.display();
     let refused = |error: TableError| CommandFailure::Refused(format!("{name}: {error}"));

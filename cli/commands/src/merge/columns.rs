@@ -66,6 +66,7 @@ pub(super) fn name_columns(
             match files.get_mut(position[0]) {
                 Some(file) if file.is_new => file.file.mapping.rename_claimed(claimed, &predicate),
                 Some(file) => {
+                    entries.extend(file.release_predicate(&predicate));
                     entries.extend(file.column_entries(claimed, "predicate", &predicate));
                 }
                 None => {}

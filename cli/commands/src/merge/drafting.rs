@@ -69,7 +69,7 @@ impl DraftedFile {
         PlanEntry {
             file: self.number,
             keys: keys.iter().map(|it| (*it).to_owned()).collect(),
-            value: value.into(),
+            value: Some(value.into()),
         }
     }
 
@@ -92,6 +92,19 @@ impl DraftedFile {
                 .is_none_or(|rule| !fields(rule).contains_key(key))
         };
         column.names.iter().filter(is_open).map(entry).collect()
+    }
+
+    /// Entries that take a predicate from the names that its rows no longer have. If one of those
+    /// returns beside its successor, it is then matched anew.
+    pub(super) fn release_predicate(&self, predicate: &str) -> Vec<PlanEntry> {
+        let rules = self.file.mapping.predicates.iter();
+        let former = rules.filter(|(_, rule)| rule.predicate.as_deref() == Some(predicate));
+        let removal = |name: &str| PlanEntry {
+            file: self.number,
+            keys: ["predicates", name, "predicate"].map(str::to_owned).into(),
+            value: None,
+        };
+        former.map(|(name, _)| removal(name)).collect()
     }
 
     /// A line on its columns that the table lacks, though the plan does not skip them.

@@ -63,7 +63,8 @@ pub(super) struct PlanEntry {
     pub(super) file: usize,
     /// The way from there to the value.
     pub(super) keys: Vec<String>,
-    pub(super) value: toml_edit::Value,
+    /// `None` removes it.
+    pub(super) value: Option<toml_edit::Value>,
 }
 
 impl MergePlan {
@@ -123,17 +124,16 @@ pub(super) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
 
 /// The text of a plan with these entries; `None` if it has no table where one of them belongs.
 pub(super) fn with_entries(mut plan: DocumentMut, entries: Vec<PlanEntry>) -> Option<String> {
-    for PlanEntry {
-        file,
-        keys,
-        mut value,
-    } in entries
-    {
+    for PlanEntry { file, keys, value } in entries {
         let (key, tables) = keys.split_last()?;
         let mut table = plan.get_mut("file")?.get_mut(file)?;
         for name in tables {
             table = table.get_mut(name)?;
         }
+        let Some(mut value) = value else {
+            table.as_table_like_mut()?.remove(key);
+            continue;
+        };
         let item = table.get_mut(key)?;
         if let Some(former) = item.as_value() {
             value.decor_mut().clone_from(former.decor());
@@ -263,7 +263,7 @@ path = 'b.csv'
         let entries = entries.map(|(file, keys)| PlanEntry {
             file,
             keys: keys.split('.').map(str::to_owned).collect(),
-            value: "new".into(),
+            value: Some("new".into()),
         });
         expect_test::expect![[r#"
             [[file]]

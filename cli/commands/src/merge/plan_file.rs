@@ -218,7 +218,7 @@ impl PlanFile {
             paths.push(PlanEntry {
                 file,
                 keys: vec!["path".to_owned()],
-                value: edition.path.into(),
+                value: Some(edition.path.into()),
             });
         }
         taken.iter().rev().for_each(|line| tell(harmless(line)));
