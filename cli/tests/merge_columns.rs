@@ -474,3 +474,91 @@ fn an_edition_whose_rows_have_got_periods_waits_for_the_plan() {
         );
     }
 }
+
+#[test]
+fn a_table_agrees_with_itself_as_texts_in_json() {
+    let node = with_files();
+    let rows = (1..=9).map(|it| {
+        [
+            format!("n{it}"),
+            (it % 2 == 0).to_string(),
+            format!("{it} Dec 202{it}"),
+            format!("{it},200,000"),
+        ]
+    });
+    let lines = rows.clone().map(|it| format!("\"{}\"\n", it.join("\",\"")));
+    node.write(
+        "a.csv",
+        &format!("id,ok,opened,size\n{}", String::from_iter(lines)),
+    );
+    let records =
+        rows.map(|[id, ok, day, size]| json!({"id": id, "ok": ok, "opened": day, "size": size}));
+    node.write("b.json", &json!(Vec::from_iter(records)).to_string());
+    assert_eq!(
+        node.json("merge b.json a.csv --on id")["table"]["contested"],
+        json!({})
+    );
+    assert_eq!(row(&node, "n2"), "n2,true,2022-12-02,2200000");
+}
+
+#[test]
+fn numbers_as_texts_keep_the_multiplier_of_their_row() {
+    let node = with_files();
+    node.write("a.csv", "id,pop\nx,5000\n");
+    let rows = json!([{"id": "x", "predicate": "pop", "value": "5", "UNIT_MULT": 3}]);
+    node.write("b.json", &rows.to_string());
+    assert_eq!(
+        node.json("merge a.csv b.json --on id")["table"]["contested"],
+        json!({})
+    );
+    assert_eq!(row(&node, "x"), "x,5000");
+}
+
+#[test]
+fn a_field_that_only_late_records_have_is_matched() {
+    let node = with_files();
+    node.write("a.csv", "id,height\nx,101\ny,2020\nz,33\n");
+    let early = vec![json!({"id": "w", "kind": "hill"}); 120];
+    let late =
+        [["x", "101"], ["y", "2020"], ["z", "33"]].map(|[id, top]| json!({"id": id, "top": top}));
+    let lines = early.iter().chain(&late).map(|it| format!("{it}\n"));
+    node.write("b.jsonl", &String::from_iter(lines));
+    assert_eq!(
+        node.json("merge a.csv b.jsonl --on id")["table"]["contested"],
+        json!({})
+    );
+    assert_eq!(row(&node, "x"), "x,101,");
+}
+
+#[test]
+fn no_unit_is_guessed_from_several_or_kept_against_those_that_rows_bring() {
+    let node = with_files();
+    let long = "id,predicate,value\nx,top,101\ny,top,2020\nz,top,33\n";
+    let in_feet = long
+        .replace('\n', ",ft\n")
+        .replace("value,ft", "value,unit\nw,top,1,m");
+    node.write("a.csv", &in_feet);
+    node.write("b.csv", long);
+    let told = node.prints("merge a.csv b.csv --on id --out first.csv --dry-run");
+    assert!(!told.contains("is in m"), "{told}");
+    node.write("a.csv", &in_feet.replace("ft", "m"));
+    let told = node.prints("merge a.csv b.csv --on id --dry-run");
+    assert!(told.contains("is in m"), "{told}");
+    node.write("b.csv", &in_feet);
+    assert!(node.warns("merge").contains("add unit = \"{unit}\""));
+}
+
+#[test]
+fn codes_with_a_comma_become_no_decimal_number() {
+    let node = with_files();
+    node.write("a.csv", "id,code\nx,5\ny,70\n");
+    node.write(
+        "b.json",
+        r#"[{"id": "x", "code": "5"}, {"id": "w", "code": "1,2"}]"#,
+    );
+    assert_eq!(
+        node.json("merge a.csv b.json --on id")["table"]["contested"],
+        json!({})
+    );
+    assert_eq!(row(&node, "w"), "w,\"1,2\"");
+}

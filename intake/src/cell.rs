@@ -56,7 +56,7 @@ impl CellContext<'_> {
         match self.column_type {
             Some(ColumnType::Text) => Ok(self.read_text(cell, kinds)),
             Some(ColumnType::Number) => self.read_number(cell),
-            Some(ColumnType::Mixed) | None => self.read_any(cell, kinds),
+            Some(ColumnType::Mixed | ColumnType::Parsed) | None => self.read_any(cell, kinds),
         }
     }
 

@@ -74,7 +74,9 @@ impl ColumnSurvey {
     pub fn separate(&mut self, table: &Table) -> Result<(), MappingFault> {
         self.absent.retain(|name| !table.has_column(name));
         let mut columns = self.single_columns(table)?;
-        self.planned.fitted_to(table).must_know_periods(table)?;
+        let planned = self.planned.fitted_to(table);
+        planned.must_know_periods(table)?;
+        planned.must_know_units(table)?;
         columns.sort_by_key(|it| !it.is_planned);
         let source = self.planned.source.as_str().replace('-', "_");
         // By predicate: the name without a period that has it.
@@ -235,22 +237,16 @@ impl ColumnSurvey {
 impl Mapping {
     /// Gives a predicate another name.
     pub fn rename_claimed(&mut self, claimed: &ClaimedColumn, predicate: &str) {
-        match claimed.origin {
-            PredicateOrigin::Measure => self.predicate = Some(constant(predicate)),
-            PredicateOrigin::Columns | PredicateOrigin::Rows => {
-                self.change_claimed(claimed, |rule| rule.predicate = Some(predicate.to_owned()));
-            }
-        }
-    }
-
-    /// Changes all rules of a predicate.
-    pub fn change_claimed(&mut self, claimed: &ClaimedColumn, change: impl Fn(&mut ColumnRule)) {
         let rules = match claimed.origin {
-            PredicateOrigin::Columns | PredicateOrigin::Measure => &mut self.columns,
+            PredicateOrigin::Columns => &mut self.columns,
             PredicateOrigin::Rows => &mut self.predicates,
+            PredicateOrigin::Measure => {
+                self.predicate = Some(constant(predicate));
+                return;
+            }
         };
         for name in &claimed.names {
-            change(rules.entry(name.clone()).or_default());
+            rules.entry(name.clone()).or_default().predicate = Some(predicate.to_owned());
         }
     }
 }

@@ -68,6 +68,7 @@ pub use table::{Row, Table, TableError, TableLayout, is_same_name};
 pub use template::Template;
 pub use text::{TextReader, from_windows_1252};
 pub use unit_suffix::NamedUnit;
+pub use value::parsed_text;
 
 use budget::ReadBudget;
 use std::io::{Cursor, Read};

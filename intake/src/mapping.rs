@@ -151,6 +151,8 @@ pub enum ColumnType {
     Number,
     /// Each cell as what it looks like.
     Mixed,
+    /// The same, even if its file has it as a text or its name speaks of codes.
+    Parsed,
 }
 
 /// A claim as `stemedb import` takes it: one JSON object.

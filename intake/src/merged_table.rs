@@ -1,7 +1,7 @@
 //! Maps a table as one of several that are merged: it is one source, each of its rows has a subject
 //! of its own, and every column is claimed.
 
-use crate::column_survey::{ClaimedColumn, PredicateOrigin};
+use crate::column_survey::{ClaimedColumn, PREDICATES_SURVEYED_MAX, PredicateOrigin};
 use crate::guess::constant;
 use crate::heading::snake_case;
 use crate::mapping::{ColumnRule, Mapping, MappingFault};
@@ -10,7 +10,8 @@ use crate::plan::{ColumnRole, TablePlan};
 use crate::table::{Table, is_same_name};
 use crate::template::Template;
 use crate::unique_key::unique_key;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// How dumps of PostgreSQL and MySQL mark a missing value.
 pub const DUMPED_NULL: &str = r"\N";
@@ -27,6 +28,17 @@ pub struct RowNaming<'a> {
 }
 
 impl Table {
+    /// Adds the columns that only later records have, of those that were read ahead.
+    pub fn add_late_columns(&mut self) {
+        let mut known = BTreeSet::from_iter(self.columns.iter().cloned());
+        // With a separator, the header has them all.
+        let rows = self.later().take_while(|_| self.separator.is_none());
+        let names = rows.flat_map(|row| row.cells).map(|(name, _)| name);
+        let late = names.filter(|name| known.insert(Arc::clone(name)));
+        let late = Vec::from_iter(late.take(PREDICATES_SURVEYED_MAX));
+        self.columns.extend(late);
+    }
+
     /// Whether a name or a pattern stands for one of its columns.
     pub(crate) fn has_column(&self, name: &str) -> bool {
         let mut columns = self.columns.iter();
@@ -135,6 +147,22 @@ impl Mapping {
                 "its rows have periods, and the plan has none: add period = {:?} to its [[file]], \
                  or period = \"none\" to have their values side by side",
                 period.as_str()
+            )))
+        })
+    }
+
+    /// Refuses a table whose rows have got units since the mapping gave their numbers one.
+    pub(crate) fn must_know_units(&self, table: &Table) -> Result<(), MappingFault> {
+        if self.unit.is_some() || self.predicates.values().all(|it| it.unit.is_none()) {
+            return Ok(());
+        }
+        let mut guessed = self.clone();
+        guessed.guess_measure(table, self.source.as_str());
+        guessed.unit.map_or(Ok(()), |unit| {
+            Err(MappingFault::Unusable(format!(
+                "its rows have units, and the plan has others: add unit = {:?} to its [[file]], or \
+                 unit = \"\" to go by the plan",
+                unit.as_str()
             )))
         })
     }

@@ -110,6 +110,18 @@ pub(crate) fn typed(text: &str, style: CellStyle) -> Result<Value, AmbiguousCell
     }
 }
 
+/// What a text would be in a file without types, unless it would stay as it is: a Boolean, a number
+/// or a day. Of two readings of a number, that with a decimal point.
+pub fn parsed_text(text: &str) -> Option<Value> {
+    let style = CellStyle::default();
+    let with_point = CellStyle {
+        decimal_comma: Some(false),
+        ..style
+    };
+    let value = typed(text, style).or_else(|_ambiguous| typed(text, with_point));
+    value.ok().filter(|it| it != text)
+}
+
 /// The number that a text is, if it is one.
 pub(crate) fn sole_number(text: &str, style: CellStyle) -> Result<Option<Number>, AmbiguousCell> {
     if style.decimal_comma.is_some() {

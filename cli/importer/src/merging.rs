@@ -143,6 +143,7 @@ fn read_table(file: &ImportFile, options: &TableOptions) -> Result<Option<Table>
     }
     let layout = options.layout(&file.name, options.planned.as_ref());
     let (table, _) = input.into_table(&layout).map_err(refused)?;
-    let (table, _) = table.read_ahead(u64::MAX).map_err(refused)?;
+    let (mut table, _) = table.read_ahead(u64::MAX).map_err(refused)?;
+    table.add_late_columns();
     Ok(Some(table).filter(|it| !it.has_claims()))
 }

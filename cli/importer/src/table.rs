@@ -232,6 +232,9 @@ impl TableOptions {
         let (table, (consumed, bytes_total)) = input.into_table(&layout).map_err(refused)?;
         let rows_max = bytes_total.map_or(STREAM_ROWS_AHEAD, |_| u64::MAX);
         let (mut table, rows_ahead) = table.read_ahead(rows_max).map_err(refused)?;
+        if self.planned.is_some() {
+            table.add_late_columns();
+        }
         let renamed = std::mem::take(&mut table.renamed);
         table.left_out.iter().for_each(|note| tell(path, note));
         let name = path

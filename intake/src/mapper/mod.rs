@@ -402,7 +402,8 @@ fn context<'m>(
         .and_then(|types| types.get(predicate));
     let decided = decided.copied().filter(|_| column.rule.scale.is_none());
     let column_type = column.rule.column_type.or(decided);
-    let is_scaled = column.rule.scale.is_some() || column_type == Some(ColumnType::Number);
+    let is_parsed = column.rule.scale.is_some()
+        || matches!(column_type, Some(ColumnType::Number | ColumnType::Parsed));
     let is_name = column.is_name || column.predicate.is_none() && holds_names(predicate);
     let has_period = column.heading.period.is_some() || mapping.row_period().is_some();
     let has_unit = column.heading.unit.is_some() || column.rule.unit.is_some();
@@ -412,11 +413,11 @@ fn context<'m>(
         column_type,
         is_unit: (!has_unit && !has_factor && mapping.unit.is_none()).then_some(is_unit),
         style: CellStyle {
-            is_name: is_name && !is_scaled,
+            is_name: is_name && !is_parsed,
             ..style(mapping)
         },
-        is_typed: row.is_typed && !is_scaled,
-        is_measured: is_scaled || has_period || has_unit,
+        is_typed: row.is_typed && !is_parsed,
+        is_measured: is_parsed || has_period || has_unit,
     }
 }
 

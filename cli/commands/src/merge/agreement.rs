@@ -6,7 +6,7 @@
 use super::column_values::ColumnValues;
 use super::drafting::DraftedFile;
 use super::plan::{MergePlan, PlanAddition, PlannedFile, inline_rule};
-use intake::{ClaimedColumn, ColumnRule, ColumnType, DUMPED_NULL, ScaleFactor, holds_codes};
+use intake::{ClaimedColumn, ColumnRule, ColumnType, DUMPED_NULL, holds_codes};
 use std::collections::BTreeMap;
 
 /// The files that have a predicate, in the order of the plan.
@@ -55,6 +55,7 @@ pub(super) fn text_types(files: &[DraftedFile]) -> Vec<PlanAddition> {
         let predicate = group.predicate;
         let entries = group
             .untyped()
+            .filter(|it| it.values.depends_on_type())
             .flat_map(|it| it.file.column_entries(it.column, "type", "text"));
         let entries = Vec::from_iter(entries);
         additions.extend((!entries.is_empty()).then(|| PlanAddition {
@@ -65,45 +66,23 @@ pub(super) fn text_types(files: &[DraftedFile]) -> Vec<PlanAddition> {
     additions
 }
 
-/// Has the digits of all other predicates with numbers read as numbers. That holds for this run
-/// only: in the plan, it would cost the next edition its leading zeros. Returns a line for each
-/// column whose texts lose a zero at their end.
-pub(super) fn set_number_types(files: &[DraftedFile], plan: &mut MergePlan) -> Vec<String> {
+/// Has texts read as the numbers, Booleans or dates that their predicate has elsewhere. That holds
+/// for this run only: in the plan, it would cost the next edition its leading zeros. Returns a line
+/// for each column whose texts lose a zero at their end.
+pub(super) fn set_value_types(files: &[DraftedFile], plan: &mut MergePlan) -> Vec<String> {
     let mut guesses = Vec::new();
-    for group in by_predicate(files) {
-        if group.is_text() || !group.any(|it| it.values.has_numbers) {
-            continue;
-        }
-        let (predicate, planned_type) = (group.predicate, group.planned_type());
-        for FileValues {
-            file,
-            values,
-            column,
-            rule,
-        } in group.untyped()
-        {
-            let Some(PlannedFile { mapping, .. }) = plan.files.get_mut(file.number) else {
+    for group in by_predicate(files).iter().filter(|it| !it.is_text()) {
+        let predicate = group.predicate;
+        for FileValues { file, values, .. } in group.untyped() {
+            let Some(column_type) = group.value_type(values) else {
                 continue;
             };
-            let converts = values.has_numerals && planned_type != Some(ColumnType::Mixed);
-            let is_strict = !values.has_words && planned_type.is_some();
-            // Without a type, the import would go by the claims of earlier runs.
-            let column_type = match converts && is_strict {
-                true => ColumnType::Number,
-                false => ColumnType::Mixed,
-            };
-            mapping
-                .types
-                .get_or_insert_default()
-                .insert(predicate.to_owned(), column_type);
-            // Unlike the type `number`, a factor of 1 leaves words and codes as they are.
-            if converts && !is_strict && rule.scale.is_none() {
-                mapping.change_claimed(column, |it| it.scale = ScaleFactor::parse("1").ok());
+            if let Some(PlannedFile { mapping, .. }) = plan.files.get_mut(file.number) {
+                let types = mapping.types.get_or_insert_default();
+                types.insert(predicate.to_owned(), column_type);
             }
-            if let Some(text) = values
-                .trailing_zero
-                .as_ref()
-                .filter(|_| converts && planned_type.is_none())
+            if let Some(text) = &values.trailing_zero
+                && group.planned_type().is_none()
             {
                 let source = file.file.source();
                 guesses.push(format!(
@@ -188,10 +167,24 @@ impl PredicateFiles<'_> {
             // A file keeps its numbers beside a stray 05.
             values.has_codes && (is_named || !values.has_numbers)
                 || values.has_numerals && values.has_words
-                || values.trailing_zero.is_some() && is_named
+                || (values.trailing_zero.is_some() || values.has_formatted_numerals) && is_named
         });
         has_codes && (is_named || !self.any(|it| it.values.has_fractions))
             || self.any(|it| it.values.has_versions())
+    }
+
+    /// For a file without a type, unless the predicate is text.
+    fn value_type(&self, values: &ColumnValues) -> Option<ColumnType> {
+        let has_numbers = self.any(|it| it.values.has_numbers);
+        let converts = values.has_numerals && has_numbers
+            || values.has_spelled_booleans && self.any(|it| it.values.has_booleans)
+            || values.has_spelled_days && self.any(|it| it.values.has_days());
+        match self.planned_type() {
+            Some(ColumnType::Number) if converts && !values.has_words => Some(ColumnType::Number),
+            planned if converts && planned != Some(ColumnType::Mixed) => Some(ColumnType::Parsed),
+            // Without a type, the import would go by the claims of earlier runs.
+            _ => (has_numbers && values.has_digits()).then_some(ColumnType::Mixed),
+        }
     }
 
     /// The first that the plan gives it. The files without one follow that.
@@ -200,9 +193,7 @@ impl PredicateFiles<'_> {
     }
 
     fn untyped(&self) -> impl Iterator<Item = &FileValues<'_>> {
-        self.files
-            .iter()
-            .filter(|it| it.rule.column_type.is_none() && it.values.has_digits())
+        self.files.iter().filter(|it| it.rule.column_type.is_none())
     }
 
     fn any(&self, has: impl Fn(&FileValues<'_>) -> bool) -> bool {

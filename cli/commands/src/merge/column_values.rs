@@ -1,7 +1,8 @@
 //! What the cells of a column look like. No I/O.
 
-use intake::DUMPED_NULL;
+use intake::{DUMPED_NULL, ReadDay, parsed_text, read_day};
 use matching::{StatedCell, StatedValue};
+use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// What may stand between the values of a list in one cell, the likeliest first.
@@ -14,9 +15,16 @@ const SAMPLE_BYTES_MAX: usize = 1 << 20;
 pub(super) struct ColumnValues {
     /// The first that a number has.
     pub(super) unit: Option<String>,
+    pub(super) has_several_units: bool,
+    pub(super) has_booleans: bool,
+    /// Texts like `true`, and dates that are not written like 2026-12-22.
+    pub(super) has_spelled_booleans: bool,
+    pub(super) has_spelled_days: bool,
     pub(super) has_numbers: bool,
-    /// Texts that are plain numbers, as JSON often has them.
+    /// Texts that are numbers, as JSON often has them.
     pub(super) has_numerals: bool,
+    /// Those like 1,200 or 1,2, which are none if their column holds codes.
+    pub(super) has_formatted_numerals: bool,
     /// Texts that would lose something as numbers, like the postal code 01234.
     pub(super) has_codes: bool,
     /// The first text that is an amount unless its column holds codes, like 1.10.
@@ -34,11 +42,14 @@ pub(super) struct ColumnValues {
 }
 
 impl ColumnValues {
-    pub(super) fn note(&mut self, cell: &StatedCell<'_>) {
-        if self.unit.is_none() && !cell.unit.is_empty() {
-            self.unit = Some(cell.unit.to_owned());
+    /// A Boolean comes as its text.
+    pub(super) fn note(&mut self, cell: &StatedCell<'_>, is_boolean: bool) {
+        if !cell.unit.is_empty() {
+            self.has_several_units |=
+                self.unit.get_or_insert_with(|| cell.unit.to_owned()) != cell.unit;
         }
         match cell.value {
+            _ if is_boolean => self.has_booleans = true,
             StatedValue::Text(text) if numeral(text).is_some() => {
                 self.has_numerals = true;
                 if text.contains('.') && text.ends_with('0') {
@@ -47,7 +58,15 @@ impl ColumnValues {
             }
             StatedValue::Text(text) if text.parse::<u128>().is_ok() => self.has_codes = true,
             StatedValue::Text(text) => {
-                self.has_words = true;
+                match parsed_text(text) {
+                    Some(Value::Bool(_)) => self.has_spelled_booleans = true,
+                    Some(Value::Number(_)) => {
+                        self.has_numerals = true;
+                        self.has_formatted_numerals = true;
+                    }
+                    Some(_) => self.has_spelled_days = true,
+                    None => self.has_words = true,
+                }
                 self.has_dumped_null |= text == DUMPED_NULL;
                 self.separators
                     .extend(text.chars().filter(|it| SEPARATORS.contains(it)));
@@ -70,6 +89,19 @@ impl ColumnValues {
     /// Whether it has values that may be read as numbers or as text.
     pub(super) fn has_digits(&self) -> bool {
         self.has_numbers || self.has_numerals || self.has_codes
+    }
+
+    /// Whether the type `text` may change a value.
+    pub(super) fn depends_on_type(&self) -> bool {
+        self.has_digits() || self.has_booleans || self.has_days()
+    }
+
+    /// Whether it has dates as they are stored.
+    pub(super) fn has_days(&self) -> bool {
+        self.sample.iter().any(|text| match read_day(text, None) {
+            Some(ReadDay::Day(day)) => day.to_string() == *text,
+            Some(ReadDay::Either(..)) | None => false,
+        })
     }
 
     /// Whether more than a stray value is like 1.2.3.
@@ -104,7 +136,7 @@ impl ColumnValues {
 }
 
 /// The number that a text is, unless it has a sign, zeros or digits that a number would lose.
-pub(super) fn numeral(text: &str) -> Option<f64> {
+fn numeral(text: &str) -> Option<f64> {
     let number: f64 = serde_json::from_str(text).ok()?;
     (text.contains('.') || number.to_string() == text).then_some(number)
 }

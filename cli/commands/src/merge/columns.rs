@@ -24,6 +24,7 @@ struct GroupMember {
     claimed: ClaimedColumn,
     /// The first that its numbers have.
     unit: Option<String>,
+    has_several_units: bool,
     is_settled: bool,
     has_header: bool,
 }
@@ -99,7 +100,7 @@ impl PlannedPredicates {
     }
 
     /// Whether a new column would share its cells with another of its file under this predicate.
-    fn bar(&self, member: &GroupMember, predicate: &str) -> bool {
+    fn is_taken(&self, member: &GroupMember, predicate: &str) -> bool {
         !member.is_settled
             && self
                 .0
@@ -128,10 +129,12 @@ impl ColumnGroup {
                 .iter()
                 .zip(0..)
                 .find(|(it, _)| it.predicate == matched.name)?;
+            let values = file.values.get(&matched.name)?;
             Some(GroupMember {
                 position: [file.number, place],
                 claimed: claimed.clone(),
-                unit: file.values.get(&matched.name)?.unit.clone(),
+                unit: values.unit.clone(),
+                has_several_units: values.has_several_units,
                 is_settled: !file.is_new_column(claimed),
                 has_header: file.file.place.header != Some(0)
                     || claimed.origin == PredicateOrigin::Rows,
@@ -147,8 +150,11 @@ impl ColumnGroup {
     fn split(self, planned: &PlannedPredicates) -> impl Iterator<Item = Self> {
         let lead = self.lead();
         let predicate = lead.is_settled.then(|| lead.matched.name.clone());
-        let is_barred =
-            |it: &GroupMember| predicate.as_ref().is_some_and(|name| planned.bar(it, name));
+        let is_barred = |it: &GroupMember| {
+            predicate
+                .as_ref()
+                .is_some_and(|name| planned.is_taken(it, name))
+        };
         let (barred, others) = self.0.into_iter().partition(is_barred);
         [others, barred]
             .into_iter()
@@ -185,8 +191,9 @@ impl ColumnGroup {
         if lead.is_settled {
             return lead.matched.name.clone();
         }
-        let is_taken =
-            |name: &String| taken.contains(name) || self.0.iter().any(|it| planned.bar(it, name));
+        let is_taken = |name: &String| {
+            taken.contains(name) || self.0.iter().any(|it| planned.is_taken(it, name))
+        };
         let mut name = self.plain_name();
         if has_namesake && self.0.len() == 1 || !lead.has_header || is_taken(&name) {
             name = format!(
@@ -226,7 +233,7 @@ impl ColumnGroup {
             let unit = alike
                 .unit
                 .as_ref()
-                .filter(|it| Template::parse(it).is_some())?;
+                .filter(|it| !alike.has_several_units && Template::parse(it).is_some())?;
             Some(PlanAddition {
                 guess: format!(
                     "{predicate} in {} is in {unit}, as in {source}",

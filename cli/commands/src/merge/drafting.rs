@@ -3,7 +3,7 @@
 //! Columns that hold the same get one predicate there. Aliases of predicates would hold for the
 //! whole cluster, and would leave units and types as each file has them.
 
-use super::column_values::{ColumnValues, numeral};
+use super::column_values::ColumnValues;
 use super::columns::{MergedColumn, name_columns};
 use super::plan::{PlanEntry, PlannedFile, TablePlace, fields};
 use super::plan_file::{PlanFile, stem};
@@ -11,9 +11,11 @@ use crate::alias::twins::is_overfull;
 use importer::TableDraft;
 use intake::{
     ClaimedColumn, MappedClaim, Mapping, PREDICATES_SURVEYED_MAX, PredicateOrigin, RowNaming,
+    parsed_text,
 };
 use matching::{RowTable, StatedCell, StatedValue};
 use model::lens::POSITION_META_KEY;
+use serde_json::Value;
 use signing::key_folder::as_read;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -242,20 +244,19 @@ impl DraftReader<'_> {
         let mut values = BTreeMap::<_, ColumnValues>::new();
         let path = self.plan.resolve(&place.path);
         let draft = TableDraft::read(&path, &place.options(mapping), naming, |claim| {
-            let Some(mut cell) = stated_cell(&claim) else {
+            let Some(cell) = stated_cell(&claim) else {
                 return true;
             };
             if values.len() < PREDICATES_SURVEYED_MAX || values.contains_key(cell.column) {
                 let column = values.entry(cell.column.to_owned()).or_default();
-                column.note(&cell);
+                column.note(&cell, claimed_value(&claim).is_some_and(Value::is_boolean));
                 let position = claim.get("meta").and_then(|it| it.get(POSITION_META_KEY));
                 column.has_arrays |= position.is_some();
             }
             self.table.as_mut().is_none_or(|table| {
-                if let StatedValue::Text(text) = cell.value {
-                    cell.value = numeral(text).map_or(cell.value, StatedValue::Number);
-                }
-                table.add(cell);
+                let parsed = claimed_value(&claim).and_then(|it| parsed_text(it.as_str()?));
+                let value = parsed.as_ref().and_then(stated_value).unwrap_or(cell.value);
+                table.add(StatedCell { value, ..cell });
                 !is_overfull(table)
             })
         })?;
@@ -301,8 +302,6 @@ impl DraftReader<'_> {
 
 fn stated_cell(claim: &MappedClaim) -> Option<StatedCell<'_>> {
     let text = |field: &str| claim.get(field)?.as_str();
-    let value = claim.get("object")?.get("value")?;
-    let truth = value.as_bool().map(|it| if it { "true" } else { "false" });
     let unit = claim
         .get("meta")
         .and_then(|it| it.get(model::comparison::UNIT_META_KEY)?.as_str());
@@ -311,10 +310,17 @@ fn stated_cell(claim: &MappedClaim) -> Option<StatedCell<'_>> {
         subject: text("subject")?,
         column: text("predicate")?,
         period: ["valid_from", "valid_to"].map(|end| claim.get(end)?.as_i64()),
-        value: value
-            .as_f64()
-            .map(StatedValue::Number)
-            .or(value.as_str().or(truth).map(StatedValue::Text))?,
+        value: stated_value(claimed_value(claim)?)?,
         unit: unit.unwrap_or_default(),
     })
+}
+
+fn claimed_value(claim: &MappedClaim) -> Option<&Value> {
+    claim.get("object")?.get("value")
+}
+
+fn stated_value(value: &Value) -> Option<StatedValue<'_>> {
+    let truth = value.as_bool().map(|it| if it { "true" } else { "false" });
+    let text = value.as_str().or(truth).map(StatedValue::Text);
+    value.as_f64().map(StatedValue::Number).or(text)
 }

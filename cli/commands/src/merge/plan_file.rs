@@ -1,7 +1,7 @@
 //! Brings the plan on disk in line with the files that the command line names.
 
 use super::MergeCommand;
-use super::agreement::{cell_formats, new_periods, set_number_types, text_types};
+use super::agreement::{cell_formats, new_periods, set_value_types, text_types};
 use super::drafting::{DraftedFile, PlanDraft, survey_files};
 use super::plan::{MergePlan, PlanAddition, PlanEntry, TablePlace, head, with_entries};
 use host::text_input;
@@ -143,8 +143,7 @@ impl PlanFile {
             files = survey_files(self, console)?;
         }
         self.add(text_types(&files))?;
-        self.guesses
-            .extend(set_number_types(&files, &mut self.plan));
+        self.guesses.extend(set_value_types(&files, &mut self.plan));
         Ok(())
     }
 
