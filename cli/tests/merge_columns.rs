@@ -545,7 +545,7 @@ fn no_unit_is_guessed_from_several_or_kept_against_those_that_rows_bring() {
     let told = node.prints("merge a.csv b.csv --on id --dry-run");
     assert!(told.contains("is in m"), "{told}");
     node.write("b.csv", &in_feet);
-    assert!(node.warns("merge").contains("add unit = \"{unit}\""));
+    assert!(node.warns("merge").contains("put unit = \"{unit}\""));
 }
 
 #[test]
@@ -561,4 +561,42 @@ fn codes_with_a_comma_become_no_decimal_number() {
         json!({})
     );
     assert_eq!(row(&node, "w"), "w,\"1,2\"");
+}
+
+#[test]
+fn an_edition_whose_column_has_got_units_waits_for_the_plan() {
+    let node = with_files();
+    let rows = "x,381\ny,1524\nz,3048\n";
+    node.write("a.csv", &format!("id,top (m)\n{rows}"));
+    node.write("b.csv", &format!("id,top\n{rows}"));
+    node.run("merge a.csv b.csv --on id");
+    node.write("b.csv", "id,top,top_unit\nw,2500,ft\n");
+    let unit = "unit = \"{top_unit}\"";
+    assert!(node.warns("merge").contains(unit));
+    edit(&node, "merged.toml", "unit = \"m\"", unit);
+    node.run("merge");
+    assert_eq!(row(&node, "w"), "w,762");
+}
+
+#[test]
+fn amounts_as_texts_agree_with_numbers_despite_their_units_and_missing_marks() {
+    let node = with_files();
+    node.write(
+        "a.csv",
+        "id,pop,top,rate\nx,568,2477,24.4\ny,71,30,1.5\nz,9,612,80\n",
+    );
+    let rows = [
+        ["x", "568", "2477 m", "24.4%"],
+        ["y", "71", "30 m", "1.5%"],
+        ["z", "NA", "612 m", "80%"],
+    ];
+    let rows =
+        rows.map(|[id, pop, top, rate]| json!({"id": id, "pop": pop, "top": top, "rate": rate}));
+    node.write("b.json", &json!(rows).to_string());
+    assert_eq!(
+        node.json("merge b.json a.csv --on id")["table"]["contested"],
+        json!({})
+    );
+    assert!(read(&node, "merged.csv").starts_with("subject,id,pop,rate (%),top (m)\n"));
+    assert_eq!(row(&node, "z"), "z,9,80,612");
 }

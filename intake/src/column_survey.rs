@@ -74,9 +74,7 @@ impl ColumnSurvey {
     pub fn separate(&mut self, table: &Table) -> Result<(), MappingFault> {
         self.absent.retain(|name| !table.has_column(name));
         let mut columns = self.single_columns(table)?;
-        let planned = self.planned.fitted_to(table);
-        planned.must_know_periods(table)?;
-        planned.must_know_units(table)?;
+        self.planned.fitted_to(table).must_know_periods(table)?;
         columns.sort_by_key(|it| !it.is_planned);
         let source = self.planned.source.as_str().replace('-', "_");
         // By predicate: the name without a period that has it.

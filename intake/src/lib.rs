@@ -57,9 +57,9 @@ pub use mapper::{RowMapper, TextProposal, TextReason, holds_codes};
 pub use mapping::{
     ColumnRule, ColumnType, MappedClaim, Mapping, MappingFault, PeriodRule, RowRefusal,
 };
-pub use marks::ValueKinds;
+pub use marks::{ValueKinds, may_be_missing};
 pub use merged_table::{DUMPED_NULL, RowNaming};
-pub use quantity::UnitTest;
+pub use quantity::{UnitTest, split_unit};
 pub use rdf::RenamedPredicate;
 pub use row_key::{RepeatedSubjects, SubjectChoice};
 pub use row_time::PERIOD_META_KEY;

@@ -249,7 +249,11 @@ impl Mapping {
             period,
             self.unit.as_mut(),
         ];
-        let units = self.columns.values_mut().map(|rule| rule.unit.as_mut());
+        let units = self
+            .columns
+            .values_mut()
+            .chain(self.predicates.values_mut())
+            .map(|rule| rule.unit.as_mut());
         for template in templates.into_iter().chain(units).flatten() {
             template.respell(columns);
         }
@@ -297,7 +301,11 @@ impl Mapping {
             self.row_period(),
             self.unit.as_ref(),
         ];
-        let units = self.columns.values().map(|rule| rule.unit.as_ref());
+        let units = self
+            .columns
+            .values()
+            .chain(self.predicates.values())
+            .map(|rule| rule.unit.as_ref());
         let templates = templates.into_iter().chain(units).flatten();
         templates.flat_map(Template::columns)
     }

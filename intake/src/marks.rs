@@ -111,7 +111,7 @@ impl ValueKinds {
 }
 
 /// Whether a text is a mark in some column, and so says nothing of the kind of its own.
-pub(crate) fn may_be_missing(text: &str) -> bool {
+pub fn may_be_missing(text: &str) -> bool {
     ANYWHERE.contains(&text) || is_mark_outside_texts(text) || is_mark_among_numbers(text)
 }
 

@@ -8,7 +8,7 @@ use crate::mapping::{ColumnRule, Mapping, MappingFault};
 use crate::pattern::matches;
 use crate::plan::{ColumnRole, TablePlan};
 use crate::table::{Table, is_same_name};
-use crate::template::Template;
+use crate::template::{Template, cell};
 use crate::unique_key::unique_key;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -151,18 +151,33 @@ impl Mapping {
         })
     }
 
-    /// Refuses a table whose rows have got units since the mapping gave their numbers one.
-    pub(crate) fn must_know_units(&self, table: &Table) -> Result<(), MappingFault> {
-        if self.unit.is_some() || self.predicates.values().all(|it| it.unit.is_none()) {
+    /// Checks that a table has not got a column of units since the mapping gave its numbers one.
+    ///
+    /// # Errors
+    ///
+    /// [`MappingFault::Unusable`] with what the plan lacks.
+    pub fn must_know_units(&self, table: &Table) -> Result<(), MappingFault> {
+        let planned = self.fitted_to(table);
+        let mut guessed = planned.clone();
+        let rules = guessed
+            .columns
+            .values_mut()
+            .chain(guessed.predicates.values_mut());
+        for rule in rules {
+            rule.unit.take_if(|it| it.columns().next().is_none());
+        }
+        if guessed == planned {
             return Ok(());
         }
-        let mut guessed = self.clone();
         guessed.guess_measure(table, self.source.as_str());
-        guessed.unit.map_or(Ok(()), |unit| {
+        let has_cells = |name: &str| table.scan().any(|row| cell(&row, name).is_some());
+        let new = guessed
+            .used()
+            .find(|name| !planned.uses(name) && has_cells(name));
+        new.map_or(Ok(()), |name| {
             Err(MappingFault::Unusable(format!(
-                "its rows have units, and the plan has others: add unit = {:?} to its [[file]], or \
-                 unit = \"\" to go by the plan",
-                unit.as_str()
+                "`{name}` has units, and the plan has others: put unit = \"{{{name}}}\" in their \
+                 place, or give that column a line with skip = true"
             )))
         })
     }

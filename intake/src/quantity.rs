@@ -7,7 +7,7 @@ pub type UnitTest = fn(&str) -> bool;
 const CELL_BYTES_MAX: usize = 64;
 
 /// What may be a number, and the known unit before it, behind it, or both.
-pub(crate) fn split_unit(text: &str, is_unit: UnitTest) -> Option<(&str, String)> {
+pub fn split_unit(text: &str, is_unit: UnitTest) -> Option<(&str, String)> {
     let start = text.find(|letter: char| letter.is_ascii_digit() || "-\u{2212}".contains(letter));
     let (before, rest) = text.split_at_checked(start.filter(|_| text.len() <= CELL_BYTES_MAX)?)?;
     let is_in_number = |letter: char| {

@@ -93,6 +93,11 @@ impl TableDraft {
         let mut note_columns = BTreeSet::new();
         for (file, table) in [(first_file, Ok(first))].into_iter().chain(later()) {
             let table = table?;
+            if let Some(planned) = &options.planned {
+                planned
+                    .must_know_units(&table)
+                    .map_err(|it| unfit(it, &table, file))?;
+            }
             let mapper = survey.add(&table).and_then(|it| typed_mapper(&it, &table));
             let mut mapper = mapper.map_err(|it| unfit(it, &table, file))?;
             note_columns.extend(mapper.mapping().note_columns(&table));

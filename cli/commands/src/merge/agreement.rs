@@ -155,7 +155,7 @@ impl PredicateFiles<'_> {
 
     /// Whether its digits are codes.
     fn is_text(&self) -> bool {
-        if self.any(|it| it.values.unit.is_some() || it.rule.scale.is_some()) {
+        if self.any(|it| it.values.units().first.is_some() || it.rule.scale.is_some()) {
             return false;
         }
         if let Some(planned) = self.planned_type() {
@@ -166,7 +166,7 @@ impl PredicateFiles<'_> {
         let has_codes = self.any(|FileValues { values, .. }| {
             // A file keeps its numbers beside a stray 05.
             values.has_codes && (is_named || !values.has_numbers)
-                || values.has_numerals && values.has_words
+                || values.has_numerals && values.has_words && !values.has_formatted_numerals
                 || (values.trailing_zero.is_some() || values.has_formatted_numerals) && is_named
         });
         has_codes && (is_named || !self.any(|it| it.values.has_fractions))
@@ -176,7 +176,7 @@ impl PredicateFiles<'_> {
     /// For a file without a type, unless the predicate is text.
     fn value_type(&self, values: &ColumnValues) -> Option<ColumnType> {
         let has_numbers = self.any(|it| it.values.has_numbers);
-        let converts = values.has_numerals && has_numbers
+        let converts = (values.has_numerals || values.has_only_quantities()) && has_numbers
             || values.has_spelled_booleans && self.any(|it| it.values.has_booleans)
             || values.has_spelled_days && self.any(|it| it.values.has_days());
         match self.planned_type() {

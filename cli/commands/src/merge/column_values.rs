@@ -1,6 +1,7 @@
 //! What the cells of a column look like. No I/O.
 
-use intake::{DUMPED_NULL, ReadDay, parsed_text, read_day};
+use importer::units::is_unit;
+use intake::{DUMPED_NULL, ReadDay, may_be_missing, parsed_text, read_day, split_unit};
 use matching::{StatedCell, StatedValue};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -13,9 +14,10 @@ const SAMPLE_BYTES_MAX: usize = 1 << 20;
 /// What the cells of a column are.
 #[derive(Default)]
 pub(super) struct ColumnValues {
-    /// The first that a number has.
-    pub(super) unit: Option<String>,
-    pub(super) has_several_units: bool,
+    /// Those of its numbers, and those in texts like `24 m`.
+    number_units: SeenUnits,
+    text_units: SeenUnits,
+    has_words_without_unit: bool,
     pub(super) has_booleans: bool,
     /// Texts like `true`, and dates that are not written like 2026-12-22.
     pub(super) has_spelled_booleans: bool,
@@ -41,12 +43,24 @@ pub(super) struct ColumnValues {
     sample_bytes: usize,
 }
 
+/// The units in a column.
+#[derive(Default)]
+pub(super) struct SeenUnits {
+    pub(super) first: Option<String>,
+    pub(super) are_several: bool,
+}
+
+impl SeenUnits {
+    fn note(&mut self, unit: &str) {
+        self.are_several |= self.first.get_or_insert_with(|| unit.to_owned()) != unit;
+    }
+}
+
 impl ColumnValues {
     /// A Boolean comes as its text.
     pub(super) fn note(&mut self, cell: &StatedCell<'_>, is_boolean: bool) {
         if !cell.unit.is_empty() {
-            self.has_several_units |=
-                self.unit.get_or_insert_with(|| cell.unit.to_owned()) != cell.unit;
+            self.number_units.note(cell.unit);
         }
         match cell.value {
             _ if is_boolean => self.has_booleans = true,
@@ -65,7 +79,8 @@ impl ColumnValues {
                         self.has_formatted_numerals = true;
                     }
                     Some(_) => self.has_spelled_days = true,
-                    None => self.has_words = true,
+                    None if may_be_missing(text) => {}
+                    None => self.note_word(text),
                 }
                 self.has_dumped_null |= text == DUMPED_NULL;
                 self.separators
@@ -83,6 +98,26 @@ impl ColumnValues {
             };
             let bytes = size_of::<String>() + text.len();
             self.sample_bytes += usize::from(self.sample.insert(text)) * bytes;
+        }
+    }
+
+    fn note_word(&mut self, text: &str) {
+        self.has_words = true;
+        match quantity(text) {
+            Some((_, unit)) => self.text_units.note(&unit),
+            None => self.has_words_without_unit = true,
+        }
+    }
+
+    /// Whether it has nothing but texts like `24 m`. Among other values, `12g` may be an address.
+    pub(super) fn has_only_quantities(&self) -> bool {
+        self.has_words && !self.has_words_without_unit && !self.has_digits()
+    }
+
+    pub(super) fn units(&self) -> &SeenUnits {
+        match self.has_only_quantities() && self.number_units.first.is_none() {
+            true => &self.text_units,
+            false => &self.number_units,
         }
     }
 
@@ -139,4 +174,10 @@ impl ColumnValues {
 fn numeral(text: &str) -> Option<f64> {
     let number: f64 = serde_json::from_str(text).ok()?;
     (text.contains('.') || number.to_string() == text).then_some(number)
+}
+
+/// The number and the unit of a text like `24 m`.
+pub(super) fn quantity(text: &str) -> Option<(f64, String)> {
+    let (digits, unit) = split_unit(text, is_unit)?;
+    Some((parsed_text(digits)?.as_f64()?, unit))
 }

@@ -133,8 +133,8 @@ impl ColumnGroup {
             Some(GroupMember {
                 position: [file.number, place],
                 claimed: claimed.clone(),
-                unit: values.unit.clone(),
-                has_several_units: values.has_several_units,
+                unit: values.units().first.clone(),
+                has_several_units: values.units().are_several,
                 is_settled: !file.is_new_column(claimed),
                 has_header: file.file.place.header != Some(0)
                     || claimed.origin == PredicateOrigin::Rows,

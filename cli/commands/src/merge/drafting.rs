@@ -3,7 +3,7 @@
 //! Columns that hold the same get one predicate there. Aliases of predicates would hold for the
 //! whole cluster, and would leave units and types as each file has them.
 
-use super::column_values::ColumnValues;
+use super::column_values::{ColumnValues, quantity};
 use super::columns::{MergedColumn, name_columns};
 use super::plan::{PlanEntry, PlannedFile, TablePlace, fields};
 use super::plan_file::{PlanFile, stem};
@@ -254,9 +254,7 @@ impl DraftReader<'_> {
                 column.has_arrays |= position.is_some();
             }
             self.table.as_mut().is_none_or(|table| {
-                let parsed = claimed_value(&claim).and_then(|it| parsed_text(it.as_str()?));
-                let value = parsed.as_ref().and_then(stated_value).unwrap_or(cell.value);
-                table.add(StatedCell { value, ..cell });
+                add_parsed(table, cell);
                 !is_overfull(table)
             })
         })?;
@@ -297,6 +295,25 @@ impl DraftReader<'_> {
                 .all(|it| as_read(it.file.source()) != *name)
         };
         names.find(is_free).unwrap_or_default()
+    }
+}
+
+/// Adds a text as the value that it spells, which another file may have as such.
+fn add_parsed(table: &mut RowTable, cell: StatedCell<'_>) {
+    let StatedValue::Text(text) = cell.value else {
+        return table.add(cell);
+    };
+    if let Some(value) = parsed_text(text).as_ref().and_then(stated_value) {
+        table.add(StatedCell { value, ..cell });
+    } else if let Some((number, unit)) = &quantity(text) {
+        let value = StatedValue::Number(*number);
+        table.add(StatedCell {
+            value,
+            unit,
+            ..cell
+        });
+    } else {
+        table.add(cell);
     }
 }
 

@@ -129,7 +129,7 @@ impl UnitConverter {
 }
 
 /// Whether a text beside a number is a unit, a scale or a currency, and nothing else.
-pub(crate) fn is_unit(text: &str) -> bool {
+pub fn is_unit(text: &str) -> bool {
     WrittenUnit::read(text).is_bare()
 }
 
