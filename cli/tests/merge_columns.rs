@@ -600,3 +600,21 @@ fn amounts_as_texts_agree_with_numbers_despite_their_units_and_missing_marks() {
     assert!(read(&node, "merged.csv").starts_with("subject,id,pop,rate (%),top (m)\n"));
     assert_eq!(row(&node, "z"), "z,9,80,612");
 }
+
+#[test]
+fn a_word_among_amounts_with_units_makes_no_disputes() {
+    let node = with_files();
+    node.write("a.csv", "id,top\nx,381\ny,1524\nz,3048\n");
+    node.write(
+        "b.csv",
+        "id,top\nx,381 m\ny,1524 m\nz,3048 m\nw,not surveyed\n",
+    );
+    assert_eq!(
+        node.json("merge a.csv b.csv --on id")["table"]["contested"],
+        json!({})
+    );
+    assert_eq!(
+        ["x", "w"].map(|it| row(&node, it)),
+        ["x,,381", "w,not surveyed,"]
+    );
+}

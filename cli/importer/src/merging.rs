@@ -28,7 +28,7 @@ pub struct MergeScope {
 pub struct TableDraft {
     /// The given one, or else a guess.
     pub mapping: Mapping,
-    /// Its predicates.
+    /// The predicates that its header, its rows or its mapping name.
     pub columns: Vec<ClaimedColumn>,
     /// The columns that it keeps only in the `meta` of claims.
     pub note_columns: Vec<String>,

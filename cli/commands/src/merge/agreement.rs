@@ -176,7 +176,7 @@ impl PredicateFiles<'_> {
     /// For a file without a type, unless the predicate is text.
     fn value_type(&self, values: &ColumnValues) -> Option<ColumnType> {
         let has_numbers = self.any(|it| it.values.has_numbers);
-        let converts = (values.has_numerals || values.has_only_quantities()) && has_numbers
+        let converts = (values.has_numerals || values.has_mostly_quantities()) && has_numbers
             || values.has_spelled_booleans && self.any(|it| it.values.has_booleans)
             || values.has_spelled_days && self.any(|it| it.values.has_days());
         match self.planned_type() {

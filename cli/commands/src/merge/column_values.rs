@@ -17,7 +17,9 @@ pub(super) struct ColumnValues {
     /// Those of its numbers, and those in texts like `24 m`.
     number_units: SeenUnits,
     text_units: SeenUnits,
-    has_words_without_unit: bool,
+    /// How many values it has, without marks for missing ones, and how many are such texts.
+    count: u64,
+    quantities: u64,
     pub(super) has_booleans: bool,
     /// Texts like `true`, and dates that are not written like 2026-12-22.
     pub(super) has_spelled_booleans: bool,
@@ -62,6 +64,7 @@ impl ColumnValues {
         if !cell.unit.is_empty() {
             self.number_units.note(cell.unit);
         }
+        self.count += 1;
         match cell.value {
             _ if is_boolean => self.has_booleans = true,
             StatedValue::Text(text) if numeral(text).is_some() => {
@@ -79,7 +82,7 @@ impl ColumnValues {
                         self.has_formatted_numerals = true;
                     }
                     Some(_) => self.has_spelled_days = true,
-                    None if may_be_missing(text) => {}
+                    None if may_be_missing(text) => self.count -= 1,
                     None => self.note_word(text),
                 }
                 self.has_dumped_null |= text == DUMPED_NULL;
@@ -103,19 +106,19 @@ impl ColumnValues {
 
     fn note_word(&mut self, text: &str) {
         self.has_words = true;
-        match quantity(text) {
-            Some((_, unit)) => self.text_units.note(&unit),
-            None => self.has_words_without_unit = true,
+        if let Some((_, unit)) = quantity(text) {
+            self.text_units.note(&unit);
+            self.quantities += 1;
         }
     }
 
-    /// Whether it has nothing but texts like `24 m`. Among other values, `12g` may be an address.
-    pub(super) fn has_only_quantities(&self) -> bool {
-        self.has_words && !self.has_words_without_unit && !self.has_digits()
+    /// Whether most values are texts like `24 m`. A stray `12g` may be an address.
+    pub(super) fn has_mostly_quantities(&self) -> bool {
+        2 * self.quantities > self.count
     }
 
     pub(super) fn units(&self) -> &SeenUnits {
-        match self.has_only_quantities() && self.number_units.first.is_none() {
+        match self.has_mostly_quantities() && self.number_units.first.is_none() {
             true => &self.text_units,
             false => &self.number_units,
         }
