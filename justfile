@@ -89,90 +89,90 @@ kills kills="100":
 # `just faults --list` names the runs.
 # clusters with real files whose blocks, disks, power, memory or answers get lost under load
 faults *args:
-    trials/faults/run.py {{args}}
+    tests/trials/faults/run.py {{args}}
 
 # every fuzz target for a bounded time
 fuzz seconds="60":
-    fuzz/run.sh {{seconds}}
+    tests/fuzz/run.sh {{seconds}}
 
 # schemathesis against a running node
 contract:
-    trials/contract/run.sh
+    tests/trials/contract/run.sh
 
 # three nodes restarted behind nginx and Envoy: no request of a client that never retries may fail
 balancers *args:
-    trials/balancers/run.py {{args}}
+    tests/trials/balancers/run.py {{args}}
 
 # Needs root and nginx. `just regions --help` names the runs.
 # six nodes in three distant zones: latency, traffic, and what the loss of a zone costs
 regions *args:
-    trials/regions/run.py {{args}}
+    tests/trials/regions/run.py {{args}}
 
 # two agents remember and ask through nginx while one of three machines is killed: no call may fail
 agents:
-    trials/balancers/agents.py
+    tests/trials/balancers/agents.py
 
 # a whole cluster destroyed, twice, and restored from its backups: what is lost, how long it takes
 drill *args:
-    trials/drill/run.py {{args}}
+    tests/trials/drill/run.py {{args}}
 
 # real clusters broken in the way of each runbook, and its commands executed to the end
 runbooks *args:
-    trials/runbooks/run.py {{args}}
+    tests/trials/runbooks/run.py {{args}}
 
 # alert rules with their tests, dashboards, and whether every metric they name exists
 monitoring *args:
-    trials/prometheus/check.py {{args}}
+    tests/trials/prometheus/check.py {{args}}
 
 # Needs chromium, and what cli/tests/support/issuer.txt lists.
 # the console in a real browser, with a login
 console *args:
-    trials/console/check.py {{args}}
+    tests/trials/console/check.py {{args}}
 
 # Needs the same.
 # every view of the dashboard in a real browser, against three nodes
 dashboard *args:
-    trials/dashboard/check.py {{args}}
+    tests/trials/dashboard/check.py {{args}}
 
 # Needs the same, Node.js, and the Python package.
 # one file of cases through HTTP, commands, MCP, the client libraries and the dashboard
 doors *args:
     cargo build --workspace --example doors
-    trials/doors/check.py {{args}}
+    tests/trials/doors/check.py {{args}}
 
 # Needs glewlwyd and openssl.
 # logins at a real issuer, in a browser and with a device code
 logins:
-    trials/login/check.py
+    tests/trials/login/check.py
 
 # the systemd units, by systemd's own tool, and what the jobs run
 units:
-    trials/systemd/check.py
+    tests/trials/systemd/check.py
 
 # Needs docker, debootstrap and lintian.
 # the deb and the units under a real systemd in containers: upgrade, sandbox, watchdog, the jobs
 systemd *args:
-    trials/systemd/boot.sh {{args}}
+    tests/trials/systemd/boot.sh {{args}}
 
 # the Helm chart in a real Kubernetes: install, scale, upgrade, a lost volume, a restore
 kubernetes *args:
-    trials/kubernetes/run.py {{args}}
+    tests/trials/kubernetes/run.py {{args}}
 
 # the Helm chart, linted and rendered
 chart:
-    trials/kubernetes/chart.py
+    tests/trials/kubernetes/chart.py
 
 # the real fault behind every alert, until a real Prometheus fires it; as root, half an hour
 alerts *args:
-    trials/prometheus/faults.py {{args}}
+    tests/trials/prometheus/faults.py {{args}}
 
 # the image and the three nodes of docker-compose.yml, one of them killed
 compose *args:
-    trials/compose/run.sh {{args}}
+    tests/trials/compose/run.sh {{args}}
 
 # the image built twice from nothing: whether both hold the same bytes
 reproducible:
-    trials/reproducible.sh
+    tests/trials/reproducible.sh
 
 # the program as it ships; prints where it is
 ship:

@@ -15,7 +15,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 from nodes import HOST, Cluster, Processes, fail, find_stemedb, run, say
 
 SEED = 1  # of the claims: each run finds those of the first

@@ -8,7 +8,7 @@ times more. "Content" is the time until its main part is painted, "whole" until 
     bench/dashboard.py                  a million claims, ten thousand conflicts
     bench/dashboard.py --claims 2000
 
-Needs what trials/dashboard/check.py needs.
+Needs what tests/trials/dashboard/check.py needs.
 """
 
 import argparse
@@ -23,7 +23,7 @@ from pathlib import Path
 
 from playwright.sync_api import Browser, sync_playwright
 
-TRIALS = Path(__file__).resolve().parents[1] / "trials"
+TRIALS = Path(__file__).resolve().parents[1] / "tests/trials"
 sys.path += [str(TRIALS), str(TRIALS / "dashboard")]
 from browser import Tab, launch
 from nodes import Cluster, Processes, find_stemedb, get, import_claims, until, url

@@ -19,7 +19,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 from nodes import HOST, ROOT, Cluster, Processes, fail, find_stemedb, get, say, until
 
 # What is sent, the route that it goes to, and how much a second: more than two cores do.

@@ -17,7 +17,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 from installed import ASSERT, QUERY, RIVALS, sign_round, wrk
 from nodes import Cluster, Processes, find_stemedb, peak_mib, run, url
 

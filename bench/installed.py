@@ -26,7 +26,7 @@ from typing import NamedTuple
 from blake3 import blake3
 from nacl.signing import SigningKey
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 from compare import core_seconds, write
 from nodes import HOST, Cluster, Processes, fail, find_stemedb, free_ports, run, url
 

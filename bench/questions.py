@@ -24,7 +24,7 @@ import time
 from http.client import HTTPConnection
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 from nodes import FJALL, HOST, Processes, fail, find_stemedb, get, run, start_alone
 
 BEGIN_MS = 1_700_000_000_000

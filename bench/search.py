@@ -22,7 +22,7 @@ import urllib.parse
 from http.client import HTTPConnection
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 from nodes import HOST, Processes, fail, find_stemedb, get, peak_mib, run, start_alone, until
 
 SYLLABLES = (

@@ -24,7 +24,7 @@ import urllib.parse
 from collections.abc import Callable
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[1] / "trials"))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 import nodes
 from installed import Postgres, sign, start_postgres
 from nodes import Client, Cluster, Processes, ask_once, connect, fail, find_stemedb, get, run, url

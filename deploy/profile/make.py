@@ -22,7 +22,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "trials"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/trials"))
 from nodes import ROOT, Cluster, Processes, fail, make_envelopes, run, say, start_alone, url
 
 FOLDER = Path(__file__).resolve().parent

@@ -1,4 +1,4 @@
-# Watches one cluster of three nodes. `trials/prometheus/check.py` checks this folder and the
+# Watches one cluster of three nodes. `tests/trials/prometheus/check.py` checks this folder and the
 # dashboards.
 
 global:

@@ -14,7 +14,7 @@ import tempfile
 from collections import Counter
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "trials"))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "tests/trials"))
 from nodes import FJALL, Processes, fail, find_stemedb, get, run, start_alone, until, url
 
 MAPPING = (

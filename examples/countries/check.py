@@ -18,7 +18,7 @@ import tomllib
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
-sys.path.append(str(HERE.parents[1] / "trials"))
+sys.path.append(str(HERE.parents[1] / "tests/trials"))
 # `nodes` is in the folder that was just added to the path.
 from nodes import Processes, find_stemedb, get, run, say, start_alone, url
 

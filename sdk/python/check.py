@@ -16,7 +16,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
-sys.path.extend([str(ROOT / "trials"), str(ROOT / "deploy/release")])
+sys.path.extend([str(ROOT / "tests/trials"), str(ROOT / "deploy/release")])
 from nodes import Processes, fail, find_stemedb, say, start_alone, url
 from wheels import with_program
 

@@ -1,10 +1,10 @@
 //! Checks the fuzzing corpus of records and segments again on every run.
 
-#[path = "../../fuzz/checks/corpus.rs"]
+#[path = "../../tests/fuzz/checks/corpus.rs"]
 mod corpus;
-#[path = "../../fuzz/checks/segment_reader/mod.rs"]
+#[path = "../../tests/fuzz/checks/segment_reader/mod.rs"]
 mod segment_reader;
-#[path = "../../fuzz/checks/stored_record.rs"]
+#[path = "../../tests/fuzz/checks/stored_record.rs"]
 mod stored_record;
 
 #[test]

@@ -1,8 +1,8 @@
 //! Replays the JSON fuzzer's corpus on every test run.
 
-#[path = "../../../fuzz/checks/corpus.rs"]
+#[path = "../../../tests/fuzz/checks/corpus.rs"]
 mod corpus;
-#[path = "../../../fuzz/checks/json_parser.rs"]
+#[path = "../../../tests/fuzz/checks/json_parser.rs"]
 mod json_parser;
 
 #[test]

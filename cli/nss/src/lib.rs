@@ -1,7 +1,7 @@
 //! Keeps a static program from loading the machine's name service modules.
 //!
 //! A static glibc still loads the modules that `/etc/nsswitch.conf` lists, such as `myhostname`.
-//! They bring a second C library, and crash on its thread-local storage. `trials/static_nss.py`
+//! They bring a second C library, and crash on its thread-local storage. `tests/trials/static_nss.py`
 //! shows it. This crate holds the only unsafe code of the workspace.
 
 /// Has a static glibc use only the services that are built into it: files and DNS. In any other

@@ -1,4 +1,4 @@
-"""Acts and periods. `trials/doors` has the cases that all clients share."""
+"""Acts and periods. `tests/trials/doors` has the cases that all clients share."""
 
 import asyncio
 import json

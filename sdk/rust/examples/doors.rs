@@ -1,4 +1,4 @@
-//! Acts, timelines, disputes and searches: this client's part in `trials/doors`.
+//! Acts, timelines, disputes and searches: this client's part in `tests/trials/doors`.
 //!
 //! Each line of the input is a step as JSON, and gets a list of texts in reply.
 

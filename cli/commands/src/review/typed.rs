@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn typed_values_take_the_form_of_the_choices() {
-        let all = include_str!("../../../../trials/dashboard/typed_values.json");
+        let all = include_str!("../../../../tests/trials/dashboard/typed_values.json");
         for TypedCases { choices, cases } in serde_json::from_str::<Vec<_>>(all).unwrap() {
             let is_list = choices.iter().any(|it| it.len() > 1);
             for (text, expected) in cases {

@@ -1,0 +1,461 @@
+//! `stemedb import`: claims from a file, signed and sent in batches.
+//!
+//! It can be stopped and repeated without harm: keys are made once, times are recorded before the
+//! claims they date are sent, and the same claim is the same record. Lines that carry signatures
+//! already are sent as they stand.
+
+mod action;
+pub mod bulk;
+mod cell_summary;
+mod changed_answers;
+pub mod claim;
+mod counts;
+mod download;
+mod edition;
+mod guesses;
+pub mod input;
+mod journal;
+mod known_claims;
+pub mod ledger;
+mod ledger_index;
+mod merging;
+mod places;
+mod preview;
+mod progress;
+mod renamed;
+pub mod report;
+mod resume;
+mod run;
+mod send;
+mod settle;
+mod sign;
+pub mod sources;
+mod stated;
+mod stated_questions;
+mod table;
+mod undo;
+pub mod units;
+
+pub use action::ImportAction;
+use changed_answers::{ChangedAnswers, ImportedSubjects, cluster_time};
+use counts::{RefusalKinds, SharedQuestions, SourceCounts};
+pub use edition::PruneScope;
+use edition::{DroppedSummary, FileEdition};
+use host::stop::StopRequest;
+use input::ImportInput;
+use journal::ImportJournal;
+use ledger::ImportLedger;
+pub use merging::{MergeScope, TableDraft};
+use model::Timestamp;
+pub use places::is_address;
+use places::{ImportFile, ImportFiles};
+use progress::ImportProgress;
+use report::{ImportReport, ImportSummary};
+use run::ImportRun;
+use send::BatchSender;
+use sign::LineSigner;
+use signing::key_folder::KeyFolder;
+use signing::schemes::SchemeChoice;
+use sources::KnownSources;
+use stated_questions::StatedQuestions;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use stemedb_client::NodeClient;
+pub use table::{HeaderLine, TableOptions};
+use terminal::console::{CommandConsole, TextTone, tell};
+use terminal::failure::CommandFailure;
+use terminal::text::grouped;
+pub use undo::ImportsCommand;
+use units::UnitConverter;
+
+/// A batch is sent once it has this many lines.
+const BATCH_LINES_MAX: usize = 1024;
+
+/// The input and the options of an import.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct ImportCommand {
+    /// A table (CSV, Excel, JSON…), RDF, claims or an export: file, folder, zip, URL or `-`
+    #[arg(value_name = "FILE")]
+    pub file: PathBuf,
+    /// A TOML file with each source's URL, tier and other defaults
+    #[arg(long, value_name = "FILE")]
+    pub sources: Option<PathBuf>,
+    /// The time of claims that have no date
+    #[arg(long, value_name = "TIME", value_parser = terminal::text::parse_moment)]
+    pub timestamp: Option<Timestamp>,
+    /// The class of claims whose line and source name none.
+    #[command(flatten)]
+    pub schemes: SchemeChoice,
+    /// Keeps the sources' earlier claims instead of replacing them
+    #[arg(long)]
+    pub add: bool,
+    /// Retracts what a new edition lacks; `all`: any predicate, period
+    #[arg(
+        long,
+        value_name = "SCOPE",
+        conflicts_with = "add",
+        hide_possible_values = true
+    )]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "cells")]
+    pub prune: Option<PruneScope>,
+    /// Signs all claims of a new edition, also the unchanged ones
+    #[arg(long)]
+    pub whole: bool,
+    /// Shows what would change; stores nothing and creates no key
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Whether the caller knows that the dated claims are newer than all that their authors said.
+    /// The node then outdates the earlier ones by itself, which saves a query for each question.
+    #[arg(skip)]
+    pub is_newest: bool,
+    /// The merge that it is a part of.
+    #[arg(skip)]
+    pub merge: Option<MergeScope>,
+    /// The meaning of a table's columns.
+    #[command(flatten)]
+    pub table: TableOptions,
+}
+
+/// The files of an import, of which the first is open.
+struct ImportInputs<'a> {
+    first: (&'a ImportFile, ImportInput),
+    others: &'a [ImportFile],
+    fingerprint: Option<String>,
+    stop: Arc<StopRequest>,
+}
+
+/// What an import tells at its end.
+struct ImportOutcome {
+    summary: ImportSummary,
+    dropped: DroppedSummary,
+    rate: String,
+    answers: Option<ChangedAnswers>,
+}
+
+impl ImportCommand {
+    /// Imports, printing refusals as they come and the summary at the end.
+    ///
+    /// # Errors
+    ///
+    /// [`CommandFailure::Refused`] if a line was refused, [`CommandFailure::Failed`] if the import
+    /// did not reach the end.
+    pub fn run(
+        &self,
+        client: &NodeClient,
+        keys: &std::path::Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<ImportSummary, CommandFailure> {
+        let stop = Arc::new(StopRequest::default());
+        let mut found = ImportFiles::of(&self.file, &stop)?;
+        // Tables without a given mapping are only shown, which takes neither a node nor keys.
+        let mut files = found.files.iter();
+        while let Some(file) = files.next() {
+            if let Some(input) = self.open(file, found.stream.take(), client, console)? {
+                let inputs = ImportInputs {
+                    first: (file, input),
+                    others: files.as_slice(),
+                    fingerprint: resume::fingerprint(self, &found.files, client.url()),
+                    stop,
+                };
+                return self.import(inputs, client, keys, console);
+            }
+        }
+        Ok(ImportSummary::default())
+    }
+
+    /// The lines of a file, or of the stream that stands for it, unless it is only shown.
+    fn open(
+        &self,
+        file: &ImportFile,
+        stream: Option<ImportInput>,
+        client: &NodeClient,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<Option<ImportInput>, CommandFailure> {
+        let input = stream.map_or_else(|| ImportInput::open(&file.path), Ok)?;
+        self.table.open(input, &file.name, Some(client), console)
+    }
+
+    fn signer(
+        &self,
+        client: &NodeClient,
+        keys: &std::path::Path,
+        fingerprint: Option<String>,
+        now: Timestamp,
+    ) -> Result<LineSigner, CommandFailure> {
+        let format = client.format_version()?;
+        let sources = self
+            .sources
+            .as_deref()
+            .map(KnownSources::read)
+            .transpose()?;
+        // The ledger's lock keeps other imports from the note, too.
+        let ledger = ImportLedger::open(keys, self.dry_run)?;
+        if !ledger.is_kept() && !self.dry_run {
+            terminal::console::warn(&format!(
+                "{} is read-only: this import cannot be undone or resumed, and can make no key \
+                 for a new source. --key-dir names another folder",
+                keys.display()
+            ));
+        }
+        let resumed = match ledger.is_kept() {
+            true => resume::begin(keys, fingerprint, now)?,
+            false => None,
+        };
+        Ok(LineSigner {
+            sources: sources.unwrap_or_default(),
+            keys: KeyFolder::new(keys, self.dry_run).of_sources(resumed.unwrap_or(now), format),
+            format,
+            sources_met: BTreeMap::new(),
+            source_counts: SourceCounts::default(),
+            shared_questions: SharedQuestions::default(),
+            subjects: ImportedSubjects::default(),
+            edition: (!self.add).then(FileEdition::default),
+            without_value: 0,
+            unread: BTreeSet::new(),
+            ledger,
+            schemes: self.schemes.clone(),
+            units: UnitConverter::new(client),
+            timestamp: self.timestamp,
+            is_newest: self.is_newest,
+            now,
+            resumed,
+        })
+    }
+
+    /// Imports all files as one: none replaces what another says.
+    fn import(
+        &self,
+        inputs: ImportInputs<'_>,
+        client: &NodeClient,
+        keys: &std::path::Path,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<ImportSummary, CommandFailure> {
+        let stop = inputs.stop;
+        let progress = ImportProgress::new(console.progress);
+        let mut signer = self.signer(client, keys, inputs.fingerprint, console.now)?;
+        // A stream may have no end, so its claims are sent as they come.
+        let holds_back = !self.whole && inputs.first.1.bytes_total().is_some();
+        if let Some(edition) = signer.edition.as_mut().filter(|_| holds_back) {
+            edition.hold_back(client);
+        }
+        if let Some((edition, merge)) = signer.edition.as_mut().zip(self.merge.as_ref()) {
+            let agent = |name: &String| signer.keys.key_of(name).map(|key| key.agent_id());
+            let former = merge.former_sources.iter().map(agent);
+            edition.widen(&merge.prefix, former.collect::<Result<_, _>>()?);
+        }
+        let is_alone = self.merge.is_none();
+        let has_notes = is_alone && !console.is_json;
+        let counts_answers = !self.dry_run && !self.is_newest && is_alone;
+        let cluster_began = counts_answers.then(|| cluster_time(client)).flatten();
+        let keeps_notes = signer.ledger.is_kept();
+        let is_one_file = inputs.others.is_empty();
+        let name = if is_one_file {
+            &inputs.first.0.name
+        } else {
+            &self.file
+        };
+        let report = Mutex::new(ImportReport::default());
+        let stated = Mutex::new(StatedQuestions::default());
+        let began = signer.resumed.unwrap_or(console.now);
+        let mut journal = ImportJournal::new(keys, name, client.url(), began);
+        if signer.resumed.is_some() {
+            journal.resume(keys)?;
+        }
+        let journal = Mutex::new(journal);
+        let sender = BatchSender {
+            client,
+            dry_run: self.dry_run,
+            report: &report,
+            stated: &stated,
+            journal: keeps_notes.then_some(&journal),
+            stop: &stop,
+        };
+        let mut run = ImportRun {
+            file: None,
+            signer,
+            progress: &progress,
+            sender: &sender,
+            lines: 0,
+            kinds: RefusalKinds::default(),
+            dropped: DroppedSummary::default(),
+            signed_editions: Vec::new(),
+            add: self.add,
+            began: cluster_began.as_deref(),
+            console,
+        };
+        let result = stop.on_interrupt(|| {
+            let (file, input) = inputs.first;
+            run.send(input, (!is_one_file).then_some(&file.name))?;
+            for file in inputs.others.iter().take_while(|_| !stop.is_asked()) {
+                if let Some(input) = self.open(file, None, client, run.console)? {
+                    run.send(input, Some(&file.name))?;
+                }
+            }
+            run.finish(self.prune)
+        });
+        progress.finish();
+        run.print_refused()?;
+        if has_notes {
+            run.print_notes();
+            cell_summary::lines(&self.table.cell_counts())
+                .into_iter()
+                .for_each(tell);
+        }
+        let hint = run.signer.shared_questions.hint();
+        let is_empty = run.lines == run.signer.without_value;
+        if self.dry_run {
+            print_replaced(&lock(&report), run.console)?;
+        }
+        let without_value = run.signer.without_value;
+        let summary = ImportSummary {
+            without_value,
+            dropped: run.dropped.claims,
+            ..lock(&report).summary
+        };
+        let dropped = std::mem::take(&mut run.dropped);
+        let (units, subjects) = (run.signer.units, run.signer.subjects);
+        let since = cluster_began.filter(|_| result.is_ok() && !stop.is_asked());
+        let outcome = ImportOutcome {
+            summary,
+            dropped,
+            rate: progress.rate(summary),
+            answers: since.and_then(|it| subjects.count_changes(client, it, || progress.elapsed())),
+        };
+        if is_alone {
+            self.print_summary(&outcome, &units, console)?;
+        }
+        if let Some(name) = lock(&journal).name().filter(|_| has_notes) {
+            // Scripts take the name from behind the former words, so only a terminal gets the new.
+            let command = match console.progress {
+                true => "import --undo",
+                false => "imports undo",
+            };
+            tell(format_args!("to undo it: stemedb {command} {name}"));
+        }
+        result?;
+        if stop.is_asked() {
+            return Err(CommandFailure::Failed(
+                "stopped before the end; run the same command again to resume".to_owned(),
+            ));
+        }
+        if keeps_notes {
+            resume::forget(keys)?;
+        }
+        if let Some(hint) = hint.filter(|_| has_notes && !self.dry_run) {
+            tell(hint);
+        }
+        if is_empty {
+            return Err(CommandFailure::Refused(format!(
+                "nothing to import: {} has no claims",
+                name.display()
+            )));
+        }
+        Ok(summary)
+    }
+
+    fn print_summary(
+        &self,
+        outcome: &ImportOutcome,
+        units: &UnitConverter,
+        console: &mut CommandConsole<'_>,
+    ) -> Result<(), CommandFailure> {
+        let ImportOutcome {
+            summary,
+            dropped,
+            rate,
+            answers,
+        } = outcome;
+        if console.is_json {
+            let summary = cell_summary::added(summary.json(), &self.table.cell_counts());
+            let mut output = units.add_to(summary);
+            if let Some(fields) = output.as_object_mut().filter(|_| dropped.claims > 0) {
+                let is_retracted = self.prune.is_some() && !self.dry_run;
+                fields.insert("dropped".to_owned(), dropped.json(is_retracted));
+            }
+            if let Some((fields, answers)) = output.as_object_mut().zip(answers.as_ref()) {
+                fields.insert("answers".to_owned(), answers.json());
+            }
+            return Ok(console.json(&output)?);
+        }
+        dropped.notes(self.prune.is_some()).iter().for_each(tell);
+        let pruned = match (self.prune.map(|_| grouped(dropped.claims)), self.dry_run) {
+            (None, _) => String::new(),
+            (Some(count), false) => format!(", {count} pruned"),
+            (Some(count), true) => format!(", {count} would be pruned"),
+        };
+        let created = if self.dry_run {
+            "would be created"
+        } else {
+            "created"
+        };
+        let tone = if summary.refused > 0 {
+            TextTone::Bad
+        } else {
+            TextTone::Dim
+        };
+        let refused = console.paint(tone, &format!("{} refused", grouped(summary.refused)));
+        let rate = console.paint(TextTone::Dim, &format!("({rate})"));
+        let replaced = match (summary.replaced, self.dry_run) {
+            (0, _) => String::new(),
+            (count, false) => format!(", {} replaced", grouped(count)),
+            (count, true) => format!(", {} would be replaced", grouped(count)),
+        };
+        let overruled = match summary.overruled {
+            0 => String::new(),
+            count => format!(
+                ", {} without effect: a curator retracted or superseded them",
+                grouped(count)
+            ),
+        };
+        let without_value = match summary.without_value {
+            0 => String::new(),
+            count => format!(", {} left out without a value", grouped(count)),
+        };
+        let confirmed = match (summary.confirmed, self.dry_run) {
+            (0, _) => String::new(),
+            (count, false) => format!(", {} confirmed at the new date", grouped(count)),
+            (count, true) => format!(", {} would be confirmed at the new date", grouped(count)),
+        };
+        console.line(format_args!(
+            "{} {created}, {} existing, {refused}{replaced}{pruned}{confirmed}{overruled}\
+             {without_value}  {rate}",
+            grouped(summary.created),
+            grouped(summary.existing),
+        ))?;
+        answers.iter().map(ChangedAnswers::note).for_each(tell);
+        Ok(())
+    }
+}
+
+fn print_replaced(
+    report: &ImportReport,
+    console: &mut CommandConsole<'_>,
+) -> Result<(), CommandFailure> {
+    for replaced in report.replaced() {
+        if console.is_json {
+            console.line(replaced.json())?;
+        } else {
+            console.line(replaced.text())?;
+        }
+    }
+    let more = report
+        .summary
+        .replaced
+        .saturating_sub(report.replaced().len() as u64);
+    if more > 0 && !console.is_json {
+        console.line(format_args!("and {} more", grouped(more)))?;
+    }
+    Ok(())
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests;
+
+#[cfg(test)]
+#[path = "../../../cli/tests/support/samples.rs"]
+mod samples;

@@ -1,0 +1,35 @@
+// The JavaScript module, with its defaults. `by_program.py` sends the steps.
+
+import { Buffer } from "node:buffer";
+import process from "node:process";
+import { createInterface } from "node:readline";
+import { AgentKey, Memory } from "../../../sdk/javascript/stemedb.js";
+
+const { STEMEDB_URL, STEMEDB_ACCESS_KEY, SEED } = process.env;
+const key = await AgentKey.create(Buffer.from(JSON.parse(SEED)).toString("hex"));
+const memory = new Memory(STEMEDB_URL, key, { accessKey: STEMEDB_ACCESS_KEY });
+
+const heldIn = ({ list, winner }) => list.map((value) => `${value} ${winner.unit ?? ""}`.trim());
+const label = ({ period }) => period?.label ?? "undated";
+
+async function take({ act, read, subject, predicate, value, terms, period, words }) {
+  switch (read) {
+    case "holds":
+      return heldIn(await memory.ask(subject, predicate, { valid_at: period }));
+    case "periods":
+      return (await memory.timeline(subject, predicate)).map(label);
+    case "contested":
+      return (await memory.contested(subject)).map(label);
+    case "search":
+      return (await memory.search(words, { prefix: subject })).flatMap((hit) => heldIn(hit.answer));
+    default:
+      return await memory[act](subject, predicate, value ?? undefined, terms).then(
+        () => [],
+        (error) => error.problem?.periods?.map(({ label }) => label) ?? Promise.reject(error),
+      );
+  }
+}
+
+for await (const line of createInterface(process.stdin)) {
+  console.log(JSON.stringify(await take(JSON.parse(line))));
+}
