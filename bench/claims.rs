@@ -1,4 +1,4 @@
-//! The claims that the guards work on.
+//! The claims whose allocations are counted.
 
 use ed25519_dalek::SigningKey;
 use model::record::{
@@ -7,7 +7,7 @@ use model::record::{
 };
 use model::{AgentId, Record, RecordBody, Timestamp, acceptance};
 
-pub(crate) const NOW_MS: u64 = 1_785_000_000_000;
+const NOW_MS: u64 = 1_785_000_000_000;
 
 /// One of ten values, in one of three tiers, by an author of its own.
 pub(crate) fn rival(number: u8, subject: &str, predicate: &str) -> Record {

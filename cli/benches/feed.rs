@@ -90,7 +90,7 @@ fn id(line: &[u8]) -> Option<&[u8]> {
 /// The id of a claim, as it is printed.
 fn id_of(claim: &SignedClaim) -> Vec<u8> {
     let mut id = Vec::new();
-    model::hex::push(&claim.message[16..], &mut id);
+    model::hex::push(&claim.id.0, &mut id);
     id
 }
 

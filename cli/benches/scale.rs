@@ -17,10 +17,10 @@ mod load;
 mod support;
 
 use clap::Parser;
-use load::import::{self, ImportRequests};
+use load::import;
+use load::open_loop::{SteadyRequests, UNPACED};
 use load::report::{BenchReport, FigureTarget};
-use load::wire::{self, KeptConnection};
-use load::{BenchForm, claims, closed_loop, disk, mib, now, process, rate, sleep_until};
+use load::{BenchForm, claims, mib, now, process, rate, sleep_until};
 use std::path::Path;
 use std::time::Duration;
 use storage::index::IndexEngine;
@@ -86,9 +86,8 @@ fn grow(report: &mut BenchReport, engine: IndexEngine, most: u64) {
         while records < size {
             let claims = claims::made(records..(records + PART).min(size));
             canonical += u64::try_from(claims::canonical_length(&claims)).unwrap();
-            let import = ImportRequests::of(&claims, &node.url);
             let before = process::core_time(Some(node.pid()));
-            sending += import.send(&node.url);
+            sending += import::send(&claims, &node.url);
             spent += process::core_time(Some(node.pid())).saturating_sub(before);
             sent += claims.len();
             records += u64::try_from(claims.len()).unwrap();
@@ -139,7 +138,7 @@ impl Look {
         add("core time a question", us(question), "us");
         add("resident memory", mib(memory.now), "MiB");
         add("resident memory, most", mib(memory.most), "MiB");
-        let part = |part: &str| disk::folder_bytes(&data.join(part));
+        let part = |part: &str| folder_bytes(&data.join(part));
         let log = part("wal");
         let index = part("db");
         add("canonical bytes", mib(self.canonical), "MiB");
@@ -208,15 +207,10 @@ impl Look {
     /// The cost of a write and of a question for one client that waits for each answer.
     fn alone(&self, node: &NodeServer) -> (Duration, Duration) {
         let from = ALONE_FROM + self.size;
-        let writes = closed_loop::requests(&claims::made(from..from + ALONE));
-        let questions = (0..ALONE).map(|number| {
-            let question = claims::made_question(number * self.size / ALONE);
-            wire::get(&node.url, &question.path("/v1/query?lens=authority"))
-        });
-        (
-            cost(node, &writes),
-            cost(node, &questions.collect::<Vec<_>>()),
-        )
+        let writes = SteadyRequests::writes(&claims::made(from..from + ALONE), 1);
+        let questions = (0..ALONE).map(|number| claims::made_question(number * self.size / ALONE));
+        let queries = SteadyRequests::queries(&Vec::from_iter(questions));
+        (cost(node, &writes), cost(node, &queries))
     }
 }
 
@@ -234,26 +228,29 @@ fn rests(node: &NodeServer) -> Duration {
     begun.elapsed()
 }
 
-/// What one request costs the node, in core time.
-fn cost(node: &NodeServer, requests: &[Vec<u8>]) -> Duration {
-    let mut connection = KeptConnection::to(&node.url);
+/// The node's mean CPU time for each of [`ALONE`] requests.
+fn cost(node: &NodeServer, requests: &SteadyRequests) -> Duration {
     let before = process::core_time(Some(node.pid()));
-    for request in requests {
-        let (status, answer) = connection.ask(request);
-        assert!(
-            matches!(status, 200 | 201),
-            "{}",
-            String::from_utf8_lossy(answer)
-        );
-    }
-    process::core_time(Some(node.pid())).saturating_sub(before)
-        / u32::try_from(requests.len()).unwrap()
+    requests.send_all(&node.url, UNPACED).unwrap();
+    process::core_time(Some(node.pid())).saturating_sub(before) / u32::try_from(ALONE).unwrap()
 }
 
 /// Starts a node, and how long it took until it was ready.
 fn start(data: &Path, engine: IndexEngine) -> (NodeServer, Duration) {
     let begun = now();
     (load::start_node(data, engine.as_str()), begun.elapsed())
+}
+
+/// The total size of the files in a folder and below it. Missing files and folders count as empty.
+fn folder_bytes(folder: &Path) -> u64 {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    entries
+        .map(|entry| match entry.metadata() {
+            Ok(found) if found.is_dir() => folder_bytes(&entry.path()),
+            Ok(found) => found.len(),
+            Err(_) => 0,
+        })
+        .sum()
 }
 
 fn us(time: Duration) -> f64 {

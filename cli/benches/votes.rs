@@ -48,7 +48,7 @@ fn main() {
             claims.get(usize::try_from(at).unwrap()).unwrap(),
         )
     });
-    import::send(&claims::votes(&heavy.0, heavy.1.id(), 0..votes), &node.url);
+    import::send(&claims::votes(&heavy.0, heavy.1.id, 0..votes), &node.url);
     let mut report = BenchReport::default();
     report.note(format!(
         "one claim with {votes} votes, another with none; vote_aware_consensus, one after the other"
@@ -65,7 +65,7 @@ fn main() {
         let one = |_| {
             if with_vote {
                 next += 1;
-                let vote = claims::votes(question, claim.id(), next..next + 1);
+                let vote = claims::votes(question, claim.id, next..next + 1);
                 import::send(&vote, &node.url);
             }
             ask(&node.url, question)

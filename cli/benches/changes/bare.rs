@@ -6,8 +6,9 @@
 
 use super::load::claims::{self, SignedClaim};
 use super::load::import::{self, wait_until_ready};
+use super::load::open_loop::{SteadyRequests, UNPACED};
 use super::load::report::{BenchReport, median};
-use super::load::{closed_loop, ms, process, rate};
+use super::load::{ms, now, process, rate};
 use commands::demo::DemoGround;
 use node::serve::Daemon;
 use node::settings::{SeedAddresses, Settings};
@@ -24,6 +25,8 @@ const IMPORTED: u64 = 40_000;
 const WRITTEN: u64 = 20_000;
 const WRITTEN_BY_ONE: u64 = 3_000;
 const CLIENTS: usize = 64;
+/// Writes a second of the single client: few enough that they rarely wait for each other.
+const LONE_RATE: u32 = 200;
 
 /// The machine's sockets, said to be out of everybody's reach.
 #[derive(Debug)]
@@ -54,8 +57,6 @@ struct NetworkRounds {
     import_us: Vec<f64>,
     writes: Vec<f64>,
     write_us: Vec<f64>,
-    p50_ms: Vec<f64>,
-    p99_ms: Vec<f64>,
     one_p50_ms: Vec<f64>,
     one_p99_ms: Vec<f64>,
 }
@@ -96,7 +97,6 @@ pub fn compare(report: &mut BenchReport, rounds: usize) {
     ratio("core time a record of it", |own| &own.import_us);
     ratio("64 clients, writes/s", |own| &own.writes);
     ratio("core time a write", |own| &own.write_us);
-    ratio("64 clients, p99", |own| &own.p99_ms);
     ratio("one client, p50", |own| &own.one_p50_ms);
     ratio("one client, p99", |own| &own.one_p99_ms);
 }
@@ -119,15 +119,16 @@ impl NetworkRounds {
             import::send(&input.imported, &url),
         ));
         self.import_us.push(core_us(before, input.imported.len()));
+        let many = SteadyRequests::writes(&input.written, CLIENTS);
         let before = process::core_time(None);
-        let many = closed_loop::write(&input.written, CLIENTS, &url);
-        self.writes.push(many.per_second);
+        let begun = now();
+        many.send_all(&url, UNPACED).unwrap();
+        self.writes.push(rate(input.written.len(), begun.elapsed()));
         self.write_us.push(core_us(before, input.written.len()));
-        self.p50_ms.push(ms(&many.latency_us, 0.5));
-        self.p99_ms.push(ms(&many.latency_us, 0.99));
-        let one = closed_loop::write(&input.by_one, 1, &url);
-        self.one_p50_ms.push(ms(&one.latency_us, 0.5));
-        self.one_p99_ms.push(ms(&one.latency_us, 0.99));
+        let lone = SteadyRequests::writes(&input.by_one, 1);
+        let latency_us = lone.send_all(&url, LONE_RATE).unwrap();
+        self.one_p50_ms.push(ms(&latency_us, 0.5));
+        self.one_p99_ms.push(ms(&latency_us, 0.99));
         nodes
             .into_iter()
             .for_each(|node| assert_eq!(node.stop(), None));
@@ -158,8 +159,6 @@ impl NetworkRounds {
             &self.write_us,
             "us/write",
         );
-        report.add(section, "64 clients, p50", &self.p50_ms, "ms");
-        report.add(section, "64 clients, p99", &self.p99_ms, "ms");
         report.add(section, "one client, p50", &self.one_p50_ms, "ms");
         report.add(section, "one client, p99", &self.one_p99_ms, "ms");
     }

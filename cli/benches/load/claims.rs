@@ -4,12 +4,12 @@
 use api_types::json::envelope_json;
 use commands::cluster::bench::{hex_noise, text_claim};
 use ed25519_dalek::SigningKey;
-use model::canonical::{canonical_bytes, signing_message};
+use model::canonical::canonical_bytes;
 use model::record::{
     Assertion, Authors, Brief, Confidence, Content, Meta, Retraction, RetractionScope, Source,
     SourceClass, Subject, Vector, Weight,
 };
-use model::{AgentId, RecordBody, RecordId, Signature, Timestamp, Vote, acceptance};
+use model::{AgentId, RecordBody, RecordId, Timestamp, Vote, acceptance};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Read};
@@ -37,17 +37,13 @@ const PREDICATES: [&str; 8] = [
 /// When made claims were made.
 const MADE_MS: u64 = 1_780_000_000_000;
 
-/// One claim, ready to be sent and ready to be verified.
+/// One claim, ready to be sent.
 #[derive(Debug)]
 pub struct SignedClaim {
     /// The envelope as a line of JSON, without the line end.
     pub line: Vec<u8>,
-    /// Who signed.
-    pub agent: AgentId,
-    /// What was signed.
-    pub message: [u8; 48],
-    /// The signature.
-    pub signature: Signature,
+    /// The record's id.
+    pub id: RecordId,
     /// The length of the canonical body in bytes.
     pub canonical_bytes: usize,
 }
@@ -59,13 +55,6 @@ pub struct LoadQuestion {
     pub subject: String,
     /// Which property.
     pub predicate: String,
-}
-
-impl SignedClaim {
-    /// The id of its record.
-    pub fn id(&self) -> RecordId {
-        RecordId(*self.message.last_chunk().unwrap())
-    }
 }
 
 impl LoadQuestion {
@@ -95,11 +84,6 @@ pub fn canonical_length(claims: &[SignedClaim]) -> usize {
 /// The made claims of the given numbers, signed on all cores. The same numbers give the same
 /// claims.
 pub fn made(numbers: Range<u64>) -> Vec<SignedClaim> {
-    made_of(numbers, VALUE_BYTES)
-}
-
-/// [`made`] with values of so many bytes.
-pub fn made_of(numbers: Range<u64>, value_bytes: usize) -> Vec<SignedClaim> {
     let keys: Vec<_> = (0..AGENTS)
         .map(|agent| key(&format!("agent {agent}")))
         .collect();
@@ -111,7 +95,7 @@ pub fn made_of(numbers: Range<u64>, value_bytes: usize) -> Vec<SignedClaim> {
         };
         let question = made_question(number);
         let key = keys.get(usize::try_from(agent).unwrap()).unwrap();
-        let value = value(number, value_bytes);
+        let value = value(number, VALUE_BYTES);
         sign(key, assertion(key, &question, &value, number))
     })
 }
@@ -170,7 +154,7 @@ pub fn retractions(
         let retraction = Retraction {
             authors: Authors::new(vec![AgentId(key.verifying_key().to_bytes())]).unwrap(),
             timestamp: Timestamp::from_ms(MADE_MS + number).unwrap(),
-            target: of.id(),
+            target: of.id,
             scope: RetractionScope::Subject(Subject::new(question.subject.as_str()).unwrap()),
             reason: Brief::new("").unwrap(),
         };
@@ -323,9 +307,7 @@ fn signed(key: &SigningKey, body: RecordBody) -> SignedClaim {
     let record = acceptance::sign(body, std::slice::from_ref(key)).unwrap();
     SignedClaim {
         line: envelope_json(record.envelope()),
-        agent: AgentId(key.verifying_key().to_bytes()),
-        message: signing_message(record.id()),
-        signature: *record.envelope().signatures().first().unwrap(),
+        id: record.id(),
         canonical_bytes: canonical_bytes(record.body()).len(),
     }
 }

@@ -1,20 +1,15 @@
-//! Shared parts of the node benchmarks: claims to send, cheap clients, and statistics of a process.
+//! Shared parts of the node benchmarks: claims to send, reports, and statistics of a process.
 //!
-//! Nothing here knows a target or prints; a benchmark decides what to measure and what it means.
-//! Clients talk to the built program over loopback, with bytes that were made before the clock
-//! starts.
+//! The load generator is that of `stemedb cluster bench`. Requests are signed before the clock
+//! starts, and go to the built program over loopback.
 
 #![allow(dead_code, reason = "each benchmark uses its part")]
 
 pub mod claims;
-pub mod closed_loop;
-pub mod disk;
 pub mod import;
-pub mod limit;
 pub mod open_loop;
 pub mod process;
 pub mod report;
-pub mod scrape;
 pub mod wire;
 
 use crate::support::NodeServer;

@@ -19,6 +19,10 @@ use std::time::{Duration, Instant};
 pub const READ: usize = 0;
 /// The kind of a `POST /v1/assert` of a new claim.
 pub const WRITE: usize = 1;
+/// A rate at which all requests are due at once, so that each connection sends as fast as it can.
+pub const UNPACED: u32 = u32::MAX;
+/// The number of claims in one request of a bulk import.
+const BATCH_CLAIMS: usize = 2_000;
 
 /// What became of one request.
 #[derive(Debug)]
@@ -44,21 +48,34 @@ pub struct SteadyRequests {
 impl SteadyRequests {
     /// Writes of `claims` and `authority` queries about `questions`, in turn.
     pub fn of(questions: &[LoadQuestion], claims: &[SignedClaim]) -> Self {
-        let write = |claim: &SignedClaim| PreparedRequest {
-            kind: WRITE,
-            path: "/v1/assert".parse().unwrap(),
-            sent: RequestBodyKind::Claim(claim.line.clone().into()),
-        };
-        let reads = reads(questions, "/v1/query?lens=authority");
-        let pairs = claims.iter().map(write).zip(reads);
+        let pairs = claims.iter().map(write).zip(reads(questions));
+        Self::new(pairs.flat_map(<[_; 2]>::from), 40)
+    }
+
+    /// One write for each claim, spread over `connections`.
+    pub fn writes(claims: &[SignedClaim], connections: usize) -> Self {
+        Self::new(claims.iter().map(write), connections)
+    }
+
+    /// One `authority` query for each question, over a single connection.
+    pub fn queries(questions: &[LoadQuestion]) -> Self {
+        Self::new(reads(questions).take(questions.len()), 1)
+    }
+
+    /// A bulk import of `claims`, over four connections.
+    pub fn batches(claims: &[SignedClaim]) -> Self {
+        Self::new(claims.chunks(BATCH_CLAIMS).map(batch), 4)
+    }
+
+    fn new(requests: impl Iterator<Item = PreparedRequest>, connections: usize) -> Self {
         Self {
-            requests: pairs.flat_map(<[_; 2]>::from).collect(),
-            connections: 40,
+            requests: requests.collect(),
+            connections,
             authorization: None,
         }
     }
 
-    /// The same, each with an access key.
+    /// Adds an access key to every request.
     pub fn with_key(mut self, token: &str) -> Self {
         self.authorization = Some(format!("Bearer {token}"));
         self
@@ -81,6 +98,17 @@ impl SteadyRequests {
             assert!(sent.len() < self.requests.len(), "the requests ran out");
             (sent, done)
         })
+    }
+
+    /// Sends every request to the node at `url`, `rate` a second. Returns the latencies in
+    /// microseconds, or the reason for the first failure.
+    pub fn send_all(&self, url: &str, rate: u32) -> Result<Histogram<u64>, String> {
+        let begun = now();
+        let sent = self.send(&[url.to_owned()], rate, &StopRequest::default());
+        match sent.iter().find_map(|sent| sent.failure.clone()) {
+            Some(failure) => Err(failure),
+            None => Ok(latencies(&sent, &(begun..now()), None)),
+        }
     }
 
     fn send(&self, urls: &[String], rate: u32, stop: &StopRequest) -> Vec<SentRequest> {
@@ -118,27 +146,6 @@ impl SteadyRequests {
     }
 }
 
-/// Sends `rate` queries a second about `questions` to `call`, such as `/v1/query?lens=authority`.
-/// Returns the latencies in microseconds. Panics at an answer other than 200.
-pub fn ask(
-    questions: &[LoadQuestion],
-    call: &str,
-    rate: u32,
-    time: Duration,
-    url: &str,
-) -> Histogram<u64> {
-    let count = usize::try_from(u64::from(rate) * time.as_secs()).unwrap();
-    let queries = SteadyRequests {
-        requests: reads(questions, call).take(count).collect(),
-        connections: 32,
-        authorization: None,
-    };
-    let begun = now();
-    let sent = queries.send(&[url.to_owned()], rate, &StopRequest::default());
-    assert_eq!(sent.iter().find_map(|sent| sent.failure.as_ref()), None);
-    latencies(&sent, &(begun..now()), None)
-}
-
 /// The latencies, in microseconds, of what was due within a stretch of time and succeeded.
 pub fn latencies(
     sent: &[SentRequest],
@@ -155,16 +162,37 @@ pub fn latencies(
     all
 }
 
+fn write(claim: &SignedClaim) -> PreparedRequest {
+    PreparedRequest {
+        kind: WRITE,
+        path: "/v1/assert".parse().unwrap(),
+        sent: RequestBodyKind::Claim(claim.line.clone().into()),
+    }
+}
+
+fn batch(claims: &[SignedClaim]) -> PreparedRequest {
+    let lines = Vec::from_iter(
+        claims
+            .iter()
+            .flat_map(|claim| [claim.line.as_slice(), b"\n"]),
+    );
+    PreparedRequest {
+        kind: WRITE,
+        path: "/v1/records".parse().unwrap(),
+        sent: RequestBodyKind::Batch(lines.concat().into()),
+    }
+}
+
 /// Queries about all questions over and over, in steps that are coprime to their number, so that
 /// neighbours are far apart.
-fn reads(questions: &[LoadQuestion], call: &str) -> impl Iterator<Item = PreparedRequest> {
+fn reads(questions: &[LoadQuestion]) -> impl Iterator<Item = PreparedRequest> {
     let count = questions.len();
     let mut steps = [7919, 6101, 4001, 1].into_iter();
     let step = steps.find(|step| !count.is_multiple_of(*step)).unwrap_or(1);
     let scrambled = (0..).filter_map(move |number| questions.get(number * step % count));
     scrambled.map(move |question| PreparedRequest {
         kind: READ,
-        path: question.path(call).parse().unwrap(),
+        path: question.path("/v1/query?lens=authority").parse().unwrap(),
         sent: RequestBodyKind::Question,
     })
 }

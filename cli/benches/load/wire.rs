@@ -1,11 +1,10 @@
-//! Just enough HTTP/1.1 for a client that costs next to nothing: requests as bytes, answers found
-//! by their length.
+//! HTTP/1.1 requests as raw bytes, for single probes and for clients that misbehave on purpose.
 
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
 
 /// How much is read at once, in bytes.
-pub const READ_BYTES: usize = 64 * 1024;
+const READ_BYTES: usize = 64 * 1024;
 
 /// The `host:port` of an `http://` URL.
 pub fn host(url: &str) -> &str {
@@ -38,7 +37,7 @@ pub fn with_key(request: Vec<u8>, token: &str) -> Vec<u8> {
 
 /// The status and the length of the answer that `bytes` begin with, once it is complete and if
 /// nothing follows it.
-pub fn complete(bytes: &[u8]) -> Option<(u16, usize)> {
+fn complete(bytes: &[u8]) -> Option<(u16, usize)> {
     let head_length = bytes.windows(4).position(|window| window == b"\r\n\r\n")? + 4;
     let head = str::from_utf8(bytes.get(..head_length)?).unwrap();
     let status = head.split_whitespace().nth(1)?.parse().unwrap();
