@@ -1,5 +1,5 @@
-//! Gathers the claims that bear on an act, and has [`model::acts`] draft its records, or tell the
-//! effect of a claim that is stored.
+//! Gathers the claims relevant to an act, from which [`model::acts`] drafts the act's records or
+//! computes the effect of a stored claim.
 
 use crate::read::error::ContextError;
 use crate::read::gather::ClaimGatherer;
@@ -20,12 +20,12 @@ use model::{Assertion, Question, Stamp};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-/// The most questions of a subject in one round.
+/// Maximum number of a subject's questions that one round of an act covers.
 const QUESTIONS_MAX: NonZeroUsize = NonZeroUsize::new(200).unwrap();
-/// The bytes of retractions and their targets after which a round ends: some 1,700 short claims.
+/// A round ends once its retractions and their targets reach this size: about 1,700 short claims.
 const ROUND_BYTES: usize = 1 << 20;
 
-/// The drafts of one round of an act.
+/// Drafts the records for one round of an act.
 pub(crate) async fn draft(
     gatherer: &Arc<ClaimGatherer>,
     plan: ActPlan,
@@ -61,7 +61,7 @@ pub(crate) async fn draft(
     drafted.await.or(Err(ReadError::Fault))?
 }
 
-/// All claims that the act reads. If they are too many, the agent's newest.
+/// Gathers all claims that the act reads, or only the agent's newest if there are too many.
 async fn gather(
     gatherer: &Arc<ClaimGatherer>,
     plan: &ActPlan,
@@ -101,7 +101,7 @@ struct RoundDrafter<'a> {
     plan: &'a ActPlan,
     context: ClaimContext<'a>,
     as_of: Stamp,
-    /// Whether claims were left out, which show once the newer ones are retracted.
+    /// Whether older claims were omitted. They reappear once the newer ones are retracted.
     is_abridged: bool,
 }
 
@@ -165,8 +165,10 @@ impl RoundDrafter<'_> {
     }
 }
 
-/// The effect of a claim; nothing if later claims have pushed it out of what is read. The owner
-/// that is asked first may have been late for it, while another node stood in; then all are asked.
+/// Computes the effect of a stored claim, or `None` if newer claims have displaced it from the
+/// read.
+///
+/// Falls back to asking all members: the first owner may lack the claim if a stand-in stored it.
 pub(crate) async fn claim_effect(
     gatherer: &Arc<ClaimGatherer>,
     plan: EffectPlan,

@@ -1,7 +1,7 @@
 //! The file in a data folder that says where its node listens.
 //!
-//! The node locks the file before it gets its name, and until it stops. So the file of a killed
-//! node is never believed: its ports may belong to another process by now.
+//! The node locks the file before renaming it into place, and holds the lock until it stops. An
+//! unlocked file is ignored: a killed node's ports may belong to another process by now.
 
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, TryLockError};
@@ -12,21 +12,21 @@ use std::path::{Path, PathBuf};
 pub(crate) const FILE: &str = "addresses";
 pub(crate) const DRAFT: &str = "addresses.part";
 
-/// Where programs on its machine reach a node.
+/// The URLs at which local programs reach a node.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ListenerUrls {
-    /// The listener for clients.
+    /// URL of the client listener.
     pub url: String,
-    /// The listener for operators.
+    /// URL of the admin listener.
     pub admin_url: String,
-    /// The process that listens.
+    /// The node's process id.
     pub pid: u32,
 }
 
-/// A node that ran when it was found.
+/// A node that was running when its address file was read.
 #[derive(Debug)]
 pub struct PublishedNode {
-    /// Where it listens while it runs.
+    /// The node's URLs, valid while it runs.
     pub urls: ListenerUrls,
     file: File,
 }
@@ -36,7 +36,7 @@ impl PublishedNode {
     ///
     /// # Errors
     ///
-    /// Those of the disk.
+    /// Fails if the address file cannot be read or parsed.
     pub fn find(data_dir: &Path) -> io::Result<Option<Self>> {
         let file = match File::open(data_dir.join(FILE)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -49,16 +49,16 @@ impl PublishedNode {
         Ok(Some(Self { urls, file }))
     }
 
-    /// Whether it has neither ended nor begun to stop.
+    /// Whether the node is still running and has not begun to shut down.
     pub fn is_running(&self) -> bool {
         is_locked(&self.file)
     }
 
-    /// Blocks for as long as it runs.
+    /// Blocks until the node stops.
     ///
     /// # Errors
     ///
-    /// Those of the disk.
+    /// Fails if the address file cannot be locked.
     pub fn wait(&self) -> io::Result<()> {
         self.file.lock_shared()
     }
@@ -68,7 +68,7 @@ fn is_locked(file: &File) -> bool {
     matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock))
 }
 
-/// The file of this process's node. Dropping it withdraws the addresses.
+/// This node's locked address file, which is removed on drop.
 pub(crate) struct AddressFile {
     path: PathBuf,
     _locked: File,
@@ -106,7 +106,7 @@ impl Drop for AddressFile {
     }
 }
 
-/// A listener on every interface is reached on loopback.
+/// Replaces a wildcard address such as `0.0.0.0` with loopback.
 fn reachable(address: SocketAddr) -> SocketAddr {
     match address {
         _ if !address.ip().is_unspecified() => address,

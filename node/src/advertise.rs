@@ -1,7 +1,7 @@
 //! The addresses under which clients and other nodes reach this one: the ports that it listens on,
 //! at the host in `advertise_host`.
 //!
-//! The host is looked up again and again, since machines move. A loopback address is never
+//! The host is resolved periodically, since its address can change. A loopback address is never
 //! advertised to nodes on other machines, though `/etc/hosts` often gives one for the machine's own
 //! name. The node then advertises the address from which this machine reaches the others.
 
@@ -15,9 +15,9 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-/// How often the host is looked up.
+/// How often `advertise_host` is resolved.
 const LOOK_UP_PERIOD: Duration = Duration::from_secs(5);
-/// How long a look-up may take.
+/// Timeout for resolving `advertise_host`.
 const LOOK_UP_MAX: Duration = Duration::from_secs(5);
 
 /// The host to advertise cannot be resolved. Correct `advertise_host`, or the name service.
@@ -39,7 +39,7 @@ pub struct Advertiser {
 }
 
 impl Advertiser {
-    /// For a node that listens at `bound`, which has the ports that the network chose.
+    /// Creates an advertiser for a node that listens at `bound`, with the ports actually assigned.
     pub fn new(
         settings: &Settings,
         network: &Arc<dyn Network>,
@@ -60,7 +60,7 @@ impl Advertiser {
     ///
     /// # Errors
     ///
-    /// [`UnknownHost`].
+    /// [`UnknownHost`] if `advertise_host` cannot be resolved.
     pub async fn find(
         &self,
         known: Option<IpAddr>,
@@ -125,7 +125,7 @@ impl Advertiser {
         }
     }
 
-    /// The addresses of the host to advertise; without one, the address on which the node listens.
+    /// Resolves `advertise_host`, or returns the listen address if that setting is unset.
     async fn named(&self) -> Result<Vec<IpAddr>, UnknownHost> {
         let Some(host) = &self.host else {
             return Ok(vec![self.bound.rpc.ip()]);
@@ -179,8 +179,8 @@ impl Advertiser {
         None
     }
 
-    /// The listen addresses at `ip`. Without a host to advertise, only unspecified addresses like
-    /// `0.0.0.0` are replaced.
+    /// Returns the listen addresses with `ip` as their host. If `advertise_host` is unset, only
+    /// wildcard addresses such as `0.0.0.0` are replaced.
     fn at(&self, ip: IpAddr) -> AdvertisedAddresses {
         let at = |address: SocketAddr| match &self.host {
             None if !address.ip().is_unspecified() => address,
@@ -194,7 +194,7 @@ impl Advertiser {
     }
 }
 
-/// Whether only this machine reaches an address.
+/// Whether `ip` is reachable only from this machine.
 fn is_here(ip: IpAddr) -> bool {
     ip.is_loopback() || ip.is_unspecified()
 }

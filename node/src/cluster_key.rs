@@ -21,14 +21,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 use storage::disk::Disk;
 
-/// The longest file that is read, in bytes.
+/// Maximum size of the cluster key file, in bytes.
 const FILE_BYTES_MAX: u64 = 4096;
-/// The context for deriving the key for sets from the cluster key, if the file has no `sets`.
+/// The context for deriving the set key from the cluster key, if the file has no `sets` line.
 const SET_KEY: &str = "stemedb-v1 the sets of the nodes of a cluster";
 /// The context for deriving the name of a key.
 const NAME: &str = "stemedb-v1 the name of a cluster key";
 
-/// The content of the file.
+/// The parsed cluster key file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterKeyFile {
     key: ClusterKey,
@@ -36,10 +36,10 @@ pub struct ClusterKeyFile {
     sets: Option<ClusterKey>,
 }
 
-/// The state of a change of the key.
+/// The state of a cluster key rotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum KeyChange {
-    /// No change is under way.
+    /// No rotation is in progress.
     None,
     /// The next key is accepted, but not used yet.
     Next(OtherKeys),
@@ -51,27 +51,27 @@ enum KeyChange {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct OtherKeys {
     key: ClusterKey,
-    /// The other secret for sets, if that changes too.
+    /// The next or old set key secret, if that is being rotated too.
     sets: Option<ClusterKey>,
 }
 
-/// The keys for sums and sketches of sets.
+/// The set keys, with which checksums and sketches of records are computed.
 #[derive(Clone, Copy, Debug)]
 pub struct SetKeys {
-    /// The key of a node that starts with this file.
+    /// The set key that a node uses when it starts with this file.
     pub key: SetKey,
-    /// During a change, the key of nodes that have not restarted yet, or have done so already.
+    /// During a rotation, the set key of nodes that are one step behind or ahead.
     pub also: Option<SetKey>,
 }
 
-/// The step of a change that was just taken, for messages.
+/// The rotation step that was just taken, for messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyChangeStep {
     /// A next key was added.
     Added,
     /// The next key is in use now.
     Used,
-    /// The old key was removed, and the change is complete.
+    /// The old key was removed, and the rotation is complete.
     Dropped,
 }
 
@@ -81,7 +81,7 @@ pub enum ClusterKeyError {
     /// There is no such file. Put the key there; a new one would be the key of another cluster.
     #[error("cluster_key_file: {0} does not exist: put the key of the cluster there")]
     Missing(PathBuf),
-    /// The file holds no key. Put the right one there.
+    /// The file is not a valid cluster key file.
     #[error("cluster_key_file: {0} holds no cluster key: one line of 64 lower-case hex digits")]
     Malformed(PathBuf),
     /// A second key was added by hand. Let `stemedb cluster keygen` do it.
@@ -93,16 +93,16 @@ pub enum ClusterKeyError {
     /// The file cannot be read, or everybody may read it. Check its permissions.
     #[error("cluster_key_file: cannot read {path}")]
     Io {
-        /// The file.
+        /// The path of the key file.
         path: PathBuf,
-        /// The error of the disk.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
 }
 
 impl ClusterKeyFile {
-    /// A file with a new key and a secret for sets.
+    /// Creates the file's contents from a cluster key and a set key secret.
     pub fn new(key: ClusterKey, sets: ClusterKey) -> Self {
         Self {
             key,
@@ -115,7 +115,7 @@ impl ClusterKeyFile {
     ///
     /// # Errors
     ///
-    /// [`ClusterKeyError`].
+    /// [`ClusterKeyError`] if the file is missing, unreadable, world-readable or malformed.
     pub fn read(disk: &dyn Disk, path: &Path) -> Result<Self, ClusterKeyError> {
         let bytes = disk.read_secret(path, FILE_BYTES_MAX).map_err(|source| {
             let missing = source.kind() == io::ErrorKind::NotFound;
@@ -148,14 +148,14 @@ impl ClusterKeyFile {
         }
     }
 
-    /// The key for sets, the same on every node of the cluster. If the file has none, it is derived
-    /// from the cluster key, so a file written by hand is enough. The first change of the key
-    /// writes it to the file.
+    /// Returns the set key, which all nodes of the cluster share. If the file has none, it is
+    /// derived from the cluster key, so a hand-written file is enough. The first rotation writes it
+    /// to the file.
     pub fn set_key(&self) -> SetKey {
         self.set_keys().key
     }
 
-    /// The key for sets, and the other one while it changes.
+    /// Returns the set key in use and, during its rotation, the other accepted one.
     pub fn set_keys(&self) -> SetKeys {
         let also = self.other().and_then(|other| other.sets.as_ref());
         SetKeys {
@@ -170,8 +170,8 @@ impl ClusterKeyFile {
             .unwrap_or_else(|| ClusterKey(blake3::derive_key(SET_KEY, &self.key.0)))
     }
 
-    /// The file after the next step of a change. If a change begins, `fresh` is the next key, and
-    /// `fresh_sets` the next secret for sets, if that is to change too.
+    /// Advances a rotation by one step. If this starts a rotation, `fresh` is the next cluster key
+    /// and `fresh_sets`, if given, the next set key secret.
     #[must_use]
     pub fn rotated(
         &self,
@@ -221,7 +221,7 @@ impl ClusterKeyFile {
         }
     }
 
-    /// The text of the file.
+    /// Renders the file's text, including its secrets.
     pub fn print(&self) -> String {
         let digits = |key: &ClusterKey| {
             let mut digits = Vec::with_capacity(64);

@@ -1,4 +1,4 @@
-//! The keys of clients: kept as entries of the control plane, and known to every node.
+//! Access keys. They are stored as control-plane entries, so every node knows them.
 
 use crate::access::ClientAccess;
 use crate::access::key_files::not_added;
@@ -14,24 +14,25 @@ use model::{AgentId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-/// What the names of their entries begin with.
+/// Name prefix of the control-plane entries that hold access keys.
 pub(crate) const ENTRIES: &str = "key/";
-/// What the names of the entries begin with that say to which key an agent belongs.
+/// Name prefix of the entries that map an enrolled agent to its key family.
 const AGENTS: &str = "agent/";
-/// A node that has heard of no leader for so long may not know of keys that were revoked.
+/// After this long without contact with a leader, a node may have missed key revocations.
 const SILENCE_MAX: Millis = Millis(60_000);
-/// Keys are forgotten so long after their end. One stays: without any the cluster would be open.
+/// How long an expired or revoked key is kept. One key always remains, since a cluster without keys
+/// is open.
 const FORGOTTEN_AFTER_MS: u64 = 30 * 24 * 3_600_000;
-/// How many keys a person has at most, from one machine each; the oldest go.
+/// Maximum login keys per person, one for each machine. The oldest are deleted first.
 const LOGINS_MAX: usize = 8;
-/// The same for a job, whose runs have one subject and may overlap.
+/// Maximum login keys per job. A job's runs share one token subject and may overlap.
 const JOB_LOGINS_MAX: usize = 32;
 
-/// The keys as this node knows them.
+/// This node's copy of the access keys.
 #[derive(Debug)]
 pub(super) struct ClientKeys {
     machine: MachineToken,
-    /// The keys whose files the settings name.
+    /// Keys read from the key files in the settings.
     pub(super) of_files: Vec<ClientKey>,
     known: Mutex<KnownKeys>,
 }
@@ -56,7 +57,7 @@ impl ClientKeys {
         }
     }
 
-    /// Takes over what a control state says.
+    /// Rebuilds the key ring if the keys or enrolments in `state` have changed.
     pub(super) fn learn(&self, state: &ControlState) {
         let mut known = lock(&self.known);
         let entries = || state.entries(ENTRIES).chain(state.entries(AGENTS));
@@ -99,7 +100,7 @@ fn keys(state: &ControlState) -> Vec<ClientKey> {
     state.entries(ENTRIES).filter_map(read).collect()
 }
 
-/// The agents that belong to a key.
+/// Maps each enrolled agent to its key family.
 fn enrolled(state: &ControlState) -> BTreeMap<AgentId, KeyId> {
     let read = |(name, value): (&str, &[u8])| {
         let agent = AgentId::from_hex(name.strip_prefix(AGENTS)?)?;
@@ -113,12 +114,12 @@ fn entry(id: &str) -> String {
 }
 
 impl ClientAccess {
-    /// The keys, ready to be compared with.
+    /// Returns the key ring against which requests are authenticated.
     pub(crate) fn key_ring(&self) -> Arc<KeyRing> {
         Arc::clone(&lock(&self.state.keys.known).ring)
     }
 
-    /// Whether this node would know if a key was revoked.
+    /// Whether this node has heard from a leader recently enough to know of key revocations.
     pub(crate) fn hears_of_keys(&self) -> bool {
         let current = self.consensus.leader_contact.current_at();
         self.node.now() < current + SILENCE_MAX
@@ -129,12 +130,12 @@ impl ClientAccess {
         keys(&self.node.control_state())
     }
 
-    /// Makes a key with this id and secret, which must be random. The first key of a cluster that
-    /// `is_empty` closes tiers.
+    /// Creates an access key with the given id and secret, which must be random. The first key of
+    /// an empty cluster (`is_empty`) also turns off open tiers.
     ///
     /// # Errors
     ///
-    /// [`ChangeError`].
+    /// [`ChangeError`] if the id is taken or the control plane does not commit the change.
     pub(crate) async fn issue_key(
         &self,
         new: NewKey,
@@ -143,7 +144,7 @@ impl ClientAccess {
     ) -> Result<IssuedKey, ChangeError> {
         self.forget_old_keys(new.person.is_some().then_some(new.family).flatten())
             .await?;
-        // An operator who begins with keys knows the agents before there are claims.
+        // An operator who starts with keys can assign tiers to agents before any claim exists.
         let is_founded_with_keys = self.key_ring().is_open() && is_empty;
         let (key, issued) = ClientKey::issue(new, secret, self.node.clock.wall_ms());
         match self.add_key(&key).await? {
@@ -166,11 +167,12 @@ impl ClientAccess {
         self.consensus.set_entry(entry(&key.id), None, value).await
     }
 
-    /// Has a key end at a time, or now, since it is revoked. Returns it; none if there is none.
+    /// Makes a key expire no later than `at`, or revokes it now if `at` is `None`. Returns the
+    /// updated key, or `None` if the id is unknown.
     ///
     /// # Errors
     ///
-    /// [`ChangeError`].
+    /// [`ChangeError`] if the control plane does not commit the change.
     pub(crate) async fn end_key(
         &self,
         id: KeyId,
@@ -184,11 +186,12 @@ impl ClientAccess {
         self.change_key(id, end).await
     }
 
-    /// Changes a key, again if another change came first. Returns it; none if there is none.
+    /// Applies `change` to a key, retrying after a concurrent update. Returns the updated key, or
+    /// `None` if the id is unknown.
     ///
     /// # Errors
     ///
-    /// [`ChangeError`].
+    /// [`ChangeError`] if the control plane does not commit the change.
     pub(crate) async fn change_key(
         &self,
         id: KeyId,
@@ -212,19 +215,19 @@ impl ClientAccess {
         }
     }
 
-    /// Has an agent belong to a family of keys, if fewer than `max` do and it belongs to no other
-    /// that lasts. Returns whether it does then. It is admitted with that.
+    /// Enrols an agent in a key family and admits the agent. Returns `false` if the family already
+    /// has `max` other agents, or the agent belongs to another family that is still valid.
     ///
     /// # Errors
     ///
-    /// [`ChangeError`].
+    /// [`ChangeError`] if the control plane does not commit the change.
     pub(crate) async fn enrol(
         &self,
         family: KeyId,
         agent: AgentId,
         max: u32,
     ) -> Result<bool, ChangeError> {
-        // One after the other, so that those that come together count each other.
+        // Serialise enrolments, so that concurrent ones cannot exceed `max`.
         let _turn = self.enrolling.lock().await;
         let state = self.node.control_state();
         let enrolled = enrolled(&state);
@@ -258,7 +261,7 @@ impl ClientAccess {
         if changed.await? == EntryChange::Overtaken {
             return Ok(self.node.control_state().entry(&name) == Some(&family.0));
         }
-        // Another node may have enrolled one meanwhile.
+        // Another node may have enrolled an agent meanwhile.
         if count(&self::enrolled(&self.node.control_state())) > max {
             self.consensus.set_entry(name, ours, None).await?;
             return Ok(false);
@@ -266,7 +269,8 @@ impl ClientAccess {
         Ok(true)
     }
 
-    /// Makes room for new keys, one of them of this person.
+    /// Deletes obsolete keys with their enrolments and storage counts. `person` is the key family
+    /// that is about to get a new login key, if any.
     async fn forget_old_keys(&self, person: Option<KeyId>) -> Result<(), ChangeError> {
         let state = self.node.control_state();
         let now = self.node.clock.wall_ms();
@@ -290,14 +294,15 @@ impl ClientAccess {
     }
 }
 
-/// The keys that make room for new ones, one of them of this person.
+/// Returns the keys that can be deleted. `person` is the key family that is about to get a new
+/// login key, if any.
 fn needless(keys: &[ClientKey], person: Option<KeyId>, now: u64) -> Vec<&ClientKey> {
-    // Whatever another node forgets meanwhile, one stays: the first that is no login's, if there is
-    // one.
+    // All nodes spare the same key, so concurrent deletions leave one: the first that is not a
+    // login key, if there is such a key.
     let stays = keys.iter().min_by_key(|key| key.person.is_some());
     let is_needless = |key: &&ClientKey| {
         let end = key.ends_at();
-        // People log in every day; their last key says which agents are theirs.
+        // People log in every day. Their newest key is kept, to preserve their enrolments.
         let newer = keys.iter().filter(|other| {
             key.person.is_some()
                 && other.family() == key.family()
@@ -306,7 +311,7 @@ fn needless(keys: &[ClientKey], person: Option<KeyId>, now: u64) -> Vec<&ClientK
         let newer = newer.count();
         let is_jobs = key.name.starts_with(JOB_NAME);
         let logins_max = if is_jobs { JOB_LOGINS_MAX } else { LOGINS_MAX };
-        // Each branch of a job may be a subject of its own: a month of them would fill all room.
+        // Each branch of a job may have its own token subject: too many keys to keep for a month.
         let leaves_nothing = newer > 0 || (is_jobs && !has_lasting_counts(key));
         end.is_some_and(|end| end.saturating_add(FORGOTTEN_AFTER_MS) < now)
             || (leaves_nothing && !key.lasts(now))
@@ -318,7 +323,7 @@ fn needless(keys: &[ClientKey], person: Option<KeyId>, now: u64) -> Vec<&ClientK
     others.filter(is_needless).collect()
 }
 
-/// Whether stored bytes or enrolled agents are counted for its family.
+/// Whether stored bytes or enrolled agents are counted for the key's family.
 fn has_lasting_counts(key: &ClientKey) -> bool {
     let enrols = |scope: &String| matches!(KeyScope::parse(scope), Some(KeyScope::Enrol(_)));
     key.limits.storage_bytes.is_some() || key.scopes.iter().any(enrols)
@@ -350,7 +355,7 @@ fn oldest_logins_are_forgotten_first_and_one_key_stays() {
     keys.push(key(50, None, 50));
     assert_eq!(gone(&keys, Some(KeyId([99; 8])), 60), [1]);
     assert_eq!(gone(&keys, None, 60), [0; 0]);
-    // Long after the end of all, the one that is no login's is left, or else one login.
+    // Long after all keys have expired, the non-login key remains, or else one login key.
     let late = 2_000 + FORGOTTEN_AFTER_MS;
     assert_eq!(gone(&keys, None, late), [1, 2, 3, 4, 5, 6, 7, 8]);
     keys.pop();

@@ -1,7 +1,7 @@
-//! Access keys that come from files, so that a cluster is closed from its first second.
+//! Access keys read from files, so that a cluster requires a key from the moment it starts.
 //!
-//! A node accepts such a key once it has the keys of its cluster, and has the control plane add it.
-//! It is added only once, so a revocation stands although the file is still there.
+//! A node accepts such a key once it has its cluster's keys, and adds it to the control plane. The
+//! key is added only once, so it stays revoked even if the file still exists.
 
 use crate::access::ClientAccess;
 use crate::settings::Settings;
@@ -14,11 +14,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::disk::Disk;
 
-/// What the entries begin with that say which keys were added from files.
+/// Name prefix of the entries that record which keys were added from files.
 const ADDED: &str = "key-file/";
-/// The longest file that is read, in bytes.
+/// Maximum size of a key file, in bytes.
 const FILE_BYTES_MAX: u64 = 1024;
-/// How soon a key that could not be added is tried again.
+/// Delay between attempts to add a key.
 const RETRY_EVERY: Duration = Duration::from_secs(1);
 
 /// A file holds no usable access key.
@@ -30,7 +30,7 @@ pub struct KeyFileError {
     source: io::Error,
 }
 
-/// Reads the keys whose files the settings name.
+/// Reads the root and metrics keys from the files configured in the settings.
 pub(crate) fn read(
     settings: &Settings,
     disk: &dyn Disk,
@@ -84,7 +84,7 @@ fn read_key(disk: &dyn Disk, path: &Path, scope: KeyScope, now_ms: u64) -> io::R
     Ok(ClientKey::issue(new, (id, secret), now_ms).0)
 }
 
-/// Those of the keys that the control plane has never had.
+/// Returns the file keys that have never been added to the control plane.
 pub(super) fn not_added<'a>(
     keys: &'a [ClientKey],
     state: &'a ControlState,
@@ -96,7 +96,7 @@ fn added(key: &ClientKey) -> String {
     format!("{ADDED}{}", key.id)
 }
 
-/// Has the control plane add the keys from this node's files.
+/// Adds the keys from this node's key files to the control plane, retrying until all are added.
 pub(crate) async fn add(this: Arc<ClientAccess>) {
     this.node.first_table().await;
     loop {

@@ -1,24 +1,24 @@
-//! Findings on access keys that are about to end.
+//! Findings about access keys that expire soon.
 //!
-//! A rotated key ends with the last of its secrets. Logins are never warned of: their holders log
-//! in again.
+//! A rotated key expires with the last of its secrets. Login keys raise no finding, since their
+//! holders simply log in again.
 
 use ::cluster::findings::{Code, Finding};
 use api_types::access::{ClientKey, KEY_WARNING_MS};
 use std::collections::BTreeMap;
 
-/// How many keys a finding names.
+/// Maximum number of keys listed in one finding.
 const NAMED_MAX: usize = 5;
 const HOUR_MS: u64 = 3_600_000;
 
-/// The findings on these keys at a time; none for an open cluster.
+/// Returns the expiry findings for `keys` at `now_ms`. An open cluster has none.
 pub(crate) fn of_keys(keys: &[ClientKey], now_ms: u64) -> Vec<Finding> {
     let end = |key: &ClientKey| key.expires_at.unwrap_or(u64::MAX);
     let mut families = BTreeMap::<_, Vec<_>>::new();
     for key in keys.iter().filter(|key| key.person.is_none()) {
         families.entry(key.family()).or_default().push(key);
     }
-    // Of each family the secret that ends last, and when the first one was made.
+    // For each key family: the secret that expires last, and when the first was created.
     let lasting = families.values().filter_map(|family| {
         let secrets = family.iter().copied();
         let made_at = secrets.clone().map(|key| key.created_at).min()?;
@@ -80,7 +80,7 @@ mod tests {
 
     const DAY_MS: u64 = 24 * HOUR_MS;
 
-    /// A key that is made and ends on these days.
+    /// Builds a key that is created on day `made` and expires on day `ends`.
     fn key(id: u8, scope: KeyScope, made: u64, ends: Option<u64>) -> ClientKey {
         let new = NewKey {
             name: format!("k{id}"),

@@ -1,7 +1,7 @@
-//! Access of clients: their keys, their quotas, and the bytes that they have stored.
+//! Client access: keys, quotas and storage use.
 //!
-//! [`api::access`] checks each request. This module keeps the keys and counts for those checks
-//! equal across the cluster.
+//! [`api::access`] checks each request. This module keeps the keys and counters for those checks in
+//! sync across the cluster.
 
 pub(crate) mod client_keys;
 pub(crate) mod key_files;
@@ -29,15 +29,15 @@ pub(crate) struct ClientAccess {
     node: Arc<LocalNode>,
     consensus: Arc<ConsensusMember>,
     state: Arc<AccessState>,
-    /// Held while an agent is enrolled.
+    /// Serialises the enrolment of agents.
     enrolling: tokio::sync::Mutex<()>,
     openness: Mutex<OpennessLease>,
-    /// Whether a majority, or this node's own disk, has given it a control state.
+    /// Whether this node has obtained a control state from a majority or from its own disk.
     has_cluster_keys: AtomicBool,
 }
 
 impl ClientAccess {
-    /// `state` must be an observer of `node`.
+    /// Creates the access service. `state` must be an observer of `node`.
     pub(crate) fn new(
         node: Arc<LocalNode>,
         consensus: Arc<ConsensusMember>,
@@ -53,7 +53,7 @@ impl ClientAccess {
         }
     }
 
-    /// Counts the use of quotas at this node.
+    /// Returns the meter that counts quota use on this node.
     pub(crate) fn meter(&self) -> Arc<QuotaMeter> {
         Arc::clone(&self.state.meter)
     }
@@ -74,7 +74,7 @@ impl ClientAccess {
     }
 }
 
-/// The keys and counts that this node knows. [`LocalNode`] updates them as their observer.
+/// This node's access keys and usage counters. [`LocalNode`] notifies it of each control state.
 #[derive(Debug)]
 pub(crate) struct AccessState {
     id: NodeId,
@@ -85,7 +85,8 @@ pub(crate) struct AccessState {
 }
 
 impl AccessState {
-    /// The state of node `id` at its start. `machine_token` admits operators on its own machine.
+    /// Creates the initial state of node `id`. `machine_token` authenticates operators on the same
+    /// machine.
     pub(crate) fn new(id: NodeId, machine_token: MachineToken, of_files: Vec<ClientKey>) -> Self {
         Self {
             id,
@@ -97,7 +98,7 @@ impl AccessState {
 }
 
 impl ControlStateObserver for AccessState {
-    /// A command that has seen its key made or revoked returns, so the key ring comes first.
+    /// Updates the key ring first, since a command returns as soon as its key change is published.
     fn before_publishing(&self, state: &ControlState) {
         self.keys.learn(state);
     }

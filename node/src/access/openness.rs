@@ -1,8 +1,9 @@
-//! Finds out whether the cluster is still open after this node was away. The rule is that of
-//! [`cluster::control::OpennessLease`].
+//! Checks whether the cluster is still open (has no access keys) after this node was away.
+//! [`cluster::control::OpennessLease`] defines the rule.
 //!
-//! A node that starts without a control state confirms its keys in the same way. Until then it has
-//! those of its files, or of the early states through which the control log takes it.
+//! A node that starts without a control state confirms its keys in the same way. Until then it
+//! knows only the keys from its files, or from the old states that it passes while replaying the
+//! control log.
 
 use crate::access::ClientAccess;
 use ::cluster::NodeId;
@@ -16,10 +17,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// How soon the others are asked again at first. The pause doubles up to that between renewals.
+/// Initial retry delay for a confirmation. It doubles up to the lease's renewal interval.
 const RETRY_MIN: Duration = Duration::from_millis(10);
 
-/// Confirms that the cluster is open, and again after each pause, until it has confirmed keys.
+/// Keeps confirming that the cluster is open, until this node has confirmed that there are keys.
 pub(crate) async fn confirm_while_open(this: Arc<ClientAccess>) {
     this.node.first_table().await;
     let mut retry = RETRY_MIN;
@@ -43,15 +44,15 @@ impl ClientAccess {
         self.has_cluster_keys.load(Ordering::Acquire) || self.node.is_alone()
     }
 
-    /// Notes that the control state is the one from this node's disk. Its keys count at once, so
-    /// that a member serves after a restart without a majority.
+    /// Trusts the keys in the control state loaded from disk, so that a restarted member can serve
+    /// without a majority.
     pub(crate) fn trust_kept_keys(&self) {
         let is_member = self.node.member_ids().contains(&self.node.id);
         self.has_cluster_keys.fetch_or(is_member, Ordering::Release);
     }
 
-    /// Whether this node is in a cluster, and has never had its keys, or knows none and may have
-    /// missed the first one.
+    /// Whether this node's keys may be incomplete: it has never had its cluster's keys, or it knows
+    /// none and may have missed the first.
     pub(crate) fn may_miss_keys(&self) -> bool {
         let is_confirmed = lock(&self.openness).holds(self.node.now());
         !is_confirmed
@@ -60,13 +61,13 @@ impl ClientAccess {
             && (self.key_ring().is_open() || !self.has_cluster_keys())
     }
 
-    /// Whether the first key may be in this node's control log, and not in its state. That state
-    /// must not make another node believe that the cluster is open.
+    /// Whether the first key may be in this node's control log but not yet applied. If so, its
+    /// control state must not convince another node that the cluster is open.
     pub(crate) fn may_hide_a_key(&self) -> bool {
         self.consensus.has_undecided_entry() && self.key_ring().is_open()
     }
 
-    /// Returns whether the lease holds.
+    /// Tries to renew the openness lease, and returns whether the lease is valid.
     fn renew_lease(&self) -> bool {
         let mut alive: BTreeSet<_> = self.node.view.borrow().alive.keys().copied().collect();
         alive.insert(self.node.id);
@@ -77,14 +78,14 @@ impl ClientAccess {
         lease.holds(now)
     }
 
-    /// Takes over the states of the others. Returns whether enough of them answered.
+    /// Fetches the control states of other nodes. Returns whether enough of them responded.
     async fn confirm(&self) -> bool {
         if self.consensus.has_undecided_entry() {
             return false;
         }
         let ask = |other: NodeId| {
             let node = Arc::clone(&self.node);
-            // Calls run to their end: HTTP/2 closes a connection on which many are cancelled.
+            // Let calls finish: HTTP/2 closes a connection on which many are cancelled.
             tokio::spawn(async move {
                 let has_answered = node.learn_from(other, CONTROL_STATE_DEADLINE).await;
                 has_answered.then_some(other)
@@ -98,7 +99,7 @@ impl ClientAccess {
         let others = asked.into_iter().filter(|other| *other != self.node.id);
         let mut answers: FuturesUnordered<_> = others.map(ask).collect();
         let mut heard = BTreeSet::from([self.node.id]);
-        // The voters may become known while a node that is down is waited for.
+        // Poll, since the voters may become known while we wait for a node that is down.
         while !self.are_witnesses(&heard) {
             match tokio::time::timeout(RETRY_MIN * 5, answers.next()).await {
                 Ok(Some(answer)) => heard.extend(answer.ok().flatten()),

@@ -1,4 +1,4 @@
-//! The use of quotas, as the members exchange it in their reports every second.
+//! Quota use, which members exchange in their reports every second.
 
 use ::cluster::{Millis, NodeId};
 use api::access::{QuotaMeter, QuotaUse};
@@ -7,8 +7,8 @@ use proto::KeyUse;
 use proto::limits::KEYS_MAX;
 use std::time::Duration;
 
-/// The use by keys and their agents in the last second, for this node's report. Keys come first if
-/// there are too many.
+/// Returns the last second's quota use by keys and agents, for this node's report. If the list is
+/// too long, keys take precedence over agents.
 pub(super) fn own_use(meter: &QuotaMeter, now: Millis) -> Vec<KeyUse> {
     let used = meter.last_second(Duration::from_millis(now.0));
     let to_wire = |(KeyId(key), used): (KeyId, QuotaUse)| KeyUse {
@@ -22,7 +22,7 @@ pub(super) fn own_use(meter: &QuotaMeter, now: Millis) -> Vec<KeyUse> {
     used
 }
 
-/// Counts the use that another node has reported.
+/// Records the quota use that another node has reported.
 pub(super) fn note_use(meter: &QuotaMeter, node: NodeId, used: &[KeyUse], now: Millis) {
     let from_wire = |used: &KeyUse| {
         let of = QuotaUse {

@@ -14,17 +14,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What the names of the entries begin with; the id of the node follows.
+/// Name prefix of the stored-bytes entries. The node id follows it.
 const ENTRIES: &str = "stored/";
 const PUBLISH_EVERY: Duration = Duration::from_secs(5);
 
-/// A change of this node's entry. It is asked for until its fate is known, so that nothing counts
-/// twice.
+/// An update of this node's stored-bytes entry. It is retried unchanged until its outcome is known,
+/// so that no bytes count twice.
 #[derive(Clone, Debug)]
 pub(super) struct StoredBytesUpdate {
     before: Option<Vec<u8>>,
     value: Vec<u8>,
-    /// What is new in it.
+    /// The bytes that this update adds.
     new: StoredBytes,
 }
 
@@ -65,7 +65,7 @@ impl ClientAccess {
         }
     }
 
-    /// Drops what was stored with keys that are forgotten.
+    /// Deletes the storage counts of all key families except `families`.
     pub(super) async fn forget_storage(&self, families: &BTreeSet<Option<KeyId>>) {
         let accounts = families.iter().flatten();
         let accounts = accounts.flat_map(|family| [*family, retraction_account(*family)]);
@@ -78,7 +78,7 @@ impl ClientAccess {
             if left.as_deref() != Some(value) {
                 let name = name.to_owned();
                 let before = Some(value.to_vec());
-                // The next key that is made tries again.
+                // On failure, this is retried when the next key is created.
                 self.consensus.set_entry(name, before, left).await.ok();
             }
         }
@@ -86,7 +86,7 @@ impl ClientAccess {
 }
 
 impl AccessState {
-    /// Takes over the sums of all nodes from a control state.
+    /// Loads the stored-byte totals of all nodes from a control state.
     pub(super) fn learn_stored_bytes(&self, state: &ControlState) {
         let mut sums = StoredBytes::new();
         for (_, value) in state.entries(ENTRIES) {
@@ -101,8 +101,8 @@ impl AccessState {
     }
 }
 
-/// An entry: the family of keys, 8 bytes, and how many bytes it stored, 8 bytes little-endian;
-/// ascending by family.
+/// Encodes an entry as rows sorted by key family: the family's id (8 bytes), then its stored bytes
+/// (8 bytes, little-endian).
 fn encode(sums: &StoredBytes) -> Vec<u8> {
     let row = |(KeyId(family), bytes): (&KeyId, &u64)| [*family, bytes.to_le_bytes()].concat();
     sums.iter().flat_map(row).collect()

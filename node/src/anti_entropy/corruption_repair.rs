@@ -1,10 +1,10 @@
 //! Fetches records that are damaged on this node's disk from other owners.
 //!
-//! The sums of a home cover the records that a node was given, not those that it can still read:
-//! two owners agree even if one of them has a bad sector. So the scrubber reports which records
-//! cannot be read ([`crate::store::maintenance`]), and this module requests them by id until a peer
-//! has sent each of them whole. They are verified as if from a client, and written anew. Their
-//! index entries then name the new place, and the damaged one is not read any more.
+//! A partition's checksums cover the records that a node received, not those it can still read, so
+//! two owners agree even if one has a bad sector. The scrubber therefore reports unreadable records
+//! ([`crate::store::maintenance`]), and this module requests them by id until a peer sends intact
+//! copies. These are verified like a client's records and written again. The index then points to
+//! the new position, and the damaged copy is no longer read.
 
 use crate::anti_entropy::AntiEntropy;
 use ::cluster::placement::homes;
@@ -17,7 +17,7 @@ use storage::store::IdLookup;
 
 /// How often damaged records are requested.
 const EVERY: Duration = Duration::from_secs(1);
-/// How many are requested at once.
+/// Maximum number of damaged records requested at once.
 const ASKED_AT_ONCE: usize = 512;
 
 /// Repairs damaged records until the node stops.
@@ -36,8 +36,8 @@ pub(crate) async fn run(this: Arc<AntiEntropy>) {
 }
 
 impl AntiEntropy {
-    /// Whether this node has got back all that it lost from other nodes: each home that it serves
-    /// has another reader, and since the start this node has synced with one of them.
+    /// Whether this node has recovered all its lost records: each partition that it serves has
+    /// another reader, with which it has synced since it started.
     fn has_all_again(&self) -> bool {
         let Some(table) = self.node.table() else {
             return false;
@@ -50,8 +50,7 @@ impl AntiEntropy {
             && self.replica.catching_up().is_none()
     }
 
-    /// Requests some of the damaged records from the other live nodes, from each those of the homes
-    /// that it serves.
+    /// Requests a batch of damaged records from the live nodes that serve their partitions.
     async fn heal(self: &Arc<Self>) {
         #[cfg(feature = "planted")]
         if planted::is(planted::PlantedBug::DamageOnlyCounted) {
@@ -103,8 +102,8 @@ impl AntiEntropy {
         }
     }
 
-    /// The records that this node still has to keep and cannot read. A read from all owners, a
-    /// client or an erasure may have replaced the others. `None` if that cannot be determined now.
+    /// Filters `ids` to the records that this node must keep and still cannot read. Read repair, a
+    /// client or an erasure may have replaced the rest. Returns `None` if the store is unavailable.
     async fn still_damaged(
         &self,
         mut ids: BTreeMap<RecordId, Home>,

@@ -1,9 +1,8 @@
-//! Hands homes that moved away from this node over to their owners, and then removes them from its
-//! disk.
+//! Hands partitions that this node no longer owns to their owners, then deletes them locally.
 //!
-//! [`cluster::anti_entropy::handover`] decides; this module carries it out. Nothing is dropped
-//! unless that says so. At the moment of the drop, this node must also still use the same placement
-//! table, and hold exactly what was confirmed.
+//! [`cluster::anti_entropy::handover`] decides, and this module does the I/O. A partition is
+//! dropped only on its instruction, and only if this node still uses the same placement table and
+//! holds exactly the records that were confirmed.
 
 use crate::anti_entropy::AntiEntropy;
 use crate::anti_entropy::sessions::compare_by;
@@ -30,7 +29,7 @@ const SETTINGS: Settings = Settings {
     pause_max: Millis(4_000),
 };
 
-/// Hands over homes until the node stops.
+/// Hands over partitions until the node stops.
 pub(crate) async fn run(this: Arc<AntiEntropy>) {
     let table = this.node.first_table().await;
     let mut out = Vec::new();
@@ -98,7 +97,7 @@ fn carry_out(this: &Arc<AntiEntropy>, output: Output) -> BoxFuture<'static, Inpu
 }
 
 impl AntiEntropy {
-    /// The homes that this node holds records of and only others own, with the sums of their sets.
+    /// Lists the partitions that this node holds records of but does not own, with their checksums.
     async fn held_former_homes(&self) -> Input {
         let (Some(table), me) = (self.node.table(), self.node.id) else {
             return Input::Unknown;
@@ -114,7 +113,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Sends an owner what it lacks of a home. Returns whether the owner then has synced all of it.
+    /// Sends an owner the records that it lacks in a partition. Returns whether the owner now holds
+    /// all of them durably.
     async fn give(self: &Arc<Self>, home: Home, with: NodeId, epoch: TableEpoch) -> bool {
         let near = self.node.stamp_now();
         let terms = SessionTerms {

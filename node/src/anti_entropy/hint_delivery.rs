@@ -1,7 +1,7 @@
 //! Delivers hints to the owners that they are kept for.
 //!
-//! [`cluster::replication::hint_delivery`] decides; this module carries it out. A hint is forgotten
-//! only when that says so.
+//! [`cluster::replication::hint_delivery`] decides, and this module does the I/O. A hint is deleted
+//! only on its instruction.
 
 use crate::anti_entropy::{AntiEntropy, broken};
 use ::cluster::replication::hint_delivery::{HintDelivery, HintPlace, Input, Output, Settings};
@@ -21,10 +21,10 @@ use storage::store::ReadError;
 
 /// How many hints are stored in one step. The write of a client may have to wait for one step.
 const STORED_AT_ONCE: usize = 16;
-/// How many hints are forgotten in one step. Each takes several changes to the index, and meanwhile
-/// the nodes that keep hints serve all clients.
+/// How many hints are deleted in one step. Each deletion makes several index changes, on nodes that
+/// are also serving all clients.
 const FORGOTTEN_AT_ONCE: usize = 32;
-/// How many ids an owner is asked about in one step. It reads each record.
+/// How many ids an owner is asked to confirm in one step. The owner reads each record.
 const CONFIRMED_AT_ONCE: usize = 128;
 /// How often to check for a newer placement table, and for nodes that are back.
 const LOOK_EVERY: Millis = Millis(200);
@@ -137,12 +137,13 @@ fn carry_out(
 }
 
 impl AntiEntropy {
-    /// The time from which a call that starts now counts as work: its round trip needs no rest.
+    /// Returns the start time for throttling a call that begins now. It excludes the network round
+    /// trip, which is not work.
     fn work_begins_at(&self, to: NodeId) -> Duration {
         self.node.clock.monotonic() + Duration::from(self.node.peers.round_trip(to).distance())
     }
 
-    /// The hints after a place, without those of some homes.
+    /// Lists up to `limit` hints after `after`, skipping the partitions in `but`.
     async fn held(&self, after: Option<HintPlace>, limit: usize, but: BTreeSet<Home>) -> Input {
         let held = self
             .node
@@ -156,8 +157,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Sends hints to an owner by the table of `epoch`. Returns which records it has synced, and
-    /// how many it takes next.
+    /// Sends hints to an owner under the placement table of `epoch`. Returns the ids that the owner
+    /// stored durably, and how many records it accepts in the next call.
     async fn replay_to(
         &self,
         node: NodeId,

@@ -1,6 +1,6 @@
 //! Anti-entropy brings differing copies back in sync. It consists of sessions with other owners,
-//! the delivery of hints, the handover of homes that moved, the salvage of a removed node's
-//! records, and the repair of records that are damaged here.
+//! hint delivery, the handover of moved partitions, the salvage of a removed node's records, and
+//! the repair of locally damaged records.
 //!
 //! [`cluster::anti_entropy`] decides what is compared and sent. This module carries it out.
 
@@ -31,7 +31,7 @@ pub(crate) struct AntiEntropy {
 }
 
 impl AntiEntropy {
-    /// Anti-entropy of a node that stores at most `bytes_per_second` of it.
+    /// Creates the service. It stores repaired records at no more than `bytes_per_second`.
     pub(crate) fn new(
         node: Arc<LocalNode>,
         replica: Arc<LocalReplica>,
@@ -44,7 +44,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Rests after the step that began at `began`, so that any clients get their turn.
+    /// Pauses after a step that started at `began`, to leave time for clients. An idle node does
+    /// not pause.
     async fn rest(&self, work: BackgroundWork, began: Duration) {
         if self.node.store.state.is_idle() {
             return;
@@ -54,7 +55,7 @@ impl AntiEntropy {
     }
 }
 
-/// Converts a failure on this node to the error of a call.
+/// Converts a local failure to a call error.
 fn broken(error: impl std::fmt::Display) -> CallError {
     CallError::Refused(error.to_string())
 }

@@ -1,7 +1,7 @@
-//! Has a node repair its copies from its own zone first.
+//! Makes a node repair its copies from its own zone first.
 //!
-//! While a neighbour supplies records that it lacks, it takes none from remote peers. They then
-//! send only what the zone does not have.
+//! While a peer in its zone is supplying missing records, a node accepts none from remote peers.
+//! Those later send only the records that the whole zone lacks.
 
 use crate::anti_entropy::AntiEntropy;
 use ::cluster::NodeId;
@@ -16,7 +16,7 @@ impl AntiEntropy {
         }
     }
 
-    /// Whether this node takes no records from this peer for now.
+    /// Whether to decline records from `peer` because it is remote and this zone is supplying them.
     pub(super) fn prefers_own_zone_to(&self, peer: NodeId) -> bool {
         let supplied_at = *lock(&self.sessions.supplied_at);
         supplied_at.is_some_and(|at| self.node.now() - at < REPAIR_TURN_LASTS)

@@ -1,9 +1,9 @@
-//! Salvage: a removed node hands its records to the members. The other side, which keeps them for
-//! their owners, is here as well.
+//! Salvage: a removed node hands its records to the members, which keep them as hints for the
+//! owners. This module implements both sides.
 //!
-//! [`cluster::anti_entropy::salvage`] decides; this module carries it out. No member sends requests
-//! to a removed node. That node names the records that it holds, and sends those that not every
-//! owner has. It deletes none of them.
+//! [`cluster::anti_entropy::salvage`] decides, and this module does the I/O. No member sends
+//! requests to a removed node. That node lists the ids of its records, and sends the records that
+//! some owner lacks. It deletes nothing.
 
 use crate::anti_entropy::{AntiEntropy, broken};
 use crate::membership::removal::SalvageState;
@@ -26,7 +26,7 @@ use storage::store::{IdLookup, ReadError, StoreReader};
 
 /// How often to check which members are alive.
 const LOOK_EVERY: Millis = Millis(500);
-/// How many ids are named in one request.
+/// Maximum number of record ids in one request.
 const NAMED_MAX: usize = 1_024;
 
 const SETTINGS: Settings = Settings {
@@ -90,8 +90,8 @@ pub(crate) async fn run(this: Arc<AntiEntropy>) {
 }
 
 impl AntiEntropy {
-    /// The members that can take this node's records: those that are alive, or else all. Members
-    /// refuse the other calls of a removed node, so they soon seem away although they are not.
+    /// Returns the members that can take this node's records: the live ones, or all if none seems
+    /// live. Members refuse a removed node's other calls, so they soon appear to be down.
     fn salvagers(&self) -> BTreeSet<NodeId> {
         let view = self.node.view.borrow();
         let members = self.node.member_ids().into_iter();
@@ -108,8 +108,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Names all records of a home to a member, and sends it those that are not safe. Returns how
-    /// many are not safe yet.
+    /// Sends a member all record ids of a partition, then the records that some owner lacks.
+    /// Returns the number of such records.
     async fn salvage(&self, home: Home, to: NodeId) -> Result<u64, CallError> {
         let mut left = 0;
         let mut at = Some(HeldFrom::First);
@@ -170,8 +170,8 @@ impl AntiEntropy {
         Ok(())
     }
 
-    /// Answers a removed node: keeps its records for their owners, or says which of its ids all
-    /// owners have.
+    /// Handles a removed node's request: stores its records as hints, or reports which of its ids
+    /// all owners have.
     pub(crate) async fn take_salvaged(
         &self,
         from: NodeId,
@@ -210,7 +210,7 @@ impl AntiEntropy {
         }
     }
 
-    /// Which of these records of a home every owner has synced.
+    /// Returns, for each id, whether every owner of the partition holds the record durably.
     async fn with_every_owner(&self, home: Home, ids: &[RecordId]) -> Vec<bool> {
         let owners = self
             .node
@@ -232,17 +232,17 @@ impl AntiEntropy {
     }
 }
 
-/// Where a page of the records held of a home begins.
+/// A cursor over a partition's local records: owned records first, then hints.
 #[derive(Clone, Copy, Debug)]
 enum HeldFrom {
     First,
-    /// After a record that is held as an owner.
+    /// After this owned record.
     Held(Stamp, RecordId),
-    /// At the first hint, or after one.
+    /// After this hint, or at the first hint if `None`.
     Hints(Option<RecordId>),
 }
 
-/// A page of the records held of a home, and where the next page begins.
+/// Returns one page of a partition's local record ids, and the cursor of the next page.
 fn page(
     reader: &StoreReader,
     home: Home,
@@ -273,7 +273,7 @@ fn page(
     Ok((ids, Some(next)))
 }
 
-/// The first of these records that fit in a message, and the ids of the others.
+/// Reads as many of the records as fit in one message. Returns them and the remaining ids.
 fn pack(
     reader: &StoreReader,
     ids: Vec<RecordId>,
@@ -296,7 +296,7 @@ fn pack(
     Ok((records, ids.collect()))
 }
 
-/// The homes that this node holds any record of, as an owner or as a hint.
+/// Returns the partitions in which this node holds any record, as an owner or as a hint.
 fn homes_held(reader: &StoreReader) -> Result<BTreeSet<Home>, ReadError> {
     let mut homes: BTreeSet<_> = reader
         .homes()?

@@ -1,8 +1,8 @@
-//! The server side of anti-entropy sessions: it answers questions about the homes that this node
-//! keeps. The node that compares asks them, and so does this node itself.
+//! The server side of anti-entropy sessions: handles requests about the partitions that this node
+//! keeps. The node that leads a session puts the same requests to its own store.
 //!
-//! An answer covers what lies up to a cutoff, and no state is kept from one answer to the next. If
-//! the sums are equal, both sides learn from that; for the node that was asked, it is noted here.
+//! A response covers the records up to a cutoff, and no state is kept between requests. If the
+//! checksums match, both sides are in sync; this module records that for the responding node.
 
 use crate::anti_entropy::steering::PAUSED;
 use crate::anti_entropy::transfer::{RUN_BYTES, load_of};
@@ -26,17 +26,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::store::{HomeElement, IdLookup, ReadError, StoreReader};
 
-/// The caller waits for the answer. After this time, the answer takes no more rests and waits for
-/// no more turns.
+/// How long a request is throttled. After that it neither pauses nor queues, since the caller is
+/// waiting.
 const RESTS_FOR: Millis = Millis(1_000);
-/// How many homes are summed at once. That takes some milliseconds if each got hundreds of records
-/// within the hour.
+/// How many partitions are summed in one step. A step takes a few milliseconds if each partition
+/// received hundreds of records within the hour.
 const HOMES_AT_ONCE: usize = 4;
 /// How many elements are read at once.
 const ELEMENTS_AT_ONCE: usize = 4_096;
 
 impl AntiEntropy {
-    /// Answers a question of another node.
+    /// Handles an anti-entropy request from another node.
     pub(crate) async fn answer(
         self: &Arc<Self>,
         caller: CallingNode,
@@ -52,7 +52,7 @@ impl AntiEntropy {
             .table()
             .map(|table| SharedHomes::of(&table, caller.node, self.node.id))
             .unwrap_or_default();
-        // If the question is about one home only, the caller may be handing it over and not own it.
+        // A request for a single partition may come from a former owner that is handing it over.
         let homes = |range: HomeRange| {
             let alone =
                 Some(range.first()).filter(|home| *home == range.last() && self.node.keeps(*home));
@@ -145,8 +145,8 @@ impl AntiEntropy {
         }
     }
 
-    /// Returns one sum for all homes at rest, and the sums of others one by one. If the caller has
-    /// the same records of the homes at rest, both sides know that from now on.
+    /// Returns one combined checksum for the partitions at rest, and one for each partition in
+    /// `apart`. If the combined checksum matches the caller's, records that the two are in sync.
     async fn answer_sums(
         &self,
         caller: CallingNode,
@@ -160,14 +160,14 @@ impl AntiEntropy {
             .map(|home| (*home, self.replica.since(*home)))
             .collect();
         let homes = rest.iter().copied().chain(apart).collect();
-        // A node that only answers, since others always ask first, learns only here that clients
-        // write elsewhere.
+        // If peers always start the sessions, this is the only place where a node learns that
+        // clients are writing elsewhere.
         self.replica.keep_up(theirs.closed).await;
         let roots = self.replica.close_and_sum(cutoff, homes).await;
         let roots = roots.ok_or_else(|| {
             CallRefusal::Refused("the checksums of its partitions are not available now".to_owned())
         })?;
-        // A caller with another table counts other owners: equal sums would mean nothing to it.
+        // Under another placement table the owners differ, so equal checksums would prove nothing.
         self.replica.must_match_epoch(caller.epoch)?;
         if !rest.iter().all(|home| roots.sums.contains_key(home)) {
             return Err(CallRefusal::Refused(
@@ -208,7 +208,7 @@ impl AntiEntropy {
                 homes,
             };
             self.replica.compared(&summary, began);
-            // If both compare, the node with the smaller id does so for both.
+            // If both nodes start sessions, the one with the smaller id continues for both.
             if caller.node < self.node.id {
                 self.progress_with(caller.node);
             }
@@ -231,8 +231,8 @@ impl AntiEntropy {
         })
     }
 
-    /// The digests of the sixteen parts of each of these spans. Sums some homes at a time, with a
-    /// rest after each step. Concurrent callers take turns.
+    /// Computes the digests of the sixteen children of each time span. Sums a few partitions at a
+    /// time, pausing after each step. Concurrent callers take turns.
     pub(crate) async fn children(
         &self,
         homes: BTreeSet<Home>,
@@ -276,7 +276,7 @@ impl AntiEntropy {
         Ok(spans.iter().zip(sums).map(digests).collect())
     }
 
-    /// Notes how far the session of another node is, by its question.
+    /// Infers from a request which phase the peer's session has reached, and records it.
     fn note_turn(&self, peer: NodeId, question: &SyncQuestion) {
         let mut turns = lock(&self.sessions.turns);
         match question {
@@ -287,21 +287,20 @@ impl AntiEntropy {
                     turns.searches(peer, self.node.now());
                 }
             }
-            // Records count once they were sent.
+            // Transfers are recorded only after they succeed.
             SyncQuestion::Records(_) | SyncQuestion::Run(..) | SyncQuestion::Give(..) => {}
         }
     }
 
-    /// Notes that another node compares with this one, and repairs what either lacks.
+    /// Records that the peer's sessions are repairing both nodes.
     fn progress_with(&self, peer: NodeId) {
         if self.leaves_all_to(peer) {
             self.sessions.note_compared_by(peer);
         }
     }
 
-    /// Whether a node that compares with this one does so for both. Homes with rules of their own
-    /// are the exception: there each node repairs its own copy. As long as there are any, this node
-    /// holds sessions of its own.
+    /// Whether the peer's sessions cover both nodes. They do not if any shared partition is
+    /// compared separately: each node repairs its own copy of those, and so needs its own sessions.
     pub(crate) fn leaves_all_to(&self, peer: NodeId) -> bool {
         self.node
             .table()
@@ -326,7 +325,7 @@ impl AntiEntropy {
     }
 }
 
-/// What is sent about the homes at rest.
+/// Converts the combined checksum of the partitions at rest to its wire form.
 pub(crate) fn compared(whole: &CombinedRoot, with_sum: bool) -> RestingSums {
     let CombinedRoot {
         sum,
@@ -342,8 +341,8 @@ pub(crate) fn compared(whole: &CombinedRoot, with_sum: bool) -> RestingSums {
     }
 }
 
-/// What a peer answered about the homes at rest, and about others. In its question, this node had
-/// sent `mine`.
+/// Decodes a peer's checksums: the combined one for partitions at rest, and the individual ones. A
+/// peer omits the combined checksum if it equals `mine`, which was in the request.
 pub(crate) fn received(
     whole: RestingSums,
     sums: Vec<HomeSum>,
@@ -382,7 +381,7 @@ pub(crate) fn received(
     )
 }
 
-/// The elements in each of these spans; `None` if they are too many for one answer.
+/// Lists the elements in each time span, or returns `None` if they do not fit in one response.
 pub(crate) fn items(
     reader: &StoreReader,
     homes: &BTreeSet<Home>,
@@ -412,7 +411,7 @@ fn item(key: &SketchKey, home: Home, element: &HomeElement) -> SketchItem {
     SketchItem::of(key, home, element.stamp, element.leaf)
 }
 
-/// The records that these items stand for, as many as fit.
+/// Reads the records that the sketch items identify, as many as fit in one response.
 fn records(reader: &StoreReader, items: &[SketchItem]) -> Result<SyncReply, ReadError> {
     let mut found = Vec::new();
     let mut records = Vec::new();
@@ -437,7 +436,7 @@ fn records(reader: &StoreReader, items: &[SketchItem]) -> Result<SyncReply, Read
     Ok(SyncReply::Records(found, records, erased))
 }
 
-/// The records of a span of time after a place, as many as fit.
+/// Reads a time span's records, starting after `after`, as many as fit in one response.
 fn run(
     reader: &StoreReader,
     homes: &BTreeSet<Home>,

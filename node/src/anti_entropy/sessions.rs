@@ -34,11 +34,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use storage::store::{ReadError, StoreReader};
 
-/// Cutoffs are multiples of this time, so that the sums up to them are at hand.
+/// Cutoffs are multiples of this interval, for which checksums are readily available.
 const CUTOFF_GRAIN_MS: u64 = 1_000;
 /// The longest extra pause between two sessions with one peer.
 const JITTER_MS_MAX: u64 = 100;
-/// How often to check which peers share homes, and whether this node stalled.
+/// How often to check which peers share partitions, and whether this node has stalled.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 const SCHEDULE: schedule::Settings = schedule::Settings {
@@ -48,33 +48,32 @@ const SCHEDULE: schedule::Settings = schedule::Settings {
     doubted_pause_max: Millis(60_000),
 };
 
-/// What all sessions of a node share.
+/// State shared by all anti-entropy sessions of a node.
 #[derive(Debug)]
 pub(crate) struct SyncSessions {
-    /// How fast this node stores records of others.
+    /// Rate limiter for storing records received from peers.
     pub(crate) pace: Mutex<StorePace>,
-    /// How much longer clients wait because of that.
+    /// Measures how much partition moves delay client writes.
     pub(crate) delay: Mutex<WriteDelay>,
-    /// The homes in transit that a session is fetching. Each is fetched from only one peer at a
+    /// The partitions in transit that a session is fetching. Each is fetched from one peer at a
     /// time.
     taken_up: Mutex<BTreeSet<Home>>,
     /// When a peer in this zone last sent a record that this node lacked.
     pub(super) supplied_at: Mutex<Option<Millis>>,
     /// Open streams that no session is using.
     idle: Mutex<BTreeMap<NodeId, SyncStream>>,
-    /// Peers that compare with this node on their own.
+    /// Peers that start sessions with this node themselves.
     compared_by: Mutex<BTreeSet<NodeId>>,
     /// Peers whose sessions are repairing both sides now.
     pub(crate) turns: Mutex<PeerTurns>,
-    /// Held while spans of homes are summed: one sum at a time, with its rests.
+    /// Serialises the summing of time spans, including its pauses.
     pub(crate) summing: tokio::sync::Mutex<()>,
-    /// The orders of an operator: whether records may be sent, and whether to compare with all
-    /// peers at once.
+    /// Operator overrides: pause transfers, or compare with all peers immediately.
     pub(crate) orders: RepairOrders,
 }
 
 impl SyncSessions {
-    /// Sessions of a node that stores at most `bytes_per_second` of what they bring.
+    /// Creates the shared state. Received records are stored at no more than `bytes_per_second`.
     pub(crate) fn new(bytes_per_second: u64) -> Self {
         Self {
             pace: Mutex::new(StorePace::new(bytes_per_second)),
@@ -94,7 +93,7 @@ impl SyncSessions {
         lock(&self.pace).take(step, now)
     }
 
-    /// Reserves a home for one session; none if another session has it.
+    /// Reserves a partition for one session. Returns `None` if another session has reserved it.
     fn take_up(&self, home: Home) -> Option<SessionHome<'_>> {
         let is_free = lock(&self.taken_up).insert(home);
         is_free.then(|| SessionHome {
@@ -103,13 +102,13 @@ impl SyncSessions {
         })
     }
 
-    /// Notes that a peer compares with this node, and repairs what differs.
+    /// Records that a peer is running sessions with this node and repairing the differences.
     pub(crate) fn note_compared_by(&self, peer: NodeId) {
         lock(&self.compared_by).insert(peer);
     }
 }
 
-/// A home that is reserved for one session until this is dropped.
+/// A session's reservation of a partition, released on drop.
 struct SessionHome<'a> {
     repairs: &'a SyncSessions,
     home: Home,
@@ -147,8 +146,8 @@ pub(crate) async fn run(this: Arc<AntiEntropy>, mut jitter: impl FnMut(u64) -> u
             inputs.extend(over.into_iter().map(schedule::Input::Wanted));
             let up: BTreeSet<NodeId> = this.node.view.borrow().alive.keys().copied().collect();
             inputs.extend(up.difference(&alive).map(|node| schedule::Input::Up(*node)));
-            // Owners can hardly serve reads before their first sync. So it starts as soon as a
-            // cutoff counts.
+            // Owners can rarely serve reads before their first sync, so start it at the first
+            // usable cutoff.
             let cutoff = this.cutoff();
             if cutoff > wanted_at {
                 wanted_at = cutoff;
@@ -196,7 +195,7 @@ pub(crate) async fn run(this: Arc<AntiEntropy>, mut jitter: impl FnMut(u64) -> u
     }
 }
 
-/// One session with one peer.
+/// Runs one scheduled session with a peer, and records its outcome.
 async fn session(this: Arc<AntiEntropy>, peer: NodeId) -> SessionSummary {
     let began = this.node.now();
     let epoch = this.node.epoch();
@@ -234,7 +233,7 @@ async fn session(this: Arc<AntiEntropy>, peer: NodeId) -> SessionSummary {
     summary
 }
 
-/// Runs a session with a peer, by the table of `epoch`.
+/// Runs a session with a peer under the placement table of `epoch`.
 pub(crate) async fn compare_by(
     this: &Arc<AntiEntropy>,
     peer: NodeId,
@@ -311,13 +310,13 @@ struct OpenSession<'a> {
     epoch: TableEpoch,
     conversation: SyncStream,
     terms: &'a SessionTerms,
-    /// The sums of this node's homes.
+    /// The checksums of this node's partitions.
     mine: HomeRoots,
-    /// By home, up to when a joining owner must have exactly what the peer has.
+    /// For each partition, the stamp up to which a joining owner must match the peer exactly.
     settled: BTreeMap<Home, Stamp>,
-    /// The home in transit that the session is at, or was at last.
+    /// The partition in transit that the session compared most recently.
     looked_at: Option<Home>,
-    /// The reservation of that home, unless another session has it.
+    /// The reservation of `looked_at`; `None` if another session holds it.
     taken_up: Option<SessionHome<'a>>,
 }
 
@@ -394,8 +393,8 @@ impl OpenSession<'_> {
                 let with = (self.peer, &mut self.conversation);
                 vec![Input::Given(this.give_wanted(with, &topic, wants).await?)]
             }
-            // Results under an older table do not count: the home may have been lost and regained
-            // since. And after a handover only the receiver has everything.
+            // Ignore results under an older table: the partition may have been lost and regained
+            // since. Ignore handovers too: only the receiver ends up with everything.
             Output::Same { homes, closed } if counts => {
                 this.replica.had_the_same(self.peer, cutoff, closed, &homes);
                 Vec::new()
@@ -408,7 +407,7 @@ impl OpenSession<'_> {
         })
     }
 
-    /// Reserves a home in transit that this session comes to, unless another session has it.
+    /// Reserves the partition in transit in `range`, unless another session has reserved it.
     fn take_up(&mut self, range: HomeRange) {
         let home = self
             .terms
@@ -416,13 +415,13 @@ impl OpenSession<'_> {
             .apart_in(range)
             .filter(|_| self.terms.purpose == SessionPurpose::Repair);
         if self.looked_at != home {
-            // Release the last one before the next is reserved.
+            // Release the previous reservation before taking the next.
             (self.looked_at, self.taken_up) = (home, None);
             self.taken_up = home.and_then(|home| self.repair.sessions.take_up(home));
         }
     }
 
-    /// Whether these records are of a home in transit that another session had reserved.
+    /// Whether the records belong to a partition in transit that another session has reserved.
     fn is_left_to_another(&self, wants: &[WantedRecords]) -> bool {
         let home = wants
             .first()
@@ -443,8 +442,7 @@ impl OpenSession<'_> {
 
     async fn ask_roots(&mut self, mine: CombinedRoot) -> Result<Input, CallError> {
         let apart: Vec<_> = self.terms.shared.apart.iter().copied().collect();
-        // Send no sum if the question covers no home at rest: the sum of no homes is also that of
-        // homes without records.
+        // Send no checksum if no partition is at rest: it would equal that of empty partitions.
         let whole = compared(&mine, !self.terms.shared.rest.is_empty());
         let reply = self.ask(SyncQuestion::Sums { whole, apart }).await?;
         let SyncReply::Sums { whole, sums } = reply else {
@@ -471,7 +469,7 @@ impl OpenSession<'_> {
         Ok(Input::PeerRoots(whole, apart))
     }
 
-    /// Asks this node's own store and the peer the same question.
+    /// Sends the same request to the local store and to the peer, and returns both responses.
     async fn ask_both(
         &mut self,
         question: SetQuestion,
@@ -534,7 +532,7 @@ impl AntiEntropy {
         self.leaves_all_to(peer) && lock(&self.sessions.turns).gives_way(peer, self.node.now())
     }
 
-    /// The members that share homes with this node.
+    /// The members that share partitions with this node.
     pub(crate) fn sharing(&self) -> BTreeSet<NodeId> {
         let Some(table) = self.node.table() else {
             return BTreeSet::new();
@@ -549,7 +547,7 @@ impl AntiEntropy {
             .collect()
     }
 
-    /// The homes that are compared with a node.
+    /// The partitions that this node compares with `node`.
     fn shared_with(&self, node: NodeId) -> SharedHomes {
         self.node
             .table()
@@ -563,8 +561,8 @@ impl AntiEntropy {
         Stamp::end_of_ms((ms / CUTOFF_GRAIN_MS * CUTOFF_GRAIN_MS).saturating_sub(1))
     }
 
-    /// A stream to a node by the table of `epoch`: the last one if it is still open, else a new
-    /// one.
+    /// Returns a stream to `peer` for placement epoch `epoch`, reusing the previous one if
+    /// possible.
     async fn conversation(&self, peer: NodeId, epoch: TableEpoch) -> Result<SyncStream, CallError> {
         let last = lock(&self.sessions.idle).remove(&peer);
         match last.filter(|last| last.epoch() == epoch && !last.is_over()) {

@@ -1,8 +1,7 @@
-//! Shows operators the state of anti-entropy, and takes their orders: pause it, slow it down, or
-//! start it at once.
+//! Lets operators inspect anti-entropy, pause it, throttle it or start it immediately.
 //!
-//! An order counts for this node until it stops. It never prevents comparisons, since reads and the
-//! frontier rest on them.
+//! An override applies to this node until it stops. It never prevents comparisons, since reads and
+//! the frontier depend on them.
 
 use crate::anti_entropy::AntiEntropy;
 use crate::anti_entropy::sessions::SyncSessions;
@@ -21,22 +20,22 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// The reason that is given while no records are sent.
+/// The reason given for refusing transfers while repair is paused.
 pub(crate) const PAUSED: &str = "repair is paused on this node";
 
-/// The last orders of an operator.
+/// The operator's current overrides for anti-entropy.
 #[derive(Debug, Default)]
 pub(crate) struct RepairOrders {
-    /// No records are sent in sessions, whichever node opened them.
+    /// Whether record transfers are paused, in sessions opened by either side.
     is_paused: AtomicBool,
-    /// All peers are to be compared with at once.
+    /// Whether an immediate comparison with all peers was requested.
     is_now: AtomicBool,
-    /// The peers that refused to send or take records the last time.
+    /// The peers that refused the last record transfer.
     refused: Mutex<BTreeSet<NodeId>>,
 }
 
 impl RepairOrders {
-    /// Whether a question would send records while that is paused.
+    /// Whether the request must be refused because it transfers records while repair is paused.
     pub(crate) fn forbid(&self, question: &SyncQuestion) -> bool {
         let sends = match question {
             SyncQuestion::Records(_) | SyncQuestion::Run(..) | SyncQuestion::Give(..) => true,
@@ -48,18 +47,18 @@ impl RepairOrders {
         sends && self.is_paused.load(Ordering::Relaxed)
     }
 
-    /// Whether all peers are to be compared with at once. It is true once per order.
+    /// Returns whether an immediate comparison with all peers was requested, and clears the flag.
     pub(crate) fn is_now(&self) -> bool {
         self.is_now.swap(false, Ordering::Relaxed)
     }
 }
 
 impl SyncSessions {
-    /// What the next session with a peer is for, and which homes it compares together.
+    /// Chooses the purpose of the next session with a peer, and how it groups the partitions.
     ///
-    /// While no records may be sent, one home that differs must not hide that the others are equal.
-    /// After a peer refused to send or take records, the next session only compares, and the one
-    /// after that asks again.
+    /// While transfers are paused, one differing partition must not hide that the others are equal.
+    /// After a peer refuses a transfer, the next session only compares, and the one after it
+    /// retries.
     pub(crate) fn purpose(
         &self,
         peer: NodeId,
@@ -131,7 +130,7 @@ impl AntiEntropy {
         }
     }
 
-    /// Carries out an operator's orders.
+    /// Applies an operator's request to pause, resume, throttle or start repair.
     pub(crate) fn steer_repair(&self, steering: RepairSteering) {
         let RepairSteering {
             paused,

@@ -28,14 +28,14 @@ use storage::store::{HomeElement, IdLookup, ReadError, RecordSource, StoreReader
 
 /// About how many bytes of records are sent at once.
 pub(crate) const RUN_BYTES: usize = 64 << 10;
-/// How many records are named in one question. Records of usual length fit in its answer, so that
-/// none is named twice.
+/// How many records one request asks for. That many typical records fit in the response, so none
+/// has to be requested twice.
 const NAMED_AT_ONCE: usize = 48;
 /// How many records are stored in one step on a node that has clients. Their writes may have to
 /// wait for a step on each owner.
 const STORED_AT_ONCE: usize = 16;
-/// The same while one node takes homes over: a write waits for one such step at most. Records for
-/// another node are read in steps of this size, too.
+/// How many records are stored in one step when a single node is taking over partitions, so that a
+/// write waits for at most one step. Also the step size for reading records to send.
 const STORED_AT_ONCE_ALONE: usize = 32;
 const _: () = assert!(NAMED_AT_ONCE <= proto::limits::NAMED_ITEMS_MAX);
 
@@ -45,24 +45,24 @@ pub(crate) struct ReceivedRecord {
     pub(crate) id: RecordId,
     home: Home,
     stamp: Stamp,
-    /// The record is synced here, or known to be erased.
+    /// The record is durable on this node, or known to be erased.
     pub(crate) synced: bool,
-    /// The record was here before.
+    /// This node already had the record.
     pub(crate) known: bool,
-    /// The record is invalid: no node could take it.
+    /// The record is invalid, so no node would accept it.
     pub(crate) refused: bool,
 }
 
-/// What a transfer covers.
+/// The partitions and time range that a transfer covers.
 pub(crate) struct TransferTopic<'a> {
     pub(crate) shared: &'a SharedHomes,
     pub(crate) cutoff: Stamp,
-    /// By home, up to when a joining owner must have exactly what the peer has.
+    /// For each partition, the stamp up to which a joining owner must match the peer exactly.
     pub(crate) settled: &'a BTreeMap<Home, Stamp>,
 }
 
 impl AntiEntropy {
-    /// Checks now and then how long clients wait, while homes move and while none do.
+    /// Periodically samples write latency, both while partitions are moving and while none are.
     pub(crate) fn look_at_delay(&self) {
         let now = self.node.now();
         let mut delay = lock(&self.sessions.delay);
@@ -72,7 +72,7 @@ impl AntiEntropy {
         }
     }
 
-    /// Stores records that a peer holds, some at a time, and rests after each step.
+    /// Stores records received from a peer in small batches, pausing after each.
     pub(crate) async fn take_over(
         &self,
         (peer, settled): (NodeId, Option<&BTreeMap<Home, Stamp>>),
@@ -102,11 +102,11 @@ impl AntiEntropy {
             .node
             .table()
             .map_or((0, false), |table| (table.takers(), table.lacks_copies()));
-        // A drain has time, while a node that joins or returns is waited for.
+        // A drain can go slowly, whereas a node that joins or returns is urgent.
         let is_drain = takers > 1 && !missing;
         let mut taken = Vec::with_capacity(records.len());
         let mut bytes_taken = 0;
-        // A node that takes homes over may have no clients yet, but the nodes that send them do.
+        // A node that takes over partitions may have no clients yet, but the senders do.
         let is_unhindered = takers == 0 && self.node.store.state.is_idle();
         let at_once = match takers {
             _ if is_unhindered => records.len(),
@@ -194,9 +194,9 @@ impl AntiEntropy {
         Ok(taken)
     }
 
-    /// Takes over what is left of records that were erased before this node had them: their ids are
-    /// taken for ever, and the sets of their owners become the same. Copies that this node already
-    /// holds stay. Returns how many it was sent of homes that it keeps.
+    /// Stores tombstones of records that were erased before this node received them. This blocks
+    /// their ids for ever and makes the owners' sets equal. Copies that this node already holds
+    /// stay. Returns how many of the tombstones are for partitions that it keeps.
     pub(crate) async fn take_erased(
         &self,
         epoch: TableEpoch,
@@ -260,7 +260,7 @@ impl AntiEntropy {
         Ok(here)
     }
 
-    /// Has a peer send what this node lacks, and stores it.
+    /// Fetches the wanted records from a peer, and stores them.
     pub(crate) async fn fetch_wanted(
         &self,
         with: (NodeId, &mut SyncStream),
@@ -393,7 +393,7 @@ impl AntiEntropy {
         Ok(())
     }
 
-    /// Sends a peer what it lacks, of records that were erased here what is left of them.
+    /// Sends a peer the records that it lacks, and tombstones for those that were erased here.
     pub(crate) async fn give_wanted(
         &self,
         with: (NodeId, &mut SyncStream),
@@ -498,8 +498,8 @@ impl AntiEntropy {
         Ok(())
     }
 
-    /// Notes what a peer lacks before it is sent. A count for several homes together is noted for
-    /// the first of them.
+    /// Notes how many records a peer lacks, before they are sent. A count that spans several
+    /// partitions is attributed to the first.
     fn note_lacking(&self, peer: NodeId, topic: &TransferTopic<'_>, wants: &[WantedRecords]) {
         let mut homes: BTreeMap<Home, HomeDifference> = BTreeMap::new();
         for want in wants {
@@ -526,7 +526,7 @@ impl AntiEntropy {
         self.replica.found_lacking(peer, topic.cutoff, homes);
     }
 
-    /// Asks a question, and counts the bytes that it takes.
+    /// Sends one request of a session, and counts its metadata bytes.
     pub(crate) async fn ask(
         &self,
         peer: NodeId,
@@ -564,7 +564,7 @@ fn with_names(bodies: Vec<UnnamedRecord>) -> Vec<WireRecord> {
         .collect()
 }
 
-/// The load of records whose archives have these lengths.
+/// Totals the record count and bytes, given the length of each record's archive.
 pub(crate) fn load_of(archives: impl Iterator<Item = usize>) -> TransferLoad {
     archives.fold(
         TransferLoad::default(),
@@ -575,7 +575,7 @@ pub(crate) fn load_of(archives: impl Iterator<Item = usize>) -> TransferLoad {
     )
 }
 
-/// How many of these records are sent at once; at least one.
+/// Returns how many of the leading records fit in one message; at least one.
 fn fitting(records: &[WireRecord]) -> usize {
     let mut bytes = 0;
     let fits = records.iter().take_while(|record| {
@@ -585,15 +585,15 @@ fn fitting(records: &[WireRecord]) -> usize {
     fits.count().clamp(1, records.len().max(1))
 }
 
-/// Where to read on for a peer that lacks records.
+/// The position from which to read the next records that a peer lacks.
 enum PeerCursor {
-    /// At these items.
+    /// The records that these sketch items identify.
     Items(Vec<SketchItem>),
-    /// In a span of time in a home, after an element.
+    /// A partition's time span, continuing after the given element, if any.
     In(Home, TimeSpan, Option<(Stamp, RecordId)>),
 }
 
-/// Splits the wanted records into pieces.
+/// Splits the wanted records into cursors that are read one by one.
 fn places(shared: &SharedHomes, wants: Vec<WantedRecords>) -> VecDeque<PeerCursor> {
     let mut places = VecDeque::new();
     let mut items = Vec::new();
@@ -618,10 +618,10 @@ fn places(shared: &SharedHomes, wants: Vec<WantedRecords>) -> VecDeque<PeerCurso
     places
 }
 
-/// Elements of homes, and what is known of their ids.
+/// Set elements, each with its partition and the result of looking up its id.
 type WantedElement = Vec<(Home, HomeElement, IdLookup)>;
 
-/// Reads as many of the wanted records as are sent at once, and says where to read on.
+/// Reads one batch of the wanted records, and returns the cursor of the next batch.
 fn page(
     reader: &StoreReader,
     cutoff: Stamp,
@@ -656,7 +656,7 @@ fn page(
     Ok((found.collect::<Result<_, ReadError>>()?, next))
 }
 
-/// The error for an answer that does not fit the question.
+/// The error for a response that does not match its request.
 pub(crate) fn no_answer() -> CallError {
     CallError::Malformed("the response does not match the request".to_owned())
 }

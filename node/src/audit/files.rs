@@ -1,19 +1,19 @@
-//! The files of the audit log: lines of JSON. A file is only appended to, until room is made in it
-//! or an erasure changes it.
+//! The audit log's files, which hold JSON lines. They are append-only, except when entries are
+//! evicted or scrubbed by an erasure.
 //!
-//! `audit/NNNNNNNNNN-MMMMMMMMMMMMM.ndjson`: the number of the file, from 1, and when it was begun,
-//! in milliseconds since the Unix epoch. Each start of a node begins a new one, so no file ever
-//! needs repair. A crash may leave an incomplete line or a gap of zeros at the end of a file;
-//! readers skip both.
+//! A file is named `audit/NNNNNNNNNN-MMMMMMMMMMMMM.ndjson`: its number, from 1, and its creation
+//! time in Unix milliseconds. A node creates a new file after each start, so no file ever needs
+//! repair. A crash may leave an incomplete line or a gap of zeros at the end of a file; readers
+//! skip both.
 //!
 //! A file is closed after an eighth of the retention time. Invariants: all files together stay
 //! within the size limit; a file that is older than the retention time and an eighth of it is
 //! removed by the next write or sweep.
 //!
-//! When the size limit is reached, keys with more than their [share](super::shares) lose their
-//! oldest entries. The rest of a file then replaces it, or joins the file before. A crash in
-//! between leaves some entries twice. A client that pages through the log meanwhile may also see
-//! some twice.
+//! At the size limit, access keys that exceed their [share](super::shares) lose their oldest
+//! entries. A file's remaining lines then replace it, or are appended to the previous file. A crash
+//! in between duplicates some entries. A client that pages through the log meanwhile may also see
+//! duplicates.
 
 use crate::audit::AuditLimits;
 use crate::audit::search::contents;
@@ -24,19 +24,19 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use storage::disk::{Disk, DiskFile};
 
-/// How many files share the size limit, at least. Room is made for a whole file at a time, so up to
-/// an eighth of the limit may go earlier than necessary.
+/// Minimum number of files that share the size limit. Space is freed for a whole file at a time, so
+/// up to an eighth of the limit may be evicted early.
 const FILES: u64 = 8;
-/// The longest file: one is held in memory to search it, and to make room in it.
+/// Maximum size of an audit file. Searches and eviction load a whole file into memory.
 const FILE_BYTES_MAX: u64 = 16 << 20;
-/// What is left of a file, until it takes its place.
+/// Name of the temporary file used while an audit file is rewritten.
 const UNFINISHED: &str = "thinned.tmp";
 
 /// An audit file, as described by its name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct AuditFile {
     pub(crate) number: u64,
-    /// When it was begun.
+    /// The file's creation time, in Unix milliseconds.
     pub(crate) begun_ms: u64,
 }
 
@@ -46,11 +46,11 @@ pub(crate) struct AuditFiles {
     disk: Arc<dyn Disk>,
     folder: PathBuf,
     limits: AuditLimits,
-    /// A file without which no new one is begun.
+    /// A file that must still exist for a new audit file to be created.
     required_file: Option<PathBuf>,
     open: Option<OpenAuditFile>,
-    /// How much each key has in each file, as far as that is known; files of earlier starts are
-    /// read for it, and all after an error.
+    /// Cache of the bytes that each access key uses in each file. Files from earlier runs are read
+    /// on demand, and an error clears the cache.
     shares: BTreeMap<AuditFile, KeyBytes>,
 }
 
@@ -75,7 +75,7 @@ impl AuditFile {
         })
     }
 
-    /// Its path.
+    /// Returns the file's path in `folder`.
     pub(crate) fn path(self, folder: &Path) -> PathBuf {
         folder.join(self.name())
     }
@@ -96,7 +96,7 @@ pub(crate) fn sheets(disk: &dyn Disk, folder: &Path) -> io::Result<Vec<AuditFile
 }
 
 impl AuditFiles {
-    /// Does not touch the disk before the first write.
+    /// Creates the writer. It does not touch the disk before the first write.
     pub(crate) fn new(disk: Arc<dyn Disk>, folder: PathBuf, limits: AuditLimits) -> Self {
         Self {
             disk,
@@ -108,8 +108,8 @@ impl AuditFiles {
         }
     }
 
-    /// Begins no file once `file` is gone, if it exists now. Else the audit would go on in the bare
-    /// mount point of an unmounted disk, which may have been the encrypted one.
+    /// Stops creating audit files once `file` disappears, provided it exists now. Otherwise the log
+    /// would continue in the bare mount point of an unmounted, possibly encrypted, disk.
     pub(crate) fn requiring(self, file: &Path) -> Self {
         let exists = self.disk.file_length(file).is_ok();
         Self {
@@ -122,9 +122,9 @@ impl AuditFiles {
     ///
     /// # Errors
     ///
-    /// The error of the disk; the next write then begins a new file.
+    /// Fails on an I/O error. The next write then starts a new file.
     pub(crate) fn write(&mut self, mut lines: &[u8], now_ms: u64) -> io::Result<()> {
-        // Room for more than a file would be taken from every share.
+        // Write at most one file's worth at a time: freeing more space would shrink every share.
         let length_max = usize::try_from(self.file_bytes_max()).unwrap_or(usize::MAX);
         while !lines.is_empty() {
             let is_end = |byte: &u8| *byte == b'\n';
@@ -161,7 +161,7 @@ impl AuditFiles {
     ///
     /// # Errors
     ///
-    /// The error of the disk.
+    /// Fails on an I/O error.
     pub(crate) fn sweep(&mut self, now_ms: u64) -> io::Result<()> {
         let sheets = sheets(self.disk.as_ref(), &self.folder)?;
         self.open = None; // it may be among the removed files
@@ -169,12 +169,12 @@ impl AuditFiles {
         made.inspect_err(|_| self.shares.clear())
     }
 
-    /// The files for [`AuditFiles::rewrite`], the newest first: room may be made meanwhile, and
-    /// that moves lines only into earlier files. Removes what a crash has left beside them.
+    /// Lists the files for [`AuditFiles::rewrite`], newest first, since an eviction in between
+    /// moves lines only into earlier files. Also removes a temporary file left by a crash.
     ///
     /// # Errors
     ///
-    /// The error of the disk.
+    /// Fails on an I/O error.
     pub(super) fn to_rewrite(&self) -> io::Result<Vec<AuditFile>> {
         match self.disk.remove(&self.folder.join(UNFINISHED)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -184,11 +184,11 @@ impl AuditFiles {
         Ok(sheets.into_iter().rev().collect())
     }
 
-    /// Replaces the lines of a file, durably, if `change` makes others of them.
+    /// Durably replaces a file's lines with the result of `change`, unless that is `None`.
     ///
     /// # Errors
     ///
-    /// The error of the disk.
+    /// Fails on an I/O error.
     pub(super) fn rewrite(
         &mut self,
         sheet: AuditFile,
@@ -214,7 +214,7 @@ impl AuditFiles {
         u64::try_from(self.limits.keep.as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Makes room for a file, and begins it.
+    /// Frees space for a new audit file, and creates it.
     fn begin(&mut self, bytes: u64, now_ms: u64) -> io::Result<OpenAuditFile> {
         if let Some(file) = &self.required_file {
             self.disk.file_length(file)?;
@@ -235,8 +235,8 @@ impl AuditFiles {
         })
     }
 
-    /// Removes files that are too old, and what keys have beyond their share until one more full
-    /// file fits.
+    /// Removes expired files, then evicts entries of keys that exceed their share until another
+    /// full file fits.
     fn make_room(&mut self, mut sheets: Vec<AuditFile>, bytes: u64, now_ms: u64) -> io::Result<()> {
         let keep_ms = self.keep_ms();
         let span_ms = keep_ms / FILES;
@@ -269,7 +269,7 @@ impl AuditFiles {
             if self.shares.get(&sheet).is_some_and(has_too_much) {
                 let lines = contents(self.disk.as_ref(), &sheet.path(&self.folder))?;
                 let left = thinned(&lines, &mut excess);
-                // Together they grow no older than one file does.
+                // Merge two files only if together they span no more time than one file may.
                 let is_near = |before: &AuditFile| end_ms <= before.begun_ms + span_ms;
                 before = self.replace(sheet, left, before.filter(is_near))?;
             } else {
@@ -279,12 +279,12 @@ impl AuditFiles {
         Ok(())
     }
 
-    /// Counts lines that are in a file now.
+    /// Adds lines that were written to a file to its per-key byte counts.
     fn count(&mut self, sheet: AuditFile, lines: &[u8]) {
         add(self.shares.entry(sheet).or_default(), bytes_by_key(lines));
     }
 
-    /// How much each key has in all of these files.
+    /// Returns the total bytes that each access key uses in these files.
     fn used(&mut self, sheets: &[AuditFile]) -> io::Result<KeyBytes> {
         let mut used = KeyBytes::new();
         for sheet in sheets {
@@ -300,8 +300,8 @@ impl AuditFiles {
         Ok(used)
     }
 
-    /// Puts what is left of a file in its place, or at the end of the one before if it fits there.
-    /// Returns the last file that there is then.
+    /// Replaces a file with its remaining lines `left`, or appends them to the file `before` if
+    /// they fit. Returns the file that the next one may be appended to.
     fn replace(
         &mut self,
         sheet: AuditFile,
@@ -318,7 +318,7 @@ impl AuditFiles {
             let file = self.disk.open(&before.path(&self.folder))?;
             let length = file.length()?;
             if length + (left.len() as u64) < self.file_bytes_max() {
-                // It may end with what a crash has cut off.
+                // The previous file may end in a line that a crash truncated.
                 let lines = [b"\n", left.as_slice()].concat();
                 file.write_all_at(&lines, length)?;
                 file.sync_data()?;

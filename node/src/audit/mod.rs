@@ -1,12 +1,12 @@
 //! The audit log: which client sent which query to this node, and which answer it got. Other
-//! requests go to separate files, where alike requests of one second share an entry. The keys of
-//! clients [share](shares) the space. An erasure [scrubs](scrub) the entries. They
-//! can also be [printed](printer), and no erasure reaches that copy.
+//! requests go to separate files, where identical requests within a second share an entry. Access
+//! keys [share](shares) the space. An erasure [scrubs](scrub) the entries. They can also be
+//! [printed](printer), and no erasure reaches that copy.
 //!
-//! No answer waits for it: entries that do not fit in its queue are counted and dropped, questions
-//! and refusals first, and changes by operators last. It is not part of the claim log and is never
-//! synced explicitly. A power failure loses the entries that the system had not written yet; the
-//! others stay readable.
+//! No response waits for the audit log. Entries that do not fit in its queue are counted and
+//! dropped: queries and refusals first, operator changes last. It is not part of the claim log and
+//! is never synced explicitly. A power failure loses the entries that the OS had not written yet;
+//! the rest stay readable.
 
 mod printer;
 mod scrub;
@@ -37,39 +37,39 @@ use std::time::Duration;
 use storage::disk::Disk;
 use tokio::sync::{mpsc, oneshot};
 
-/// The most questions and refusals that wait to be written. Other requests have twice as many.
+/// Queue length at which queries and refusals are dropped. For other requests it is twice this.
 const WAITING_MAX: usize = 1_024;
-/// The places beyond those, which only changes by operators take.
+/// Extra queue slots reserved for operator changes.
 const CHANGES_WAITING_MAX: usize = 256;
-/// The most bytes of answers whose digest is not computed yet. Ids of records have as many more.
+/// Maximum bytes of queued query results that await hashing. Record ids may use as much again.
 const WAITING_BYTES_MAX: usize = 32 << 20;
-/// The most entries in one write.
+/// Maximum number of entries in one write.
 const WRITTEN_AT_ONCE: usize = 256;
 /// How long the writer collects entries after a write: waking it for each entry costs as much as
 /// writing that entry.
 const GATHERED: Duration = Duration::from_millis(5);
 /// How often old files are removed while no queries arrive.
 const SWEEP_EVERY: Duration = Duration::from_secs(3_600);
-/// The folder below the data folder.
+/// The audit log's folder inside the data folder.
 const FOLDER: &str = "audit";
-/// The folder below that with the other requests.
+/// The audit log's subfolder for requests other than queries.
 const REQUESTS: &str = "requests";
-/// They may take this part of what questions may.
+/// The request files' size limit is that of the query files divided by this.
 const REQUESTS_PART: u64 = 4;
-/// How long requests that are alike are counted as one.
+/// The window within which identical requests are logged once, with a count.
 const COUNTED_FOR: Duration = Duration::from_secs(1);
-/// The most that are counted at once; the next ones are written first.
+/// Maximum number of distinct requests buffered for counting before they are flushed.
 const COUNTED_MAX: usize = 1_024;
-/// The most ids of records that wait with them, likewise.
+/// Maximum number of record ids in buffered requests before they are flushed.
 const COUNTED_RECORDS_MAX: usize = 16_384;
-/// The most ids of records in one entry; fewer where that would take more than half a file.
+/// Maximum number of record ids in one entry; fewer if they would fill over half a file.
 const ENTRY_RECORDS_MAX: usize = 256;
-/// What an id takes in a file, in bytes.
+/// The size of one record id in an audit file, in bytes.
 const PRINTED_ID_BYTES: u64 = 67;
-/// Room for an ordinary entry.
+/// Buffer space reserved for a typical entry.
 const LINE_BYTES: usize = 1 << 10;
 
-/// What happened, and when.
+/// A message to the audit writer: a query or request with its time, or an order to scrub.
 #[derive(Debug)]
 enum AuditEvent {
     Question(u64, AskedQuestion),
@@ -77,13 +77,13 @@ enum AuditEvent {
     Scrub(ScrubOrder),
 }
 
-/// The subjects whose names are to go, and where to say that they have.
+/// The subjects to scrub from the log, and a channel that signals completion.
 type ScrubOrder = (ErasedSubjects, oneshot::Sender<()>);
 
-/// Requests that are alike, and not written yet.
+/// A group of identical requests that is not written yet.
 #[derive(Debug)]
 struct CountedRequests {
-    /// When the first came.
+    /// The time of the first request, in Unix milliseconds.
     at: u64,
     count: u64,
     records: Vec<RecordId>,
@@ -92,7 +92,7 @@ struct CountedRequests {
 /// The limits of the audit log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AuditLimits {
-    /// The most bytes on disk; 0 switches the files off.
+    /// Maximum bytes on disk; 0 disables the files.
     pub(crate) bytes_max: u64,
     /// How long entries are kept.
     pub(crate) keep: Duration,
@@ -135,21 +135,21 @@ pub(crate) struct AuditWriter {
     request_files: AuditFiles,
     has_files: bool,
     printer: Option<AuditPrinter>,
-    /// Requests that are not written yet, without their counts and records.
+    /// Buffered requests, keyed by the request without its count and record ids.
     requests: BTreeMap<ServedRequest, CountedRequests>,
-    /// How many ids of records they have.
+    /// Total number of record ids in `requests`.
     counted_records: usize,
-    /// Since when there are some.
+    /// When the oldest buffered request arrived, by the monotonic clock.
     requests_since: Duration,
-    /// The orders that wait for the one that is being carried out.
+    /// Pending scrub orders.
     scrubs: Vec<ScrubOrder>,
-    /// Whether files of an earlier release may hold searched words: until the first scrub.
+    /// Whether files from an earlier release may hold search terms. True until the first scrub.
     may_have_words: bool,
 }
 
 impl AuditSender {
-    /// An audit log below `data_dir`, and its writer. If the files are switched off, that still
-    /// scrubs those from before.
+    /// Creates the sender and writer of an audit log in `data_dir`. If files are disabled, the
+    /// writer still scrubs existing ones.
     pub(crate) fn new(
         World {
             disk,
@@ -216,7 +216,7 @@ impl AuditSender {
         self.send(AuditEvent::Question(wall_ms, asked), WAITING_MAX, bytes);
     }
 
-    /// Adds another request that was answered at `wall_ms`; never waits.
+    /// Adds an entry for a non-query request that was served at `wall_ms`; never waits.
     pub(crate) fn note_request(&self, served: ServedRequest, wall_ms: u64) {
         let (waiting_max, bytes_max) = match EntryKind::of(&served.request, served.status) {
             EntryKind::Refusal => (WAITING_MAX, 2 * WAITING_BYTES_MAX),
@@ -227,7 +227,8 @@ impl AuditSender {
         self.send(AuditEvent::Request(wall_ms, served), waiting_max, bytes);
     }
 
-    /// Queues an event, unless so many entries or bytes wait already.
+    /// Queues an event, or drops it if the queue is over `waiting_max` entries or `bytes_max`
+    /// bytes.
     fn send(&self, event: AuditEvent, waiting_max: usize, (bytes, bytes_max): (usize, usize)) {
         if !self.is_on {
             return;
@@ -243,15 +244,16 @@ impl AuditSender {
         }
     }
 
-    /// Takes searched words, and the names of these subjects, from all entries so far. Returns
-    /// whether they are gone. Cost: reads all files; without subjects only once after a start.
+    /// Removes search terms and these subjects' names from all existing entries, and returns
+    /// whether that succeeded. Reads all audit files; if `subjects` is empty, only on the first
+    /// call.
     pub(crate) async fn scrub(&self, subjects: ErasedSubjects) -> bool {
         let (reply, done) = oneshot::channel();
         let sent = self.queue.send(AuditEvent::Scrub((subjects, reply))).await;
         sent.is_ok() && done.await.is_ok()
     }
 
-    /// The folder of the other requests.
+    /// Returns the folder that logs requests other than queries.
     pub(crate) fn request_folder(&self) -> PathBuf {
         self.folder.join(REQUESTS)
     }
@@ -303,7 +305,7 @@ impl AuditWriter {
         }
     }
 
-    /// Writes questions, and counts other requests.
+    /// Writes query entries immediately, and buffers other requests to count duplicates.
     fn take(&mut self, events: impl IntoIterator<Item = AuditEvent>) {
         let mut count = 0;
         let mut lines = Vec::new();
@@ -349,7 +351,7 @@ impl AuditWriter {
     ) -> io::Result<()> {
         for sheet in files(self).to_rewrite()? {
             files(self).rewrite(sheet, |lines| scrubbed::<Entry>(lines, subjects))?;
-            // The queue must not run over meanwhile.
+            // Drain the queue between files, so that it does not overflow.
             let waiting = (0..self.queue.len()).map_while(|_| self.queue.try_recv().ok());
             let waiting: Vec<_> = waiting.collect();
             self.take(waiting);
@@ -379,7 +381,7 @@ impl AuditWriter {
         counted.records.extend(records);
     }
 
-    /// Writes the requests that were counted.
+    /// Flushes the buffered requests with their counts.
     fn write_requests(&mut self) {
         let mut requests: Vec<_> = std::mem::take(&mut self.requests).into_iter().collect();
         self.counted_records = 0;
@@ -416,7 +418,7 @@ fn push_line(lines: &mut Vec<u8>, entry: &impl serde::Serialize) {
     }
 }
 
-/// Writes lines, and returns whether they are written.
+/// Writes lines, logging any error. Returns whether the write succeeded.
 fn write(files: &mut AuditFiles, lines: &[u8], now_ms: u64) -> bool {
     if lines.is_empty() {
         return true;
@@ -451,7 +453,7 @@ fn audited_request(at: u64, count: u64, served: ServedRequest) -> AuditedRequest
     }
 }
 
-/// The bytes of the result.
+/// Returns the size of a query's result in bytes.
 fn length(asked: &AskedQuestion) -> usize {
     asked.result.iter().map(Bytes::len).sum()
 }

@@ -1,7 +1,7 @@
 //! Prints the entries of the audit log, each as a line of JSON that begins with its `kind`.
 //!
-//! A thread of its own does the writing, so a reader that stalls holds up neither the files nor the
-//! end of the node. Lines that do not fit in the queue, or cannot be written, are counted.
+//! A dedicated thread writes, so a stalled reader blocks neither the audit files nor shutdown.
+//! Lines that do not fit in the queue, or cannot be written, are counted.
 
 use prometheus::IntCounter;
 use std::fs::File;
@@ -10,12 +10,12 @@ use std::os::fd::AsFd as _;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::Duration;
 
-/// The most lines that wait to be printed.
+/// Maximum number of lines queued for printing.
 const LINES_WAITING_MAX: usize = 4_096;
-/// How long a node that stops waits for them.
+/// How long shutdown waits for queued lines to be printed.
 const FLUSH_DEADLINE: Duration = Duration::from_secs(1);
 
-/// The queue of the thread that prints.
+/// A handle to the thread that prints audit entries.
 #[derive(Debug)]
 pub(super) struct AuditPrinter {
     lines: SyncSender<Vec<u8>>,
@@ -25,8 +25,8 @@ pub(super) struct AuditPrinter {
 }
 
 impl AuditPrinter {
-    /// Prints to standard output, past its buffer: that would be flushed when the process ends, and
-    /// could block it.
+    /// Prints to standard output, bypassing its buffer, whose flush could block the process at
+    /// exit.
     pub(super) fn to_stdout(unprinted: IntCounter) -> io::Result<Self> {
         let stdout = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         Self::start(stdout, unprinted)
@@ -52,7 +52,7 @@ impl AuditPrinter {
         })
     }
 
-    /// Queues lines as the files have them; never waits.
+    /// Queues audit-file lines for printing, adding a `kind` field to each; never waits.
     pub(super) fn print(&self, kind: &str, lines: &[u8]) {
         let lines = lines.split_inclusive(|byte| *byte == b'\n');
         for fields in lines.filter_map(|line| line.strip_prefix(b"{")) {

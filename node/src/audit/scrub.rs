@@ -1,4 +1,4 @@
-//! Decides what an erasure takes from the entries of the audit log; [`super::files`] rewrites them.
+//! Decides what an erasure removes from audit entries; [`super::files`] rewrites them.
 //!
 //! No entry is removed: who asked, when, and the ids in the answer stay.
 
@@ -13,19 +13,19 @@ use std::collections::BTreeSet;
 
 /// The context for deriving the digest of a subject.
 const DIGEST_CONTEXT: &str = "stemedb-v1 a subject that is to be erased";
-/// What stands between a subject and the names below it.
+/// Characters that separate a subject from the names nested under it.
 const SEPARATORS: [char; 4] = ['/', '#', ':', '.'];
 
-/// Stands for a subject where its name must not be kept.
+/// A hash that identifies a subject whose name must not be stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SubjectDigest(pub(crate) [u8; 32]);
 
-/// The subjects whose names have to go.
+/// The subjects whose names must be scrubbed.
 pub(crate) type ErasedSubjects = BTreeSet<SubjectDigest>;
 
 /// An entry that an erasure may change.
 pub(super) trait ScrubbedEntry: Serialize + DeserializeOwned {
-    /// Takes out searched words, and the names of these subjects. Returns whether there were any.
+    /// Removes search terms and these subjects' names. Returns whether the entry changed.
     fn scrub(&mut self, subjects: &ErasedSubjects) -> bool;
 }
 
@@ -35,8 +35,8 @@ impl SubjectDigest {
     }
 }
 
-/// The lines of a file after an erasure; `None` if they stay as they are. A line that a crash has
-/// cut off goes, since nobody can tell what it names.
+/// Returns a file's lines after scrubbing, or `None` if nothing changes. A line truncated by a
+/// crash is dropped, since it may name any subject.
 pub(super) fn scrubbed<Entry: ScrubbedEntry>(
     lines: &[u8],
     subjects: &ErasedSubjects,
@@ -75,8 +75,10 @@ impl ScrubbedEntry for AuditedRequest {
     }
 }
 
-/// A request about an erased subject loses all its parameters: they hold its predicates, too. It
-/// stays a valid request, for programs that repeat every question.
+/// Removes search terms from a request, and returns whether it changed.
+///
+/// A request about an erased subject loses all its parameters, since they also hold its predicates.
+/// It stays a valid request, for programs that replay every query.
 fn scrub_request(request: &mut String, subjects: &ErasedSubjects) -> bool {
     let is_named = !subjects.is_empty()
         && named_subjects(request)
@@ -93,8 +95,8 @@ fn scrub_request(request: &mut String, subjects: &ErasedSubjects) -> bool {
     std::mem::replace(request, left) != *request
 }
 
-/// Whether a text names one of the subjects: also as the prefix of what is below it, or with
-/// decomposed letters, as a query finds it.
+/// Whether `text` names an erased subject. Also matches a trailing separator or decomposed Unicode
+/// letters, as a query does.
 fn is_among(text: &str, subjects: &ErasedSubjects) -> bool {
     let is_erased = |name: &str| subjects.contains(&SubjectDigest::of(name));
     let mut names = [text].into_iter().chain(text.strip_suffix(SEPARATORS));

@@ -18,7 +18,7 @@ const OFFSET_BITS: u32 = 32;
 
 /// An entry of the audit log.
 pub(crate) trait AuditEntry: DeserializeOwned {
-    /// Whether it matches a plan.
+    /// Whether the entry matches the plan's filters.
     fn is_wanted(&self, plan: &AuditPlan) -> bool;
 }
 
@@ -26,7 +26,7 @@ pub(crate) trait AuditEntry: DeserializeOwned {
 ///
 /// # Errors
 ///
-/// The error of the disk; a file that is removed meanwhile is skipped.
+/// Fails on an I/O error. A file that is removed meanwhile is skipped.
 pub(crate) fn search<Entry: AuditEntry>(
     disk: &dyn Disk,
     folder: &Path,

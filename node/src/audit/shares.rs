@@ -1,36 +1,37 @@
-//! Divides the space of the audit log among keys: each key gets an equal share for each
-//! [kind of entry](EntryKind), and the others may use its unused part. So no flood of one kind
-//! takes entries of another, even where nobody has a key. This module only decides;
-//! [`super::files`] removes the entries.
+//! Divides the audit log's space among access keys. Each key gets an equal share for each [kind of
+//! entry](EntryKind), and others may use its unused part. So a flood of one kind cannot evict
+//! entries of another, even in a cluster without keys. This module only decides; [`super::files`]
+//! removes the entries.
 
 use serde::Deserialize;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// With what the last member of a request's entry begins. No text holds it, for its quotes.
+/// The start of a request entry's last field. Its unescaped quotes cannot occur in a JSON string.
 const RECORDS: &[u8] = b",\"records\":[";
-/// With what every line ends.
+/// The last bytes of every line.
 const END: &[u8] = b"}\n";
 
-/// Who has a share: a key by its name, or all without one, for one kind of entry.
+/// The holder of a share: an access key's name (`None` for all clients without a key) and a kind of
+/// entry.
 pub(super) type ShareHolder = (Option<String>, EntryKind);
-/// Bytes of entries.
+/// Bytes of audit entries, per share holder.
 pub(super) type KeyBytes = BTreeMap<ShareHolder, u64>;
 
-/// What is kept apart.
+/// A class of audit entries that has its own share of the space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum EntryKind {
     /// A change by an operator.
     Change,
     /// A request that was refused, which anybody can cause.
     Refusal,
-    /// The ids of records in entries of other kinds. An entry can stay without them.
+    /// The record ids inside entries of other kinds. They can be evicted while the entry stays.
     Records,
-    /// All else.
+    /// Any other entry.
     Other,
 }
 
-/// What is read of an entry.
+/// The fields of an entry that determine whose share it counts against.
 #[derive(Default, Deserialize)]
 struct EntryKey<'a> {
     #[serde(borrow, default)]
@@ -43,18 +44,18 @@ struct EntryKey<'a> {
     count: Option<u64>,
 }
 
-/// Whose the bytes of a line are.
+/// How the bytes of one line divide among share holders.
 struct LineShares<'a> {
     holder: ShareHolder,
-    /// The line up to its ids of records, if it has some and can stay without them.
+    /// The part of the line before its record ids; `None` if it has no ids that can be cut off.
     head: Option<&'a [u8]>,
-    /// How many bytes these ids take.
+    /// The size of the line's record ids, in bytes.
     record_bytes: u64,
     other_bytes: u64,
 }
 
 impl EntryKind {
-    /// Of a request, by its method and path.
+    /// Classifies a request by its method, path and response status.
     pub(super) fn of(request: &str, status: u16) -> Self {
         match status {
             400..499 => Self::Refusal,
@@ -90,7 +91,7 @@ impl<'a> LineShares<'a> {
     }
 }
 
-/// How much of these lines each key has.
+/// Returns how many bytes of these lines belong to each share holder.
 pub(super) fn bytes_by_key(lines: &[u8]) -> KeyBytes {
     let mut bytes = KeyBytes::new();
     for line in lines.split_inclusive(|byte| *byte == b'\n') {
@@ -103,14 +104,14 @@ pub(super) fn bytes_by_key(lines: &[u8]) -> KeyBytes {
     bytes
 }
 
-/// Adds what keys have elsewhere.
+/// Adds the byte counts in `more` to `sums`.
 pub(super) fn add(sums: &mut KeyBytes, more: KeyBytes) {
     for (key, bytes) in more {
         *sums.entry(key).or_default() += bytes;
     }
 }
 
-/// How much each key has to give up, of those that have too much, so that all fit.
+/// Returns how many bytes each holder above its share must free for the total to fit in `room`.
 pub(super) fn excess(mut used: KeyBytes, room: u64) -> KeyBytes {
     let share = fair_share(used.values().copied().collect(), room);
     used.retain(|_, bytes| {
@@ -120,8 +121,8 @@ pub(super) fn excess(mut used: KeyBytes, room: u64) -> KeyBytes {
     used
 }
 
-/// The most bytes that one key may have so that all have room. A key that needs less than its share
-/// leaves the rest to the others.
+/// Returns the largest per-key limit at which the total fits in `room`. A key that needs less than
+/// its share leaves the rest to the others.
 fn fair_share(mut wanted: Vec<u64>, mut room: u64) -> u64 {
     wanted.sort_unstable();
     let sharers = (1..=wanted.len() as u64).rev();
@@ -135,7 +136,8 @@ fn fair_share(mut wanted: Vec<u64>, mut room: u64) -> u64 {
     u64::MAX
 }
 
-/// The lines without the first ones of keys that have too much, which is less then.
+/// Drops the oldest lines of the holders in `excess`, and deducts the freed bytes from `excess`.
+/// Returns the remaining lines.
 pub(super) fn thinned(lines: &[u8], excess: &mut KeyBytes) -> Vec<u8> {
     let mut left = Vec::new();
     for line in lines.split_inclusive(|byte| *byte == b'\n') {
@@ -156,7 +158,7 @@ pub(super) fn thinned(lines: &[u8], excess: &mut KeyBytes) -> Vec<u8> {
     left
 }
 
-/// Whether a holder has too much; then it has so many bytes less.
+/// Deducts `bytes` from a holder's excess. Returns `false` if the holder has no excess.
 fn gives_up(excess: &mut KeyBytes, holder: &ShareHolder, bytes: u64) -> bool {
     match excess.get_mut(holder) {
         Some(left) if *left > bytes => *left -= bytes,

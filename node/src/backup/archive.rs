@@ -1,8 +1,8 @@
 //! The task that makes the backups of one node: every few seconds, and on request.
 //!
-//! Between them it checks that the newest one is still in the repository, and before each one that
-//! an operator asks for. Findings say when the node has no backup that can be restored, and a
-//! metric shows when the last complete one was made.
+//! Between backups, and before each one that an operator requests, it checks that the newest backup
+//! is still in the repository. Findings report when the node has no restorable backup, and a metric
+//! shows when the last complete one was made.
 
 use super::erasure::ErasedFrames;
 use super::retention::forget_removed;
@@ -25,17 +25,17 @@ use tokio::sync::{mpsc, oneshot, watch};
 const TIDY_EVERY: Duration = Duration::from_secs(600);
 /// The longest wait before a repository is opened, or tried again after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
-/// Why the backups of a node with a twin are worthless.
+/// The error reported when another process backs up under this node's name.
 const SHARED: &str = "another process makes backups under the name of this node: it runs on a \
                       copy of this data folder. Stop it, or give it another backup.address";
 
-/// What is asked of the backups, with the channel for the result.
+/// A request to the backup task, with a channel for the result.
 #[derive(Debug)]
 pub(crate) enum BackupOrder {
-    /// A backup now.
+    /// Make a backup now.
     Copy(oneshot::Sender<Result<BackupSummary, String>>),
-    /// No backup of `node`, this one or a removed one, may hold these records any more. This node's
-    /// log holds none of them.
+    /// Erase these records from all backups of `node`, which is this node or a removed one. They
+    /// must already be gone from this node's log.
     Erase {
         node: NodeId,
         erased: Arc<ErasedFrames>,
@@ -66,7 +66,8 @@ pub(crate) struct NodeBackups {
     pub(crate) newest: watch::Receiver<Arc<ControlState>>,
 }
 
-/// The open repository, and when each duty is due next, by the monotonic clock.
+/// The backup task's state: the open repository, and when each job is next due by the monotonic
+/// clock.
 #[derive(Debug)]
 struct BackupTask {
     backups: NodeBackups,
@@ -121,8 +122,8 @@ impl BackupTask {
         erased.map_err(|error| chain(&error))
     }
 
-    /// Does what is due, or a check and a backup if they are ordered, and updates the findings.
-    /// Returns the backup, if one was made.
+    /// Runs the jobs that are due, or a check and a backup if `is_ordered`, and updates the
+    /// findings. Returns the backup, if one was made.
     async fn turn(&mut self, is_ordered: bool) -> Result<Option<BackupSummary>, String> {
         let done = self.work(is_ordered).await.map_err(|error| chain(&error));
         let now = self.backups.clock.monotonic();
@@ -181,7 +182,7 @@ impl BackupTask {
         self.backup_at = backups.clock.monotonic() + backups.terms.every;
         if tidies {
             self.tidy_at = now + TIDY_EVERY;
-            // The backup is complete, also in a place from which nothing may be deleted.
+            // The backup still counts if the repository forbids deletions.
             if let Err(error) = backups.tidy(writer, taken_at_ms).await {
                 tracing::warn!(why = chain(&error), "expired backups were not removed");
             }
@@ -215,12 +216,12 @@ impl NodeBackups {
         BackupWriter::open(repository, setup, &self.local.reader().extents()).await
     }
 
-    /// What the node holds now: every record that it has acknowledged.
+    /// Captures the node's current contents, including every record that it has acknowledged.
     fn contents(&self) -> NodeContents {
         let taken_at_ms = self.clock.wall_ms();
         let records = self.local.reader().counts().records();
         let extents = self.local.reader().extents();
-        // After the log, so that no record is copied without the keys that protected it.
+        // Read this after the log, so that no record is copied without the keys that protected it.
         let state = Arc::clone(&self.newest.borrow());
         let control = state.cluster().map(|cluster| {
             let control = ControlCopy::of(&state, &self.terms.ancestors);

@@ -1,7 +1,7 @@
-//! The client of a bucket, from the `AWS_` variables.
+//! Builds an S3 client from the `AWS_` environment variables.
 //!
-//! The library panics at its first request on a value that fits no header or URL, so none gets
-//! there.
+//! Values are validated first: the library panics at its first request on one that is invalid in a
+//! header or URL.
 
 use host::outside::{OutsideError, OutsideVariables, ProxyRule};
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
@@ -14,7 +14,7 @@ use url::Url;
 /// The variables that name a store other than Amazon's.
 const ENDPOINTS: [&str; 3] = ["AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"];
 
-/// The store at `url`, and the folder in it.
+/// Opens the object store at `url`. Returns it with the folder that the URL names.
 pub(super) fn open(
     url: &Url,
     variables: &OutsideVariables,
@@ -43,7 +43,7 @@ pub(super) fn open(
     Ok((Box::new(store.build()?), folder))
 }
 
-/// The variables that the library knows, with their names in lower case, and the proxy.
+/// Returns the store's options: the supported `AWS_` variables, named in lower case, and the proxy.
 fn options(variables: &OutsideVariables) -> Result<Vec<(String, String)>, OutsideError> {
     let is_amazon = ENDPOINTS.iter().all(|name| variables.get(name).is_none());
     let mut options = Vec::new();
@@ -71,7 +71,8 @@ fn check(name: &str, value: &str, is_amazon: bool) -> Result<(), OutsideError> {
     Err(OutsideError::malformed(name, expected))
 }
 
-/// The library parses it in both ways, and each refuses something that the other takes.
+/// Whether `text` is an HTTP(S) URL to both `Uri` and `Url`. The library uses both parsers, and
+/// each rejects some input that the other accepts.
 fn is_url(text: &str) -> bool {
     let has_scheme = |uri: Uri| matches!(uri.scheme_str(), Some("http" | "https"));
     text.parse().is_ok_and(has_scheme) && Url::parse(text).is_ok()

@@ -1,20 +1,20 @@
-//! Which of the backups in one place a restore unites: those of one cluster, never of two.
+//! Chooses which backups in a repository a restore merges. They always belong to a single cluster.
 //!
-//! A cluster that was restored from another one succeeds it, unless that one made backups
-//! afterwards. Where more than one cluster is left, the operator is asked. This module does no I/O.
+//! A restored cluster supersedes the original, unless the original made backups afterwards. If more
+//! than one cluster remains, the operator must choose. This module does no I/O.
 
 use super::snapshot::SnapshotHead;
 use super::{Ancestor, ControlCopy};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-/// The most ancestors that a cluster remembers; the oldest go.
+/// Maximum number of ancestors that a cluster remembers. The oldest are dropped first.
 const ANCESTORS_MAX: usize = 64;
 
 /// The backup of one node, as far as it could be read.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FoundBackup {
-    /// The name of its folder.
+    /// The name of the node's folder in the repository.
     pub(crate) node: String,
     /// The name of the snapshot.
     pub(crate) name: String,
@@ -22,28 +22,28 @@ pub(crate) struct FoundBackup {
     pub(crate) control: ControlCopy,
     /// When the entries in `control` were copied.
     pub(crate) control_at_ms: u64,
-    /// Why it cannot be restored, if that is known already.
+    /// Why this backup cannot be restored, if a problem is already known.
     pub(crate) problem: Option<String>,
 }
 
-/// What a restore is made of.
+/// The backups selected for a restore.
 #[derive(Debug)]
 pub(crate) struct ChosenBackups {
-    /// The id of their cluster; `None` if none of them names it.
+    /// The id of the backed-up cluster; `None` if no backup names it.
     pub(crate) cluster: Option<String>,
     pub(crate) backups: Vec<FoundBackup>,
-    /// The latest decisions in them, and the history of the cluster that is made of them.
+    /// The newest control state in the backups, with the restored cluster's ancestry.
     pub(crate) control: ControlCopy,
     /// When the entries in `control` were copied.
     pub(crate) control_at_ms: u64,
 }
 
-/// Chooses among the newest backups of all nodes in a place: those of the cluster whose id begins
-/// with `wanted`, or else of the only one that no other succeeds.
+/// Chooses one cluster's backups among the newest of each node: the cluster whose id starts with
+/// `wanted`, or else the only one that is not superseded.
 ///
 /// # Errors
 ///
-/// The question for the operator.
+/// Returns a message asking the operator to choose if there is no unique match.
 pub(crate) fn choose(found: &[FoundBackup], wanted: Option<&str>) -> Result<ChosenBackups, String> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for backup in found {
@@ -83,11 +83,11 @@ pub(crate) fn choose(found: &[FoundBackup], wanted: Option<&str>) -> Result<Chos
     ))
 }
 
-/// Takes the backups that the operator has named. `found` are the newest ones of all nodes.
+/// Selects the backups that the operator has named. `found` holds the newest backup of each node.
 ///
 /// # Errors
 ///
-/// If they name two clusters.
+/// Fails if the backups belong to different clusters.
 pub(crate) fn accept(
     named: Vec<FoundBackup>,
     found: &[FoundBackup],
@@ -103,15 +103,15 @@ pub(crate) fn accept(
     }
 }
 
-/// Whether a restore does without a backup, unless it is named: its cluster has a successor, or has
-/// removed its node.
+/// Whether a restore can do without this backup, because its cluster was superseded or has removed
+/// its node.
 pub(super) fn is_dispensable(backup: &FoundBackup, found: &[FoundBackup]) -> bool {
     let mut clusters = found.iter().filter_map(|it| it.control.cluster.as_ref());
     is_succeeded(backup, cluster_of(backup, found), found)
         || clusters.any(|cluster| cluster.removed.contains(&backup.node))
 }
 
-/// The cluster that a backup names, or else the one that names its node.
+/// Returns the cluster id in a backup, or else that of a backup which lists its node.
 fn cluster_of<'f>(backup: &'f FoundBackup, found: &'f [FoundBackup]) -> Option<&'f str> {
     let knows_it = |other: &&FoundBackup| {
         other.control.cluster.as_ref().is_some_and(|cluster| {
@@ -122,7 +122,7 @@ fn cluster_of<'f>(backup: &'f FoundBackup, found: &'f [FoundBackup]) -> Option<&
     named.or_else(|| found.iter().find(knows_it)?.head.cluster.as_deref())
 }
 
-/// Whether another cluster was restored from that of a backup after the backup was made.
+/// Whether another cluster was restored from this backup's cluster after the backup was made.
 fn is_succeeded(backup: &FoundBackup, cluster: Option<&str>, found: &[FoundBackup]) -> bool {
     let mut ancestors = found.iter().flat_map(|other| &other.control.ancestors);
     ancestors.any(|ancestor| {
@@ -142,8 +142,8 @@ fn chosen(
         .max_by_key(|it| (it.head.commands, it.head.taken_at_ms));
     let mut control = latest.map(|it| it.control.clone()).unwrap_or_default();
     let control_at_ms = latest.map_or(0, |it| it.control_at_ms);
-    // Rulings are only ever added, and format 1 has them too. Ancestors are known to the node that
-    // was restored.
+    // Keep the longest lists: rulings are append-only, and format 1 has them too; only the restored
+    // node knows the ancestors.
     for backup in &backups {
         if cluster.is_some() && backup.control.rulings.len() > control.rulings.len() {
             control.rulings.clone_from(&backup.control.rulings);
@@ -229,7 +229,7 @@ mod tests {
         }
     }
 
-    /// The backup of a cluster that was restored from these.
+    /// Builds the backup of a cluster that was restored from the backups `of`.
     fn successor(node: &str, of: &[FoundBackup], taken_at_ms: u64) -> FoundBackup {
         let mut backup = backup(node, Some(&node.to_uppercase()), taken_at_ms);
         backup.control.ancestors = choose(of, None).unwrap().control.ancestors;

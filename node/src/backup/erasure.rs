@@ -1,10 +1,10 @@
 //! Erasing records in the backups of a node.
 //!
-//! Every snapshot stays, and holds the same segments as before. First new pieces replace those that
-//! hold an erased body, then the snapshots name them, and at last the old pieces are deleted. So a
-//! crash at any step leaves every backup whole, and a second run finishes the work. Each
-//! snapshot keeps its format and its key. One that has lost an object cannot be rewritten, nor
-//! restored, and is removed.
+//! Every snapshot stays, with the same segments as before. First, pieces that hold an erased body
+//! are rewritten; then the snapshots are updated; finally the old pieces are deleted. So a crash at
+//! any step leaves every backup intact, and a second run finishes the work. Each snapshot keeps its
+//! format and its key. A snapshot with a missing object can be neither rewritten nor restored, and
+//! is removed.
 
 use super::key::BackupKey;
 use super::repository::ReadLists;
@@ -16,18 +16,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::log::{CopyError, Frame, erase_in_copy};
 
-/// What is left of each erased record.
+/// The tombstone frame of each erased record.
 pub(crate) type ErasedFrames = BTreeMap<RecordId, Frame<'static>>;
 
-/// Backups of a node in which records are erased.
+/// Erases records from one node's backups.
 #[derive(Debug)]
 pub(super) struct BackupErasure<'r> {
     repository: &'r BackupRepository,
     node: &'r str,
     erased: Arc<ErasedFrames>,
-    /// Where the work on the bytes is done.
+    /// The pool that rewrites and hashes the bytes.
     pool: &'r BlockingPool,
-    /// The pieces that were looked at, by name, with what takes their place.
+    /// Maps the name of each inspected piece to its replacement, or to itself if it is clean.
     known: BTreeMap<String, SnapshotPiece>,
     lists: ReadLists,
     /// The names of lists that are known to be in the repository.
@@ -35,7 +35,7 @@ pub(super) struct BackupErasure<'r> {
 }
 
 impl<'r> BackupErasure<'r> {
-    /// Pieces of `clean` hold no erased record, and are not read.
+    /// Prepares an erasure. The pieces in `clean` hold no erased record, and are not read.
     pub(super) fn new(
         (repository, node): (&'r BackupRepository, &'r str),
         erased: Arc<ErasedFrames>,
@@ -56,15 +56,15 @@ impl<'r> BackupErasure<'r> {
         }
     }
 
-    /// Rewrites the snapshots of these names as far as they hold one of the records. The old pieces
-    /// are left for [`super::retention::sweep`].
+    /// Rewrites the named snapshots that hold an erased record. The old pieces are left for
+    /// [`super::retention::sweep`].
     ///
     /// # Errors
     ///
-    /// [`RepositoryError`], for one if a snapshot or a piece is damaged: its contents are then
-    /// unknown.
+    /// [`RepositoryError`] if the repository fails, or if a snapshot or piece is damaged, since its
+    /// contents are then unknown.
     pub(super) async fn rewrite(&mut self, names: &[String]) -> Result<(), RepositoryError> {
-        // The newest has most of each segment, so the others bring few pieces that are not known.
+        // Newest first: it has the most of each segment, so older snapshots add few new pieces.
         for name in names.iter().rev() {
             match self.rewrite_one(name).await {
                 Err(error @ RepositoryError::Missing(_)) => {
@@ -107,7 +107,7 @@ impl<'r> BackupErasure<'r> {
             .await
     }
 
-    /// Reads a segment, and writes anew the pieces of it that hold one of the records.
+    /// Reads a segment, and rewrites the pieces that hold an erased record.
     async fn look_at(
         &mut self,
         file: &SnapshotFile,
@@ -141,8 +141,8 @@ impl<'r> BackupErasure<'r> {
     }
 }
 
-/// The pieces of a segment without the bodies of erased records, each as long as before, with the
-/// bytes of those that are new.
+/// Removes erased bodies from a segment. Returns its pieces, each as long as before, with the new
+/// bytes of those that changed.
 fn rewritten(
     file: &SnapshotFile,
     mut bytes: Vec<u8>,

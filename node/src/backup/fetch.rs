@@ -1,4 +1,5 @@
-//! Finds the backups in a place, and fetches the chosen ones as logs. It changes nothing there.
+//! Finds the backups in a repository, and downloads the chosen ones as logs. It never writes to the
+//! repository.
 
 use super::choice::{ChosenBackups, FoundBackup};
 use super::repository::snapshots;
@@ -16,20 +17,20 @@ const PIECES_AT_ONCE: usize = 16;
 pub struct LogCopy {
     /// The name of the node.
     pub node: String,
-    /// When the copy was begun.
+    /// When the backup started, in Unix milliseconds.
     pub taken_at_ms: u64,
-    /// A folder that holds nothing else.
+    /// The folder that holds this copy and nothing else.
     pub data_dir: PathBuf,
 }
 
-/// The logs of a restore.
+/// The logs downloaded for a restore.
 #[derive(Debug, Default)]
 pub(crate) struct FetchedLogs {
-    /// One for each node.
+    /// The log from each node's chosen backup.
     pub(crate) newest: Vec<LogCopy>,
-    /// Earlier ones, with records that the log of their node may have lost.
+    /// Older logs, with records that their node may have lost since.
     pub(crate) branches: Vec<LogCopy>,
-    /// What was left out, each in a sentence.
+    /// One message for each backup that was skipped or is missing.
     pub(crate) left_out: Vec<String>,
 }
 
@@ -82,8 +83,8 @@ pub(crate) async fn find(
     Ok(Some(found))
 }
 
-/// A node that went back to an earlier release copies neither its cluster nor its keys. Its last
-/// backup from before has them.
+/// Fills in the cluster id and access keys from the newest snapshot that has them. A node that was
+/// downgraded to an earlier release backs up neither.
 async fn recall_cluster(
     repository: &BackupRepository,
     found: &mut FoundBackup,
@@ -108,8 +109,8 @@ async fn recall_cluster(
 
 /// Fetches each chosen backup to a folder of its own below `folder`, and checks every piece.
 ///
-/// No node repairs a branch, or the backup of a removed node, and neither is needed as a rule. So
-/// they are left out if they cannot be read.
+/// Branches and backups of removed nodes are skipped if unreadable: no node repairs them, and they
+/// are rarely needed.
 pub(crate) async fn fetch(
     repository: &BackupRepository,
     chosen: &ChosenBackups,

@@ -1,5 +1,5 @@
-//! What a node's folder in the repository really holds: others may delete or change objects, as the
-//! expiry rule of a bucket does.
+//! Tracks which of a node's objects are really in the repository. Something else, such as a
+//! bucket's expiry rule, may delete or change them.
 //!
 //! A check lists the folder, and reads back a few objects: each one once, and again when the store
 //! says that it has changed. It repairs nothing.
@@ -9,27 +9,27 @@ use super::{BackupRepository, BackupSnapshot, RepositoryError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// The time between two checks, for each page of a listing: so their cost per day is constant.
+/// Interval between checks, multiplied by the pages of a listing to keep the daily cost constant.
 const CHECK_EVERY: Duration = Duration::from_secs(10);
 /// The longest time between two checks.
 const CHECK_EVERY_MAX: Duration = Duration::from_secs(600);
-/// How many objects a store lists in one answer.
+/// How many objects a store lists in one response.
 const PAGE_OBJECTS: usize = 1_000;
-/// The most objects that one check reads back.
+/// Maximum number of objects that one check reads back.
 const READ_OBJECTS_MAX: usize = 64;
-/// The bytes after which one check reads no further object.
+/// A check stops reading objects back after this many bytes.
 const READ_BYTES_MAX: u64 = 4 << 20;
 
-/// The objects of one node, as far as it knows.
+/// A node's knowledge of its own objects in the repository.
 #[derive(Debug, Default)]
 pub(super) struct BackupInventory {
     /// The objects under `pieces/` that need not be written again.
     pub(super) stored: BTreeSet<String>,
     /// The objects that were read back intact, with the version that they had then.
     read_back: BTreeMap<String, Option<String>>,
-    /// The greatest name of a snapshot at the last check; `None` before the first.
+    /// The highest snapshot name at the last check; `None` before the first check.
     seen_until: Option<String>,
-    /// The snapshots that this process has written since.
+    /// The snapshots that this process has written since the last check.
     written: BTreeSet<String>,
     /// The nodes that had folders at the last check.
     nodes: Vec<String>,
@@ -42,7 +42,7 @@ pub(super) struct InventoryCheck {
     pub(super) lost: usize,
     /// Whether another process has written a snapshot as this node.
     pub(super) is_shared: bool,
-    /// Whether a node has begun to keep its backups in the same place.
+    /// Whether another node has started backing up to this repository.
     pub(super) has_newcomer: bool,
 }
 
@@ -53,12 +53,13 @@ impl BackupInventory {
         CHECK_EVERY.saturating_mul(pages).min(CHECK_EVERY_MAX)
     }
 
-    /// The greatest name of a snapshot that exists or existed.
+    /// Returns the highest snapshot name seen or written so far.
     pub(super) fn last_name(&self) -> Option<&String> {
         self.seen_until.as_ref().max(self.written.last())
     }
 
-    /// Notes a snapshot before it is written: a write that fails may have arrived.
+    /// Marks a snapshot as this process's own. Call it before writing, since a write that reports
+    /// failure may still have succeeded.
     pub(super) fn note_own(&mut self, name: &str) {
         self.written.insert(name.to_owned());
     }
@@ -97,7 +98,8 @@ impl BackupInventory {
         Ok(found)
     }
 
-    /// Learns which objects are there, and returns how many of the newest backup are not.
+    /// Refreshes the set of stored objects. Returns how many objects of the newest backup are
+    /// missing or damaged.
     async fn check_objects(
         &mut self,
         repository: &BackupRepository,
@@ -118,7 +120,7 @@ impl BackupInventory {
             }
         }
         self.read_back.retain(|name, _| stored.contains(name));
-        // Those that have changed come first.
+        // Read changed objects first.
         unread.sort_by_key(|(piece, _)| !self.read_back.contains_key(&piece.name));
         let mut bytes = 0;
         for (piece, version) in unread.into_iter().take(READ_OBJECTS_MAX) {
@@ -134,7 +136,7 @@ impl BackupInventory {
         }
         let lost = needed().filter(|piece| !stored.contains(&piece.name));
         let lost: BTreeSet<_> = lost.map(|piece| &piece.name).collect();
-        // What a backup that broke off has written need not be written again.
+        // Objects uploaded by an interrupted backup need not be written again.
         let earlier = std::mem::replace(&mut self.stored, stored).into_iter();
         let earlier = earlier.filter(|name| listed.contains_key(name) && !lost.contains(name));
         self.stored.extend(earlier);

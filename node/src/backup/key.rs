@@ -1,4 +1,4 @@
-//! The keys with which an operator has backups encrypted.
+//! Encryption keys for backups.
 //!
 //! The file has comments, and a line of 64 hex digits for each key. The first key encrypts; the
 //! others only open older backups. No key is ever written to a backup or to a log.
@@ -14,19 +14,19 @@ use std::path::{Path, PathBuf};
 use std::{fmt, io};
 use storage::disk::Disk;
 
-/// The longest file that is read, in bytes.
+/// Maximum size of the key file, in bytes.
 const FILE_BYTES_MAX: u64 = 16 << 10;
 /// How many bytes longer an encrypted object is than its content.
 pub(super) const TAG_BYTES: u64 = 16;
 
-/// The content of the file; without a file there is no key, and nothing is encrypted.
+/// The keys in `backup.key_file`. Empty if that setting is unset; backups are then not encrypted.
 #[derive(Clone, Debug, Default)]
 pub struct BackupKeys(Vec<BackupKey>);
 
-/// One key. `Debug` shows only its id.
+/// A backup encryption key. `Debug` shows only its id.
 #[derive(Clone)]
 pub(crate) struct BackupKey {
-    /// Its public name: 8 hex digits.
+    /// The key's public id: 8 hex digits.
     pub(super) id: String,
     for_hashes: [u8; 32],
     for_cipher: [u8; 32],
@@ -35,7 +35,7 @@ pub(crate) struct BackupKey {
 /// Why the keys for backups cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupKeyError {
-    /// The file holds something else. Put the right one there.
+    /// The file is not a valid backup key file.
     #[error(
         "backup.key_file: {0} holds no key: lines of 64 lower-case hex digits, as `stemedb cluster \
          keygen --backup` makes them"
@@ -47,7 +47,7 @@ pub enum BackupKeyError {
 }
 
 impl BackupKeys {
-    /// The text of a file with this key, which must be random.
+    /// Returns the text of a key file for `secret`, which must be random.
     pub fn file_text(secret: &[u8; 32]) -> String {
         format!(
             "# A StemeDB backup key, {}: no backup made with it can be read without it.\n{}\n",
@@ -56,7 +56,7 @@ impl BackupKeys {
         )
     }
 
-    /// Reads the file, if there is one.
+    /// Reads the key file. Returns no keys if `path` is `None`.
     pub(crate) fn read(disk: &dyn Disk, path: Option<&Path>) -> Result<Self, BackupKeyError> {
         let Some(path) = path else {
             return Ok(Self::default());
@@ -85,7 +85,7 @@ impl BackupKeys {
     }
 }
 
-/// The BLAKE3 hash of some bytes. With a key it tells nothing about them, and cannot be forged.
+/// Hashes `bytes` with BLAKE3. A keyed hash reveals nothing about them, and cannot be forged.
 pub(super) fn hash(bytes: &[u8], key: Option<&BackupKey>) -> blake3::Hash {
     key.map_or_else(
         || blake3::hash(bytes),
@@ -104,14 +104,14 @@ impl BackupKey {
         }
     }
 
-    /// The encrypted object with this content.
+    /// Encrypts `content`. Equal content gives equal output.
     pub(super) fn encrypt(&self, content: &[u8]) -> Vec<u8> {
         let nonce = nonce(&hash(content, Some(self)));
         let object = self.cipher().encrypt(&nonce, content);
         object.unwrap_or_else(|_| unreachable!("the cipher takes 256 GiB"))
     }
 
-    /// The content of an object, whose keyed hash is known; `None` if it was changed.
+    /// Decrypts an object, given its content's keyed hash. Returns `None` if authentication fails.
     pub(super) fn decrypt(&self, hash: &blake3::Hash, object: &[u8]) -> Option<Vec<u8>> {
         self.cipher().decrypt(&nonce(hash), object).ok()
     }

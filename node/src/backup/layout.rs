@@ -1,4 +1,4 @@
-//! How a snapshot is stored: as a Merkle tree of lists, so that the next one shares all but a few.
+//! Stores a snapshot as a Merkle tree of lists, so that consecutive snapshots share most lists.
 //!
 //! A snapshot is a sequence of items: decisions of the control plane, names of segments, and their
 //! pieces. Every [`FAN_OUT`] items become a **list**, an object that is named after its hash, and
@@ -16,8 +16,8 @@ use model::hex;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The version of the layout. Its member is not called `format`: at a later `format` the releases
-/// with format 1 stop making backups for good, while an unknown member makes them begin anew.
+/// The layout version. Its JSON field is not called `format`: format-1 releases stop making backups
+/// for good when they see a later `format`, whereas an unknown field makes them start over.
 pub(super) const LAYOUT: u16 = 2;
 /// How many items a list has.
 const FAN_OUT: usize = 8;
@@ -26,7 +26,7 @@ const FAN_OUT: usize = 8;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum ListItem {
-    /// Stands for the items in this object.
+    /// A reference to an object that holds more items.
     List(SnapshotPiece),
     Cluster(ClusterCopy),
     Ancestor(Ancestor),
@@ -35,23 +35,23 @@ pub(super) enum ListItem {
     Entry(String, String),
     /// Begins the segment of this name.
     Segment(String),
-    /// The next piece of that segment.
+    /// The next piece of the current segment.
     Piece(SnapshotPiece),
 }
 
-/// An object under `NODE/snapshots/`.
+/// The root object of a snapshot, stored under `NODE/snapshots/`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct SnapshotRoot {
     layout: u16,
     pub(super) head: SnapshotHead,
-    /// Only lists, segments and pieces: this object is never encrypted.
+    /// The top-level items. Only lists, segments and pieces, since the root is never encrypted.
     pub(super) items: Vec<ListItem>,
     /// The hash of this JSON with an empty `root`, keyed if the head names a key.
     root: String,
 }
 
-/// The same in format 1.
+/// A snapshot object in format 1, which lists all pieces directly.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FlatRoot {
@@ -65,14 +65,14 @@ struct FlatRoot {
     rulings: Vec<TimedRuling>,
 }
 
-/// What an object under `NODE/snapshots/` turns out to be.
+/// A parsed object from `NODE/snapshots/`.
 #[derive(Debug)]
 pub(super) enum ParsedRoot {
-    /// A snapshot of format 1, checked.
+    /// A format-1 snapshot, already verified.
     Flat(Box<BackupSnapshot>),
-    /// A root that is yet to be checked with its key.
+    /// A tree's root, which must still be verified with its key.
     Tree(SnapshotRoot),
-    /// One of this later version.
+    /// A snapshot in this newer, unsupported version.
     Later(u64),
 }
 
@@ -123,7 +123,7 @@ pub(super) fn parse(text: &[u8]) -> Result<ParsedRoot, String> {
 }
 
 impl SnapshotRoot {
-    /// Checks it against its hash. `key` is the one that its head names.
+    /// Verifies the root against its hash. `key` must be the key that its head names.
     pub(super) fn checked(mut self, key: Option<&BackupKey>) -> Result<Self, String> {
         let root = std::mem::take(&mut self.root);
         must_match(&root, &self, key).map(|()| self)
@@ -131,7 +131,7 @@ impl SnapshotRoot {
 }
 
 impl BackupSnapshot {
-    /// Its objects. `key` is the one that its head names.
+    /// Encodes the snapshot as a root and lists. `key` must be the key that its head names.
     pub(super) fn encode(&self, key: Option<&BackupKey>) -> SnapshotObjects {
         if self.is_format_1 {
             let mut flat = FlatRoot {
@@ -152,7 +152,7 @@ impl BackupSnapshot {
         let mut tree = TreeBuilder { key, lists };
         let mut items = vec![tree.control(&self.control)];
         if let Some((last, earlier)) = self.files.split_last() {
-            // Each in a list of its own, so that a compaction of one moves no items of the others.
+            // One list per segment, so that compacting a segment leaves the other lists unchanged.
             let mut segments = Vec::new();
             for file in earlier {
                 let items = tree.segment(file);
@@ -174,7 +174,7 @@ impl BackupSnapshot {
         }
     }
 
-    /// Adds the next item of its tree, in depth-first order; the error says what is wrong.
+    /// Adds the next item of the snapshot's tree, in depth-first order. Fails if it is malformed.
     pub(super) fn add(&mut self, item: ListItem) -> Result<(), String> {
         match item {
             ListItem::List(list) => self.lists.push(list),
@@ -210,8 +210,8 @@ struct TreeBuilder<'k> {
 }
 
 impl TreeBuilder<'_> {
-    /// One list for all decisions. Each kind of entry has lists of its own, since some kinds change
-    /// every few seconds and others hardly ever.
+    /// Builds the list for the control state. Each kind of entry has its own sublists, since some
+    /// kinds change every few seconds and others hardly ever.
     fn control(&mut self, control: &ControlCopy) -> ListItem {
         let cluster = control.cluster.clone().map(ListItem::Cluster);
         let ancestors = control.ancestors.iter().cloned().map(ListItem::Ancestor);

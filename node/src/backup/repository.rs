@@ -19,16 +19,16 @@ use std::path::PathBuf;
 
 /// Objects longer than this are not read: a snapshot of this length names a million pieces.
 const SNAPSHOT_BYTES_MAX: u64 = 256 << 20;
-/// The most objects of one snapshot: enough for 16 TiB of log.
+/// Maximum number of objects in one snapshot: enough for 16 TiB of log.
 const OBJECTS_MAX: usize = 1 << 24;
 
-/// A place for the backups of any number of nodes.
+/// A folder or bucket that holds the backups of any number of nodes.
 #[derive(Debug)]
 pub(crate) struct BackupRepository {
     store: Box<dyn ObjectStore>,
     prefix: Path,
     keys: StoreKeys,
-    /// Where it is, if it is a folder.
+    /// The repository's local path; `None` for a bucket.
     folder: Option<PathBuf>,
     encryption: BackupKeys,
     /// How many more objects can be written or removed, in a test.
@@ -36,17 +36,17 @@ pub(crate) struct BackupRepository {
     pub(super) changes_left: std::sync::atomic::AtomicUsize,
 }
 
-/// The lists that were read, by name: snapshots of a node share most of them.
+/// Cache of lists by name. A node's snapshots share most of their lists.
 pub(super) type ReadLists = BTreeMap<String, Vec<ListItem>>;
 
 /// Whether credentials for the store were found. If not, that may be why it refuses requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StoreKeys {
-    /// A variable gives them; or the repository is a folder, which needs none.
+    /// Credentials are set in the environment, or the repository is a folder and needs none.
     Given,
-    /// There are none.
+    /// No credentials are set.
     Missing,
-    /// They may be in files, which are not read.
+    /// Credentials may be in AWS profile files, which StemeDB does not read.
     InFiles,
 }
 
@@ -101,13 +101,13 @@ pub(crate) enum RepositoryError {
     /// The node was removed from the cluster, and still makes backups. Stop it, or wait a little.
     #[error("{0} was removed from the cluster, and made backups until just now")]
     Busy(String),
-    /// A later release wrote it. Use that release.
+    /// A later release wrote this object. Use that release to read it.
     #[error("{name} has format {format}, and this release reads {LAYOUT}")]
     Later { name: String, format: u64 },
 }
 
 impl RepositoryError {
-    /// Whether it is about one object, and trying again will not help.
+    /// Whether the error concerns a single object and a retry will not help.
     pub(crate) fn is_lasting(&self) -> bool {
         matches!(
             self,
@@ -215,7 +215,7 @@ impl BackupRepository {
         put.map(drop).map_err(self.failed("write", name))
     }
 
-    /// The bytes of an object.
+    /// Reads an object.
     pub(crate) async fn get(&self, name: &str) -> Result<Vec<u8>, RepositoryError> {
         let found = match self.store.get(&self.place(name)).await {
             Err(object_store::Error::NotFound { .. }) => {
@@ -267,12 +267,12 @@ impl BackupRepository {
             .map_err(|error| RepositoryError::Folder(folder.display().to_string(), error))
     }
 
-    /// The names of the objects in a folder, ascending, without the folder's.
+    /// Lists the object names in a folder, in ascending order and without the folder prefix.
     pub(crate) async fn list(&self, folder: &str) -> Result<Vec<String>, RepositoryError> {
         Ok(self.objects(folder).await?.into_keys().collect())
     }
 
-    /// The same with the length and the version of each.
+    /// Lists the objects in a folder by name, with their sizes and versions.
     pub(super) async fn objects(
         &self,
         folder: &str,
@@ -312,7 +312,7 @@ impl BackupRepository {
         self.encryption.current()
     }
 
-    /// The key of this id, which the object `name` needs; none for no id.
+    /// Looks up the key `id` that the object `name` needs. Returns `None` if `id` is `None`.
     pub(super) fn key(
         &self,
         id: Option<&str>,
@@ -326,7 +326,7 @@ impl BackupRepository {
             .transpose()
     }
 
-    /// The head of a snapshot, which needs no key and is not checked.
+    /// Reads a snapshot's head without verifying it, which needs no key.
     pub(super) async fn head(
         &self,
         node: &str,
@@ -340,7 +340,7 @@ impl BackupRepository {
         }
     }
 
-    /// A backup of a node, checked against its root.
+    /// Reads a node's snapshot, and verifies it against its root hash.
     pub(crate) async fn snapshot(
         &self,
         node: &str,
@@ -350,7 +350,7 @@ impl BackupRepository {
             .await
     }
 
-    /// The same, without reading the lists again that are in `lists`.
+    /// Reads and verifies a node's snapshot, using `lists` as a cache.
     pub(super) async fn snapshot_with(
         &self,
         node: &str,
@@ -389,8 +389,8 @@ impl BackupRepository {
         Err(damaged(&path)("it names too many objects".to_owned()))
     }
 
-    /// Writes a snapshot whose pieces are there: first the lists that are not among the `stored`
-    /// objects, then the root.
+    /// Writes a snapshot whose pieces are already stored: first the lists that are not in `stored`,
+    /// then the root.
     pub(super) async fn put_snapshot(
         &self,
         node: &str,
@@ -425,7 +425,7 @@ impl BackupRepository {
         self.put(&path, object).await
     }
 
-    /// The content of a piece, checked against its hash.
+    /// Reads and decrypts a piece, and verifies it against its hash.
     pub(crate) async fn piece(
         &self,
         node: &str,

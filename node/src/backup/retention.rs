@@ -1,4 +1,4 @@
-//! Which snapshots expire, and the removal of what no snapshot needs.
+//! Expires snapshots, and removes objects that no snapshot refers to.
 
 use super::repository::{ReadLists, pieces, snapshots};
 use super::{BackupRepository, RepositoryError};
@@ -82,12 +82,12 @@ pub(super) async fn forget_removed(
     Ok(())
 }
 
-/// When a snapshot of this name was begun, in milliseconds since the Unix epoch.
+/// Parses a snapshot's start time, in Unix milliseconds, from its name.
 pub(super) fn taken_at(name: &str) -> Option<u64> {
     name.trim_end_matches(".json").parse().ok()
 }
 
-/// For how long a snapshot is kept at most once there is a newer one.
+/// Returns the maximum age of any snapshot but the newest, in milliseconds.
 pub(crate) fn kept_for_ms(keep_days: u64) -> u64 {
     keep_days.max(1) * DAY_MS
 }

@@ -1,4 +1,4 @@
-//! What one backup of a node consists of, and which parts of the last one the next one reuses.
+//! The contents of a node's backup, and which parts the next backup reuses.
 //!
 //! This module copies nothing. [`super::layout`] says how a snapshot is stored.
 
@@ -9,29 +9,29 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU8;
 
-/// The most bytes of one piece of a segment, and its usual size: 1 MiB. In a folder each object
-/// costs one sync beside those of the log, and larger ones would delay writes noticeably.
+/// The maximum and usual size of a segment's piece: 1 MiB. In a folder each object costs a sync
+/// that competes with the log's, and larger objects would delay writes noticeably.
 pub(crate) const PIECE_BYTES_MAX: u32 = 1 << 20;
 /// A sealed segment may have this many pieces more than necessary. Beyond that it is copied again,
 /// in fewer pieces.
 const SURPLUS_PIECES_MAX: usize = 8;
-/// A piece below this size is small.
+/// Pieces below this size are candidates for merging.
 const SMALL_PIECE_BYTES: u32 = 32 << 10;
-/// So many small pieces may end a segment. Beyond that they are merged from time to time.
+/// Maximum number of small pieces at the end of a segment before the periodic cleanup merges them.
 const SMALL_PIECES_MAX: usize = 32;
 
 /// One backup of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct BackupSnapshot {
-    /// The name of its object under `NODE/snapshots/`.
+    /// The name of the snapshot's object under `NODE/snapshots/`.
     pub(crate) name: String,
-    /// Whether it is stored in format 1, which has nothing of the cluster but its rulings.
+    /// Whether the snapshot is in format 1, which stores no control state except rulings.
     pub(crate) is_format_1: bool,
     pub(crate) head: SnapshotHead,
     /// The segments, in the order of the log.
     pub(crate) files: Vec<SnapshotFile>,
     pub(crate) control: ControlCopy,
-    /// The objects that list all this, once it is stored.
+    /// The list objects of the snapshot's Merkle tree; empty until it is stored.
     pub(crate) lists: Vec<SnapshotPiece>,
 }
 
@@ -41,37 +41,37 @@ pub(crate) struct BackupSnapshot {
 pub(crate) struct SnapshotHead {
     /// The node's name.
     pub(crate) node: String,
-    /// The id of its cluster, if that is known.
+    /// The id of the node's cluster, if known.
     pub(crate) cluster: Option<String>,
     /// When the backup began: it has every record that the node had acknowledged by then.
     pub(crate) taken_at_ms: u64,
-    /// How many records the node had then, erased ones not counted.
+    /// The node's record count at backup time, excluding erased records.
     pub(crate) records: u64,
     /// How many commands the control plane had applied: of two snapshots of a cluster, the one with
     /// more has the later [`ControlCopy`].
     pub(crate) commands: u64,
-    /// The id of the key with which its objects are encrypted.
+    /// The id of the encryption key; `None` if the snapshot is not encrypted.
     pub(crate) key: Option<String>,
     /// Earlier snapshots of this node with records that its log may lack.
     pub(crate) branches: Vec<LogBranch>,
-    /// Whether two processes made backups as this node, so that this one may be of either.
+    /// Whether two processes made backups as this node, so that this snapshot may be from either.
     pub(crate) is_shared: bool,
 }
 
-/// The last snapshot from before a log lost a part, or was put back to an older copy.
+/// The last snapshot taken before a log lost data or was rolled back to an older copy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LogBranch {
-    /// The name of that snapshot.
+    /// The snapshot's name.
     pub(crate) snapshot: String,
-    /// When the node found that its log does not continue it.
+    /// When the node found that its log had diverged from the snapshot.
     pub(crate) since_ms: u64,
 }
 
-/// The decisions of the control plane that a restored cluster begins with, and its history.
+/// The control state that a restored cluster starts with, and the cluster's ancestry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ControlCopy {
-    /// `None` if the node knew no control state, or its release copied none.
+    /// Members and settings; `None` if the node had no control state, or its release copied none.
     pub(crate) cluster: Option<ClusterCopy>,
     /// The rulings on curators, tiers, agents and lenses.
     pub(crate) rulings: Vec<TimedRuling>,
@@ -94,11 +94,12 @@ pub(crate) struct ClusterCopy {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Ancestor {
-    /// Its id, if its backups named it.
+    /// The ancestor's cluster id, if its backups named it.
     pub(crate) cluster: Option<String>,
     /// The nodes whose backups were restored.
     pub(crate) nodes: BTreeSet<String>,
-    /// When its newest backup at that time was begun. A later one shows that it lives on.
+    /// The start time of the ancestor's newest backup at the restore. A later backup shows that the
+    /// ancestor kept running.
     pub(crate) taken_at_ms: u64,
 }
 
@@ -115,17 +116,17 @@ pub(crate) struct SnapshotFile {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SnapshotPiece {
-    /// Its name: what it is a piece of, and the first digits of the hash. That of an encrypted one
-    /// ends in a dot and the id of the key.
+    /// The object name: a stem for the segment or list, then the first digits of the hash. An
+    /// encrypted piece's name ends in a dot and the key id.
     pub(crate) name: String,
-    /// The length of its content.
+    /// The length of the unencrypted content.
     pub(crate) bytes: u32,
     /// BLAKE3 of its content, keyed if it is encrypted: 64 hex digits.
     pub(crate) blake3: String,
 }
 
 impl BackupSnapshot {
-    /// How many bytes of log it holds.
+    /// Returns the size of the log in this snapshot, in bytes.
     pub(crate) fn bytes(&self) -> u64 {
         self.files.iter().map(|file| u64::from(file.bytes())).sum()
     }
@@ -142,7 +143,7 @@ impl BackupSnapshot {
 }
 
 impl ControlCopy {
-    /// The copy of a control state.
+    /// Copies the parts of a control state that a backup stores.
     pub(super) fn of(state: &ControlState, ancestors: &[Ancestor]) -> Self {
         let cluster = state.members().zip(state.settings());
         let entries = state.entries("");
@@ -162,8 +163,8 @@ impl ControlCopy {
 }
 
 impl SnapshotFile {
-    /// Whether its name is that of a log segment: restored data is written under this name, so no
-    /// other name may pass.
+    /// Whether the name is a valid log segment name. A restore writes to this name, so any other
+    /// must be rejected.
     pub(crate) fn is_segment(&self) -> bool {
         let stem = self.name.strip_suffix(".log");
         stem.is_some_and(|stem| {
@@ -179,14 +180,14 @@ impl SnapshotFile {
         bytes.fold(0, u32::saturating_add)
     }
 
-    /// The pieces of an earlier backup that still serve for a segment of `bytes` bytes: all of
-    /// them, or none if the segment is sealed and in too many pieces.
+    /// Returns the pieces of an earlier backup to reuse for a segment of `bytes` bytes: all of
+    /// them, or none if the segment is sealed and too fragmented.
     pub(crate) fn kept(earlier: Option<&Self>, name: &str, bytes: u32, is_sealed: bool) -> Self {
         let whole = usize::try_from(bytes.div_ceil(PIECE_BYTES_MAX)).unwrap_or(usize::MAX);
         let is_in_crumbs = |file: &&Self| {
             is_sealed && file.pieces.len() > whole.saturating_add(SURPLUS_PIECES_MAX)
         };
-        // A copy that is longer than the segment belongs to another one.
+        // A copy that is longer than the segment must be of a different segment.
         let kept = earlier.filter(|file| file.bytes() <= bytes && !is_in_crumbs(file));
         kept.cloned().unwrap_or_else(|| Self {
             name: name.to_owned(),
@@ -206,13 +207,13 @@ impl SnapshotFile {
 }
 
 impl SnapshotPiece {
-    /// The piece of a segment that begins at `from`.
+    /// Describes the piece of segment `file` that starts at offset `from`.
     pub(super) fn of(file: &str, from: u32, bytes: &[u8], key: Option<&BackupKey>) -> Self {
         let stem = file.trim_end_matches(".log");
         Self::named(&format!("{stem}-{from:010}"), bytes, key)
     }
 
-    /// The object with this content, whose name begins with `stem`.
+    /// Describes an object with this content, named by `stem` and the content's hash.
     pub(super) fn named(stem: &str, bytes: &[u8], key: Option<&BackupKey>) -> Self {
         let hash = key::hash(bytes, key).to_string();
         let short: String = hash.chars().take(16).collect();
@@ -224,17 +225,17 @@ impl SnapshotPiece {
         }
     }
 
-    /// The id of the key with which it is encrypted.
+    /// Returns the id of the piece's encryption key, or `None` if it is not encrypted.
     pub(super) fn key_id(&self) -> Option<&str> {
         Some(self.name.split_once('.')?.1)
     }
 
-    /// The length of its object.
+    /// Returns the size of the stored object, including any encryption tag.
     pub(super) fn stored_bytes(&self) -> u64 {
         u64::from(self.bytes) + self.key_id().map_or(0, |_| key::TAG_BYTES)
     }
 
-    /// Whether this is its content. `key` is the one that it names.
+    /// Whether `bytes` match the piece's length and hash. `key` must be the piece's key.
     pub(super) fn is(&self, bytes: &[u8], key: Option<&BackupKey>) -> bool {
         let hash = blake3::Hash::from_hex(&self.blake3);
         usize::try_from(self.bytes) == Ok(bytes.len())

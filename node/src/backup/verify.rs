@@ -17,7 +17,7 @@ pub struct VerifyReport {
 }
 
 /// Reads the newest backup of each node and checks every piece against its hash. Damaged objects
-/// are reported by name. A backup under another key is only counted if a restore does without it.
+/// are reported by name. A backup under an unknown key is skipped if a restore does not need it.
 ///
 /// # Errors
 ///

@@ -20,15 +20,15 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::log::SegmentExtent;
 
-/// Backups of a removed node are left alone until its last one is so old: if the node still runs,
-/// it goes on from the pieces that it wrote.
+/// A removed node's backups are not rewritten until the newest is this old. If the node still runs,
+/// it builds on the pieces that it wrote.
 const QUIET_FOR_MS: u64 = 10 * 60 * 1_000;
-/// For the time of how many checks a folder counts as shared after another process wrote there.
+/// A folder counts as shared for this many check intervals after another process wrote to it.
 const SHARED_FOR_CHECKS: u32 = 3;
-/// The most branches that are kept; the oldest go.
+/// Maximum number of branches kept. The oldest are dropped first.
 const BRANCHES_MAX: usize = 8;
 
-/// What a [`BackupWriter`] works with.
+/// The configuration and dependencies of a [`BackupWriter`].
 #[derive(Clone, Debug)]
 pub(super) struct WriterSetup {
     pub(super) node: String,
@@ -38,18 +38,18 @@ pub(super) struct WriterSetup {
     pub(super) clock: Arc<dyn NodeClock>,
 }
 
-/// What a node holds at one time.
+/// A point-in-time view of a node's log and control state.
 #[derive(Debug, Default)]
 pub(super) struct NodeContents {
     pub(super) taken_at_ms: u64,
     pub(super) records: u64,
     pub(super) extents: Vec<SegmentExtent>,
-    /// The id of its cluster, the number of commands applied, and their result; `None` while the
-    /// node knows no control state.
+    /// The cluster id, the number of commands applied, and the control state; `None` while the node
+    /// has no control state.
     pub(super) control: Option<(String, u64, ControlCopy)>,
 }
 
-/// The backups of one node in a repository.
+/// Writes one node's backups to a repository.
 #[derive(Debug)]
 pub(super) struct BackupWriter {
     pub(super) repository: BackupRepository,
@@ -57,20 +57,21 @@ pub(super) struct BackupWriter {
     inventory: BackupInventory,
     /// The newest snapshot in the repository.
     newest: Option<BackupSnapshot>,
-    /// The segments of that snapshot that the log continues.
+    /// The segments of the newest snapshot that are still a prefix of the log's.
     copied: Vec<SnapshotFile>,
     branches: Vec<LogBranch>,
     /// How many objects of the newest snapshot are known to be missing or damaged.
     lost: usize,
-    /// Until when another process counts as writing there too, by the monotonic clock.
+    /// Until when another process is assumed to write to this node's folder, by the monotonic
+    /// clock.
     shared_until: Duration,
-    /// Whether to write a snapshot even if nothing is new. That shows a restore that this cluster
-    /// lives on beside one that was restored from it.
+    /// Whether to write a snapshot even if nothing has changed. It tells a restore that this
+    /// cluster still runs alongside one that was restored from it.
     is_due: bool,
 }
 
 impl BackupWriter {
-    /// Takes up the backups of a node whose log has these extents.
+    /// Resumes from the node's newest backup, if any. `extents` describes the node's current log.
     pub(super) async fn open(
         repository: BackupRepository,
         setup: WriterSetup,
@@ -91,7 +92,7 @@ impl BackupWriter {
         if let Some(name) = writer.repository.list(&snapshots(node)).await?.last() {
             match writer.repository.snapshot(node, name).await {
                 Ok(newest) => writer.resume(newest, extents).await?,
-                // A setting that went missing must not end the encryption.
+                // Losing the key setting must not silently turn off encryption.
                 Err(error @ RepositoryError::Encrypted { .. })
                     if writer.repository.current_key().is_none() =>
                 {
@@ -111,8 +112,8 @@ impl BackupWriter {
         Ok(writer)
     }
 
-    /// Builds on the parts of a snapshot that the log continues. If there are others, the snapshot
-    /// may have records that the log has lost, and is kept as a branch.
+    /// Reuses the snapshot's segments that are a prefix of the log's. If any has diverged, the
+    /// snapshot may hold records that the log has lost, and is kept as a branch.
     async fn resume(
         &mut self,
         newest: BackupSnapshot,
@@ -133,7 +134,7 @@ impl BackupWriter {
             }
         }
         self.branches.clone_from(&newest.head.branches);
-        // One from a shared folder may be that of a copy of this node.
+        // A snapshot in a shared folder may come from a clone of this node.
         if has_diverged && !newest.head.is_shared {
             tracing::warn!(
                 snapshot = newest.name,
@@ -150,8 +151,8 @@ impl BackupWriter {
         Ok(())
     }
 
-    /// Whether a segment has the last piece of a copy. One that went another way has other bytes
-    /// from there on.
+    /// Whether a segment extends its backed-up copy. Comparing the last piece is enough, since a
+    /// segment differs everywhere after the point where it diverged.
     async fn continues(
         &self,
         extent: &SegmentExtent,
@@ -169,7 +170,7 @@ impl BackupWriter {
         Ok(last.is(&bytes, self.repository.key(last.key_id(), &last.name)?))
     }
 
-    /// Looks whether the newest backup is still there.
+    /// Checks that the newest backup is still intact in the repository.
     pub(super) async fn check(&mut self) -> Result<(), RepositoryError> {
         let newest = self.newest.as_ref();
         let found = self
@@ -202,13 +203,13 @@ impl BackupWriter {
         self.setup.clock.monotonic() < self.shared_until
     }
 
-    /// Has the next backup write a snapshot even if nothing is new.
+    /// Forces the next backup to write a snapshot even if nothing has changed.
     pub(super) fn insist(&mut self) {
         self.is_due = true;
     }
 
-    /// Makes one backup; with `merges`, small pieces are copied again as one. Returns how many
-    /// bytes of log it has, and how many of them were uploaded.
+    /// Makes one backup, merging small pieces if `merges` is set. Returns the size of the log and
+    /// the bytes uploaded.
     pub(super) async fn back_up(
         &mut self,
         contents: NodeContents,
@@ -247,13 +248,13 @@ impl BackupWriter {
         Ok((bytes, bytes_copied))
     }
 
-    /// The snapshot of these contents.
+    /// Builds the next snapshot, without storing it.
     fn draft(&mut self, contents: NodeContents, files: Vec<SnapshotFile>) -> BackupSnapshot {
         let now_ms = contents.taken_at_ms;
         let lasts_ms = kept_for_ms(self.setup.keep_days);
         self.branches
             .retain(|branch| now_ms.saturating_sub(branch.since_ms) < lasts_ms);
-        // A node that knows no control state must not make a closed cluster an open one.
+        // Without a control state, reuse the last one, or a restore would lose the access keys.
         let (cluster, commands, control) = match (contents.control, &self.newest) {
             (Some((cluster, commands, control)), _) => (Some(cluster), commands, control),
             (None, Some(BackupSnapshot { head, control, .. })) => {
@@ -282,9 +283,8 @@ impl BackupWriter {
         }
     }
 
-    /// Copies the pieces of a segment that were lost, and what follows them. A lost piece gets the
-    /// same bytes and name again, so older snapshots are complete again too. Returns the bytes
-    /// uploaded.
+    /// Uploads a segment's lost pieces and its new data. A lost piece gets the same bytes and name
+    /// again, which also repairs older snapshots. Returns the bytes uploaded.
     async fn complete(
         &mut self,
         file: &mut SnapshotFile,
@@ -308,7 +308,7 @@ impl BackupWriter {
         Ok(uploaded)
     }
 
-    /// Copies one piece of a segment, unless it is there.
+    /// Uploads one piece of a segment, unless the repository already has it.
     async fn copy(
         &mut self,
         extent: &SegmentExtent,
@@ -351,8 +351,8 @@ impl BackupWriter {
         read.map_err(|error| unreadable(error.to_string()))
     }
 
-    /// Erases records in all backups of a node. The newest one of this node was just made, from a
-    /// log without them.
+    /// Erases records in all backups of `node`. This node must have just made a backup of a log
+    /// without them.
     pub(super) async fn erase(
         &mut self,
         node: &str,
@@ -378,7 +378,7 @@ impl BackupWriter {
 
     /// Removes expired snapshots, and the objects that no remaining snapshot names.
     pub(super) async fn tidy(&mut self, now_ms: u64) -> Result<(), RepositoryError> {
-        // Only these are sure to stay.
+        // Only the newest snapshot's objects are sure to survive the sweep.
         let newest = self.newest.iter().flat_map(BackupSnapshot::objects);
         let newest = newest.filter(|piece| self.inventory.stored.contains(&piece.name));
         self.inventory.stored = newest.map(|piece| piece.name.clone()).collect();

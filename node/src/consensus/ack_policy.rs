@@ -7,12 +7,12 @@ use api::database::ChangeError;
 use api_types::admin::{AckChange, AckScope};
 
 impl ConsensusMember {
-    /// Changes parts of the policy, and returns once this node goes by it.
+    /// Changes the given fields of the acknowledgement policy. Returns once this node applies it.
     ///
     /// # Errors
     ///
-    /// [`ChangeError`], for one while a member runs an earlier release. Without a leader, the
-    /// change may still be made later; asking again is harmless.
+    /// [`ChangeError`] if a member runs an earlier release or the change is not committed. Without
+    /// a leader, it may still be committed later; retrying is harmless.
     pub(crate) async fn set_ack(&self, change: AckChange) -> Result<(), ChangeError> {
         let asked = self.stamp_request().await?;
         let is_current = self.learn_from_leader().await.is_some();

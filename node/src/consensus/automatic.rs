@@ -16,13 +16,14 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How often the leader decides.
+/// How often the leader checks for due membership changes.
 const DECIDE_EVERY: Duration = Duration::from_millis(200);
-/// How long a change may wait before operators are told. Shorter waits are usual: a node may be
-/// back before gossip has given up its former self.
+/// How long a membership change may wait before a finding reports it. Shorter waits are normal: a
+/// node may be back before gossip has declared its previous run dead.
 const WAIT_MAX: Millis = Millis(15_000);
 
-/// Runs until the node stops. A roster shrinks the cluster once it has stood for `shrink_delay`.
+/// Applies the roster until the node stops. The cluster shrinks only once the roster has been
+/// unchanged for `shrink_delay`.
 pub(crate) async fn run(
     this: Arc<ConsensusMember>,
     rosters: watch::Receiver<Option<Roster>>,
@@ -61,7 +62,7 @@ pub(crate) async fn run(
 }
 
 impl ConsensusMember {
-    /// Makes the next change that is due. Returns why others are not made.
+    /// Makes the next due membership change. Returns the reasons why other changes are waiting.
     async fn follow_roster(
         &self,
         absent: &BTreeMap<NodeId, Millis>,

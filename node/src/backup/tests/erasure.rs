@@ -9,7 +9,7 @@ use node_world::World;
 use storage::disk::StdDisk;
 use storage::log::LogReader;
 
-/// So short that frames lie across two pieces.
+/// A piece size so small that frames span two pieces.
 const PIECE: u32 = 1_500;
 
 /// Makes a backup as a node does, after an earlier one. The first is of format 1.
@@ -58,7 +58,7 @@ async fn backups(folder: &Path) -> BackupSnapshot {
     append(&mut log, 16..31);
     back_up(&plain, &log.reader(), Some(&first), 2).await;
     let third = back_up(&encrypting, &log.reader(), None, 3).await;
-    // As an erasure does, this ends the segment.
+    // Seal the segment, as an erasure does.
     append(&mut log, 31..35);
     append(&mut log, 36..40);
     append(&mut log, 41..45);
@@ -68,7 +68,7 @@ async fn backups(folder: &Path) -> BackupSnapshot {
         compacted.unwrap();
     }
     let newest = back_up(&encrypting, &log.reader(), Some(&third), 4).await;
-    // As a crash during a write leaves it.
+    // Simulate a file left by a crash during a write.
     fs::write(folder.join(pieces(NODE)).join("unfinished#1"), SECRET).unwrap();
     newest
 }
@@ -105,7 +105,7 @@ async fn an_erasure_that_breaks_off_anywhere_leaves_every_backup_whole_and_is_en
     let counts: Vec<_> = before.values().map(BTreeMap::len).collect();
     assert_eq!(counts, [15, 30, 30, 36], "the last one has no erased body");
     assert!(!with_secret(folder.path()).await.is_empty());
-    // In the place of each body there is an erasure then.
+    // Afterwards, a tombstone replaces each erased body.
     let mut expected = before.clone();
     for (id, found) in expected.values_mut().flatten() {
         *found = is_erased(id);

@@ -20,12 +20,12 @@ use storage::log::{
 const NODE: &str = "00000000000000aa";
 const SECRET: &[u8] = b"has to go";
 
-/// Records `n` for which this holds are erased.
+/// Whether the tests erase this record.
 fn is_erased(id: &RecordId) -> bool {
     id.0[0].is_multiple_of(5)
 }
 
-/// The repository in a folder, with the keys of these numbers.
+/// Opens the repository in `folder`, with a test key for each number in `keys`.
 pub(super) fn repository(folder: &Path, keys: &[u8]) -> BackupRepository {
     let text: String = keys
         .iter()
@@ -76,7 +76,7 @@ fn erased() -> Arc<ErasedFrames> {
     Arc::new(ids.map(|id| (id, frame(id))).collect())
 }
 
-/// What a restore of each snapshot finds: records, and whether they are erased there.
+/// Restores each snapshot. Returns its record ids, and whether each is erased.
 async fn restored(folder: &Path) -> BTreeMap<String, BTreeMap<RecordId, bool>> {
     let repository = repository(folder, &[1, 2]);
     let mut all = BTreeMap::new();
@@ -112,8 +112,8 @@ fn has_secret(bytes: &[u8]) -> bool {
     bytes.windows(SECRET.len()).any(|window| window == SECRET)
 }
 
-/// The objects that hold the secret, decrypted or as they are, and those that no snapshot names:
-/// nothing is known of them.
+/// Returns the objects that may hold the secret: those that contain it once decrypted, and those
+/// that no snapshot refers to.
 async fn with_secret(folder: &Path) -> BTreeSet<String> {
     let repository = repository(folder, &[1, 2]);
     let files = fs::read_dir(folder.join(pieces(NODE))).unwrap();

@@ -22,7 +22,7 @@ async fn start(
     BackupWriter::open(repository(folder, keys), setup, &log.reader().extents()).await
 }
 
-/// A log whose control plane has the secret in an entry, at a time that stands still.
+/// Builds backup contents with a fixed time, and with the secret in a control-plane entry.
 fn contents(log: &LogWriter) -> NodeContents {
     let control = ControlCopy {
         entries: [("key/1".to_owned(), SECRET.to_vec())].into(),
@@ -106,7 +106,7 @@ async fn an_encrypted_backup_shows_nothing_and_never_turns_into_a_plain_or_an_op
     let refused = start(folder.path(), &[], &log).await.unwrap_err();
     assert!(refused.to_string().contains("backup.key_file"), "{refused}");
 
-    // With a new key, and without a control state.
+    // Back up again with a new key, and without a control state.
     let mut writer = start(folder.path(), &[2, 1], &log).await.unwrap();
     let unknowing = NodeContents {
         control: None,
@@ -132,7 +132,7 @@ async fn a_log_that_went_back_is_copied_anew_and_its_last_backup_stays() {
     append(&mut log, 1..5);
     let mut writer = start(folder.path(), &[], &log).await.unwrap();
     back_up(&mut writer, &log).await;
-    // The same log from an older copy of the disk, which has grown beyond the backup since.
+    // Simulate a log that was rolled back to an older disk copy and has since outgrown the backup.
     let mut other = open(&MemoryDisk::new());
     append(&mut other, 1..3);
     append(&mut other, 11..15);
