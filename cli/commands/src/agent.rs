@@ -42,8 +42,8 @@ pub enum TierCommand {
     Grant(TierGrant),
     /// Revokes an agent's tier
     ///
-    /// Its claims are then treated like those of any agent without one: see `cluster config set
-    /// --tiers-open`.
+    /// Its claims are then treated like those of any agent without a tier: see
+    /// `cluster config set --tiers-open`.
     #[command(name = "remove", alias = "revoke")]
     Revoke(AgentArgument),
     /// Lists the agents with their granted tiers
@@ -72,10 +72,10 @@ pub enum AgentCommand {
     List(HistoryArguments),
 }
 
-/// An agent, and since when it is blocked.
+/// Arguments of `agent block`: the agent and the start of the block.
 #[derive(Clone, Debug, clap::Args)]
 pub struct BlockedAgent {
-    /// The agent.
+    /// The agent to block.
     #[command(flatten)]
     pub agent: AgentArgument,
     /// Records that nodes accepted after this time do not count, like 2027-01-15T12:00:00Z
@@ -84,7 +84,7 @@ pub struct BlockedAgent {
     pub since: Option<String>,
 }
 
-/// An agent.
+/// A command-line argument that names an agent.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AgentArgument {
     /// The agent's id, the file with its key, or the name of its key in the key folder
@@ -92,10 +92,10 @@ pub struct AgentArgument {
     pub agent: String,
 }
 
-/// An agent and its subjects.
+/// Arguments of `agent curator add`: the agent and the subjects that it may curate.
 #[derive(Clone, Debug, clap::Args)]
 pub struct CuratorAppointment {
-    /// The agent.
+    /// The agent to appoint.
     #[command(flatten)]
     pub agent: AgentArgument,
     /// Only for this subject and all below it, like hr://team-a; repeatable, and replaces the
@@ -104,10 +104,10 @@ pub struct CuratorAppointment {
     pub prefixes: Vec<String>,
 }
 
-/// An agent and its tier.
+/// Arguments of `agent tier set`: the agent and the tier to grant.
 #[derive(Clone, Debug, clap::Args)]
 pub struct TierGrant {
-    /// The agent.
+    /// The agent that is granted the tier.
     #[command(flatten)]
     pub agent: AgentArgument,
     /// regulatory, clinical, observational, expert, community or anecdotal, from the strongest to
@@ -116,7 +116,7 @@ pub struct TierGrant {
     pub tier: SourceClass,
 }
 
-/// The rulings to show.
+/// Selects whether a list shows only the current rulings or past ones too.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct HistoryArguments {
     /// Includes past rulings, also revoked ones
@@ -125,7 +125,7 @@ pub struct HistoryArguments {
 }
 
 impl CuratorCommand {
-    /// Does it, on the admin listener of any node.
+    /// Appoints, dismisses or lists curators, through the admin listener of any node.
     ///
     /// # Errors
     ///
@@ -163,11 +163,11 @@ impl CuratorCommand {
 }
 
 impl AgentCommand {
-    /// Does it, on the admin listener of any node.
+    /// Admits, expels, blocks, unblocks or lists agents, through the admin listener of any node.
     ///
     /// # Errors
     ///
-    /// As [`CuratorCommand::run`].
+    /// Fails in the same cases as [`CuratorCommand::run`].
     pub fn run(
         &self,
         admin: &NodeClient,
@@ -202,11 +202,11 @@ impl AgentCommand {
 }
 
 impl TierCommand {
-    /// Does it, on the admin listener of any node.
+    /// Grants, revokes or lists tiers, through the admin listener of any node.
     ///
     /// # Errors
     ///
-    /// As [`CuratorCommand::run`].
+    /// Fails in the same cases as [`CuratorCommand::run`].
     pub fn run(
         &self,
         admin: &NodeClient,
@@ -269,7 +269,7 @@ impl AgentArgument {
     }
 }
 
-/// Sends a ruling, and prints what the agent `is` since then.
+/// Sends a ruling, and prints the agent's new status (`is`) with the time when it takes effect.
 fn rule(
     admin: &NodeClient,
     request: &RulingRequest,
@@ -285,11 +285,11 @@ fn rule(
     Ok(console.line(format_args!("{} {is}{since}", request.agent_id))?)
 }
 
-/// The words of some rulings, and where those are that hold now.
+/// The kinds of ruling that a list shows, and a function that selects the rulings now in force.
 struct ShownRulings<'a>(&'a [&'a str], fn(CurrentAuthorities) -> Vec<DatedRuling>);
 
 impl HistoryArguments {
-    /// Shows some of the rulings, or for a program all that the node says.
+    /// Prints the selected rulings as a table, or the node's whole response with `--json`.
     fn list(
         self,
         admin: &NodeClient,
@@ -338,7 +338,7 @@ fn print(
             harmless(&since),
         ]);
     }
-    // An id is there to be copied.
+    // Never wrap the ids, so that users can copy them.
     if let Some(agents) = table.column_mut(0) {
         agents.set_constraint(ColumnConstraint::ContentWidth);
     }
@@ -350,7 +350,7 @@ fn start(ruled: &DatedRuling) -> Option<&str> {
     ruled.blocked_after.as_deref().or(ruled.since.as_deref())
 }
 
-/// What is so since it was ruled.
+/// Describes the status that a ruling gives its agent, such as "curator" or "blocked".
 fn effect(ruled: &DatedRuling) -> &str {
     match (ruled.ruling.as_str(), &ruled.tier) {
         ("appoint", _) => "curator",
@@ -369,7 +369,7 @@ fn effect(ruled: &DatedRuling) -> &str {
     }
 }
 
-/// A stamp as people read times; one that is none as it is.
+/// Formats a stamp as an RFC 3339 time. Text that is not a stamp is returned unchanged.
 fn moment(stamp: &str) -> String {
     let seconds = stamp
         .parse()

@@ -16,7 +16,7 @@ use terminal::failure::CommandFailure;
 use terminal::text::parse_moment;
 use terminal::text::words;
 
-/// Signs one claim.
+/// Arguments of `assert`: the fields of one claim.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AssertCommand {
     /// The subject, like geo://country/BO
@@ -27,7 +27,7 @@ pub struct AssertCommand {
     /// not 1.10), anything else is Text
     #[arg(allow_hyphen_values = true)]
     pub value: String,
-    /// Takes the value as this type
+    /// Parses the value as this type
     #[arg(long = "type", value_name = "TYPE")]
     #[arg(value_parser = ["Text", "Number", "Boolean", "Reference"], ignore_case = true)]
     pub object_type: Option<String>,
@@ -37,13 +37,13 @@ pub struct AssertCommand {
     /// The tier of its source: regulatory, clinical, observational, expert, community or anecdotal
     #[arg(long, value_name = "CLASS", value_parser = source_class)]
     pub source_class: Option<SourceClass>,
-    /// The class by the subject's scheme, if none is given.
+    /// Derives the tier from the subject's scheme, if no tier is given.
     #[command(flatten)]
     pub schemes: SchemeChoice,
-    /// The source that it cites
+    /// The source that the claim cites
     #[arg(long, value_name = "ID", value_parser = record_id)]
     pub source: Option<RecordId>,
-    /// The epoch that it belongs to
+    /// The epoch that the claim belongs to
     #[arg(long, value_name = "ID", value_parser = record_id)]
     pub epoch: Option<RecordId>,
     /// proposed, under_review, approved, deprecated or rejected
@@ -52,10 +52,10 @@ pub struct AssertCommand {
     /// The claim that this one follows
     #[arg(long, value_name = "ID", value_parser = record_id)]
     pub parent: Option<RecordId>,
-    /// The start of its validity
+    /// The start of the claim's validity
     #[arg(long, value_name = "TIME", value_parser = valid_bound)]
     pub valid_from: Option<ValidTime>,
-    /// The end of its validity
+    /// The end of the claim's validity
     #[arg(long, value_name = "TIME", value_parser = valid_bound)]
     pub valid_to: Option<ValidTime>,
     /// Any other metadata, as KEY=TEXT; may be repeated
@@ -71,7 +71,7 @@ pub struct AssertCommand {
 }
 
 impl AssertCommand {
-    /// A claim of a text, with the defaults of the command.
+    /// Builds the arguments for a community-tier claim with a text value, and defaults otherwise.
     pub(super) fn text(subject: String, predicate: &str, value: &str) -> Self {
         Self {
             subject,
@@ -93,11 +93,11 @@ impl AssertCommand {
         }
     }
 
-    /// Signs and sends.
+    /// Signs the claim and sends it to the node.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if a field is, here or by the node.
+    /// [`CommandFailure::Refused`] if a field is invalid, or the node refuses the claim.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -155,7 +155,7 @@ impl AssertCommand {
     }
 }
 
-/// A bound of validity: a time as in every flag, or one before 1970.
+/// Parses `--valid-from` or `--valid-to`. Unlike other time flags, they accept times before 1970.
 fn valid_bound(text: &str) -> Result<ValidTime, String> {
     let is_unsigned = text.parse::<u64>().is_ok();
     let early =

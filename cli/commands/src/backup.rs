@@ -7,12 +7,12 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::grouped;
 
-/// Copies what is new in a node's log to where its backups are kept, now and not at the next turn.
+/// Backs up the new part of a node's log now, without waiting for the next scheduled backup.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct BackupCommand {}
 
 impl BackupCommand {
-    /// Orders a backup, through the admin listener, and waits for it.
+    /// Requests a backup through the admin listener, and waits for it to finish.
     ///
     /// # Errors
     ///

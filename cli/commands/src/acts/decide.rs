@@ -13,7 +13,7 @@ use terminal::console::{CommandConsole, TextTone, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
-/// A question, its answer and the reason.
+/// Arguments of `decide`: the question, the decided values and the reason.
 #[derive(Clone, Debug, clap::Args)]
 pub struct DecideCommand {
     /// The subject, like geo://country/BO
@@ -23,7 +23,7 @@ pub struct DecideCommand {
     /// The value, as in `assert`; several make a list, which replaces the one decided before
     #[arg(value_name = "VALUE", required = true, allow_negative_numbers = true)]
     pub values: Vec<String>,
-    /// The reason, which answers show
+    /// The reason, which is shown in answers
     #[arg(long, value_name = "TEXT", value_parser = reason)]
     pub reason: String,
     /// The period, the unit, and a curator's key.
@@ -36,7 +36,7 @@ impl DecideCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if a field is, or if the key is no curator's.
+    /// [`CommandFailure::Refused`] if a field is invalid, or the key does not belong to a curator.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -126,7 +126,7 @@ impl DecideCommand {
     }
 }
 
-/// The refusal of a key that is no curator's, with the way to make it one.
+/// Builds the error for a key that is not a curator's, with advice on how to get the role.
 pub(crate) fn no_curator(consequence: &str, key: &NamedKey) -> CommandFailure {
     let agent = key.agent_id();
     CommandFailure::Refused(format!(

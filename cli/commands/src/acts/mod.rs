@@ -1,4 +1,5 @@
-//! The commands that carry out acts. They parse and print; the node drafts the records.
+//! Commands that carry out acts: deciding, correcting and retracting values. They only parse and
+//! print; the node drafts the records.
 
 pub(crate) mod decide;
 pub(crate) mod retract;
@@ -15,16 +16,16 @@ use stemedb_client::{ActReceipt, ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
-/// The flags of every act.
+/// Flags shared by `decide`, `retract` and `record value`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ActOptions {
-    /// The period that is meant, like 2020, 2020-Q1 or 2015-2020; or all
+    /// The period of validity, like 2020, 2020-Q1 or 2015-2020; or all
     #[arg(long)]
     pub period: Option<String>,
     /// The unit of the numbers, like km2
     #[arg(long)]
     pub unit: Option<String>,
-    /// Takes the values as this type
+    /// Parses the values as this type
     #[arg(long = "type", value_name = "TYPE")]
     #[arg(value_parser = ["Text", "Number", "Boolean", "Reference"], ignore_case = true)]
     pub object_type: Option<String>,
@@ -33,7 +34,7 @@ pub struct ActOptions {
     pub signing: SigningOptions,
 }
 
-/// An act as it was typed.
+/// An act (such as a decision or a correction) as given on the command line.
 struct TypedAct<'a> {
     kind: ActKind,
     subject: &'a str,
@@ -53,7 +54,7 @@ impl TypedAct<'_> {
         let options = self.options;
         let (key, _) = options.signing.key_and_time(keys, now)?;
         let unit = options.unit.as_deref().map(composed);
-        // Only a number has a unit, so 1.50 is not taken for a text.
+        // Only numbers have units, so with a unit 1.50 is parsed as a number instead of as text.
         let object_type = options
             .object_type
             .as_deref()
@@ -85,7 +86,7 @@ impl TypedAct<'_> {
     }
 }
 
-/// A value with its unit and its period.
+/// Formats a claim's value with its unit and period.
 fn shown(claim: &AffectedClaim) -> String {
     let mut parts = vec![claim.object.to_string()];
     parts.extend(claim.unit.clone());

@@ -25,21 +25,21 @@ pub struct RetractCommand {
     /// Retracts only this value; the one that it replaced counts again
     #[arg(allow_hyphen_values = true)]
     pub value: Option<String>,
-    /// The reason
+    /// The reason for the retraction
     #[arg(long, default_value = "")]
     pub reason: String,
-    /// The period, and the key of an author of the record or of a curator.
+    /// The period, and the signing key, which must belong to the record's author or a curator.
     #[command(flatten)]
     pub options: ActOptions,
 }
 
 impl RetractCommand {
-    /// Signs and sends.
+    /// Signs the retraction and sends it to the node.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if the node does not know the target, or if you said nothing
-    /// there.
+    /// [`CommandFailure::Refused`] if the node does not know the target, or the signer has no
+    /// matching claim.
     pub fn run(
         &self,
         client: &NodeClient,

@@ -9,23 +9,23 @@ use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::text::{grouped, harmless};
 
-/// The commands below `record value`.
+/// Subcommands of `record value`.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum ValueCommand {
-    /// States values in place of your earlier ones; your decision stays a decision
+    /// Replaces your earlier values; a corrected decision stays a decision
     #[command(mut_args = required)]
     Correct(ValueArguments),
     /// Appends values to your list, unless they are in it
     #[command(mut_args = required)]
     Add(ValueArguments),
-    /// Takes values out of your list
+    /// Removes values from your list
     #[command(mut_args = required)]
     Remove(ValueArguments),
     /// Retracts your claims of some values, of a predicate or of a whole subject
     Forget(ValueArguments),
 }
 
-/// A question and some values.
+/// Arguments of `record value`: a subject, a predicate and values.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ValueArguments {
     /// The subject, like geo://country/BO
@@ -35,7 +35,7 @@ pub struct ValueArguments {
     /// The values, as in `assert`
     #[arg(value_name = "VALUE", allow_negative_numbers = true)]
     pub values: Vec<String>,
-    /// The reason of retractions, or of a corrected decision
+    /// The reason for retractions, or for a corrected decision
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
     /// The period, the unit and the key.
@@ -68,7 +68,7 @@ impl ValueCommand {
     }
 }
 
-/// Prints what an act has done. One that found nothing to retract is refused.
+/// Prints the claims that an act stated or retracted. Fails if a retraction matched no claim.
 pub(super) fn show(
     act: &TypedAct<'_>,
     done: &ActReceipt,
@@ -98,7 +98,7 @@ pub(super) fn show(
         true => (&done.stated, "stated"),
         false => (&done.retracted, "of your claims retracted"),
     };
-    // Replaced claims are retracted too, and may have a value that goes on to hold.
+    // Superseded claims are retracted too. Mark them, since their value may still be in force.
     let ended = &done.effect.ended;
     let knows_ended = !act.kind.states() && ended.count == ended.claims.len();
     for claim in claims {
@@ -115,7 +115,7 @@ pub(super) fn show(
     Ok(())
 }
 
-/// Only `forget` does without a predicate and values.
+/// Makes positional arguments required. Only `forget` may omit the predicate and values.
 fn required(argument: clap::Arg) -> clap::Arg {
     let is_positional = argument.is_positional();
     argument.required(is_positional)

@@ -1,4 +1,4 @@
-//! `stemedb alias`: other names of subjects and predicates.
+//! `stemedb alias`: manages alternative names of subjects and predicates.
 
 pub(crate) mod propose;
 pub(crate) mod store;
@@ -22,10 +22,10 @@ use terminal::console::{CommandConsole, tell, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
-/// The fewest digits of an id that name an alias.
+/// Minimum length of an id prefix that selects an alias.
 const ID_DIGITS_MIN: usize = 8;
 
-/// A command below `alias`, or `alias FROM TO` as in earlier releases.
+/// A subcommand of `alias`, or the older form `alias FROM TO`.
 #[derive(Clone, Debug, clap::Args)]
 #[command(
     subcommand_negates_reqs = true,
@@ -49,7 +49,7 @@ enum AliasTask {
     Propose(ProposeAliases),
     /// States that FROM is another name of TO
     Add {
-        /// The other name
+        /// The alternative name
         from: String,
         /// The preferred name
         to: String,
@@ -61,9 +61,9 @@ enum AliasTask {
     },
     /// States that two names are not the same, so that they are never proposed again
     Refuse {
-        /// One name
+        /// The first name
         one: String,
-        /// The other
+        /// The second name
         other: String,
         /// The names are predicates
         #[arg(long)]
@@ -73,29 +73,29 @@ enum AliasTask {
     },
     /// Adds the aliases in a table with the columns from, to, and optionally kind and accept
     Import {
-        /// The table; `no` under `accept` refuses a pair, and an empty cell leaves it open
+        /// The table; `no` under `accept` refuses a pair, and an empty cell leaves it undecided
         file: PathBuf,
-        /// Rows without a kind name predicates
+        /// Treats rows without a kind as predicates
         #[arg(long)]
         predicates: bool,
         #[command(flatten)]
         signing: SigningOptions,
     },
-    /// Lists the aliases that count
+    /// Lists the aliases in force
     List {
-        /// Lists the refused ones instead
+        /// Lists refused aliases instead
         #[arg(long)]
         refused: bool,
     },
-    /// Takes aliases back
+    /// Retracts aliases
     Remove {
         /// The two names of an alias, or its id
         #[arg(num_args = 1..=2, value_name = "NAME", required_unless_present = "file")]
         names: Vec<String>,
-        /// Takes back all that a table accepts
+        /// Retracts all aliases that this table accepts
         #[arg(long, conflicts_with = "names")]
         file: Option<PathBuf>,
-        /// Takes refusals back instead
+        /// Retracts refusals instead
         #[arg(long)]
         refused: bool,
         /// The names are predicates
@@ -258,7 +258,7 @@ fn add(
     Ok(())
 }
 
-/// A refusal of a mistyped name would have no effect, and nothing else would show that.
+/// Warns if either name has no claims, since refusing a mistyped name would silently do nothing.
 fn warn_of_unknown(client: &NodeClient, pair: &NamePair) -> Result<(), CommandFailure> {
     for name in [&pair.from, &pair.to] {
         let terms = [
@@ -280,7 +280,7 @@ fn warn_of_unknown(client: &NodeClient, pair: &NamePair) -> Result<(), CommandFa
     Ok(())
 }
 
-/// Returns how many refusals are new.
+/// Records that the names of each pair are distinct. Returns the number of new refusals.
 fn refuse(writer: &AliasWriter<'_>, pairs: &[NamePair]) -> Result<usize, CommandFailure> {
     let created = writer.add(NameRelation::Distinct, pairs)?;
     let pairs = BTreeSet::from_iter(pairs);

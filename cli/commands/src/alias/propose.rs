@@ -13,23 +13,23 @@ use terminal::console::{CommandConsole, TextTone, tell, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
-/// From this score on, a saved proposal is marked as accepted, and a review does not ask.
+/// Minimum score at which a saved proposal is marked as accepted, and a review skips the pair.
 pub(crate) const SCORE_SURE: f64 = 0.8;
-/// A pair with a lower score is not worth a question.
+/// Minimum score at which a pair is worth showing to a reviewer.
 pub(crate) const SCORE_DOUBTFUL: f64 = 0.1;
-/// The most predicates, and suspect subjects, that are named beside the proposals.
+/// Maximum number of similar predicates, and of suspect subjects, listed after the proposals.
 const NAMED_MAX: usize = 10;
 
 /// Proposes aliases.
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct ProposeAliases {
-    /// Only subjects that begin with this
+    /// Only subjects with this prefix
     #[arg(long)]
     pub prefix: Option<String>,
     /// Proposes aliases of predicates instead of subjects
     #[arg(long)]
     pub predicates: bool,
-    /// Also proposes subjects of one source, to find its duplicates
+    /// Also matches subjects within one source, to find its duplicates
     #[arg(long, conflicts_with = "predicates")]
     pub within_sources: bool,
     /// The lowest score that is shown

@@ -1,4 +1,4 @@
-//! The aliases that a node has, and the refused ones: listing, adding and retracting them.
+//! Lists, adds and retracts the aliases and refused aliases on a node.
 
 use crate::acts::decide::no_curator;
 use api_types::ALIASES_MAX;
@@ -18,7 +18,7 @@ use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 
-/// What the names of an alias are.
+/// Whether an alias joins two subjects or two predicates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum AliasKind {
@@ -26,12 +26,12 @@ pub(crate) enum AliasKind {
     Predicate,
 }
 
-/// What a curator says of two names.
+/// A curator's verdict on whether two names mean the same thing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NameRelation {
-    /// An alias.
+    /// The names mean the same thing: an alias.
     Same,
-    /// A refused alias.
+    /// The names mean different things: a refused alias.
     Distinct,
 }
 
@@ -43,7 +43,7 @@ pub(crate) struct NamePair {
     pub(crate) to: String,
 }
 
-/// An alias that counts, or a refusal that does.
+/// An alias or a refusal that is in force, with the id of its record.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct KnownAlias {
     pub(crate) id: String,
@@ -108,7 +108,7 @@ impl NamePair {
     }
 }
 
-/// Those that count, or `None` if the node's release does not list them.
+/// Fetches the aliases or refusals in force. `None` if the node's release cannot list them.
 pub(crate) fn listed(
     client: &NodeClient,
     relation: NameRelation,
@@ -131,7 +131,7 @@ pub(crate) fn listed(
     }
 }
 
-/// Those that count, for a command that cannot do without them.
+/// Fetches the aliases or refusals in force, and fails if the node's release cannot list them.
 pub(crate) fn known(
     client: &NodeClient,
     relation: NameRelation,
@@ -146,7 +146,7 @@ pub(crate) fn known(
     listed(client, relation)?.ok_or_else(|| CommandFailure::Failed(why.to_owned()))
 }
 
-/// Refuses to make so many aliases of subjects that nodes would stop following any.
+/// Fails if there would be more than `ALIASES_MAX` subject aliases: nodes would then follow none.
 pub(crate) fn must_fit<'a>(all: impl Iterator<Item = &'a NamePair>) -> Result<(), CommandFailure> {
     match all.filter(|it| it.kind == AliasKind::Subject).count() {
         ..=ALIASES_MAX => Ok(()),
@@ -157,7 +157,7 @@ pub(crate) fn must_fit<'a>(all: impl Iterator<Item = &'a NamePair>) -> Result<()
 }
 
 impl AliasWriter<'_> {
-    /// Stores those that do not count yet, and returns their number.
+    /// Stores the pairs that are not yet in force, and returns their number.
     pub(crate) fn add(
         &self,
         relation: NameRelation,
@@ -190,7 +190,8 @@ impl AliasWriter<'_> {
         Ok(self.state(relation, &Vec::from_iter(new))?.len())
     }
 
-    /// Stores them, and returns their ids. Subjects must come before predicates.
+    /// Signs and sends the pairs, and returns the record ids. Subject pairs must come before
+    /// predicate pairs.
     pub(crate) fn state(
         &self,
         relation: NameRelation,
@@ -202,7 +203,8 @@ impl AliasWriter<'_> {
         let signed = signed
             .collect::<Result<Vec<_>, _>>()
             .map_err(|why| refused(&why))?;
-        // What does not count is taken back, or it would count once the key becomes a curator's.
+        // Retract records that have no effect, or they would take effect if the signer later became
+        // a curator.
         if let Some((id, line)) = signed.first()
             && new.first().is_some_and(|pair| has_receipt(pair))
         {

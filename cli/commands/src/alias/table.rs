@@ -13,15 +13,15 @@ use terminal::escaping::csv_cell;
 use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
 
-/// The most rows of a table: they are held in memory.
+/// Maximum number of pairs read from a table, since all are held in memory.
 const ROWS_MAX: usize = 1_000_000;
 
-/// What a table says.
+/// The pairs that an alias table accepts and refuses.
 #[derive(Default)]
 pub(super) struct AliasVerdicts {
     pub(super) accepted: Vec<NamePair>,
     pub(super) refused: Vec<NamePair>,
-    /// How many rows say neither.
+    /// Number of rows that neither accept nor refuse a pair.
     pub(super) open: usize,
 }
 
@@ -58,8 +58,8 @@ pub(super) fn read(path: &Path, kind: AliasKind) -> Result<AliasVerdicts, Comman
     Ok(verdicts)
 }
 
-/// Writes proposals as CSV, those with at least the score `accepted` marked as accepted. The
-/// others are left open, since a `no` is kept for good.
+/// Writes proposals as CSV, with `yes` for scores of at least `accepted`. The others are left
+/// undecided, since importing a `no` stores a lasting refusal.
 pub(super) fn write(
     path: &Path,
     kind: AliasKind,
@@ -94,7 +94,7 @@ fn verdict(
         "yes" | "y" | "true" | "1" | "x" => Ok(Some((NameRelation::Same, pair(row, kind)?))),
         "" if !has_verdicts => Ok(Some((NameRelation::Same, pair(row, kind)?))),
         "" if !row.cells.is_empty() => Ok(None),
-        // A row that names no pair refuses none.
+        // A `no` row without a valid pair is skipped.
         "no" | "n" | "false" | "0" => {
             let pair = pair(row, kind_of(row, kind)?).ok();
             Ok(pair.map(|it| (NameRelation::Distinct, it)))

@@ -1,4 +1,4 @@
-//! Reads what the sources state, and has it matched.
+//! Fetches the sources' statements from a node, and searches them for likely aliases.
 
 use super::store::{AliasKind, KnownAlias, NameRelation, listed};
 use api_types::answer::{CellValue, StatementList};
@@ -9,27 +9,28 @@ use stemedb_client::NodeClient;
 use terminal::console::{CommandConsole, SPINNER_TICK, tell};
 use terminal::failure::CommandFailure;
 
-/// The most subjects and the most values that are compared: they are held in memory.
+/// Maximum number of subjects and of values to compare, since all are held in memory.
 const SUBJECTS_MAX: usize = 1_000_000;
 const CELLS_MAX: usize = 20_000_000;
 
-/// A search for the names that sources have for one thing.
+/// A search for different names that sources use for the same thing.
 pub(crate) struct TwinSearch<'a> {
     pub(crate) prefix: Option<&'a str>,
     pub(crate) score_min: f64,
     pub(crate) within_sources: bool,
-    /// What is looked for. For predicates, a part of the subjects will do.
+    /// Whether to match subjects or predicates. Matching predicates needs only some of the
+    /// subjects.
     pub(crate) kind: AliasKind,
 }
 
-/// The aliases and the refusals that count.
+/// The aliases and refusals that are in force.
 pub(crate) struct NameVerdicts {
     pub(crate) aliases: Vec<KnownAlias>,
     pub(crate) refusals: Vec<KnownAlias>,
 }
 
 impl TwinSearch<'_> {
-    /// Names that aliases join already are not proposed.
+    /// Finds likely aliases, leaving out names that an alias already joins.
     pub(crate) fn run(
         &self,
         client: &NodeClient,
@@ -83,7 +84,8 @@ impl TwinSearch<'_> {
             }
             for statement in &result.statements {
                 let source = statement.source_hash.as_ref().unwrap_or(&statement.author);
-                // As a source, a curator would keep apart all rows on which it has decided.
+                // Skip decisions. Rows of one source are taken to be distinct, so treating a
+                // curator as a source would stop the rows that it decided on from matching.
                 for cell in statement.cells.iter().filter(|cell| !cell.decision) {
                     let Some(value) = &cell.value else {
                         continue;
@@ -129,7 +131,7 @@ impl NameVerdicts {
     }
 }
 
-/// Those of the pairs of one kind.
+/// Returns `[from, to]` for each alias of the given kind.
 pub(crate) fn names(known: &[KnownAlias], kind: AliasKind) -> impl Iterator<Item = [&str; 2]> {
     let pairs = known
         .iter()
@@ -138,7 +140,7 @@ pub(crate) fn names(known: &[KnownAlias], kind: AliasKind) -> impl Iterator<Item
     pairs.map(|it| [&*it.from, &*it.to])
 }
 
-/// Whether a table has more than can be matched.
+/// Whether a table has too many subjects or cells to be matched in memory.
 pub(crate) fn is_overfull(table: &RowTable) -> bool {
     table.subjects() > SUBJECTS_MAX || table.cells() > CELLS_MAX
 }

@@ -1,7 +1,7 @@
 //! The top-level commands of earlier releases. They work as before, but the help omits them.
 //!
-//! Each takes the arguments of its present command. Subcommands that were only renamed have a clap
-//! `alias` where they are defined.
+//! Each takes the arguments of the command that replaced it. Subcommands that were only renamed
+//! have a clap `alias` where they are defined.
 
 use crate::agent::{CuratorCommand, TierCommand};
 use crate::cluster::audit::AuditCommand;

@@ -114,18 +114,18 @@ pub enum CliCommand {
     /// Changes your values; adds, quarantines, exports, verifies and erases records
     #[command(subcommand)]
     Record(RecordCommand),
-    /// Has you judge random questions, estimates the accuracy, and proposes rules
+    /// Asks you to judge random questions, estimates the accuracy, and proposes rules
     ///
-    /// Each judgement is signed as a curator's decision. The review ends by itself when more would
-    /// hardly narrow the estimate. From a pipe, it reads a line for each key.
+    /// Each judgement is signed as a curator's decision. The review ends when more judgements would
+    /// hardly narrow the estimate. With piped input, each line stands for a key press.
     Review(ReviewCommand),
     /// Signs a curator's decision on a question, with its reason
     Decide(DecideCommand),
     /// Learns how reliable each source is, from gold standards and agreement
     ///
-    /// The node weighs each source by gold standards and, among six or more, by their agreement. It
-    /// stores the result as signed records, which the lens `evidence` uses from then on. Answers as
-    /// of an earlier time do not change.
+    /// The node weighs each source by gold standards and, with six or more sources, by their
+    /// agreement. It stores the result as signed records, which the lens `evidence` uses from then
+    /// on. Answers as of an earlier time do not change.
     Learn(LearnCommand),
     /// Defines predicates, and sets rules for which source to believe on them
     #[command(subcommand)]
@@ -134,7 +134,7 @@ pub enum CliCommand {
     Alias(AliasArguments),
     /// Manages gold standards (values known to be true) and checks claims against them
     ///
-    /// `gold check --sign` records the outcomes, which then count for the trust in each agent.
+    /// `gold check --sign` records the outcomes, which then raise or lower each agent's trust.
     #[command(subcommand)]
     Gold(GoldCommand),
     /// Manages access keys, which say what a client may do; logs in and out
@@ -166,12 +166,12 @@ pub enum CliCommand {
     ///
     /// Other nodes then join the restored node as usual.
     Restore(RestoreCommand),
-    /// A name of an earlier release.
+    /// A command under the name that it had in an earlier release.
     #[command(flatten)]
     Former(FormerCommand),
 }
 
-/// The commands below `show`.
+/// Subcommands of `show`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum ShowCommand {
     /// Lists the subjects, predicates, agents or sources in use, with their number of claims
@@ -201,7 +201,7 @@ pub enum ShowCommand {
     },
 }
 
-/// The commands below `record`.
+/// Subcommands of `record`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum RecordCommand {
     /// Corrects, adds, removes or forgets your own values, for a period or for all time
@@ -221,7 +221,7 @@ pub enum RecordCommand {
     Erase(EraseCommand),
 }
 
-/// The commands below `record add`.
+/// Subcommands of `record add`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum AddRecordCommand {
     /// Votes for or against a claim
@@ -234,10 +234,10 @@ pub enum AddRecordCommand {
     Alias(AliasCommand),
 }
 
-/// The commands below `key`.
+/// Subcommands of `key`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum KeyOrLoginCommand {
-    /// Those on the keys of the cluster.
+    /// Subcommands that manage the cluster's access keys.
     #[command(flatten)]
     Manage(KeyCommand),
     /// Logs in with OpenID Connect and stores a temporary key
@@ -246,21 +246,21 @@ pub enum KeyOrLoginCommand {
     Logout,
 }
 
-/// The commands below `identity`.
+/// Subcommands of `identity`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum IdentityCommand {
     /// Generates a signing key and prints the id of its agent
     #[command(mut_args(KeygenCommand::for_identity))]
     Add(KeygenCommand),
-    /// Those on existing identities.
+    /// Subcommands that manage existing identities.
     #[command(flatten)]
     Manage(KeysCommand),
 }
 
-/// The commands below `agent`.
+/// Subcommands of `agent`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum AgentRoleCommand {
-    /// Those that admit and block.
+    /// Subcommands that admit and block agents.
     #[command(flatten)]
     Admission(AgentCommand),
     /// Manages curators, the agents that may retract and judge the claims of others
@@ -273,7 +273,7 @@ pub enum AgentRoleCommand {
     Tier(TierCommand),
 }
 
-/// The commands below `node`.
+/// Subcommands of `node`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum NodeTaskCommand {
     /// Sets up the first node of a cluster that others join later
@@ -283,12 +283,12 @@ pub enum NodeTaskCommand {
     Init(InitCommand),
     /// Starts or shares the node of a folder, and prints its dashboard and access key
     ///
-    /// It holds the node until Ctrl-C or, with --json, until its standard input ends. Other
-    /// commands do not need it: they take the folder as --url.
+    /// It keeps the node running until Ctrl-C or, with --json, until standard input ends. Other
+    /// commands do not need it: they accept the folder as --url.
     Open(OpenCommand),
     /// Prints every setting of a node with its documentation, default and current value
     Config(ConfigCommand),
-    /// Those on the members of the cluster.
+    /// Subcommands that list and change the members of the cluster.
     #[command(flatten)]
     Membership(NodeCommand),
     /// Shows how far a node is in sync with the others; pauses, limits or forces repair
@@ -312,7 +312,7 @@ pub enum NodeTaskCommand {
     Repair(RepairCommand),
 }
 
-/// The commands below `cluster`.
+/// Subcommands of `cluster`.
 #[derive(Clone, Debug, Subcommand)]
 pub enum ClusterCommand {
     /// Shows or changes the settings of the whole cluster
@@ -327,9 +327,9 @@ pub enum ClusterCommand {
     Audit(AuditCommand),
     /// Measures latency at a steady request rate, or finds the highest sustainable rate
     ///
-    /// Requests are due at fixed times, whether or not earlier ones were answered, and latency
-    /// counts from then. Claims are signed before the clock starts. Their subjects begin with
-    /// bench:// and they stay in the database.
+    /// Requests are scheduled at fixed times, whether or not earlier ones have completed, and
+    /// latency is measured from the scheduled time. Claims are signed before the clock starts.
+    /// Their subjects begin with bench:// and they stay in the database.
     Bench(BenchCommand),
     /// Estimates the CPU, memory, disk and network that each node needs
     ///

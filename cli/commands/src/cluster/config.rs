@@ -10,7 +10,7 @@ use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::time_flags;
 
-/// Shows or changes what holds for the whole cluster; `config` shows the settings of one node
+/// Shows or changes cluster-wide settings; `node config` shows the settings of one node
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum SettingsCommand {
     /// Shows every setting of the cluster
@@ -43,7 +43,7 @@ pub struct SetSettings {
     /// any `nodes`
     #[arg(long, value_name = "WHERE", value_parser = ack_scope)]
     pub ack: Option<AckScope>,
-    /// How many nodes must sync a write before it is acknowledged; 3 survives any two nodes
+    /// How many nodes must sync a write before it is acknowledged; 3 survives the loss of any two
     #[arg(long, value_name = "COPIES", value_parser = clap::value_parser!(u8).range(2..=7))]
     pub ack_copies: Option<u8>,
     /// How long a locally acknowledged write may be in one zone alone before that zone refuses
@@ -53,7 +53,7 @@ pub struct SetSettings {
 }
 
 impl SettingsCommand {
-    /// Asks the admin listener of any node, and shows the settings as they are then.
+    /// Reads or changes the settings through any node's admin listener, and prints the result.
     ///
     /// # Errors
     ///
@@ -102,7 +102,7 @@ fn zone_lag_s(text: &str) -> Result<u16, String> {
     Ok(u16::try_from(seconds).unwrap_or(max))
 }
 
-/// A value without the quotes of JSON.
+/// Formats a JSON value, without quotes around a string.
 fn plain(value: &Value) -> String {
     value
         .as_str()

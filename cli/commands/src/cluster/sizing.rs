@@ -1,9 +1,8 @@
-//! `stemedb cluster sizing`: how much hardware a cluster takes, from the measured costs of its
-//! work.
+//! `stemedb cluster sizing`: estimates the hardware that a cluster needs, from measured costs.
 //!
-//! [`WorkCosts`] are the measurements, [`needs`] the formulas; docs/sizing.md says how each was
-//! measured and a test keeps both alike. It never guesses what was not measured: it says up to
-//! where the figures go.
+//! [`WorkCosts`] holds the measurements and [`needs`] the formulas. docs/sizing.md says how each
+//! cost was measured, and a test keeps it in sync with the code. The command warns when an estimate
+//! goes beyond the measured range.
 
 use comfy_table::{Cell, CellAlignment};
 use serde_json::json;
@@ -11,42 +10,41 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::grouped;
 
-/// A node is planned to be busy for so much of the time at most: the rest is for bursts, repair and
-/// the loss of another node.
+/// Maximum planned CPU utilisation. The rest is headroom for bursts, repair and the loss of another
+/// node.
 const BUSY_MAX: f64 = 0.5;
-/// Up to so many records a node was measured.
+/// The largest number of records per node with which the costs were measured.
 const MEASURED_RECORDS_MAX: f64 = 10e6;
 const SECONDS_A_DAY: f64 = 86_400.0;
 const DAYS_A_MONTH: f64 = 30.0;
 const MIB: f64 = 1_048_576.0;
 
-/// What the work of a cluster was measured to cost.
+/// Measured resource costs of writes, queries and stored records.
 #[derive(Clone, Copy, Debug)]
 struct WorkCosts {
-    /// Core time of a write besides its copies: taking it in, verifying, sending it on; in
-    /// microseconds.
+    /// CPU time to receive, verify and forward a write, without its copies, in microseconds.
     write_us: f64,
-    /// Core time of each copy: receiving, verifying again, log and index.
+    /// CPU time to receive, verify, log and index one copy, in microseconds.
     copy_us: f64,
-    /// Core time of a question with few claims.
+    /// CPU time of a query on a question with few claims, in microseconds.
     query_us: f64,
-    /// Memory of a node that holds nothing, and of each record, in bytes.
+    /// Memory of an empty node, and the extra memory per record, in bytes.
     memory_base: f64,
     memory_record: f64,
-    /// What buffers, caches and the text index add at the peak of an import.
+    /// Extra bytes of memory for buffers, caches and the text index at the peak of an import.
     memory_indexing: f64,
-    /// What a record takes in the log and in the index besides its canonical bytes.
+    /// Overhead per record in the log and in the index, beyond its canonical bytes.
     log_record: f64,
     index_record: f64,
-    /// Log segments and journals that are there before they are full.
+    /// Bytes of disk preallocated for log segments and journals.
     disk_base: f64,
-    /// What a copy takes on the wire besides its canonical bytes.
+    /// Network overhead per copy of a record, beyond its canonical bytes.
     wire_copy: f64,
-    /// What a question and its answer take on the wire for each claim on it.
+    /// Network bytes of a query and its response, per claim in the answer.
     wire_query: f64,
 }
 
-/// With the index in fjall, two copies and 64 clients.
+/// Costs measured with the fjall index, two copies and 64 clients.
 const MEASURED: WorkCosts = WorkCosts {
     write_us: 110.0,
     copy_us: 105.0,
@@ -101,7 +99,7 @@ pub struct SizingCommand {
     disk: Option<u32>,
 }
 
-/// One figure a node, and how it comes about.
+/// One estimated per-node requirement, with its formula.
 #[derive(Debug)]
 struct SizingFigure {
     what: &'static str,
@@ -181,7 +179,7 @@ impl SizingCommand {
         }
     }
 
-    /// The figures, and how many records each node has.
+    /// Returns the per-node requirements, and the number of records per node.
     fn needs(&self, costs: &WorkCosts) -> (Vec<SizingFigure>, f64) {
         let copies = f64::from(self.replication);
         let nodes = f64::from(self.nodes);
@@ -274,7 +272,8 @@ impl SizingCommand {
         (needs, records)
     }
 
-    /// What a node needs once the other zones have taken over the work and the copies of one.
+    /// Per-node requirements after a zone is lost and the other zones have taken over its work and
+    /// copies.
     fn needs_without_a_zone(&self, zones: u32, costs: &WorkCosts) -> Vec<SizingFigure> {
         let nodes = self.nodes - self.nodes / zones;
         let replication = self.replication.min(nodes);
@@ -300,8 +299,8 @@ impl SizingCommand {
         figures.collect()
     }
 
-    /// A record crosses once for each other zone with an owner, and a question only if the zone
-    /// that is asked has none.
+    /// Estimates cross-zone traffic. A record crosses once for each other zone with an owner. A
+    /// query crosses only if the zone that receives it has no owner.
     fn traffic_across(&self, zones: u32, costs: &WorkCosts) -> SizingFigure {
         let owning_share = f64::from(self.replication.min(zones)) / f64::from(zones);
         let crossings = owning_share * f64::from(zones - 1);
@@ -325,7 +324,7 @@ impl SizingCommand {
         }
     }
 
-    /// What each zone holds, and the weakness of the layout if it has one.
+    /// Describes the nodes and copies per zone, and any weakness of that layout.
     fn layout(&self, zones: u32) -> String {
         let weakness = if self.replication == 1 {
             "\nWith one copy, a lost zone takes its records with it."
@@ -344,7 +343,7 @@ impl SizingCommand {
     }
 }
 
-/// Three digits that mean something, or all of a whole number.
+/// Formats a number with two decimals below 10, one below 100, and none from 100 on.
 fn rounded(value: f64) -> String {
     #[expect(
         clippy::cast_possible_truncation,

@@ -1,7 +1,6 @@
-//! Checks by public reads alone that every acknowledged claim is there.
+//! Checks, through the public read API only, that every acknowledged claim is still stored.
 //!
-//! Every claim is read by its id, and its id is computed anew from what was read; nothing is taken
-//! on trust.
+//! Each claim is fetched by its id, and the id is recomputed from the response.
 
 use super::history::AcknowledgedClaim;
 use host::stop::StopRequest;
@@ -12,34 +11,34 @@ use std::time::Duration;
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 
-/// How often all nodes are asked for a claim before it counts as unanswered.
+/// Number of rounds of asking every node for a claim before it counts as unanswered.
 const ROUNDS_MAX: u32 = 5;
 /// How long to wait between two rounds.
 const REST: Duration = Duration::from_millis(300);
 
-/// The most pages that are read.
+/// Maximum number of pages read when counting claims.
 const PAGES_MAX: usize = 1_000;
 
-/// What became of the claims that were acknowledged.
+/// The result of reading back the acknowledged claims.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CheckedClaims {
-    /// How many were read back, whole.
+    /// Number of claims that were read back intact.
     pub found: usize,
-    /// Those that a node says do not exist, or that are not what was written.
+    /// Claims that a node reports as missing, or returns with different content.
     pub lost: Vec<RecordId>,
-    /// Those that no node gave an answer on.
+    /// Claims that could not be checked, because no node responded.
     pub unanswered: Vec<RecordId>,
 }
 
-/// What one node says of a claim.
+/// The result of asking one node for a claim.
 enum ClaimAnswer {
     Found,
     Lost,
     None,
 }
 
-/// Reads every claim back, taking turns among `clients`; `shown` hears how many are done. Stops
-/// early when asked to: the rest then counts as unanswered.
+/// Reads every claim back, rotating among `clients`, and reports the number done to `shown`. After
+/// a stop request, the remaining claims count as unanswered.
 pub fn read_back(
     acknowledged: &[AcknowledgedClaim],
     clients: &[NodeClient],
@@ -58,8 +57,8 @@ pub fn read_back(
     checked
 }
 
-/// How many different claims `clients` show on subjects that begin with `prefix`: the most that one
-/// of them does, asked again while they are fewer than `wanted`.
+/// Returns the highest number of distinct claims under `prefix` that any node shows. Retries for a
+/// few rounds while that is below `wanted`.
 pub(super) fn most_shown(
     clients: &[NodeClient],
     prefix: &str,
@@ -80,7 +79,7 @@ pub(super) fn most_shown(
     most
 }
 
-/// How many a node shows, or why it does not say.
+/// Counts the distinct claims that one node shows on subjects that begin with `prefix`.
 fn count(client: &NodeClient, prefix: &str) -> Result<usize, CommandFailure> {
     let mut ids = BTreeSet::new();
     let mut cursor = None;
@@ -128,7 +127,7 @@ fn claims_of(page: &Value) -> BTreeSet<String> {
         .collect()
 }
 
-/// Asks one node after the other until one has an answer. Which is the first depends on `number`.
+/// Asks the nodes for a claim in turn until one responds. `number` selects the first node.
 fn ask_around(
     claim: &AcknowledgedClaim,
     clients: &[NodeClient],

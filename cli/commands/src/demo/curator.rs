@@ -23,7 +23,7 @@ pub(super) const DECISIONS: [[&str; 3]; 2] = [
 ];
 
 impl DemoStage<'_, '_> {
-    /// Settles what the evidence leaves open, or gets wrong.
+    /// Signs rules and decisions for questions that the evidence leaves open or gets wrong.
     pub(super) fn curate(&mut self) -> Result<(), CommandFailure> {
         self.say(
             "All four count the same. A curator says whom to believe, and decides two capitals",

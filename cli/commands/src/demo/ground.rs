@@ -1,4 +1,4 @@
-//! Where the nodes of a demo live: folders, ports, the key of their cluster.
+//! The environment of a demo's nodes: folders, ports and the cluster key.
 //!
 //! It starts nothing. On request it removes the temporary folder that it made.
 
@@ -10,52 +10,52 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use terminal::failure::CommandFailure;
 
-/// From the ports of one node to those of the next, where they are not left to the system.
+/// Distance between the first ports of consecutive nodes.
 const PORTS_APART: u16 = 10;
 /// How many ports a node has: clients, admin, RPC, gossip.
 const PORTS: u16 = 4;
-/// Free ports are looked for from here,
+/// Start of the range that is searched for free ports.
 const FREE_FROM: u16 = 20_000;
-/// to here: below what Linux hands out to a program that asks for any port.
+/// End of the range that is searched for free ports. It is below Linux's ephemeral ports.
 const FREE_TO: u16 = 32_000;
-/// How often they are looked for.
+/// Maximum number of attempts to find free ports.
 const TRIES_MAX: u32 = 64;
 
-/// Where one node lives.
+/// The paths and addresses of one demo node.
 #[derive(Clone, Debug)]
 pub struct DemoNodePlace {
-    /// Its number, from 1.
+    /// The node's number, starting at 1.
     pub number: usize,
-    /// Where it keeps its data.
+    /// The node's data folder.
     pub data_dir: PathBuf,
-    /// Where it says what it has to say.
+    /// The file that receives the node's output.
     pub log: PathBuf,
-    /// For clients.
+    /// The address of the client listener.
     pub client: SocketAddr,
-    /// For operators.
+    /// The address of the admin listener.
     pub admin: SocketAddr,
     rpc: SocketAddr,
     gossip: SocketAddr,
 }
 
 impl DemoNodePlace {
-    /// The URL for clients.
+    /// The URL of the node's client listener.
     pub fn url(&self) -> String {
         format!("http://{}", self.client)
     }
 
-    /// The URL for operators.
+    /// The URL of the node's admin listener.
     pub fn admin_url(&self) -> String {
         format!("http://{}", self.admin)
     }
 
-    /// Where it says what it has to say, as a path to show.
+    /// The path of the node's log file, for display.
     pub(super) fn said_in(&self) -> String {
         self.log.display().to_string()
     }
 }
 
-/// Where all of them live.
+/// The folder, ports and cluster key of all nodes of a demo.
 #[derive(Debug)]
 pub struct DemoGround {
     folder: PathBuf,
@@ -65,13 +65,14 @@ pub struct DemoGround {
 }
 
 impl DemoGround {
-    /// Prepares places for `nodes` nodes below `folder`, or below a new temporary folder. The ports
-    /// are free ones, or those from `base_port` on, ten for a node.
+    /// Assigns paths and ports to `nodes` nodes, under `folder` or a new temporary folder. Ports
+    /// start at `base_port`, ten per node; without it, free ports are chosen.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Usage`] if the folder holds something already or the ports go beyond
-    /// 65,535, [`CommandFailure::Failed`] if the system gives no folder, no port or no randomness.
+    /// [`CommandFailure::Usage`] if the folder is not empty or a port would exceed 65,535.
+    /// [`CommandFailure::Failed`] if the folder cannot be created, or no free ports or random
+    /// numbers are available.
     pub fn prepare(
         folder: Option<&Path>,
         base_port: Option<u16>,
@@ -111,18 +112,18 @@ impl DemoGround {
         })
     }
 
-    /// The places, by number.
+    /// The paths and addresses of all nodes, ordered by node number.
     pub fn places(&self) -> &[DemoNodePlace] {
         &self.places
     }
 
-    /// The folder of all of it.
+    /// The folder that holds all files of the demo.
     pub fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// The settings of the node at `place`, as variables. One node founds alone; several found
-    /// together.
+    /// The settings of the node at `place`, as environment variables. A single node runs
+    /// standalone; several nodes bootstrap a cluster together.
     pub fn variables(&self, place: &DemoNodePlace) -> Vec<(&'static str, String)> {
         let mut variables = vec![
             ("STEMEDB_DATA_DIR", place.data_dir.display().to_string()),
@@ -153,7 +154,7 @@ impl DemoGround {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if it cannot be removed.
+    /// [`CommandFailure::Failed`] if the folder cannot be removed.
     pub fn remove(self) -> Result<(), CommandFailure> {
         if !self.is_temporary {
             return Ok(());
@@ -164,7 +165,7 @@ impl DemoGround {
     }
 }
 
-/// Makes the folder, or takes an empty one.
+/// Creates the folder, or accepts an existing one if it is empty.
 fn claim_folder(path: &Path) -> Result<(), CommandFailure> {
     let made = DirBuilder::new()
         .recursive(true)
@@ -207,8 +208,8 @@ fn ports_from(base: u16, nodes: usize) -> Option<Vec<NodePorts>> {
     (base > 0).then(|| (0..nodes).map(ports).collect())?
 }
 
-/// Ports that are free now, of those that the system does not hand out by itself: so that no other
-/// program is given one while its node is away.
+/// Finds free ports outside the ephemeral range, so that the system does not assign one to another
+/// program while its node is down.
 fn free_ports(nodes: usize) -> io::Result<Vec<NodePorts>> {
     let mut last = io::Error::from(io::ErrorKind::AddrInUse);
     for _ in 0..TRIES_MAX {

@@ -3,20 +3,21 @@
 use super::ground::DemoNodePlace;
 use std::path::{Path, PathBuf};
 
-/// Commands for one node of a cluster.
+/// Example commands to try against one node of the demo cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct CommandHints {
     /// The address of the node's dashboard.
     pub(super) dashboard: String,
-    /// Sets what the commands need.
+    /// The shell line that exports the environment variables for the commands.
     pub(super) environment: String,
-    /// Each with what it shows.
+    /// Each command line, with a description of what it shows.
     pub(super) commands: Vec<(String, &'static str)>,
 }
 
 impl CommandHints {
-    /// With `program` as it would be typed, the node at `place`, and the keys by which sources have
-    /// names. At the time `past`, only the oldest release was known.
+    /// Builds the commands for the node at `place`. `program` is the binary as the user would type
+    /// it, and `keys` is the key folder that names the sources. At the time `past`, only the oldest
+    /// release had been imported.
     pub(super) fn new(program: &str, place: &DemoNodePlace, keys: &Path, past: &str) -> Self {
         let url = place.url();
         let admin_url = place.admin_url();
@@ -74,8 +75,8 @@ impl CommandHints {
     }
 }
 
-/// How this program would be typed: by its name if one of `folders` has it, else by its path from
-/// `here`.
+/// Returns the way to invoke `program` in a shell: by name if it is in one of `folders` (the
+/// `PATH`), otherwise by its path from `here`.
 pub(super) fn typed(
     program: &Path,
     here: &Path,
@@ -92,7 +93,7 @@ pub(super) fn typed(
     quoted(&path.display().to_string())
 }
 
-/// A word as a shell takes it.
+/// Quotes a word for the shell, if necessary.
 fn quoted(word: &str) -> String {
     let is_plain =
         |character: char| character.is_ascii_alphanumeric() || "/._-+:@%".contains(character);

@@ -4,45 +4,45 @@
 use model::RecordId;
 use std::time::Duration;
 
-/// What one or several writers saw.
+/// The acknowledgements and failures that one or more writers observed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DemoHistory {
     /// Every claim that a node acknowledged.
     pub acknowledged: Vec<AcknowledgedClaim>,
-    /// On how many nodes the one with the fewest was, as its node said.
+    /// The lowest number of copies in any receipt. `None` if no claim was acknowledged.
     pub copies_min: Option<u64>,
-    /// How many attempts were made.
+    /// Number of write attempts, including retries.
     pub attempts: u64,
-    /// Those that failed.
+    /// The write attempts that failed.
     pub failed_attempts: Vec<FailedAttempt>,
-    /// Claims that all attempts failed for. Some may have been stored all the same.
+    /// Number of claims for which every attempt failed. Some may still have been stored.
     pub failed_writes: u64,
 }
 
 /// A claim that was acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AcknowledgedClaim {
-    /// Its name.
+    /// The claim's id.
     pub id: RecordId,
-    /// What it is about.
+    /// The claim's subject.
     pub subject: String,
-    /// When it was acknowledged, on the clock of the writers.
+    /// When the claim was acknowledged, on the writers' clock.
     pub at: Duration,
-    /// How long after its first attempt that was.
+    /// Time from the first attempt to the acknowledgement.
     pub took: Duration,
 }
 
-/// An attempt that failed.
+/// A failed attempt to write a claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailedAttempt {
-    /// When that was clear, on the clock of the writers.
+    /// When the attempt failed, on the writers' clock.
     pub at: Duration,
     /// The error that the writer received.
     pub why: String,
 }
 
 impl DemoHistory {
-    /// Adds what another writer saw.
+    /// Merges another writer's history into this one.
     pub fn add(&mut self, other: Self) {
         let Self {
             acknowledged,
@@ -63,8 +63,8 @@ impl DemoHistory {
         self.since(kill).count()
     }
 
-    /// How long the slowest claim that was acknowledged after `kill` took, with all its attempts.
-    /// Zero if there is none.
+    /// The longest write latency, including retries, among claims acknowledged after `kill`. Zero
+    /// if there are none.
     pub fn slowest_after(&self, kill: Duration) -> Duration {
         self.since(kill)
             .map(|claim| claim.took)
@@ -78,8 +78,8 @@ impl DemoHistory {
             .filter(move |claim| claim.at > kill)
     }
 
-    /// From `kill` to the last attempt that failed after it: for how long clients noticed. Zero if
-    /// none did.
+    /// How long clients saw errors: the time from `kill` to the last failed attempt. Zero if no
+    /// attempt failed after the kill.
     pub fn errors_seen_for(&self, kill: Duration) -> Duration {
         let failed = self
             .failed_attempts

@@ -35,7 +35,7 @@ use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::time_flags;
 
-/// How many nodes there are.
+/// Number of nodes in the demo cluster.
 const NODES: usize = 3;
 
 /// Shows a cluster at work, and what it does when one of its nodes is killed.
@@ -61,13 +61,13 @@ pub struct DemoCommand {
 }
 
 impl DemoCommand {
-    /// Runs the demo to its end. Where it fails, the data folder is kept, with a log a node.
+    /// Runs the demo. On failure, the data folder is kept, with a log file for each node.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if a node does not start, the cluster does not come together or
-    /// does not recover in time, if an acknowledged claim is lost, or if none was acknowledged
-    /// after the kill; [`CommandFailure::Usage`] if folder or ports cannot be used.
+    /// [`CommandFailure::Failed`] if a node does not start, the cluster does not form or recover in
+    /// time, an acknowledged claim is lost, or no claim was acknowledged after the kill.
+    /// [`CommandFailure::Usage`] if the folder or the ports cannot be used.
     pub fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         let program = std::env::current_exe()
             .map_err(|error| CommandFailure::of("this program cannot be found", &error))?;

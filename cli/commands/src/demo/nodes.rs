@@ -8,41 +8,41 @@ use std::process::ExitStatus;
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 
-/// How often a node that ends by itself is started again.
+/// Maximum number of restarts of a node that keeps exiting.
 const REVIVALS_MAX: u32 = 20;
 
-/// The processes on a ground.
+/// The node processes of a local cluster, with their folders and ports.
 #[derive(Debug)]
 pub struct DemoNodes {
     ground: DemoGround,
-    /// By number, from 0.
+    /// One slot per node, indexed from 0.
     pub slots: Vec<NodeSlot>,
 }
 
-/// A node, whether it runs or not.
+/// A node's launch settings, and its process if it is running.
 #[derive(Debug)]
 pub struct NodeSlot {
-    /// How it is started the next time.
+    /// The program and settings for the node's next start.
     pub launch: NodeLaunch,
-    /// Nothing before it is started, and after it was killed.
+    /// The running process. `None` before the start, and after a kill or stop.
     pub process: Option<NodeProcess>,
-    /// How often it was restarted because it had ended by itself.
+    /// Number of restarts after unexpected exits.
     revivals: u32,
 }
 
-/// A node that had ended by itself.
+/// A node whose process exited unexpectedly.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EndedNode {
-    /// Which one, from 0.
+    /// The node's index, starting at 0.
     pub node: usize,
-    /// How it ended.
+    /// The exit status of the process.
     pub status: ExitStatus,
-    /// Its new process; nothing if it ended too often.
+    /// The id of the restarted process. `None` if the node has used up its restarts.
     pub pid: Option<u32>,
 }
 
 impl DemoNodes {
-    /// A node of `program` at every place, none of which runs yet.
+    /// Prepares to run `program` for each node of `ground`, without starting any process.
     pub fn prepare(program: &Path, ground: DemoGround) -> Self {
         let slot = |place: &DemoNodePlace| NodeSlot {
             launch: NodeLaunch {
@@ -57,22 +57,22 @@ impl DemoNodes {
         Self { ground, slots }
     }
 
-    /// Starts a process of `program` at every place.
+    /// Starts a process of `program` for each node of `ground`.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeLaunch::start`]; the nodes that were already started are ended.
+    /// Fails if [`NodeLaunch::start`] fails. Nodes that were already started are then killed.
     pub fn start(program: &Path, ground: DemoGround) -> Result<Self, CommandFailure> {
         let mut nodes = Self::prepare(program, ground);
         (0..nodes.slots.len()).try_for_each(|node| nodes.start_one(node))?;
         Ok(nodes)
     }
 
-    /// Starts the process of a node, from 0, that does not run.
+    /// Starts the node with this zero-based index, which must not be running.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeLaunch::start`].
+    /// Fails if [`NodeLaunch::start`] cannot start the process.
     pub fn start_one(&mut self, node: usize) -> Result<(), CommandFailure> {
         if let Some(slot) = self.slots.get_mut(node) {
             slot.process = Some(slot.launch.start()?);
@@ -80,37 +80,37 @@ impl DemoNodes {
         Ok(())
     }
 
-    /// Where they are, by number from 0.
+    /// The paths and addresses of the nodes, indexed from 0.
     pub fn places(&self) -> &[DemoNodePlace] {
         self.ground.places()
     }
 
-    /// The folder of all of it.
+    /// The folder that holds the files of all nodes.
     pub fn folder(&self) -> &Path {
         self.ground.folder()
     }
 
-    /// The number that the system gave to a node's process, if it runs.
+    /// The process id of a node, or `None` if it is not running.
     pub fn pid(&self, node: usize) -> Option<u32> {
         Some(self.slots.get(node)?.process.as_ref()?.pid())
     }
 
-    /// Kills a node, from 0, with SIGKILL.
+    /// Kills the node with this zero-based index, with SIGKILL.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeProcess::kill`].
+    /// Fails if [`NodeProcess::kill`] cannot kill the process.
     pub fn kill(&mut self, node: usize) -> Result<(), CommandFailure> {
         let slot = self.slots.get_mut(node);
         slot.and_then(|slot| slot.process.take())
             .map_or(Ok(()), NodeProcess::kill)
     }
 
-    /// Looks whether all that should run do.
+    /// Checks that no node has exited unexpectedly.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] with the end of the log of one that has ended by itself.
+    /// [`CommandFailure::Failed`] if a node has exited. The message includes the end of its log.
     pub fn check_running(&mut self) -> Result<(), CommandFailure> {
         for slot in &mut self.slots {
             if let Some(status) = slot.ended() {
@@ -125,16 +125,16 @@ impl DemoNodes {
         Ok(())
     }
 
-    /// Whether one of those that should run has ended by itself.
+    /// Whether any node has exited unexpectedly.
     pub fn has_one_ended(&mut self) -> bool {
         self.slots.iter_mut().any(|slot| slot.ended().is_some())
     }
 
-    /// Starts those again that have ended by themselves, unless they do so again and again.
+    /// Restarts the nodes that exited unexpectedly, at most `REVIVALS_MAX` times each.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeLaunch::start`].
+    /// Fails if [`NodeLaunch::start`] cannot restart a process.
     pub fn revive(&mut self) -> Result<Vec<EndedNode>, CommandFailure> {
         let mut ended = Vec::new();
         for (node, slot) in self.slots.iter_mut().enumerate() {
@@ -154,7 +154,7 @@ impl DemoNodes {
     ///
     /// # Errors
     ///
-    /// None in practice: the URLs are our own.
+    /// Fails only if a URL is invalid, which does not happen with these generated URLs.
     pub fn clients(&self) -> Result<(Vec<NodeClient>, Vec<NodeClient>), CommandFailure> {
         let clients = |url: fn(&DemoNodePlace) -> String| {
             let urls = self.places().iter().map(url);
@@ -165,11 +165,11 @@ impl DemoNodes {
         Ok((clients(DemoNodePlace::url)?, admins))
     }
 
-    /// Stops all that run, in order and at the same time.
+    /// Stops all running nodes gracefully and concurrently.
     ///
     /// # Errors
     ///
-    /// The first of those of [`NodeProcess::stop`]; all are ended in any case.
+    /// Returns the first error of [`NodeProcess::stop`]. All processes end in any case.
     pub fn stop_all(&mut self) -> Result<(), CommandFailure> {
         let running = self.slots.iter_mut().filter_map(|slot| slot.process.take());
         let mut running: Vec<_> = running.collect();
@@ -178,11 +178,11 @@ impl DemoNodes {
         stopped.into_iter().collect()
     }
 
-    /// Stops all, and gives the ground back.
+    /// Stops all nodes, and returns their `DemoGround` so that the caller can remove the folder.
     ///
     /// # Errors
     ///
-    /// Those of [`DemoNodes::stop_all`].
+    /// Fails if a node does not stop cleanly; see [`DemoNodes::stop_all`].
     pub fn stop(mut self) -> Result<DemoGround, CommandFailure> {
         self.stop_all().map(|()| self.ground)
     }

@@ -1,12 +1,12 @@
-//! How a client goes on when a write fails: a deadline an attempt, three more attempts, each on
-//! another node.
+//! The retry policy of the demo's writers: a timeout per attempt, and three retries, each on the
+//! next node.
 //!
-//! It sends nothing and waits for nothing itself; both are handed in.
+//! It does no I/O and never sleeps: the caller passes in functions for both.
 
 use std::time::Duration;
 use stemedb_client::retry::{Attempt, RetryPolicy};
 
-/// How long an attempt may take.
+/// Timeout of one write attempt.
 pub const ATTEMPT_MAX: Duration = Duration::from_millis(250);
 const RETRIES: RetryPolicy = RetryPolicy {
     attempts_max: 4,
@@ -14,7 +14,7 @@ const RETRIES: RetryPolicy = RetryPolicy {
     wait_max: Duration::from_millis(400),
 };
 
-/// A client of several nodes that stays with the one that answers.
+/// A client that keeps using one node, and fails over to the next when a write fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FailoverClient {
     node: usize,
@@ -22,7 +22,7 @@ pub struct FailoverClient {
 }
 
 impl FailoverClient {
-    /// A client of `nodes` nodes, at least one, that begins with number `first`, from 0.
+    /// Creates a client for `nodes` nodes (at least one), starting at the zero-based index `first`.
     pub fn new(first: usize, nodes: usize) -> Self {
         Self {
             node: first % nodes.max(1),
@@ -30,8 +30,8 @@ impl FailoverClient {
         }
     }
 
-    /// Has `attempt` made on one node after the other until it succeeds; nothing if all attempts
-    /// failed, or if `wait` says not to go on.
+    /// Calls `attempt` with one node after another until it succeeds. `None` if all attempts fail,
+    /// or `wait` returns false.
     pub fn write<T>(
         &mut self,
         mut attempt: impl FnMut(usize) -> Option<T>,
@@ -51,7 +51,8 @@ impl FailoverClient {
 mod tests {
     use super::*;
 
-    /// Which nodes are tried and how long is waited, where only the nodes in `alive` answer.
+    /// Simulates a write to which only the nodes in `alive` respond. Returns the nodes tried, the
+    /// waits, and whether it succeeded.
     fn tried(client: &mut FailoverClient, alive: &[usize]) -> (Vec<usize>, Vec<u128>, bool) {
         let mut nodes = Vec::new();
         let mut waits = Vec::new();

@@ -1,4 +1,4 @@
-//! A node as a process of its own: started, killed, stopped, by its number.
+//! Starts, kills and stops a node as a child process.
 //!
 //! The process ends when its handle is dropped, so none is ever left behind.
 
@@ -13,17 +13,18 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 use terminal::failure::CommandFailure;
 
-/// How long a process may take to stop by itself: longer than a node gives its requests by default.
+/// Timeout of a graceful stop. It exceeds the default time that a node allows for requests in
+/// flight.
 const STOP_MAX: Duration = Duration::from_secs(15);
-/// How often it is looked at meanwhile.
+/// Interval between checks of whether a stopping process has exited.
 const LOOK: Duration = Duration::from_millis(20);
-/// The end of a log that is shown when a node fails, in lines.
+/// Number of final log lines shown when a node fails.
 const TAIL_LINES: usize = 5;
 
 /// The program and the settings with which a node is started.
 #[derive(Clone, Debug)]
 pub struct NodeLaunch {
-    /// A `stemedb` of any release.
+    /// The path of a `stemedb` binary of any release.
     pub program: PathBuf,
     /// The node's number and log.
     pub place: DemoNodePlace,
@@ -31,7 +32,7 @@ pub struct NodeLaunch {
     pub variables: Vec<(&'static str, String)>,
 }
 
-/// A node that was started.
+/// The child process of a node. Dropping it kills the process.
 #[derive(Debug)]
 pub struct NodeProcess {
     child: Child,
@@ -39,12 +40,12 @@ pub struct NodeProcess {
 }
 
 impl NodeLaunch {
-    /// Starts `program serve` with these settings and no others: `STEMEDB_*` variables of this
-    /// process are not handed on. Its output is appended to its log.
+    /// Starts `program serve` with only these settings: this process's `STEMEDB_*` variables are
+    /// not inherited. The node's output is appended to its log file.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if the system does not start it.
+    /// [`CommandFailure::Failed`] if the log cannot be opened or the process cannot be spawned.
     pub fn start(&self) -> Result<NodeProcess, CommandFailure> {
         let place = &self.place;
         let failed = |error: io::Error| {
@@ -69,36 +70,36 @@ impl NodeProcess {
     ///
     /// # Errors
     ///
-    /// Errors of the system.
+    /// Fails if the process cannot be spawned.
     pub fn spawn(mut command: Command, number: usize) -> io::Result<Self> {
         let child = command.stdin(Stdio::null()).spawn()?;
         Ok(Self { child, number })
     }
 
-    /// The number that the system gave it.
+    /// The process id.
     pub fn pid(&self) -> u32 {
         self.child.id()
     }
 
-    /// How it ended, if it has.
+    /// The exit status, or `None` if the process is still running.
     pub fn ended(&mut self) -> Option<ExitStatus> {
         self.child.try_wait().ok().flatten()
     }
 
-    /// Waits until it ends.
+    /// Waits for the process to exit.
     ///
     /// # Errors
     ///
-    /// Errors of the system.
+    /// Fails if the operating system cannot wait for the process.
     pub fn wait(&mut self) -> io::Result<ExitStatus> {
         self.child.wait()
     }
 
-    /// SIGKILL: it ends where it stands.
+    /// Kills the process with SIGKILL, and waits for it to exit.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if the system says no.
+    /// [`CommandFailure::Failed`] if the kill or the wait fails.
     pub fn kill(mut self) -> Result<(), CommandFailure> {
         let failed =
             |error| CommandFailure::of(format!("node {} cannot be killed", self.number), &error);
@@ -107,19 +108,19 @@ impl NodeProcess {
         Ok(())
     }
 
-    /// SIGTERM: it is asked to stop in order, and is waited for.
+    /// Stops the process gracefully with SIGTERM, and waits for it to exit.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if it had to be killed after all, or ended in disorder.
+    /// [`CommandFailure::Failed`] if the process exits with an error, or times out and is killed.
     pub fn stop(mut self) -> Result<(), CommandFailure> {
         self.ask_to_stop();
         let clock = StopRequest::default();
         let mut waited = Duration::ZERO;
         loop {
             match self.ended() {
-                // A node that has only just begun to listen does not heed the signal yet, which
-                // then ends it.
+                // A node that has only just started has no signal handler yet, so SIGTERM
+                // terminates it.
                 Some(status)
                     if status.success() || status.signal() == Some(Signal::TERM.as_raw()) =>
                 {
@@ -145,8 +146,8 @@ impl NodeProcess {
         }
     }
 
-    /// Sends SIGTERM and goes on, so that several can stop at a time. A process that has ended does
-    /// not mind.
+    /// Sends SIGTERM without waiting, so that several nodes can stop concurrently. Does nothing if
+    /// the process has exited.
     pub fn ask_to_stop(&mut self) {
         if self.ended().is_none() {
             kill_process(Pid::from_child(&self.child), Signal::TERM).ok();
@@ -156,7 +157,7 @@ impl NodeProcess {
 
 impl Drop for NodeProcess {
     fn drop(&mut self) {
-        // Both fail only if it has ended already, which is what is wanted.
+        // Both calls fail only if the process has already exited, which is fine.
         self.child.kill().ok();
         self.child.wait().ok();
     }

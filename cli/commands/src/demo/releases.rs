@@ -8,15 +8,15 @@ use std::path::Path;
 use terminal::failure::CommandFailure;
 use terminal::text::grouped;
 
-/// The claims of each release stand together, the oldest release first.
+/// The claims of the earlier package releases, grouped by release, oldest first.
 const CLAIMS: &[u8] = include_bytes!("../../../../examples/countries/history.ndjson.gz");
 
-/// A release that was imported.
+/// A release of one of the demo's data packages, after its import.
 #[derive(Clone, Debug, Serialize)]
 pub(super) struct ImportedRelease {
     /// The package and its version.
     pub(super) source: String,
-    /// How many claims it made.
+    /// Number of claims in the release.
     pub(super) claims: usize,
     /// A time at which the cluster knew this release, and no later one.
     pub(super) as_of: String,
@@ -34,7 +34,8 @@ struct SourcedLine {
 }
 
 impl DemoStage<'_, '_> {
-    /// Imports each release by itself: `as_of` goes by when a claim arrived, not by its date.
+    /// Imports each release separately, because `as_of` filters by a claim's arrival time, not by
+    /// its date.
     pub(super) fn import_releases(&mut self) -> Result<Vec<ImportedRelease>, CommandFailure> {
         self.say("Earlier releases of two packages make claims about countries, the oldest first")?;
         let client = self.first_client()?;
@@ -66,7 +67,7 @@ impl DemoStage<'_, '_> {
     }
 }
 
-/// The releases in a file, in its order.
+/// Groups the lines of a file by release, in file order.
 fn read_releases(file: &Path) -> Result<Vec<ReleaseLines>, CommandFailure> {
     let mut input = ImportInput::open(file)?;
     let mut releases: Vec<ReleaseLines> = Vec::new();

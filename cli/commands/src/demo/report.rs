@@ -6,63 +6,63 @@ use std::time::Duration;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::text::{grouped, span};
 
-/// What happened.
+/// The measurements of one demo run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DemoReport {
-    /// How many nodes there were.
+    /// Number of nodes in the cluster.
     pub nodes: usize,
-    /// From the start of the processes until all of them were ready.
+    /// Time from starting the processes until all nodes were ready.
     pub founded_in: Duration,
-    /// Lines of the file that were imported.
+    /// Number of imported lines.
     pub imported: u64,
-    /// How many different claims they hold: some are there twice.
+    /// Number of distinct imported claims. Some lines are duplicates.
     pub imported_claims: u64,
-    /// How long that took.
+    /// Duration of the import.
     pub imported_in: Duration,
-    /// The node that was killed, and whether it led.
+    /// The node that was killed, and whether it was the leader.
     pub victim: KilledNode,
-    /// Claims that were acknowledged before it was killed and after.
+    /// Number of acknowledged claims, before and after the kill.
     pub acknowledged: u64,
-    /// Those of them that were acknowledged when it was dead.
+    /// Number of claims acknowledged after the kill.
     pub acknowledged_after: u64,
-    /// How long the slowest of those took, with all its attempts.
+    /// The longest write latency after the kill, including retries.
     pub slowest: Duration,
-    /// On how many nodes each of them was when it was acknowledged, at least.
+    /// The lowest number of copies that any claim had when it was acknowledged.
     pub copies_min: u64,
-    /// Attempts to write.
+    /// Number of write attempts, including retries.
     pub attempts: u64,
-    /// Those of them that failed.
+    /// Number of write attempts that failed.
     pub failed_attempts: u64,
     /// Claims for which every attempt failed.
     pub failed_writes: u64,
-    /// From the kill to the last attempt that failed.
+    /// Time from the kill to the last failed attempt.
     pub errors_seen_for: Duration,
-    /// Imported claims that the other nodes showed before the victim returned.
+    /// Imported claims that the other nodes showed while the killed node was down.
     pub imported_found: u64,
-    /// Acknowledged claims read back from the other nodes, before the victim returned.
+    /// Acknowledged claims read back from the other nodes while the killed node was down.
     pub found: u64,
-    /// Acknowledged claims that were gone.
+    /// Acknowledged claims that were missing or altered.
     pub lost: u64,
-    /// Acknowledged claims on which no node answered.
+    /// Acknowledged claims that could not be checked, because no node responded.
     pub unanswered: u64,
-    /// From the victim's return until nothing lacked a copy.
+    /// Time from restarting the killed node until every record was fully replicated.
     pub caught_up_in: Duration,
 }
 
 /// The node that was killed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KilledNode {
-    /// Its number, from 1.
+    /// The node's number, starting at 1.
     pub number: usize,
-    /// Its name.
+    /// The node's id.
     pub node_id: String,
-    /// Whether it led the control plane.
+    /// Whether the node was the leader of the control plane.
     pub led: bool,
 }
 
 impl DemoReport {
-    /// What speaks against the cluster, if anything does: something lost, or nothing acknowledged
-    /// when a node was dead, in which case nothing can be said.
+    /// Explains why the demo failed: a claim was not read back, or none was acknowledged after the
+    /// kill. `None` if it succeeded.
     pub fn trouble(&self) -> Option<String> {
         if self.acknowledged_after == 0 {
             return Some(
@@ -81,7 +81,7 @@ impl DemoReport {
             && self.imported_found == self.imported_claims
     }
 
-    /// As JSON; times in milliseconds.
+    /// Returns the report as JSON, with durations in milliseconds.
     pub fn json(&self) -> Value {
         let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         json!({
@@ -111,11 +111,11 @@ impl DemoReport {
         })
     }
 
-    /// Prints it for a person.
+    /// Prints the report as text.
     ///
     /// # Errors
     ///
-    /// Those of the output.
+    /// Fails if the output cannot be written.
     pub fn print(&self, console: &mut CommandConsole<'_>) -> io::Result<()> {
         let heading = console.paint(TextTone::Strong, "What happened");
         console.line(format_args!("\n{heading}"))?;

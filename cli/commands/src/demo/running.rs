@@ -17,7 +17,7 @@ use terminal::console::TextTone;
 use terminal::failure::CommandFailure;
 use terminal::text::span;
 
-/// How often the processes are looked at while nothing happens.
+/// Interval between checks of the node processes.
 const LOOK: Duration = Duration::from_millis(250);
 
 /// A node that was started again and is not ready yet.
@@ -27,7 +27,7 @@ struct ReturningNode {
 }
 
 impl DemoStage<'_, '_> {
-    /// Tells what happened and, unless the demo is to `exit`, what runs now.
+    /// Prints the report and, unless `exit` is set, the running nodes and commands to try.
     pub(super) fn print_report(
         &mut self,
         report: &DemoReport,
@@ -78,7 +78,7 @@ impl DemoStage<'_, '_> {
             .map(|place| CommandHints::new(&program, place, &keys, past))
     }
 
-    /// The nodes with their addresses and how the first of them sees them.
+    /// Lists the nodes as JSON, with their addresses and their state as the first node sees it.
     fn running(&self) -> Result<Value, CommandFailure> {
         let (clients, admins) = self.nodes.clients()?;
         let seen = admins
@@ -175,12 +175,12 @@ impl DemoStage<'_, '_> {
         self.say(&end)
     }
 
-    /// Keeps the cluster running until it is asked to stop. Nodes that end by themselves are
-    /// started again.
+    /// Keeps the cluster running until a stop is requested, and restarts nodes that exit.
     pub(super) fn stay(&mut self) -> Result<(), CommandFailure> {
         let mut returning: Vec<ReturningNode> = Vec::new();
         while self.stop.wait(LOOK) {
-            // A Ctrl-C reaches the nodes as well, maybe before it is known here.
+            // Ctrl-C also reaches the nodes, possibly first, so wait once more before restarting
+            // them.
             if self.nodes.has_one_ended() && self.stop.wait(LOOK) {
                 for ended in self.nodes.revive()? {
                     self.print_ended(&ended)?;
@@ -259,7 +259,7 @@ impl DemoStage<'_, '_> {
     }
 }
 
-/// The name of the node behind a client.
+/// Fetches the id of the node that `client` connects to, as a JSON value.
 pub(super) fn node_id(client: &NodeClient) -> Result<Value, CommandFailure> {
     Ok(client
         .get("/v1/health", &[])?

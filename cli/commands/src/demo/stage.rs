@@ -25,19 +25,19 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, span};
 
-/// How long the nodes may take until they are one cluster.
+/// Timeout for the nodes to form a cluster.
 const FOUNDING_MAX: Duration = Duration::from_secs(60);
-/// How long a node that returns may take until nothing lacks a copy.
+/// Timeout for the restarted node to catch up.
 const CATCHING_UP_MAX: Duration = Duration::from_secs(300);
-/// How long is written before the kill.
+/// How long the writers run before the kill.
 const BEFORE: Duration = Duration::from_secs(1);
-/// How every subject in the file begins.
+/// The prefix of all subjects in the demo's data.
 const SUBJECTS: &str = "geo://country/";
 
 const CLAIMS: &[u8] = include_bytes!("../../../../examples/countries/countries.ndjson.gz");
 const SOURCES: &[u8] = include_bytes!("../../../../examples/countries/sources.toml");
 
-/// Everything that is needed while it runs.
+/// The state of a running demo.
 pub(super) struct DemoStage<'a, 'c> {
     pub(super) nodes: DemoNodes,
     pub(super) clock: SystemClock,
@@ -45,7 +45,7 @@ pub(super) struct DemoStage<'a, 'c> {
     pub(super) console: &'a mut CommandConsole<'c>,
 }
 
-/// What was imported.
+/// The size and duration of the demo's import.
 #[derive(Clone, Copy)]
 struct ImportedClaims {
     lines: u64,
@@ -53,7 +53,7 @@ struct ImportedClaims {
     took: Duration,
 }
 
-/// What was written, and when which node was killed.
+/// The writers' history, the killed node and the time of the kill.
 struct WrittenClaims {
     victim: KilledNode,
     history: DemoHistory,
@@ -74,8 +74,9 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         }
     }
 
-    /// Plays, tells what happened, and goes on until it is asked to stop, unless it is to `exit`.
-    /// Claims are written for so many seconds after the kill; `program` is what the nodes run.
+    /// Runs all steps and prints the report. Unless `exit` is set, it then keeps the cluster
+    /// running until stopped. Writes continue for `seconds` after the kill, and `program` is the
+    /// nodes' binary.
     pub(super) fn play(
         &mut self,
         seconds: u32,
@@ -125,12 +126,12 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         if exit { Ok(()) } else { self.stay() }
     }
 
-    /// Ends the nodes, and gives the ground back.
+    /// Stops the nodes, and returns their `DemoGround` so that the caller can remove the folder.
     pub(super) fn end(self) -> Result<DemoGround, CommandFailure> {
         self.nodes.stop()
     }
 
-    /// Waits until the processes are one cluster.
+    /// Waits until the nodes have formed a cluster, and returns how long that took.
     fn found(&mut self) -> Result<Duration, CommandFailure> {
         self.say(&format!(
             "{NODES} nodes start and found a cluster, in {}",
@@ -159,8 +160,8 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         })
     }
 
-    /// Imports the present releases. What it returns includes the earlier `releases`, and the time
-    /// since their import was `begun`.
+    /// Imports the current package releases. The returned totals include the earlier `releases`,
+    /// whose import started at `begun`.
     fn import(
         &mut self,
         releases: &[ImportedRelease],
@@ -185,7 +186,8 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         })
     }
 
-    /// Imports a file that is newer than all before it through the first node; returns its lines.
+    /// Imports a file through the first node, as the newest data so far. Returns the number of
+    /// imported lines.
     pub(super) fn import_file(&mut self, file: PathBuf) -> Result<u64, CommandFailure> {
         let import = ImportCommand {
             file,
@@ -211,7 +213,8 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         Ok(file)
     }
 
-    /// Asks what the sources disagree on; the answer for programs.
+    /// Queries a question on which the sources disagree. Prints the answer, or returns it with
+    /// `--json`.
     fn ask(&mut self) -> Result<Value, CommandFailure> {
         self.say("They disagree. What is the capital of Bolivia, by the evidence, and why?")?;
         let query = QueryCommand {
@@ -230,7 +233,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         Ok(serde_json::from_slice(&answer).unwrap_or_default())
     }
 
-    /// Kills a node while writers write to all of them: the leader if there is one.
+    /// Kills a node (the leader, if there is one) while writers write to all nodes.
     fn write_and_kill(&mut self, after: Duration) -> Result<WrittenClaims, CommandFailure> {
         let victim = self.choose()?;
         let role = if victim.led {
@@ -297,7 +300,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         })
     }
 
-    /// Reads everything that was acknowledged back from those that are left.
+    /// Reads all acknowledged and imported claims back from the surviving nodes.
     fn read_back(
         &mut self,
         history: &DemoHistory,
@@ -318,7 +321,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         let shown = |done: usize| bar.set_position(u64::try_from(done).unwrap_or(u64::MAX));
         let stop = self.stop;
         let (checked, imported) = std::thread::scope(|scope| {
-            // The decisions are claims on the same subjects.
+            // The curator's decisions are claims on the same subjects, so subtract them.
             let counting = scope.spawn(|| {
                 let wanted = imported.claims + DECISIONS.len();
                 most_shown(&left, SUBJECTS, wanted, stop).saturating_sub(DECISIONS.len())
@@ -345,7 +348,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         Ok((imported, checked))
     }
 
-    /// Starts the node that was killed again, and waits until nothing lacks a copy.
+    /// Restarts the killed node, and waits until every record is fully replicated.
     fn bring_back(&mut self, victim: &KilledNode) -> Result<Duration, CommandFailure> {
         self.say(&format!(
             "Node {} is started again, and is given what it missed",
@@ -385,7 +388,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         Ok(NodeClient::new(&place.url())?)
     }
 
-    /// A sentence before something happens, unless a program reads.
+    /// Announces the next step of the demo. Prints nothing with `--json`.
     pub(super) fn say(&mut self, text: &str) -> Result<(), CommandFailure> {
         if self.console.is_json {
             return Ok(());
@@ -395,7 +398,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         Ok(self.console.out.flush()?)
     }
 
-    /// What came of it.
+    /// Prints the result of a step, with a tick. Prints nothing with `--json`.
     pub(super) fn done(&mut self, text: &str) -> Result<(), CommandFailure> {
         if self.console.is_json {
             return Ok(());
@@ -406,12 +409,12 @@ impl<'a, 'c> DemoStage<'a, 'c> {
     }
 }
 
-/// The name of the node behind a client.
+/// Fetches the id of the node that `client` connects to.
 fn name_of(client: &NodeClient) -> Result<String, CommandFailure> {
     Ok(node_id(client)?.as_str().unwrap_or_default().to_owned())
 }
 
-/// How many different claims there are in a file: some of its lines are there twice.
+/// Counts the distinct claims in a file, which may have duplicate lines.
 fn different(file: &Path) -> Result<usize, CommandFailure> {
     let mut input = ImportInput::open(file)?;
     let mut lines = BTreeSet::new();

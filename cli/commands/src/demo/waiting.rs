@@ -9,10 +9,10 @@ use stemedb_client::NodeClient;
 use stemedb_client::typed::get;
 use terminal::failure::CommandFailure;
 
-/// The pause between two polls. Each has every node ask the others for their status.
+/// Interval between polls. Each poll makes every node request the status of all others.
 const LOOK: Duration = Duration::from_millis(250);
 
-/// What is waited with.
+/// The clock, stop signal and timeout of a wait.
 pub(super) struct DemoWait<'a> {
     pub(super) clock: &'a dyn NodeClock,
     pub(super) stop: &'a StopRequest,
@@ -20,13 +20,12 @@ pub(super) struct DemoWait<'a> {
 }
 
 impl DemoWait<'_> {
-    /// Waits until `look` finds nothing missing any more; it returns what is, in words. Returns how
-    /// long it took.
+    /// Polls `look`, which describes what is still missing, until it returns `None`. Returns the
+    /// time waited.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] with what is still missing at the limit, or when asked to stop;
-    /// what `look` fails with.
+    /// [`CommandFailure::Failed`] on a timeout or a stop request. Errors of `look` are passed on.
     pub(super) fn until(
         &self,
         spinner: &ProgressBar,
@@ -56,8 +55,8 @@ impl DemoWait<'_> {
     }
 }
 
-/// What a node at these addresses still misses to be part of a whole cluster of `nodes`; nothing if
-/// nothing.
+/// Explains why a node is not yet part of a complete cluster. `None` once it is ready, sees all
+/// `nodes` and knows a leader.
 pub(super) fn missing_to_be_whole(
     client: &NodeClient,
     admin: &NodeClient,
@@ -83,7 +82,7 @@ pub(super) fn missing_to_be_whole(
         .then(|| format!("{at} knows no leader"))
 }
 
-/// What the cluster still misses to have every copy where it belongs; nothing if nothing.
+/// Explains why the cluster is not yet fully replicated. `None` once it is.
 pub(super) fn missing_copies(admin: &NodeClient, nodes: usize) -> Option<String> {
     let Ok(cluster) = glance(admin) else {
         return Some("the cluster cannot report its state".to_owned());
@@ -100,7 +99,7 @@ pub(super) fn missing_copies(admin: &NodeClient, nodes: usize) -> Option<String>
     })
 }
 
-/// The cluster at a glance, as the admin listener has it.
+/// Fetches the cluster summary from the admin listener.
 pub(super) fn glance(admin: &NodeClient) -> Result<ClusterGlance, CommandFailure> {
     let StatusReport { cluster, .. } = get(admin, "/v1/admin/status")?;
     cluster.ok_or_else(|| CommandFailure::Failed("it does not say".to_owned()))

@@ -1,8 +1,7 @@
-//! Programs that write claims while something happens, and note what they see.
+//! Background writers that send claims during a fault, and record the outcomes.
 //!
-//! One for each node, which it begins with; each writes one claim after the other, on a subject of
-//! its own, and goes on by the rules of [`FailoverClient`]. They never look at the nodes but
-//! through the answers they get.
+//! One writer starts on each node. Each writes claims sequentially to its own subjects, and retries
+//! with a [`FailoverClient`]. Writers observe the nodes only through responses.
 
 use super::history::{AcknowledgedClaim, DemoHistory, FailedAttempt};
 use super::persistence::{ATTEMPT_MAX, FailoverClient};
@@ -19,23 +18,20 @@ use std::time::Duration;
 use stemedb_client::{NodeClient, NodeReply};
 use terminal::failure::CommandFailure;
 
-/// How long a writer rests between two claims, so that it is the cluster that is shown and not the
-/// machine's limits.
+/// A writer's pause between claims, so that the demo does not saturate the machine.
 const PACE: Duration = Duration::from_millis(5);
-/// The most claims that one writer writes.
+/// Maximum number of claims per writer.
 const CLAIMS_MAX: u64 = 100_000;
 
-/// Writes to the nodes at `urls`, one writer a node, while `act` runs; returns what they saw and
-/// what it returns.
+/// Runs one writer per URL while `act` runs. Returns the writers' history and the result of `act`.
 ///
 /// # Errors
 ///
-/// What `act` returns, and [`CommandFailure`] if a URL is none or the system gives no randomness
-/// for a key.
+/// [`CommandFailure`] if `act` fails, a URL is invalid, or a key cannot be generated.
 ///
 /// # Panics
 ///
-/// If a writer does.
+/// Panics if a writer thread panics.
 pub fn write_while<T>(
     urls: &[String],
     clock: &dyn NodeClock,
@@ -58,7 +54,7 @@ pub fn write_while<T>(
     })
 }
 
-/// What a writer saw.
+/// Joins a writer's thread, and returns its history.
 fn ended(
     writer: ScopedJoinHandle<'_, Result<DemoHistory, CommandFailure>>,
 ) -> Result<DemoHistory, CommandFailure> {
@@ -74,7 +70,8 @@ struct DemoWriter<'a> {
     client: FailoverClient,
     clock: &'a dyn NodeClock,
     enough: &'a StopRequest,
-    /// Waited on, never asked: a claim that was begun is brought to its end.
+    /// Used only to sleep between retries. It is never triggered, so a started write always
+    /// finishes.
     rest: StopRequest,
     seen: DemoHistory,
 }
@@ -114,7 +111,7 @@ impl<'a> DemoWriter<'a> {
         Ok(std::mem::take(&mut self.seen))
     }
 
-    /// Brings one claim to its end.
+    /// Writes one claim with retries, and records the outcome.
     fn write(&mut self, n: u64) -> Result<(), CommandFailure> {
         let subject = format!("test://writer/{}/{n}", self.number + 1);
         let (id, line) = self
@@ -177,8 +174,8 @@ impl<'a> DemoWriter<'a> {
             object: Object::Text(number),
             confidence: Confidence::new(1.0)?,
             source_class: SourceClass::Anecdotal,
-            // Stored and replicated like any claim, but in no answer: so the load shows neither
-            // among the sources nor among the changes.
+            // A deprecated claim is stored and replicated, but appears in no answer. That keeps
+            // this load out of the lists of sources and changes.
             lifecycle: Lifecycle::Deprecated,
             source_hash: None,
             parent_hash: None,
@@ -192,7 +189,7 @@ impl<'a> DemoWriter<'a> {
     }
 }
 
-/// One attempt: on how many nodes the claim is, or why it was not acknowledged.
+/// Sends a claim once. Returns the number of copies in the receipt, or the error text.
 fn acknowledged(client: &NodeClient, line: &[u8]) -> Result<u64, String> {
     let answered: NodeReply = client
         .post("/v1/assert", &[], "application/json", line)

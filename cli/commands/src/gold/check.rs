@@ -21,7 +21,7 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{harmless, short};
 
-/// Whether to sign the outcomes of the comparison.
+/// Arguments of `gold check`: whether to sign the outcomes, and with which key.
 #[derive(Clone, Debug, clap::Args)]
 pub struct CheckGold {
     /// Signs and sends the outcomes; a gold standard counts once for an author, however often this
@@ -33,7 +33,7 @@ pub struct CheckGold {
     pub signing: SigningOptions,
 }
 
-/// One claim of one agent, measured.
+/// The verdict on one agent's claim, compared with a gold standard.
 struct MeasuredClaim {
     agent: AgentId,
     claim: RecordId,
@@ -41,9 +41,10 @@ struct MeasuredClaim {
     question: String,
     says: String,
     correct: bool,
-    /// False if another claim of the agent counts for the gold standard.
+    /// False if another claim of this agent was already counted against the same gold standard.
     counts: bool,
-    /// The later of both: so the outcome is the same record whenever it is made.
+    /// The later of the claim's and the gold standard's timestamps, so that every run signs the
+    /// same outcome record.
     timestamp: Timestamp,
 }
 
@@ -84,7 +85,7 @@ impl CheckGold {
     }
 }
 
-/// The claims that count on a question.
+/// Fetches the claims in force on a question.
 fn claims_on(
     client: &NodeClient,
     (subject, predicate): &QuestionName,
@@ -108,11 +109,12 @@ fn claims_on(
         .collect()
 }
 
-/// Measures the claims on one question, once for each author.
+/// Compares the claims on one question with its gold standards, once for each author.
 ///
-/// Trust counts a gold standard once for an agent, so each claim needs one of its own. A right
-/// claim has the first that it agrees with. A wrong one takes one that the agent did not state or
-/// else that of a right claim, so that stating every value does not pay.
+/// Trust counts each gold standard only once per agent, so each claim is paired with its own. A
+/// correct claim gets the first gold standard that it matches. A wrong claim gets one that the
+/// agent did not state, or else displaces a correct claim, so that claiming every value does not
+/// pay.
 fn measure(
     (subject, predicate): &QuestionName,
     claims: &[ListedStatement],
@@ -125,7 +127,7 @@ fn measure(
     let unit = unit_of_truth(&rules.unit, numbers.map(|claim| unit_key(&claim.unit)));
     let mut judged = Vec::new();
     for claim in claims {
-        // Nodes name no unit under lens version 4.
+        // Under lens version 4, responses do not include units.
         let stated_unit = unit_in_force(&claim.unit, unit);
         let stated = claim.object.compared().map(|value| Quantity {
             value,
@@ -142,7 +144,7 @@ fn measure(
         });
         judged.extend(claim.authors.iter().map(|agent| (*agent, claim, agreeing)));
     }
-    // Wrong claims come first, and choose.
+    // Sort wrong claims first, so that they get the first pick of gold standards.
     judged.sort_by_key(|(agent, claim, agreeing)| (*agent, agreeing.is_some(), claim.id));
     let mut measured = Vec::new();
     for own in judged.chunk_by(|one, other| one.0 == other.0) {

@@ -26,14 +26,14 @@ use terminal::console::{CommandConsole, TextTone, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, harmless};
 
-/// The most values of one import: they are held in memory, and every node keeps them all.
+/// Maximum number of values in one import. They are held in memory, and every node stores them all.
 const VALUES_MAX: u64 = 1_000_000;
-/// The most questions with differing rows that are printed, and the most lines of each.
+/// Maximum number of questions with conflicting rows to print, and of line numbers for each.
 const DIFFERING_SHOWN_MAX: usize = 20;
-/// The predicate of the record that finds out whether a key is a curator's.
+/// The predicate of the probe record that tests whether a key is a curator's.
 const PROBE_PREDICATE: &str = "gold_import_probe";
 
-/// A table of true values.
+/// Arguments of `gold import`: a table of true values, and how to read it.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ImportGold {
     /// A table (CSV, xlsx, ods, Parquet, JSON, Markdown); `-` reads the standard input
@@ -56,14 +56,15 @@ pub struct ImportGold {
 /// A gold standard, with the line of the table that states it.
 type GoldRow = (u64, GoldStandard);
 
-/// What an import changes.
+/// The gold standards that an import creates, keeps and replaces.
 #[derive(Default)]
 struct GoldChanges {
     created: Vec<GoldRow>,
     existing: u64,
-    /// Earlier gold standards, each with a line on its question.
+    /// Earlier gold standards to retract, each with the number of a table line on the same
+    /// question.
     replaced: Vec<(u64, RecordId)>,
-    /// Questions that have one value by their predicate, and several in these lines.
+    /// Single-valued questions to which the table gives several values, with their line numbers.
     differing: Vec<(QuestionName, BTreeSet<u64>)>,
 }
 
@@ -124,7 +125,7 @@ impl ImportGold {
                 .chain(units.undefined_notes())
                 .for_each(tell);
         }
-        // A list without one of its values would make true claims wrong.
+        // Store nothing if a row is invalid: an incomplete list would mark true claims as wrong.
         report_refusals(&unread, "nothing is stored", console)?;
         let changes = self.changes(client, &key, questions)?;
         let retraction = |target| {
@@ -179,13 +180,14 @@ impl ImportGold {
                 gold.object.compared() == Some(value_of(row))
             };
             let is_known = |row: &GoldRow| own.iter().any(|gold| states(gold, row));
-            // Of a predicate with one value only the newest moment decides, so values that are to
-            // stand side by side are signed together.
+            // For a single-valued predicate only the newest timestamp counts, so values that must
+            // coexist are all signed again together.
             let anew = !rules.many && !self.add && !rows.iter().all(is_known);
             let line = rows.first().map_or(0, |(line, _)| *line);
             for gold in own.iter().filter(|_| !self.add) {
                 let is_stated = rows.iter().any(|row| states(gold, row));
-                // Signed anew with the same time, it is the same record.
+                // Signing again with the same timestamp gives the same record, which must not be
+                // retracted.
                 let is_same = rows.iter().any(|(_, row)| row.timestamp == gold.timestamp);
                 if !is_stated || (anew && !is_same) {
                     changes.replaced.push((line, gold.id));
@@ -243,7 +245,7 @@ impl ImportGold {
     }
 }
 
-/// A line for each of the first questions whose rows differ, and what to do about them.
+/// Builds warnings for the first few questions with conflicting rows, followed by advice.
 fn differing_warnings(differing: &[(QuestionName, BTreeSet<u64>)]) -> Vec<String> {
     let shown = differing.iter().take(DIFFERING_SHOWN_MAX);
     let shown = shown.map(|((subject, predicate), lines)| {
@@ -268,7 +270,8 @@ fn differing_warnings(differing: &[(QuestionName, BTreeSet<u64>)]) -> Vec<String
     shown.chain(advice).collect()
 }
 
-/// A gold standard has no unit of its own, so such a row would state another quantity.
+/// Refuses a row whose unit cannot be converted. Gold standards carry no unit, so the number would
+/// be misread.
 fn unlike_unit(line: u64, claim: &UnsignedClaim) -> RefusedLine {
     let unit = claim.meta.pairs().find(|(key, _)| *key == UNIT_META_KEY);
     RefusedLine {
@@ -294,10 +297,11 @@ fn signed(
     Ok((line, envelope))
 }
 
-/// Sends a probe and takes it back: only by the effect of a record does a node tell a client
-/// whether a key is a curator's. The probe is no row of the table, since a record that was taken
-/// back stays so when it is signed again. It takes a row's subject, which the access key
-/// may write.
+/// Checks that `key` is a curator's, by sending a probe record and retracting it. A client can
+/// learn this only from a record's effect.
+///
+/// The probe is not a row of the table, because a retracted record stays retracted when it is sent
+/// again. It uses a row's subject, which the access key may write.
 fn require_curator(
     client: &NodeClient,
     key: &NamedKey,

@@ -19,7 +19,7 @@ pub(super) struct ListedStatement {
     pub authors: Vec<AgentId>,
     pub timestamp: Timestamp,
     pub object: ClaimObject,
-    /// The unit of a claim's number; else empty.
+    /// The unit of a numeric claim; otherwise empty.
     pub unit: String,
 }
 
@@ -34,7 +34,7 @@ struct GoldFields {
 }
 
 impl ListedStatement {
-    /// Reads the ids and the time of a statement.
+    /// Builds a statement, parsing the ids and the timestamp from a response.
     pub(super) fn new(
         id: &str,
         authors: &[String],
@@ -52,7 +52,7 @@ impl ListedStatement {
     }
 }
 
-/// What a predicate's definition says of its values.
+/// The cardinality, unit and comparison rule from a predicate's definition.
 #[derive(Clone, Default)]
 pub(super) struct ValueRules {
     pub many: bool,
@@ -76,7 +76,7 @@ pub(super) fn gold_by_question(
     Ok(questions)
 }
 
-/// The rules of the predicates that are defined on the subjects of a curator.
+/// Fetches the value rules of each predicate, as defined for the subjects of `curator`.
 pub(super) fn rules_by_predicate(
     client: &NodeClient,
     curator: Option<AgentId>,

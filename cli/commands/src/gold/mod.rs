@@ -1,4 +1,4 @@
-//! `stemedb gold`: known truth, and how claims measure up to it.
+//! `stemedb gold`: manages values known to be true, and checks claims against them.
 
 mod check;
 mod import;
@@ -19,10 +19,10 @@ use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::text::short;
 
-/// The most questions or gold standards that are asked for at once.
+/// Page size for fetching questions and gold standards.
 const PAGE: &str = "100";
 
-/// Known truth, by which claims are measured
+/// Manages gold standards, the known true values against which claims are checked
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum GoldCommand {
     /// Signs the true value for a question
@@ -49,7 +49,7 @@ pub struct AddGold {
     /// The true value, as in `assert`
     #[arg(allow_hyphen_values = true)]
     pub value: String,
-    /// Takes the value as this type
+    /// Parses the value as this type
     #[arg(long = "type", value_name = "TYPE")]
     #[arg(value_parser = ["Text", "Number", "Boolean", "Reference"], ignore_case = true)]
     pub object_type: Option<String>,
@@ -59,7 +59,7 @@ pub struct AddGold {
 }
 
 impl GoldCommand {
-    /// Signs, lists or compares.
+    /// Adds, imports or lists gold standards, or checks claims against them.
     ///
     /// # Errors
     ///
@@ -101,7 +101,7 @@ impl AddGold {
     }
 }
 
-/// What curators know, page by page: all of it, or what `judge` may judge authors by.
+/// Fetches all gold standards, or only those by which the curator `judge` may judge authors.
 fn all(client: &NodeClient, judge: Option<model::AgentId>) -> Result<Vec<Value>, CommandFailure> {
     let mut all = Vec::new();
     let mut cursor = None;
@@ -158,7 +158,7 @@ fn list(client: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), Com
     Ok(console.line(table)?)
 }
 
-/// A value without the quotes of JSON.
+/// Formats a JSON value, without quotes around a string.
 fn plain(value: &Value) -> String {
     value
         .as_str()

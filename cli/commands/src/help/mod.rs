@@ -24,13 +24,14 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ),
 ];
 
-/// One example a line. The help of a command shows the first ones that begin with its name.
+/// Example command lines, one per line. A command's help shows the first few that begin with its
+/// name.
 const EXAMPLES: &str = include_str!("examples.txt");
 const EXAMPLES_SHOWN_MAX: usize = 3;
 
 /// The settings whose flags the help shows.
 const SETTINGS_SHOWN: [&str; 2] = ["data_dir", "cluster_key_file"];
-/// Those that the help of `serve` shows as well.
+/// Additional settings whose flags only the help of `serve` shows.
 const SETTINGS_OF_SERVE: [&str; 3] = ["bind_addr", "admin_addr", "seeds"];
 const SETTINGS_NOTE: &str = "`stemedb node config` lists all settings, each with its flag.\n\
                              `stemedb cluster keygen` (or `keygen --cluster`) makes a cluster key.";
@@ -41,11 +42,11 @@ const EXIT_CODES: &str = "Exit codes:
   2  wrong usage or settings
   3  refused: the input is invalid, and a retry will not help";
 
-/// Parses the arguments of the program, the first of them its own name.
+/// Parses the command line. The first argument is the program's name.
 ///
 /// # Errors
 ///
-/// What to print instead of running a command: the help, the version, or a mistake.
+/// Returns the text to print instead of running a command: the help, the version, or a usage error.
 pub(super) fn parse(
     arguments: impl IntoIterator<Item = impl Into<OsString> + Clone>,
 ) -> Result<CliArguments, clap::Error> {
@@ -62,7 +63,7 @@ pub(super) fn parse(
     Ok(parsed)
 }
 
-/// The command line with its help.
+/// Builds the clap command tree, with grouped commands and examples in its help.
 pub(super) fn command() -> Command {
     let is_listed = |name: &str| GROUPS.iter().any(|(_, names)| names.contains(&name));
     let root = CliArguments::command()
@@ -96,7 +97,7 @@ fn groups(root: &Command) -> String {
     GROUPS.map(group).concat()
 }
 
-/// Adds notes and examples to the help of a command and of those below it.
+/// Adds notes and examples to the help of a command and all its subcommands.
 fn described(command: Command, parent: &str) -> Command {
     let path = format!("{parent} {}", command.get_name());
     // With a long description clap would give each flag three lines, so it becomes a note.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 const COMMANDS_MAX: usize = 26;
-/// A screen and a half.
+/// Maximum length of a command's help: a screen and a half.
 const LINES_MAX: usize = 61;
 const COLUMNS: usize = 100;
 /// The reference describes an option once if this many commands describe it identically.
@@ -176,7 +176,7 @@ fn the_reference_is_that_of_the_program() {
 /// The usage of an option, like `--key <FILE>`, and its description on one line.
 type OptionHelp = (String, String);
 
-/// The options that many commands share, by flag. Of several descriptions, the most common counts.
+/// The options that many commands share, by flag. If descriptions differ, the most common wins.
 fn shared_options(paths: &[String]) -> BTreeMap<String, OptionHelp> {
     let mut uses = BTreeMap::<OptionHelp, usize>::new();
     for path in paths {
@@ -264,7 +264,7 @@ fn paths() -> Vec<String> {
     below(&command(), "stemedb")
 }
 
-/// What `--help` prints, whatever the terminal of the test.
+/// The output of `--help` at a fixed width, independent of the test's terminal.
 fn help_of(path: &str) -> String {
     let arguments = path.split(' ').chain(["--help"]);
     let shown = command()

@@ -15,7 +15,7 @@ use storage::disk::StdDisk;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 
-/// Makes a secret key.
+/// Generates a signing key, a cluster key or a backup key.
 #[derive(Clone, Debug, clap::Args)]
 pub struct KeygenCommand {
     /// The file to write, mode 600 [default: default.key in the key folder, which signs unless

@@ -1,4 +1,4 @@
-//! Asks an audited question again, and compares the answer with what the audit kept of the first.
+//! Repeats an audited query, and compares the answer with the digest and ids in the audit log.
 
 use api_types::admin::{AuditedAnswer, HIDDEN};
 use serde::Deserialize;
@@ -7,23 +7,25 @@ use std::collections::BTreeSet;
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 
-/// What lens version 4 adds to every winner of version 2. No text holds it, for its quotes.
+/// The JSON field that every winner has in lens version 4 but not in version 2. It cannot occur
+/// inside a JSON string, where its quotes would be escaped.
 const NOT_IN_VERSION_2: &str = r#","beside":[]"#;
-/// What stands before the id of a claim in a result.
+/// The JSON text that precedes each claim id in a result.
 const BEFORE_AN_ID: &str = r#"{"id":""#;
 
-/// How an answer compares with the audited one.
+/// How the answer to a repeated query compares with the audited answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AuditVerdict {
-    /// Its digest is the same.
+    /// Both answers have the same digest.
     Same,
-    /// It has the same claims. The first one may have had rules or words that no node has now, so
-    /// the digest says nothing.
+    /// Both answers have the same claims. The audited one may come from another lens version, with
+    /// other rules or wording, so the digests cannot be compared.
     OtherRules,
     Different,
 }
 
-/// The routes whose pages depend on all claims of today, on a body, or on how long the node took.
+/// Routes whose answers cannot be reproduced, because they depend on all current claims, on a
+/// request body, or on how long the node took.
 const UNREPEATABLE: [&str; 6] = [
     "/v1/table",
     "/v1/search",
@@ -33,7 +35,7 @@ const UNREPEATABLE: [&str; 6] = [
     "/v1/rules/preview",
 ];
 
-/// An answer, of which only the very bytes of the result count.
+/// The response to a repeated query. `result` is kept as raw bytes, so that it can be hashed.
 #[derive(Deserialize)]
 struct RepeatedAnswer<'a> {
     #[serde(borrow)]
@@ -46,13 +48,14 @@ struct RepeatedMeta {
     lens_version: Option<u32>,
 }
 
-/// Asks a question again; `None` if it cannot be repeated.
+/// Repeats an audited query and compares the answers. `None` if the query cannot be repeated.
 pub(crate) fn ask_again(
     client: &NodeClient,
     audited: &AuditedAnswer,
 ) -> Result<Option<AuditVerdict>, CommandFailure> {
     let (path, parameters) = audited.question.split_once('?').unwrap_or_default();
-    // Any other question has `as_of` or a cursor besides.
+    // An erased query has only one parameter, whose value is hidden. Every other query also has
+    // `as_of` or a cursor.
     let is_erased = parameters
         .split_once('=')
         .is_some_and(|(_, value)| value == HIDDEN);
@@ -88,7 +91,7 @@ fn compare(audited: &AuditedAnswer, result: &str, lens_version: Option<u32>) -> 
     }
 }
 
-/// Whether a result shows the claims whose ids were kept, and no more than there were.
+/// Whether `result` contains every audited claim id, and no more claims than the audited answer.
 fn has_same_claims(audited: &AuditedAnswer, result: &str) -> bool {
     let shown = result.split(BEFORE_AN_ID).skip(1);
     let shown: BTreeSet<_> = shown.filter_map(|rest| rest.split('"').next()).collect();

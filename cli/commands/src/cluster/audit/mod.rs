@@ -14,10 +14,10 @@ use terminal::failure::CommandFailure;
 use terminal::text::{ago, counted, grouped, harmless};
 use terminal::time_flags;
 
-/// How many pages are asked of one node in a row that find nothing: the audit trail may be long.
+/// Maximum number of pages fetched from one node. A long audit log may yield many empty pages.
 const PAGES_MAX: usize = 64;
 
-/// Which questions to show.
+/// Arguments of `cluster audit`: filters on the audit log.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AuditCommand {
     /// Only questions about this subject, like geo://country/BO
@@ -50,11 +50,11 @@ pub struct AuditCommand {
 }
 
 impl AuditCommand {
-    /// Shows the last questions that fit, the last first.
+    /// Prints the latest audit entries that match the filters, newest first.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if a node does not answer, or refuses the question.
+    /// [`CommandFailure`] if a node does not respond, or refuses the request.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -89,8 +89,8 @@ impl AuditCommand {
         }
     }
 
-    /// The last entries of all nodes, the last first.
-    /// `open` gives the entries and cursor of a page.
+    /// Fetches the latest entries from all nodes, newest first. `open` splits a page into its
+    /// entries and its cursor.
     fn entries<Page: DeserializeOwned, Entry>(
         &self,
         nodes: &[NodeClient],
@@ -148,7 +148,7 @@ impl AuditCommand {
     }
 }
 
-/// An object a line, for programs.
+/// Prints the audit entries as JSON, one object per line.
 fn print(
     shown: &[(AuditedAnswer, Option<AuditVerdict>)],
     console: &mut CommandConsole<'_>,
@@ -210,7 +210,7 @@ fn show_requests(
     console.line(table.trim_fmt())
 }
 
-/// What a client calls itself, and where it is.
+/// Formats a client's self-reported name and its address as "NAME at ADDRESS".
 fn who(agent: &Option<String>, address: &Option<String>) -> String {
     let who = [agent, address].into_iter().flatten();
     let who: Vec<_> = who.map(|who| harmless(who)).collect();

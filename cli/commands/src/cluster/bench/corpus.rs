@@ -1,7 +1,7 @@
 //! Generated claims, signed before the clock starts.
 //!
-//! The same seed gives the same claims. Every agent, subject and value is made from it, so that two
-//! runs never meet.
+//! The same seed gives the same claims. Every agent, subject and value is derived from the seed, so
+//! runs with different seeds never overlap.
 
 use api_types::json::envelope_json;
 use axum::body::Bytes;
@@ -12,21 +12,21 @@ use signing::refused;
 use std::ops::Range;
 use terminal::failure::CommandFailure;
 
-/// How many agents sign.
+/// Number of agents that sign the generated claims.
 const AGENTS: u64 = 64;
-/// What every subject begins with.
+/// The prefix of every generated subject.
 pub(crate) const SCHEME: &str = "bench://";
 /// The predicate of every claim.
 pub(crate) const PREDICATE: &str = "states";
 
-/// When every claim says that it was made, in milliseconds since the Unix epoch: the start of 2026.
-/// A time that depends on the clock would make others of the same seed.
+/// The timestamp of every generated claim, in Unix milliseconds: the start of 2026. It is fixed so
+/// that a seed always gives the same claims.
 const MADE_MS: u64 = 1_767_225_600_000;
 
-/// What made claims look like.
+/// Parameters of the claim generator.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClaimShape {
-    /// Another seed, other claims.
+    /// The seed from which all agents, subjects and values are derived.
     pub(crate) seed: u64,
     /// How many claims contradict each other on one question, at least 1.
     pub(crate) rivals: u32,
@@ -38,12 +38,12 @@ pub(crate) struct ClaimShape {
 #[derive(Clone, Debug)]
 pub(crate) struct SignedClaim {
     pub(crate) id: RecordId,
-    /// The envelope as a line of JSON, without its end.
+    /// The envelope as one line of JSON, without the newline.
     pub(crate) line: Bytes,
 }
 
 impl ClaimShape {
-    /// The subject of the question that a claim answers.
+    /// Returns the subject of the claim with this number. Rival claims share a subject.
     pub(crate) fn subject(&self, claim: u64) -> String {
         format!(
             "{SCHEME}{:016x}/{}",
@@ -52,7 +52,8 @@ impl ClaimShape {
         )
     }
 
-    /// The claims of these numbers, signed on all cores. Cost: some 20 us of a core each.
+    /// Generates and signs the claims with these numbers, on all cores. Each takes about 20 us of
+    /// CPU time.
     pub(crate) fn sign(&self, numbers: Range<u64>) -> Result<Vec<SignedClaim>, CommandFailure> {
         let agent = |agent: u64| SigningKey::from_bytes(self.drawn("agent", agent).as_bytes());
         let keys: Vec<_> = (0..AGENTS).map(agent).collect();
@@ -115,7 +116,7 @@ pub fn text_claim(
     })
 }
 
-/// Hex digits that do not compress below half of their length.
+/// Generates `length` pseudo-random hex digits, which compress to half their size at best.
 pub fn hex_noise(source: &blake3::Hasher, length: usize) -> String {
     let mut noise = vec![0; length.div_ceil(2)];
     source.finalize_xof().fill(&mut noise);

@@ -4,12 +4,12 @@ use hdrhistogram::Histogram;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Digits of a latency that are kept.
+/// Significant digits of the latency histograms.
 const DIGITS: u8 = 3;
-/// How many different reasons are kept; of more only their number.
+/// Maximum number of distinct failure reasons. Further reasons are counted under "others".
 const REASONS_MAX: usize = 16;
 
-/// The highest latency, in microseconds: a slower request counts as a quarter of an hour.
+/// The highest recordable latency in microseconds. Slower requests are recorded as 15 minutes.
 const LATENCY_US_MAX: u64 = 900_000_000;
 
 /// An empty histogram of microseconds.
@@ -18,29 +18,29 @@ pub(crate) fn histogram() -> Histogram<u64> {
         .unwrap_or_else(|_| unreachable!("three digits can be kept"))
 }
 
-/// All requests of one run.
+/// Latencies and failures of all requests in one run.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestCounts {
-    /// By kind, in the order of the mix.
+    /// Counts for each kind of request, in the order of the mix.
     pub(crate) kinds: Vec<KindCounts>,
-    /// Since it was last looked at.
+    /// Latencies since the last progress update, in microseconds.
     pub(crate) recent: Histogram<u64>,
-    /// Why requests failed, and how many did so.
+    /// Number of failed requests for each reason.
     pub(crate) reasons: BTreeMap<String, u64>,
 }
 
-/// The requests of one kind.
+/// Latencies and failures of one kind of request.
 #[derive(Clone, Debug)]
 pub(crate) struct KindCounts {
-    /// From when a request was due to the end of its answer, in microseconds; of those that
-    /// succeeded.
+    /// Latencies of successful requests in microseconds, from the scheduled time to the end of the
+    /// response.
     pub(crate) latency_us: Histogram<u64>,
-    /// How many failed.
+    /// Number of failed requests.
     pub(crate) failed: u64,
 }
 
 impl RequestCounts {
-    /// Of so many kinds.
+    /// Creates empty counts for `kinds` kinds of request.
     pub(crate) fn of(kinds: usize) -> Self {
         let nothing = KindCounts {
             latency_us: histogram(),
@@ -53,7 +53,7 @@ impl RequestCounts {
         }
     }
 
-    /// Notes a request.
+    /// Records the latency of a successful request, or the reason for a failed one.
     pub(crate) fn note(&mut self, kind: usize, latency: Duration, answer: Result<(), String>) {
         let Some(counted) = self.kinds.get_mut(kind) else {
             return;
@@ -77,7 +77,7 @@ impl RequestCounts {
         }
     }
 
-    /// How many requests were answered as they should be.
+    /// Number of successful requests.
     pub(crate) fn answered(&self) -> u64 {
         self.kinds
             .iter()
@@ -85,12 +85,12 @@ impl RequestCounts {
             .sum()
     }
 
-    /// How many were not.
+    /// Number of failed requests.
     pub(crate) fn failed(&self) -> u64 {
         self.kinds.iter().map(|counted| counted.failed).sum()
     }
 
-    /// The slowest 99th of a hundred over all kinds, in microseconds.
+    /// The highest 99th-percentile latency of any kind of request, in microseconds.
     pub(crate) fn p99_us(&self) -> u64 {
         self.kinds
             .iter()

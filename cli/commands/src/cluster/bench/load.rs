@@ -1,8 +1,9 @@
-//! An open loop: requests are due at set times, whether or not those before them were answered.
+//! An open-loop load generator: requests are due at fixed times, whether or not earlier ones have
+//! completed.
 //!
-//! Latency counts from when a request was due, so that a cluster that stalls is charged for
-//! everyone who would have waited (Tene, "How NOT to Measure Latency", 2013). One thread drives all
-//! connections, another schedules the requests; nothing is sent twice.
+//! Latency is measured from when a request was due, so a stall counts against every request that it
+//! delays (Tene, "How NOT to Measure Latency", 2013). One thread drives all connections, and
+//! another schedules the requests. Nothing is retried.
 
 use super::subscribers::{BenchSubscribers, listen};
 use axum::body::Bytes;
@@ -25,81 +26,82 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-/// How often the caller is told of progress.
+/// Interval between progress callbacks.
 const LOOK: Duration = Duration::from_millis(250);
-/// The most of an answer that is told of a failure, in characters.
+/// Maximum number of characters of an error response that are reported.
 const REASON_MAX: usize = 120;
 
 /// A request, ready to be sent.
 #[derive(Clone, Debug)]
 pub struct PreparedRequest {
-    /// The position of its kind in the mix.
+    /// Index of the request's kind in the mix.
     pub kind: usize,
-    /// Its path and query.
+    /// The request's path and query string.
     pub path: Uri,
-    /// Its body.
+    /// The request body.
     pub sent: RequestBodyKind,
 }
 
-/// What is sent with a request.
+/// The body of a benchmark request.
 #[derive(Clone, Debug)]
 pub enum RequestBodyKind {
-    /// Nothing: it is a question.
+    /// No body: the request is a query.
     Question,
-    /// A claim.
+    /// One claim, as JSON.
     Claim(Bytes),
-    /// Many of them, a line each.
+    /// Several claims, one per line.
     Batch(Bytes),
 }
 
-/// Where and with what requests are sent.
+/// The load generator's configuration: target nodes, credentials and concurrency.
 #[derive(Clone, Copy, Debug)]
 pub struct BenchClient<'a> {
     /// Times the requests.
     pub clock: &'a dyn NodeClock,
     /// Ends a run early.
     pub stop: &'a StopRequest,
-    /// `host:port` of each node; connections are dealt out to them.
+    /// `host:port` of each node. Connections are assigned to the nodes round-robin.
     pub nodes: &'a [String],
-    /// What requests send as `Authorization`.
+    /// The value of the `Authorization` header, if any.
     pub authorization: Option<&'a str>,
     /// How many requests can be in flight.
     pub connections: usize,
-    /// Requests and connections are dealt out to so many queues, at most one for each connection.
-    /// With 1, any idle connection takes the next request, so a slow node gets fewer.
+    /// Number of queues over which requests and connections are spread, at most `connections`. With
+    /// 1, any idle connection takes the next request, so a slow node gets fewer.
     pub queues: usize,
-    /// How long an answer may take before it counts as failed.
+    /// Timeout of each request.
     pub answer_max: Duration,
 }
 
-/// What one run needs while it lasts.
+/// The state of a run in progress.
 struct LoadRun<'a, N> {
     client: BenchClient<'a>,
     requests: &'a [PreparedRequest],
-    /// Requests a second.
+    /// Requests per second.
     rate: u32,
     /// For each queue: a permit for each request that is due, and the number of its next request.
     queues: Vec<(Semaphore, AtomicUsize)>,
     note: N,
 }
 
-/// What a run came to.
+/// The duration of a run, and the client's CPU use.
 #[derive(Debug)]
 pub struct LoadResult {
-    /// From the first request that was due to the last answer.
+    /// Time from the first scheduled request to the last response.
     pub took: Duration,
-    /// The part of a core that the client took, 0 to 1: at 1 it measures itself.
+    /// Fraction of a core that the client used, 0 to 1. At 1, the client is the bottleneck.
     pub core_share: f64,
 }
 
 impl BenchClient<'_> {
-    /// Sends `requests`, `rate` a second, while `subscribers` follow the feed. `note` gets the
-    /// kind, latency and outcome of each. `watch` gets the elapsed time now and then, and returns
-    /// whether to go on.
+    /// Sends `requests` at `rate` per second, while `subscribers` follow the feed. `note` receives
+    /// the kind, latency and outcome of each request. `watch` is called periodically with the
+    /// elapsed time, and returns whether to continue.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if no runtime can be had, or a subscriber is not let in.
+    /// [`CommandFailure`] if the async runtime cannot be started, or a subscriber cannot open the
+    /// feed.
     pub fn run(
         &self,
         requests: &[PreparedRequest],
@@ -134,7 +136,7 @@ impl BenchClient<'_> {
 }
 
 impl<N: Fn(usize, Duration, Result<StatusCode, String>)> LoadRun<'_, N> {
-    /// When a request is due, after the begin.
+    /// The time at which request `number` is due, relative to the start of the run.
     fn due_after(&self, number: usize) -> Duration {
         let nanos = u128::try_from(number)
             .unwrap_or(u128::MAX)
@@ -143,7 +145,8 @@ impl<N: Fn(usize, Duration, Result<StatusCode, String>)> LoadRun<'_, N> {
         Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
     }
 
-    /// Gives a permit for each request when it is due, until all are, or it is not to go on.
+    /// Releases a permit for each request when it is due. Ends early if `watch` returns false or a
+    /// stop is requested.
     fn pace(&self, begun: &Receiver<Duration>, mut watch: impl FnMut(Duration) -> bool) {
         let queues = || self.queues.iter().map(|(due, _)| due);
         let mut turns = queues().cycle();
@@ -173,7 +176,7 @@ impl<N: Fn(usize, Duration, Result<StatusCode, String>)> LoadRun<'_, N> {
         queues().for_each(|due| due.add_permits(self.client.connections));
     }
 
-    /// Everything that is done with the network, on this thread.
+    /// Runs all network I/O on this thread. Returns the duration and the fraction of a core used.
     async fn drive(
         &self,
         subscribers: &BenchSubscribers,
@@ -243,7 +246,7 @@ impl<N: Fn(usize, Duration, Result<StatusCode, String>)> LoadRun<'_, N> {
     }
 }
 
-/// Sends a request on an open connection, or a new one, and reads the whole answer.
+/// Sends a request, connecting first if necessary, and reads the whole response.
 async fn ask(
     open: &mut Option<SendRequest<Full<Bytes>>>,
     (node, authorization): (&str, Option<&str>),
@@ -288,7 +291,7 @@ async fn ask(
     })
 }
 
-/// Whether a line of an answer says that the record is there.
+/// Whether a line of a batch response reports its record as created or already present.
 fn is_stored(line: &[u8]) -> bool {
     [
         b"\"status\":\"created\"".as_slice(),
@@ -298,7 +301,7 @@ fn is_stored(line: &[u8]) -> bool {
     .any(|word| line.windows(word.len()).any(|part| part == word))
 }
 
-/// What a problem says, without what is different each time.
+/// Extracts a short failure reason from an error response, without per-request details.
 fn reason(problem: &[u8]) -> String {
     let known = serde_json::from_slice(problem)
         .ok()
@@ -310,7 +313,7 @@ fn reason(problem: &[u8]) -> String {
         .collect()
 }
 
-/// A new connection, driven by a task of its own.
+/// Opens an HTTP connection, and spawns the task that drives it.
 pub(crate) async fn connect(node: &str) -> Result<SendRequest<Full<Bytes>>, String> {
     let stream = TcpStream::connect(node)
         .await
@@ -321,7 +324,7 @@ pub(crate) async fn connect(node: &str) -> Result<SendRequest<Full<Bytes>>, Stri
     Ok(sender)
 }
 
-/// How long this thread has run on a core.
+/// The CPU time that this thread has used.
 fn core_time() -> Duration {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     Duration::new(

@@ -5,7 +5,7 @@ use model::lens::Lens;
 use std::fmt;
 use std::str::FromStr;
 
-/// The most that all weights may come to.
+/// Maximum sum of all weights.
 const WEIGHT_MAX: u32 = 1_000;
 
 /// One kind of request.
@@ -13,7 +13,7 @@ const WEIGHT_MAX: u32 = 1_000;
 pub(crate) enum RequestKind {
     /// `POST /v1/assert` of one new claim.
     Write(AckLevel),
-    /// `POST /v1/records` of many.
+    /// `POST /v1/records` with a batch of new claims.
     Batch(AckLevel),
     /// `GET /v1/query` about one question.
     Query(Lens),
@@ -24,13 +24,13 @@ pub(crate) enum RequestKind {
 pub(crate) struct RequestMix(Vec<(RequestKind, u32)>);
 
 impl RequestMix {
-    /// The kinds.
+    /// The kinds of request, without their weights.
     pub(crate) fn kinds(&self) -> impl ExactSizeIterator<Item = RequestKind> {
         self.0.iter().map(|(kind, _)| *kind)
     }
 
-    /// The positions of the kinds in the order in which they take their turns, each as often as it
-    /// weighs and spread evenly: the smooth weighted round robin of nginx.
+    /// Returns one round of the schedule, as indices into the mix. Each kind occurs as often as its
+    /// weight, spread evenly (nginx's smooth weighted round robin).
     pub(crate) fn turns(&self) -> Vec<usize> {
         let whole: u32 = self.0.iter().map(|(_, weight)| weight).sum();
         let mut due = vec![0_i64; self.0.len()];

@@ -1,7 +1,7 @@
-//! `stemedb cluster bench`: how much a cluster takes, and how long its answers take then.
+//! `stemedb cluster bench`: measures a cluster's throughput and latency.
 //!
-//! An open loop with everything signed beforehand, against any cluster. It judges nothing: figures
-//! of a machine that does other work besides say little, so run both sides of a comparison in turn.
+//! It sends pre-signed claims in an open loop, to any cluster. It gives no verdict: figures from a
+//! busy machine mean little, so alternate between the two sides of a comparison.
 //!
 //! The benchmarks in `cli/benches` use its open loop, [`BenchClient`], and its claim generator.
 
@@ -38,24 +38,24 @@ use terminal::text::grouped;
 use terminal::time_flags;
 use url::Url;
 
-/// How long an answer may take before it counts as failed.
+/// Timeout of each request.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
-/// How many claims are sent at once before anything is measured.
+/// Batch size for the claims that are loaded before the measurement starts.
 const PART: u64 = 1_000;
-/// The most bytes of claims that are held for one run.
+/// Maximum bytes of prepared claims held in memory for one run.
 const CORPUS_BYTES_MAX: u64 = 4 << 30;
-/// What a claim takes besides its value, in bytes.
+/// Estimated size of a claim without its value, in bytes.
 const CLAIM_BYTES: u64 = 800;
-/// A run of a ramp is broken off once its latency is so many times what it may be.
+/// A ramp aborts a run once its p99 latency exceeds the limit by this factor.
 const HOPELESS: u64 = 4;
-/// Questions are asked in steps of a prime, so that neighbours are far apart.
+/// A prime stride through the loaded claims, so that consecutive queries hit distant subjects.
 const STEP: u64 = 1_000_003;
 
 /// The load to send, its target and its duration.
 #[derive(Clone, Debug, clap::Args)]
 pub struct BenchCommand {
     /// The requests to send, by weight: write, batch, or the name of a lens. Add :1 or :all to
-    /// write or batch for another acknowledgement
+    /// write or batch to set the acknowledgement level
     #[arg(
         long,
         value_name = "KIND=WEIGHT,...",
@@ -130,13 +130,13 @@ pub struct BenchCommand {
     /// Draws latency by percentile to an SVG
     #[arg(long, value_name = "FILE")]
     plot: Option<PathBuf>,
-    /// Generates the same claims as another run with this seed, which the same database already has
+    /// Generates the same claims as an earlier run with this seed, so its database sees duplicates
     /// [default: new claims]
     #[arg(long, value_name = "NUMBER")]
     seed: Option<u64>,
 }
 
-/// What is the same in all runs of a command.
+/// State shared by all runs of one `cluster bench` invocation.
 struct BenchRuns<'a> {
     bench: &'a BenchCommand,
     shape: ClaimShape,
@@ -153,7 +153,7 @@ fn latency_ms(text: &str) -> Result<u32, String> {
 }
 
 impl BenchCommand {
-    /// Measures, and prints what was found.
+    /// Runs the benchmark and prints the report.
     ///
     /// # Errors
     ///
@@ -247,7 +247,7 @@ impl BenchCommand {
 }
 
 impl BenchRuns<'_> {
-    /// Writes the claims that questions are about.
+    /// Loads the claims that the benchmark's queries will read.
     fn write_first(
         &mut self,
         client: &NodeClient,
@@ -274,7 +274,8 @@ impl BenchRuns<'_> {
         Ok(())
     }
 
-    /// Tries one rate after the other. Returns the highest that held, and all runs, that one last.
+    /// Searches for the highest sustainable rate. Returns that rate, if any, and all runs, with the
+    /// run at that rate last.
     fn ramp(
         &mut self,
         p99_ms_max: u32,
@@ -293,7 +294,7 @@ impl BenchRuns<'_> {
         Ok((highest, all))
     }
 
-    /// One run at one rate. With a bound for the latency it is broken off when that is far away.
+    /// Runs the benchmark at one rate. Aborts early if the p99 latency is far above `p99_us_max`.
     fn at(
         &mut self,
         rate: u32,
@@ -334,7 +335,8 @@ impl BenchRuns<'_> {
         Ok(RateReport::of(rate, mix, &ran?, counts, &subscribers))
     }
 
-    /// The requests of one run, and which of them write which records.
+    /// Builds `count` requests, and lists each record with the number of the request that writes
+    /// it.
     fn prepare(
         &mut self,
         count: u64,
@@ -345,8 +347,7 @@ impl BenchRuns<'_> {
             RequestKind::Batch(_) => u64::from(self.bench.batch),
             RequestKind::Query(_) => 0,
         };
-        // As many as all turns come to and perhaps some more: the last round may end before its
-        // end.
+        // Sign enough claims for whole rounds of the mix, although the last round may be partial.
         let round: u64 = self
             .turns
             .iter()
@@ -415,7 +416,7 @@ impl BenchRuns<'_> {
     }
 }
 
-/// Claims as they are sent together: a line each.
+/// Joins claims into an NDJSON request body.
 fn lines(claims: &[SignedClaim]) -> Vec<u8> {
     claims
         .iter()

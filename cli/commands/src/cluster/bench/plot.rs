@@ -1,4 +1,4 @@
-//! Latency by percentile as an SVG, one line a kind: where the tail begins, and how long it is.
+//! Plots latency by percentile as an SVG, with one line for each kind of request.
 
 use super::report::RateReport;
 use hdrhistogram::Histogram;
@@ -9,11 +9,11 @@ use terminal::failure::CommandFailure;
 
 /// The size of the picture in pixels.
 const SIZE: (u32, u32) = (880, 520);
-/// The slowest of how many requests are at the right end.
+/// The right end of the x axis: the slowest request in this many (the 99.999th percentile).
 const ONE_OF_MAX: f64 = 100_000.0;
-/// Points a line.
+/// Number of points on each line.
 const POINTS: u32 = 200;
-/// Lines in order; a mix with more kinds begins again.
+/// Colours of the lines. They repeat if the mix has more kinds.
 const COLORS: [RGBColor; 6] = [
     RGBColor(20, 90, 180),
     RGBColor(200, 90, 40),
@@ -84,8 +84,8 @@ fn drawn(run: &RateReport, path: &Path) -> Result<(), Box<dyn Error>> {
     Ok(root.present()?)
 }
 
-/// The slowest one of 1, 10, 100 requests, and what lies between, with its latency in ms; as far as
-/// there are so many.
+/// Returns the points `(n, latency in ms)` for the slowest request in `n`. `n` grows on a log
+/// scale, and never exceeds the number of requests.
 #[expect(
     clippy::cast_precision_loss,
     reason = "requests and microseconds are far below 2^53"
@@ -103,7 +103,7 @@ fn points(latency_us: &Histogram<u64>) -> Vec<(f64, f64)> {
         .collect()
 }
 
-/// 100 as 99 %.
+/// Formats "the slowest in `one_of`" as a percentile: 100 becomes "99 %".
 fn percentile(one_of: f64) -> String {
     format!("{} %", (1e6 * (100.0 - 100.0 / one_of)).round() / 1e6)
 }

@@ -1,24 +1,23 @@
-//! Looking for the highest rate that a cluster keeps up with.
+//! The search for the highest request rate that a cluster sustains.
 //!
 //! [`RateRamp`] decides which rate is tried next, and nothing else: it doubles the rate until one
 //! fails, then bisects.
 
-/// How close the answer is: a rate that held, and one that did not, are apart by a twentieth at
-/// most.
+/// Precision of the search: it ends when a sustained and a failed rate differ by at most 1/20.
 const APART: u32 = 20;
 
-/// What is known so far.
+/// The state of the search for the highest sustainable rate.
 #[derive(Clone, Debug)]
 pub(crate) struct RateRamp {
     first: u32,
-    /// The highest rate that held.
+    /// The highest rate that the cluster has sustained so far.
     held: Option<u32>,
-    /// The lowest that did not.
+    /// The lowest rate that the cluster failed to sustain.
     failed: Option<u32>,
 }
 
 impl RateRamp {
-    /// Begins at `first` requests a second, at least 1.
+    /// Starts the search at `first` requests per second, at least 1.
     pub(crate) fn from(first: u32) -> Self {
         Self {
             first: first.max(1),
@@ -27,7 +26,7 @@ impl RateRamp {
         }
     }
 
-    /// The rate to try; nothing once the answer is close enough.
+    /// The next rate to try, or `None` when the search is finished.
     pub(crate) fn next(&self) -> Option<u32> {
         match (self.held, self.failed) {
             (None, None) => Some(self.first),
@@ -39,7 +38,7 @@ impl RateRamp {
         }
     }
 
-    /// Takes in whether the cluster kept up with the rate that was tried.
+    /// Records whether the cluster sustained `rate`.
     pub(crate) fn tried(&mut self, rate: u32, has_held: bool) {
         *if has_held {
             &mut self.held
@@ -48,7 +47,7 @@ impl RateRamp {
         } = Some(rate);
     }
 
-    /// The highest rate that held.
+    /// The highest sustained rate, or `None` if no rate was sustained.
     pub(crate) fn highest(&self) -> Option<u32> {
         self.held
     }

@@ -12,49 +12,50 @@ use std::io;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::text::grouped;
 
-/// From this part of a core on the client is likely to measure itself.
+/// Fraction of a core above which the client itself is probably the bottleneck.
 const CORE_SHARE_MAX: f64 = 0.9;
 
-/// Everything that was measured.
+/// The results of all runs of a benchmark.
 #[derive(Debug, Serialize)]
 pub(crate) struct BenchReport {
-    /// Where requests were sent.
+    /// Addresses of the nodes that received the requests.
     pub(crate) nodes: Vec<String>,
     pub(crate) connections: usize,
-    /// The seed of the claims; the same one makes them again.
+    /// The seed that reproduces the generated claims.
     pub(crate) seed: u64,
-    /// The highest rate that held, of a ramp.
+    /// The highest sustained rate. `None` without `--ramp`, or if no rate was sustained.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) highest_rate: Option<u32>,
     pub(crate) runs: Vec<RateReport>,
 }
 
-/// One run at one rate.
+/// The results of one run at one rate.
 #[derive(Debug, Serialize)]
 pub(crate) struct RateReport {
-    /// Requests a second that were due.
+    /// The target rate in requests per second.
     pub(crate) rate: u32,
-    /// From the first request to the last answer.
+    /// Time from the first request to the last response.
     seconds: f64,
     answered_per_second: f64,
-    /// The part of a core that the client took.
+    /// Fraction of a core that the client used.
     client_core_share: f64,
     pub(crate) requests: Vec<RequestFigures>,
-    /// From when a claim was due to be sent until a subscriber had it.
+    /// Feed latency, from when a claim was due to be sent until a subscriber received it. `None`
+    /// without subscribers.
     #[serde(skip_serializing_if = "Option::is_none")]
     feed: Option<SubscriberFigures>,
-    /// Why requests failed.
+    /// Number of failed requests for each reason.
     failures: BTreeMap<String, u64>,
 }
 
-/// The requests of one kind.
+/// Counts and latencies of one kind of request.
 #[derive(Debug, Serialize)]
 pub(crate) struct RequestFigures {
     pub(crate) kind: String,
     answered: u64,
     failed: u64,
     latency_ms: LatencyFigures,
-    /// For the plot.
+    /// The full latency histogram, kept for the plot.
     #[serde(skip)]
     pub(crate) latency_us: Histogram<u64>,
 }
@@ -67,7 +68,7 @@ struct SubscriberFigures {
     latency_ms: LatencyFigures,
 }
 
-/// How long so many of a hundred took at most, from when they were due.
+/// Latency percentiles and maximum in milliseconds, measured from when requests were due.
 #[derive(Debug, Serialize)]
 struct LatencyFigures {
     p50: f64,
@@ -142,15 +143,15 @@ impl RateReport {
         }
     }
 
-    /// Whether the cluster kept up: nothing failed, and 99 of 100 answers of each kind took so long
-    /// at most.
+    /// Whether the cluster kept up: no request failed, and each kind's p99 latency is within
+    /// `p99_us_max`.
     pub(crate) fn holds(&self, p99_us_max: u64) -> bool {
         let is_fast =
             |requests: &RequestFigures| requests.latency_us.value_at_quantile(0.99) <= p99_us_max;
         self.failures.is_empty() && self.requests.iter().all(is_fast) && self.is_answered()
     }
 
-    /// Whether anything was answered.
+    /// Whether at least one request succeeded.
     pub(crate) fn is_answered(&self) -> bool {
         self.requests.iter().any(|requests| requests.answered > 0)
     }
@@ -165,7 +166,7 @@ impl RateReport {
 }
 
 impl BenchReport {
-    /// Prints it for a person: all of the last run, and a line for each other.
+    /// Prints the report as tables: one line for each run of a ramp, then the last run in detail.
     pub(crate) fn show(&self, console: &mut CommandConsole<'_>) -> io::Result<()> {
         if self.runs.len() > 1 {
             self.show_ramp(console)?;

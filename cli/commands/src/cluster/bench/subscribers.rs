@@ -16,27 +16,27 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use terminal::failure::CommandFailure;
 
-/// What the line of a record begins with, before its id.
+/// The text that precedes the id in a record's line of the feed.
 const RECORD: &[u8] = b"{\"id\":\"";
-/// Once all is written: how often is looked whether all was heard,
+/// Interval between checks, after the last write, of whether subscribers have received everything.
 const LOOK: Duration = Duration::from_millis(20);
-/// and how many times in a row nothing new may have been heard until it is given up.
+/// Number of consecutive checks without a new record after which the wait is abandoned.
 const SILENT_LOOKS_MAX: u32 = 150;
 
 /// Records, each with the number of the request that writes it.
 pub(crate) type WrittenRecords = Vec<(RecordId, usize)>;
 
-/// How many follow, what they are to hear, and what they heard.
+/// The feed subscribers of a run, with the records that they expect and the measured latencies.
 #[derive(Debug, Default)]
 pub struct BenchSubscribers {
     pub(crate) count: usize,
-    /// What is written, ascending.
+    /// The records that the run writes, sorted by id.
     written: WrittenRecords,
     latencies: Mutex<Option<Histogram<u64>>>,
 }
 
 impl BenchSubscribers {
-    /// `count` subscribers that are to receive these records.
+    /// Creates `count` subscribers that each expect all `written` records.
     pub(crate) fn of(count: usize, mut written: WrittenRecords) -> Self {
         written.sort_unstable();
         Self {
@@ -46,18 +46,18 @@ impl BenchSubscribers {
         }
     }
 
-    /// How many records all of them together are to hear.
+    /// Expected number of deliveries: subscribers times records.
     pub(crate) fn expected(&self) -> u64 {
         u64::try_from(self.count * self.written.len()).unwrap_or(u64::MAX)
     }
 
-    /// From when a record was due to be sent until a subscriber had it, in microseconds, of all
-    /// that was heard.
+    /// Latencies of all deliveries in microseconds, from when a record was due to be sent until a
+    /// subscriber received it.
     pub(crate) fn latencies(&self) -> Histogram<u64> {
         self.lock().clone().unwrap_or_else(histogram)
     }
 
-    /// Takes in what one of them hears, until its feed ends.
+    /// Reads one subscriber's feed until it ends, and records each record's latency once.
     pub(crate) async fn hear(
         &self,
         mut feed: Incoming,
@@ -106,7 +106,7 @@ impl BenchSubscribers {
             .ok()
     }
 
-    /// Waits until all was heard, or nothing more comes.
+    /// Waits until the subscribers have received every record, or deliveries have stopped.
     pub(crate) async fn settled(&self) {
         let mut before = 0;
         let mut silent = 0;
@@ -125,7 +125,7 @@ impl BenchSubscribers {
     }
 }
 
-/// A feed of what is written from now on.
+/// Subscribes to the feed of benchmark records, starting now.
 pub(crate) async fn listen(
     node: &str,
     authorization: Option<&str>,
@@ -151,7 +151,7 @@ pub(crate) async fn listen(
         return Err(failed(format!("it answers with {}", answer.status())));
     }
     let mut feed = answer.into_body();
-    // The first line is a cursor: from there on everything comes.
+    // Wait for the first line, a cursor. Every record written after it will be delivered.
     feed.frame()
         .await
         .ok_or_else(|| failed("it ends at once".to_owned()))?

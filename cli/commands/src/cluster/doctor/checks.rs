@@ -1,4 +1,5 @@
-//! The doctor's checks, each with its verdict and remedy. Pure: from answers to checks.
+//! The doctor's checks, each with its verdict and remedy. They are pure functions of the nodes'
+//! responses.
 //!
 //! A check is worth points: all of them if it is good, half if it is fair. A check without a
 //! verdict is left out of the score.
@@ -12,29 +13,29 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use terminal::text::{grouped, span};
 
-/// What was made of a check, the best first.
+/// The verdict of a check, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum CheckVerdict {
     Good,
     Fair,
     Poor,
-    /// Nothing can be said.
+    /// There is not enough data for a verdict.
     Unknown,
 }
 
-/// One thing that was looked at.
+/// The result of one of the doctor's checks.
 #[derive(Clone, Debug)]
 pub(super) struct DoctorCheck {
     pub(super) name: Cow<'static, str>,
-    /// What it is worth if it is good.
+    /// Points awarded if the verdict is good.
     pub(super) points_max: u32,
     pub(super) verdict: CheckVerdict,
     pub(super) finding: String,
-    /// What to do if it is not good.
+    /// Advice to show if the verdict is not good.
     pub(super) remedy: Cow<'static, str>,
 }
 
-/// Which check a finding belongs to; one that is not here is a check of its own.
+/// Maps finding codes to the checks that they affect. Any other finding becomes its own check.
 const BELONGS: [(&str, &str); 15] = [
     ("clock_unconfirmed", "clock"),
     ("clock_wrong", "clock"),
@@ -52,10 +53,10 @@ const BELONGS: [(&str, &str); 15] = [
     ("too_few_nodes", "copies"),
     ("stopping", "ready"),
 ];
-/// What a finding is worth that is a check of its own.
+/// Points of a check that is made from a finding not listed in `BELONGS`.
 const FINDING_POINTS: u32 = 20;
 
-/// Adds what the node that was asked finds wrong to what was measured: the worse of the two counts.
+/// Merges the findings that the queried node reports into the checks. The worse verdict wins.
 pub(super) fn add_findings(checks: &mut Vec<DoctorCheck>, findings: Vec<ReportedFinding>) {
     for finding in findings {
         let verdict = if finding.severity == ReportedSeverity::Note {
@@ -94,7 +95,7 @@ pub(super) fn add_findings(checks: &mut Vec<DoctorCheck>, findings: Vec<Reported
 }
 
 impl DoctorCheck {
-    /// The points it gets.
+    /// The points that this check earns: all if good, half if fair, otherwise none.
     pub(super) fn points(&self) -> u32 {
         match self.verdict {
             CheckVerdict::Good => self.points_max,
@@ -104,8 +105,8 @@ impl DoctorCheck {
     }
 }
 
-/// The share of the points that these checks get, of those that could be told, in percent, rounded
-/// down.
+/// The percentage of possible points that the checks earn, rounded down. Checks with an unknown
+/// verdict are left out.
 pub(super) fn score(checks: &[DoctorCheck]) -> u32 {
     let known = checks
         .iter()
@@ -116,8 +117,8 @@ pub(super) fn score(checks: &[DoctorCheck]) -> u32 {
     (points * 100).checked_div(points_max).unwrap_or(100)
 }
 
-/// What the loss of a zone would cost, if anything. It is worth no points, so that an upgrade
-/// lowers no score that a script requires.
+/// Reports the risk from losing a zone; `None` if there is no risk. The check is worth no points,
+/// so that an upgrade cannot lower a score that a script depends on.
 pub(super) fn of_zones(survives: &SurvivedFailures) -> Option<DoctorCheck> {
     Some(DoctorCheck {
         name: "zones".into(),
@@ -128,7 +129,7 @@ pub(super) fn of_zones(survives: &SurvivedFailures) -> Option<DoctorCheck> {
     })
 }
 
-/// Good up to one value, fair up to another.
+/// Grades `value`: good up to `good_max`, fair up to `fair_max`, and poor above that.
 fn at_most(value: f64, good_max: f64, fair_max: f64) -> CheckVerdict {
     match value {
         value if value <= good_max => CheckVerdict::Good,
@@ -145,7 +146,7 @@ fn holds(holds: bool) -> CheckVerdict {
     }
 }
 
-/// Of a node that tells nothing.
+/// Returns the single failed check for a node that does not respond.
 pub(super) fn unreached(address: Option<&str>) -> Vec<DoctorCheck> {
     let at = address.unwrap_or("any known address");
     vec![DoctorCheck {
@@ -159,7 +160,7 @@ pub(super) fn unreached(address: Option<&str>) -> Vec<DoctorCheck> {
     }]
 }
 
-/// Of one node, by its metrics.
+/// Checks one node, using its metrics.
 pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
     let is_ready = node.greatest("stemedb_ready") == Some(1.0);
     let (disk, free) = disk(node);
@@ -263,7 +264,7 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
     checks
 }
 
-/// How much room there is on the fuller of the disks.
+/// Grades the free space on the node's fullest disk.
 fn disk(node: &ScrapedMetrics) -> (CheckVerdict, String) {
     let sizes = node.all("stemedb_disk_size_bytes");
     let shares = sizes.filter_map(|(part, size)| {
@@ -285,7 +286,7 @@ fn disk(node: &ScrapedMetrics) -> (CheckVerdict, String) {
     }
 }
 
-/// Of the cluster as a whole: as one node tells it, and by the metrics of those that answer.
+/// Checks the cluster as a whole, using one node's report and the metrics of all reachable nodes.
 pub(super) fn of_cluster(
     cluster: &ClusterGlance,
     nodes: &[NodeReport],
@@ -413,7 +414,7 @@ pub(super) fn of_cluster(
     ]
 }
 
-/// Whether all go by the same key, and none is being changed.
+/// Checks that all nodes use the same cluster key, and that no rotation is in progress.
 fn cluster_key(scrapes: &[&ScrapedMetrics]) -> DoctorCheck {
     let keys = || {
         scrapes
@@ -442,15 +443,15 @@ fn cluster_key(scrapes: &[&ScrapedMetrics]) -> DoctorCheck {
     }
 }
 
-/// An alert that fires.
+/// A Prometheus alert that is firing.
 #[derive(Clone, Debug)]
 pub(super) struct FiringAlert {
     pub(super) name: String,
     pub(super) is_page: bool,
 }
 
-/// What Prometheus says: the alerts that fire, and in how many seconds the first certificate
-/// expires that it watches.
+/// Checks the data from Prometheus: the firing alerts, and the seconds until the first monitored
+/// certificate expires. `alerts` is `None` if Prometheus was not queried.
 pub(super) fn of_watchers(
     alerts: Option<&[FiringAlert]>,
     expires_in: Option<f64>,
@@ -496,7 +497,7 @@ pub(super) fn of_watchers(
     ]
 }
 
-/// A figure that counts something.
+/// Formats a number without decimals.
 fn whole(figure: f64) -> String {
     format!("{figure:.0}")
 }

@@ -1,8 +1,8 @@
 //! `stemedb cluster doctor`: whether a cluster is fit for production, as a score, with a remedy for
 //! each problem.
 //!
-//! It asks one node for the cluster, every node for its metrics, and Prometheus for the alerts that
-//! fire. It changes nothing.
+//! It fetches the cluster status from one node, metrics from every node, and firing alerts from
+//! Prometheus. It changes nothing.
 
 mod checks;
 mod scrape;
@@ -20,12 +20,13 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
-/// How long a node may take to tell its metrics.
+/// Timeout of a request to another node or to Prometheus.
 const NODE_DEADLINE: Duration = Duration::from_secs(5);
-/// What Prometheus is asked of certificates, by the probes that deploy/prometheus sets up.
+/// The Prometheus query for the seconds until the first certificate expires. It relies on the
+/// probes in deploy/prometheus.
 const EXPIRY: &str = "min(probe_ssl_earliest_cert_expiry - time())";
 
-/// Looks over the cluster and each of its nodes.
+/// Checks the health of the cluster and of each node.
 #[derive(Clone, Debug, clap::Args)]
 pub struct DoctorCommand {
     /// Fails if the score, 0 to 100, is below this
@@ -39,23 +40,22 @@ pub struct DoctorCommand {
     pub all: bool,
 }
 
-/// The cluster or a node, and what was made of it.
+/// The results of the checks on the cluster or on one node.
 #[derive(Debug)]
 struct CheckedSubject {
     name: String,
     checks: Vec<DoctorCheck>,
-    /// Whether its metrics were refused.
+    /// True if the node refused to serve its metrics without a suitable access key.
     needs_key: bool,
 }
 
 impl DoctorCommand {
-    /// Asks, and shows what is not good, with the score: that of the cluster or of a node,
-    /// whichever is the lowest.
+    /// Runs the checks, and prints the problems and the overall score, which is the lowest score of
+    /// the cluster or any node.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if the score is below the least that is asked for, or if the node
-    /// does not answer.
+    /// [`CommandFailure::Failed`] if the score is below `--min`, or the node does not respond.
     pub fn run(
         &self,
         admin: &NodeClient,
@@ -117,7 +117,7 @@ impl DoctorCommand {
     }
 }
 
-/// The metrics of a node, if it tells them.
+/// Fetches a node's metrics. `None` if the node is unreachable or responds with an error.
 fn scrape(node: &NodeReport, admin: &NodeClient) -> Option<ScrapedMetrics> {
     let client = match &node.addresses.client {
         _ if node.is_self => admin.clone(),
@@ -126,7 +126,8 @@ fn scrape(node: &NodeReport, admin: &NodeClient) -> Option<ScrapedMetrics> {
     let reply = client.get("/metrics", &[]).ok()?;
     match reply.status {
         200 => Some(ScrapedMetrics::parse(&String::from_utf8_lossy(&reply.body))),
-        // The key of a node's machine holds at that node alone.
+        // The access key in a node's data folder is valid only on that node, so others may refuse
+        // it.
         401 | 403 => {
             let ready = client.get("/v1/ready", &[]).ok()?;
             Some(ScrapedMetrics::without_key(ready.status == 200))
@@ -135,7 +136,7 @@ fn scrape(node: &NodeReport, admin: &NodeClient) -> Option<ScrapedMetrics> {
     }
 }
 
-/// The alerts about this database that fire.
+/// Fetches the firing StemeDB alerts from Prometheus.
 fn firing(prometheus: &NodeClient) -> Result<Vec<FiringAlert>, CommandFailure> {
     let answer = prometheus.get("/api/v1/alerts", &[])?.taken()?;
     let alerts = answer
@@ -162,7 +163,7 @@ fn firing(prometheus: &NodeClient) -> Result<Vec<FiringAlert>, CommandFailure> {
         .collect())
 }
 
-/// In how many seconds the first certificate expires.
+/// Seconds until the first certificate expires. `None` if Prometheus monitors no certificate.
 fn expiry(prometheus: &NodeClient) -> Result<Option<f64>, CommandFailure> {
     let answer = prometheus
         .get("/api/v1/query", &[("query", EXPIRY.to_owned())])?
@@ -304,7 +305,7 @@ mod tests {
                         0\nstemedb_wal_fsync_latency_seconds_bucket{le=\"0.01\"} \
                         500\nstemedb_wal_fsync_latency_seconds_count 500\n";
 
-    /// Stands for a node that asks for a key.
+    /// Placeholder for the metrics of a node that requires an access key.
     const REFUSED: &str = "401";
 
     fn report_text(

@@ -1,10 +1,10 @@
 //! Parses a node's `/metrics`: as much of the text format as the doctor needs.
 
-/// The series of one node.
+/// The metric series scraped from one node.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ScrapedMetrics {
     series: Vec<MetricSeries>,
-    /// Whether the node asked for a key, so that only its readiness is known.
+    /// True if the node required an access key, so that only its readiness is known.
     pub(super) needs_key: bool,
 }
 
@@ -36,7 +36,7 @@ impl ScrapedMetrics {
         }
     }
 
-    /// What a node tells everybody.
+    /// Builds metrics that hold only the readiness, which a node reports without an access key.
     pub(super) fn without_key(is_ready: bool) -> Self {
         Self {
             needs_key: true,
@@ -57,8 +57,8 @@ impl ScrapedMetrics {
         self.all(name).map(|(_, value)| value).reduce(f64::max)
     }
 
-    /// The upper bound of the bucket in which this share of a histogram without labels lies; `None`
-    /// if fewer than `least` were observed.
+    /// Estimates the quantile `share` of an unlabelled histogram, as the upper bound of its bucket.
+    /// `None` with fewer than `least` observations.
     pub(super) fn quantile(&self, name: &str, share: f64, least: f64) -> Option<f64> {
         let count = self
             .greatest(&format!("{name}_count"))
