@@ -1,9 +1,9 @@
-//! Every lens over 1 to 1,000 rivals, read in place from their archives, beside decoding the same
-//! envelopes from JSON; and over 100,000 claims on one question.
+//! Benchmarks every lens on 1 to 1,000 rival claims, read in place from their archives, against
+//! decoding the same envelopes from JSON. Also resolves 100,000 claims on one question.
 //!
-//! Once with nothing known beside the claims, and once with a source, a tier, trust and votes for
-//! each of them. All figures of a line are taken in turns within one run. Signatures are dummies:
-//! no lens looks at them.
+//! Lenses run once with an empty context, and once with a source, a tier, trust and votes for each
+//! claim. The measurements of one output line are interleaved within one run. Signatures are
+//! dummies, because no lens reads them.
 
 use criterion::measurement::{Measurement, WallTime};
 use criterion::{Criterion, criterion_group, criterion_main};
@@ -23,7 +23,7 @@ use std::time::Duration;
 const RIVALS: [u32; 4] = [1, 10, 100, 1000];
 const NOW_MS: u64 = 1_785_000_000_000;
 
-/// What stands in the log: the id, the stamp and the archive.
+/// A record as the log stores it: its id, stamp and archive.
 type BenchRecord = (RecordId, Stamp, Vec<u8>);
 
 /// The envelope as the API shows it, decoded as far as a lens would need: strings stay borrowed.
@@ -65,7 +65,7 @@ fn agent(number: u32) -> AgentId {
     AgentId(*blake3::hash(&number.to_le_bytes()).as_bytes())
 }
 
-/// The claim of the rival `number`: ten values, three tiers, distinct times.
+/// Builds rival claim `number`. Rivals have ten values, three tiers and distinct timestamps.
 fn rival(number: u32) -> StoredBody<Assertion> {
     let tiers = [
         SourceClass::Observational,
@@ -110,7 +110,7 @@ fn stored(rival: &StoredBody<Assertion>, number: u32) -> BenchRecord {
     )
 }
 
-/// Something of every kind for each of the claims.
+/// Builds a context with a source, a tier, trust and votes for each claim.
 fn known(claims: &[StoredClaim<'_>]) -> LensContext {
     let agents = || {
         claims
@@ -178,7 +178,7 @@ fn json(rival: &StoredBody<Assertion>) -> String {
     .to_string()
 }
 
-/// What a query does once it holds the bytes: checks each archive, views it in place, resolves.
+/// Does a query's work after the read: validates each archive, views it in place and resolves.
 fn answer(rule: Rule, stored: &[BenchRecord], terms: &LensTerms, context: &LensContext) {
     let claims: Vec<_> = stored.iter().map(view).collect();
     black_box(resolve(rule.into(), &claims, terms, context));
@@ -232,8 +232,8 @@ fn rivals(_: &mut Criterion) {
     }
 }
 
-/// Microseconds of each call in the fastest of 50 rounds, in which all take turns: what the code
-/// costs when nothing else runs.
+/// Returns each call's best time over 50 interleaved rounds, in microseconds. This approximates its
+/// cost on an idle machine.
 fn fastest<const N: usize>(calls: [&dyn Fn(); N]) -> [f64; N] {
     const CALLS: u32 = 10;
     let clock = WallTime;
@@ -248,7 +248,7 @@ fn fastest<const N: usize>(calls: [&dyn Fn(); N]) -> [f64; N] {
     fastest.map(|elapsed| elapsed.as_secs_f64() * 1e6 / f64::from(CALLS))
 }
 
-/// One question with 100,000 claims, each of another author, 1,000 values: resolving alone.
+/// Times only the resolution of one question with 100,000 authors and 1,000 values.
 fn crowd(criterion: &mut Criterion) {
     let names: Vec<_> = (0..100_000u32)
         .map(|number| *blake3::hash(&number.to_le_bytes()).as_bytes())

@@ -1,5 +1,5 @@
-//! How fast the acceptance rule is: one by one, in batches, and beside ed25519-zebra's batch
-//! verifier.
+//! Benchmarks signature verification: one by one, in batches, and with ed25519-zebra's batch
+//! verifier for comparison.
 //!
 //! The figure to watch is the time per signature; criterion prints it as elements a second. Few
 //! keys: 8 agents sign everything; many: every signature has its own agent. Messages are the 48
@@ -19,7 +19,7 @@ struct SignedMessage {
     signature: Signature,
 }
 
-/// `count` signatures of different ids by `agents` agents in turn.
+/// Signs `count` different ids, cycling through `agents` keys.
 fn signed(count: usize, agents: usize) -> Vec<SignedMessage> {
     let seed = |number: usize| *blake3::hash(&number.to_le_bytes()).as_bytes();
     let keys: Vec<_> = (0..agents)
@@ -55,7 +55,7 @@ fn batch(all: &[SignedMessage], keys: &mut KeyCache) -> bool {
         .all(|good| *good)
 }
 
-/// Zebra draws its coefficients from a generator; this one costs as little as ours.
+/// A random generator for ed25519-zebra's coefficients that is as cheap as ours.
 struct CheapDraws(blake3::OutputReader);
 
 impl RngCore for CheapDraws {
@@ -141,7 +141,7 @@ fn batches(c: &mut Criterion) {
     }
 }
 
-/// What an attacker gets: batches in which one signature, or every one, is forged.
+/// Measures the cost that an attacker can cause by forging one or all signatures of a batch.
 fn forged(c: &mut Criterion) {
     let mut group = c.benchmark_group("forged");
     for count in [1, 256] {

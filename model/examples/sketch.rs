@@ -17,9 +17,9 @@ use model::{Home, Stamp};
 use std::hint::black_box;
 use std::time::Instant;
 
-/// Elements that are added to the sketches of all homes.
+/// Number of elements added, spread over the sketches of all partitions.
 const ADDED: u64 = 1_000_000;
-/// For each number of differences, about how many are decoded in all.
+/// Approximate total number of differences to decode for each output row.
 const DECODED: usize = 400_000;
 
 fn main() {
@@ -39,7 +39,7 @@ fn main() {
     }
 }
 
-/// An element with a leaf that costs no hash to make.
+/// Builds a set element without the cost of hashing its leaf.
 fn element(number: u64) -> (Home, Stamp, SetLeaf) {
     let [low, high, ..] = number.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes();
     let home = Home::from_number(u16::from_le_bytes([low, high]) % Home::COUNT).expect("a home");

@@ -1,82 +1,79 @@
-//! The hybrid logical clock that gives stamps, as a value.
+//! The hybrid logical clock that issues stamps.
 //!
-//! It never reads a clock: wall and monotonic time are arguments. It gives stamps that only rise,
-//! never one above a ceiling that is durable, and says so when the wall clock can no longer be
-//! trusted.
+//! It never reads a system clock: wall and monotonic time are arguments. Stamps strictly increase
+//! and never exceed the durable ceiling. It also detects when the wall clock cannot be trusted.
 //!
-//! The ceiling is reserved ahead of the stamps: a node logs it first, so that after a crash,
-//! whatever the wall clock says, it goes on above every stamp it ever gave. Source: Kulkarni et
-//! al., "Logical Physical Clocks", OPODIS 2014.
+//! The ceiling is an upper bound on stamps that a node logs in advance. After a crash the node
+//! resumes above it, and so above every stamp that it issued, whatever the wall clock says. Source:
+//! Kulkarni et al., "Logical Physical Clocks", OPODIS 2014.
 
 use crate::time::Stamp;
 
 /// How far ahead of the wall clock a ceiling is reserved, in milliseconds.
 pub const CEILING_RESERVE_MS: u64 = 1_000;
-/// The same where it takes long until a ceiling is durable; never more than half of
-/// `clock_offset_max`.
+/// Maximum time that a ceiling is reserved ahead when syncs are slow, in milliseconds. The reserve
+/// is also capped at half of `clock_offset_max`.
 pub const CEILING_RESERVE_MS_MAX: u64 = 5_000;
-/// A ceiling is reserved for as long as so many syncs take: half of it is left when the next one is
-/// due.
+/// The ceiling's reserve, as a multiple of the sync time. It is renewed when half is used.
 const SYNCS_RESERVED: u64 = 3;
-/// Once in so many milliseconds the wall clock may leave the monotonic one by a millisecond, and
-/// that is no jump. A tool that sets a clock right now and then by a small step, as `ntpdate` in a
-/// `cron` table does, moves the wall clock alone: a quartz is off by a tenth of this, which adds up
-/// in some days.
+/// The wall clock may drift from the monotonic clock by 1 ms per this many milliseconds without
+/// counting as a jump. Tools such as `ntpdate` in `cron` step only the wall clock. They correct
+/// quartz drift of about a tenth of this rate, which would add up to a jump within days.
 const STEERED_MS: u64 = 1_000;
-/// The default of `clock_offset_max`, in milliseconds: how far clocks of a cluster may lie apart.
+/// Default `clock_offset_max`: the maximum clock skew within a cluster, in milliseconds.
 pub const OFFSET_MS_MAX: u64 = 10_000;
 
-/// A stamp, and what must be durable before anybody may see it.
+/// A new stamp, with the ceiling that must be durable before the stamp is exposed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockTick {
-    /// The stamp given.
+    /// The issued stamp.
     pub stamp: Stamp,
-    /// A new ceiling, to be logged ahead of the record in the same batch; none if the present one
+    /// A new ceiling, to log before the record in the same batch; `None` if the current one
     /// suffices.
     pub ceiling: Option<Stamp>,
 }
 
-/// Why the clock cannot be trusted. The node is not ready and refuses writes until it is put right
-/// or accepted.
+/// Why the clock cannot be trusted. The node is not ready and refuses writes until the clock is
+/// corrected or the jump is accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ClockError {
-    /// Wall and monotonic clock no longer run together. Set the clock right, or restart with
+    /// The wall clock jumped relative to the monotonic clock. Correct it, or restart with
     /// `--accept-clock-jump`.
     #[error(
         "the wall clock diverged from the monotonic clock by {offset_ms} ms, more than \
          {offset_ms_max} ms; correct it or start with --accept-clock-jump"
     )]
     Jumped {
-        /// How far apart they are, in milliseconds; negative if the wall clock went back.
+        /// Size of the jump in milliseconds; negative if the wall clock went back.
         offset_ms: i64,
         /// The limit, `clock_offset_max`.
         offset_ms_max: u64,
     },
-    /// The wall clock lies before stamps that were given. Set the clock right, or restart with
+    /// The wall clock is behind stamps already issued. Correct it, or restart with
     /// `--accept-clock-jump`.
     #[error(
         "the wall clock is {behind_ms} ms behind the ceiling of issued stamps, more than \
          {offset_ms_max} ms; correct it or start with --accept-clock-jump"
     )]
     BelowCeiling {
-        /// How far below, in milliseconds.
+        /// How far the wall clock is behind the ceiling, in milliseconds.
         behind_ms: u64,
         /// The limit, `clock_offset_max`.
         offset_ms_max: u64,
     },
-    /// A peer's stamp lies in the future. Refuse what bears it; its clock or ours is wrong.
+    /// A peer's stamp is in the future, so its clock or ours is wrong. Refuse the stamped data.
     #[error(
         "stamp {stamp} lies {ahead_ms} ms ahead of the wall clock, more than {offset_ms_max} ms"
     )]
     TooFarAhead {
         /// The stamp.
         stamp: Stamp,
-        /// How far ahead, in milliseconds.
+        /// How far the stamp is ahead of the wall clock, in milliseconds.
         ahead_ms: u64,
         /// The limit, `clock_offset_max`.
         offset_ms_max: u64,
     },
-    /// The last stamp of all was given, in the year 10889.
+    /// The largest possible stamp, in the year 10889, has been issued.
     #[error("no stamp is left after {0}")]
     Exhausted(Stamp),
 }
@@ -91,21 +88,19 @@ pub struct HybridClock {
     offset_ms_max: u64,
     /// How far ahead ceilings are reserved now.
     reserve_ms: u64,
-    /// Wall minus monotonic time as first seen or accepted, in milliseconds; none until the first
-    /// look.
+    /// Baseline of wall minus monotonic time, in milliseconds; `None` before the first check.
     believed_offset_ms: Option<i64>,
-    /// Up to when, on the monotonic clock, the wall clock was followed where it is set right by
-    /// small steps.
+    /// Monotonic time up to which the baseline has been adjusted for small wall clock corrections.
     steered_until_ms: u64,
-    /// The wall clock may lie below the ceiling: somebody accepted the jump.
+    /// True if a jump was accepted, so the wall clock may be far behind the ceiling.
     low_wall_accepted: bool,
     /// The node cannot tell whether the wall clock is right.
     is_wall_doubted: bool,
 }
 
 impl HybridClock {
-    /// The clock of a node that starts: above the durable `ceiling` and the `greatest` stamp in its
-    /// log.
+    /// Creates the clock at startup. It resumes above both the durable `ceiling` and the `greatest`
+    /// stamp in the log.
     ///
     /// Both are [`Stamp::ZERO`] for a fresh node. `offset_ms_max` is `clock_offset_max`.
     pub fn restore(ceiling: Stamp, greatest: Stamp, offset_ms_max: u64) -> Self {
@@ -122,26 +117,26 @@ impl HybridClock {
         }
     }
 
-    /// The last stamp given or adopted.
+    /// The latest stamp issued, or observed from a peer.
     pub fn last(&self) -> Stamp {
         self.last
     }
 
-    /// No stamp above it was given.
+    /// The upper bound on all stamps issued so far.
     pub fn ceiling(&self) -> Stamp {
         self.ceiling
     }
 
-    /// Gives the next stamp. `wall_ms` is milliseconds since the Unix epoch.
+    /// Issues the next stamp. `wall_ms` is milliseconds since the Unix epoch.
     ///
-    /// The wall clock if it is ahead of every stamp so far, else the smallest stamp after the last.
-    /// A ceiling that comes with it is [`CEILING_RESERVE_MS`] or more ahead of the wall clock, or
-    /// just above the stamp if the wall clock lies behind: a node that restarts again and again on
-    /// a slow or frozen clock then climbs by a millisecond a start, not by the reserve.
+    /// The stamp is the wall time, or the successor of the last stamp if that is later. A new
+    /// ceiling is at least [`CEILING_RESERVE_MS`] ahead of the wall clock, or just above the stamp
+    /// if the wall clock is behind. So a node that restarts repeatedly with a slow or frozen clock
+    /// advances by one millisecond per start, not by the whole reserve.
     ///
     /// # Errors
     ///
-    /// [`ClockError::Exhausted`] after the last stamp of all.
+    /// [`ClockError::Exhausted`] if the largest possible stamp has been issued.
     pub fn now(&mut self, wall_ms: u64) -> Result<ClockTick, ClockError> {
         let stamp = self.next(wall_ms)?;
         let ceiling = (stamp > self.ceiling).then(|| self.ceiling_for(stamp, wall_ms));
@@ -150,12 +145,12 @@ impl HybridClock {
         Ok(ClockTick { stamp, ceiling })
     }
 
-    /// Gives the next stamp as [`HybridClock::now`] does, if it does not lie above the ceiling;
-    /// `None` if it does, and nothing has changed then.
+    /// Like [`HybridClock::now`], but returns `None` and changes nothing if the stamp would exceed
+    /// the ceiling.
     ///
     /// # Errors
     ///
-    /// As there.
+    /// `ClockError::Exhausted` if the largest possible stamp has been issued.
     pub fn below_ceiling(&mut self, wall_ms: u64) -> Result<Option<Stamp>, ClockError> {
         let stamp = self.next(wall_ms)?;
         if stamp > self.ceiling {
@@ -165,8 +160,8 @@ impl HybridClock {
         Ok(Some(stamp))
     }
 
-    /// The ceiling to be logged now, if less than half of what is reserved is left below the
-    /// present one and there is a higher one to reserve.
+    /// Returns a higher ceiling to log once less than half of the reserve is left; otherwise
+    /// `None`.
     pub fn due_ceiling(&self, wall_ms: u64) -> Option<Stamp> {
         let wall_ms = self.undoubted(wall_ms);
         let is_low = self.ceiling.ms()
@@ -183,10 +178,9 @@ impl HybridClock {
         Some(self.ceiling_for(stamp, wall_ms)).filter(|ceiling| *ceiling > self.ceiling)
     }
 
-    /// Takes note of how long it took until the logged ceiling was durable: ceilings are reserved
-    /// so far ahead that stamps last until the next one is. On a disk that takes a second and more
-    /// they would be used up before they count. A slow disk is believed to be fast again only after
-    /// many syncs.
+    /// Adapts the reserve to the time that the last ceiling took to sync, so that stamps do not run
+    /// out before the next ceiling is durable, as they would if a sync takes over a second. The
+    /// reserve grows at once and shrinks over many syncs.
     pub fn synced_in(&mut self, took_ms: u64) {
         let least = reserve_ms_min(self.offset_ms_max);
         let most = CEILING_RESERVE_MS_MAX
@@ -199,24 +193,24 @@ impl HybridClock {
             .clamp(least, most);
     }
 
-    /// Takes note that a ceiling is durable.
+    /// Records that `ceiling` is durable.
     pub fn reserved(&mut self, ceiling: Stamp) {
         self.ceiling = self.ceiling.max(ceiling);
     }
 
-    /// Gives no stamp at or before `stamp` from now on; the ceiling stays.
+    /// Makes all future stamps later than `stamp`. The ceiling is unchanged.
     pub fn raise(&mut self, stamp: Stamp) {
         self.last = self.last.max(stamp);
     }
 
-    /// The next stamp, not given yet.
+    /// Computes the next stamp without issuing it.
     fn next(&self, wall_ms: u64) -> Result<Stamp, ClockError> {
         let next = self.last.next().ok_or(ClockError::Exhausted(self.last))?;
         Ok(Stamp::new(wall_ms, 0).map_or(next, |wall| wall.max(next)))
     }
 
-    /// The time on which a ceiling may be reserved: not one later than the last stamp while the
-    /// wall clock is in doubt.
+    /// The base time for a new ceiling: `wall_ms`, capped at the last stamp while the wall clock is
+    /// in doubt.
     pub fn undoubted(&self, wall_ms: u64) -> u64 {
         if self.is_wall_doubted {
             wall_ms.min(self.last.ms())
@@ -231,15 +225,14 @@ impl HybridClock {
         reserved.max(just_above).max(stamp)
     }
 
-    /// Takes note of a peer's stamp, so that records which this node accepts later get later
-    /// stamps.
+    /// Observes a peer's stamp, so that records which this node accepts later get later stamps.
     ///
-    /// The ceiling stays: the next stamp given brings a new one if it needs it.
+    /// The ceiling is unchanged; the next issued stamp raises it if needed.
     ///
     /// # Errors
     ///
-    /// [`ClockError::TooFarAhead`] if it is more than `clock_offset_max` ahead of `wall_ms`;
-    /// nothing is adopted.
+    /// [`ClockError::TooFarAhead`] if the stamp is more than `clock_offset_max` ahead of `wall_ms`.
+    /// The clock is then unchanged.
     pub fn observe(&mut self, stamp: Stamp, wall_ms: u64) -> Result<(), ClockError> {
         let ahead_ms = stamp.ms().saturating_sub(wall_ms);
         if ahead_ms > self.offset_ms_max {
@@ -253,15 +246,17 @@ impl HybridClock {
         Ok(())
     }
 
-    /// Looks at both clocks, a few times a second; the first look is the measure for the others.
+    /// Checks the wall clock for jumps. Call it a few times a second; the first call sets the
+    /// baseline.
     ///
-    /// `monotonic_ms` counts from any moment. Slow steering goes unseen, of both clocks or of the
-    /// wall clock alone; a step does not. After an error it stays an error until the wall clock is
-    /// right again or [`HybridClock::accept_jump`].
+    /// `monotonic_ms` may have any origin. Gradual adjustment of the wall clock, or of both clocks,
+    /// is tolerated. An error persists until the wall clock is corrected or
+    /// [`HybridClock::accept_jump`] is called.
     ///
     /// # Errors
     ///
-    /// [`ClockError::Jumped`] or [`ClockError::BelowCeiling`], by more than `clock_offset_max`.
+    /// [`ClockError::Jumped`] or [`ClockError::BelowCeiling`] if the wall clock is off by more than
+    /// `clock_offset_max`.
     pub fn health(&mut self, wall_ms: u64, monotonic_ms: u64) -> Result<(), ClockError> {
         let offset_ms_max = self.offset_ms_max;
         let behind_ms = self.ceiling.ms().saturating_sub(wall_ms);
@@ -284,7 +279,7 @@ impl HybridClock {
         Ok(())
     }
 
-    /// Follows a wall clock that is steered by itself, as fast as that may be.
+    /// Moves the baseline towards the observed offset, at no more than the tolerated drift rate.
     fn follow(&mut self, offset_ms: i64, monotonic_ms: u64) {
         let steps = monotonic_ms.saturating_sub(self.steered_until_ms) / STEERED_MS;
         let most = i64::try_from(steps).unwrap_or(i64::MAX);
@@ -294,31 +289,30 @@ impl HybridClock {
             .map(|offset| offset + offset_ms.clamp(-most, most));
     }
 
-    /// Says whether the wall clock is in doubt. While it is, ceilings follow the stamps that were
-    /// adopted and not the wall clock: one reserved on a wrong clock's word could never be undercut
-    /// again.
+    /// Sets whether the wall clock is in doubt. While it is, ceilings follow observed stamps
+    /// instead, because a ceiling taken from a wrong clock could never be lowered again.
     pub fn doubt_wall(&mut self, doubted: bool) {
         self.is_wall_doubted = doubted;
     }
 
-    /// Takes both clocks as they are for the measure of the looks to come: somebody found the wall
-    /// clock right who can tell. Stamps and ceiling stay as they are.
+    /// Resets the baseline for jump detection, once the wall clock is confirmed to be right. Stamps
+    /// and the ceiling are unchanged.
     pub fn measure(&mut self, wall_ms: u64, monotonic_ms: u64) {
         self.steered_until_ms = monotonic_ms;
         self.believed_offset_ms = Some(difference(wall_ms, monotonic_ms));
     }
 
-    /// Goes on with the clocks as they are: what `--accept-clock-jump` means.
+    /// Accepts the current wall clock as correct. Implements `--accept-clock-jump`.
     ///
-    /// Stamps still only rise: below the ceiling they count up from it.
+    /// Stamps still increase: while the wall clock is below the ceiling, they count up from it.
     pub fn accept_jump(&mut self, wall_ms: u64, monotonic_ms: u64) {
         self.measure(wall_ms, monotonic_ms);
         self.low_wall_accepted = true;
     }
 }
 
-/// How far ahead ceilings are reserved at least: a wall clock that lies below its ceiling by more
-/// than `clock_offset_max` counts as wrong.
+/// The minimum ceiling reserve. It must stay below `clock_offset_max`, or the wall clock would
+/// count as too far behind its own ceiling.
 fn reserve_ms_min(offset_ms_max: u64) -> u64 {
     CEILING_RESERVE_MS.min(offset_ms_max / 2)
 }

@@ -1,4 +1,4 @@
-//! Lower-case hexadecimal of fixed length, the only spelling of bytes that records use.
+//! Fixed-length lower-case hexadecimal, the only encoding of bytes that records use.
 
 use std::fmt;
 
@@ -6,7 +6,7 @@ use std::fmt;
 ///
 /// # Errors
 ///
-/// Those of the formatter.
+/// Fails if the formatter does.
 pub fn write(bytes: &[u8], f: &mut fmt::Formatter<'_>) -> fmt::Result {
     let mut pairs = [[0; 2]; 32];
     for part in bytes.chunks(pairs.len()) {
@@ -66,13 +66,14 @@ pub fn parse_all(text: &str) -> Option<Vec<u8>> {
     has_only_digits(text).then(|| pairs.iter().copied().map(value).collect())
 }
 
-/// Neither this nor [`value`] branches: the digits of a hash cannot be predicted.
+/// Whether `text` is all lower-case hex. Branch-free, like [`value`], because the digits of a hash
+/// defeat branch prediction.
 fn has_only_digits(text: &str) -> bool {
     let is_digit = |ascii: u8| ascii.is_ascii_digit() | (ascii.wrapping_sub(b'a') < 6);
     text.bytes().fold(true, |all, ascii| all & is_digit(ascii))
 }
 
-/// The byte of two digits. A letter has bit 6, and ends in its value less nine.
+/// Decodes two hex digits. A letter has bit 6 set, and its low nibble is its value minus nine.
 fn value(pair: [u8; 2]) -> u8 {
     let [high, low] = pair.map(|ascii| (ascii & 15) + 9 * (ascii >> 6));
     high << 4 | low

@@ -1,21 +1,21 @@
-//! Homes: the fixed partitions of the record set.
+//! The fixed partitions of the record set. The code calls a partition a `Home`.
 
 use crate::record::Subject;
 use std::fmt;
 
 /// One of the 257 partitions: 256 by subject, and one for records that every node keeps.
 ///
-/// A `u16`, little-endian in frames and messages. The rule that assigns a home never changes.
+/// Encoded as a little-endian `u16` in frames and messages. The partitioning rule never changes.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Home(u16);
 
 impl Home {
-    /// The home of records that every node keeps.
+    /// The global partition, which every node stores.
     pub const GLOBAL: Self = Self(256);
-    /// How many homes there are, [`Home::GLOBAL`] included.
+    /// Number of partitions, including [`Home::GLOBAL`].
     pub const COUNT: u16 = 257;
 
-    /// The home of a subject: the first byte of `BLAKE3(subject)`.
+    /// The partition of a subject: the first byte of `BLAKE3(subject)`.
     ///
     /// Every node of every release must agree. Cost: one hash, about 1 ns a byte.
     pub fn of(subject: &Subject) -> Self {
@@ -28,19 +28,19 @@ impl Home {
         Self(u16::from(first))
     }
 
-    /// Parses a home's number, 0 to 256.
+    /// The partition with this number; `None` above 256.
     pub fn from_number(number: u16) -> Option<Self> {
         (number < Self::COUNT).then_some(Self(number))
     }
 
-    /// Its number, 0 to 256.
+    /// The partition's number, 0 to 256.
     pub fn number(self) -> u16 {
         self.0
     }
 }
 
-/// Homes by number, from the first to the last: how two nodes that have some in common name a part
-/// of them.
+/// An inclusive range of partition numbers. Two nodes use it to select some of the partitions that
+/// they share.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct HomeRange {
     first: Home,
@@ -48,18 +48,18 @@ pub struct HomeRange {
 }
 
 impl HomeRange {
-    /// All homes.
+    /// All partitions.
     pub const ALL: Self = Self {
         first: Home(0),
         last: Home::GLOBAL,
     };
 
-    /// From `first` to `last`, both included; `None` if they stand the other way round.
+    /// The range from `first` to `last` inclusive; `None` if `first > last`.
     pub fn new(first: Home, last: Home) -> Option<Self> {
         (first <= last).then_some(Self { first, last })
     }
 
-    /// One home alone.
+    /// The range that contains a single partition.
     pub fn only(home: Home) -> Self {
         Self {
             first: home,
@@ -67,17 +67,17 @@ impl HomeRange {
         }
     }
 
-    /// The one with the least number.
+    /// The lowest partition in the range.
     pub fn first(self) -> Home {
         self.first
     }
 
-    /// The one with the greatest number.
+    /// The highest partition in the range.
     pub fn last(self) -> Home {
         self.last
     }
 
-    /// Whether a home is among them.
+    /// Whether the range contains this partition.
     pub fn contains(self, home: Home) -> bool {
         self.first <= home && home <= self.last
     }

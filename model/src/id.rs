@@ -1,4 +1,4 @@
-//! Names that are bytes: records, agents and signatures.
+//! Fixed-size byte strings: record ids, agent ids and signatures.
 //!
 //! They are plain bytes and never promise that anything was verified.
 
@@ -21,7 +21,7 @@ macro_rules! fixed_bytes {
         pub struct $name(pub [u8; $length]);
 
         impl $name {
-            /// Its length in bytes; as hex it is twice as many characters.
+            /// The length in bytes. The hex form is twice as long.
             pub const LENGTH: usize = $length;
 
             /// Parses lower-case hex of exactly the right length.
@@ -75,12 +75,12 @@ macro_rules! fixed_bytes {
 }
 
 fixed_bytes! {
-    /// The name of a record: the BLAKE3-256 hash of its canonical bytes, 64 hex digits.
+    /// The id of a record: the BLAKE3-256 hash of its canonical bytes, 64 hex digits.
     RecordId, ArchivedRecordId, 32
 }
 fixed_bytes! {
-    /// The name of an agent: its Ed25519 public key, compressed, 64 hex digits. Not checked to be a
-    /// usable key.
+    /// The id of an agent: its compressed Ed25519 public key, 64 hex digits. The key is not
+    /// validated.
     AgentId, ArchivedAgentId, 32
 }
 fixed_bytes! {

@@ -6,17 +6,17 @@ use std::cell::Cell;
 
 macro_rules! decisions {
     ($($(#[$doc:meta])* $decision:ident = $name:literal,)*) => {
-        /// A decision.
+        /// A code path that a node takes only under faults.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Decision {
             $($(#[$doc])* $decision,)*
         }
 
         impl Decision {
-            /// All of them.
+            /// All decisions.
             pub const ALL: &[Self] = &[$(Self::$decision,)*];
 
-            /// Its name, for reports.
+            /// The decision's name in reports.
             pub fn name(self) -> &'static str {
                 match self {
                     $(Self::$decision => $name,)*
@@ -37,24 +37,24 @@ decisions! {
     HintDischarged = "a hint is discharged",
     /// A read is answered by owners none of which is in sync with another one.
     ReadFromNotInSync = "a read is answered by owners that are in sync with no other",
-    /// Two replicas differ by more than one sketch holds.
+    /// Two replicas differ by more records than a sketch can decode.
     SketchExceeded = "a sketch does not suffice",
     /// A node that found a difference leaves it to the peer to send the records.
     GaveWay = "a repair is left to the peer",
-    /// A node drops a home that other nodes own now.
+    /// A node drops a partition that other nodes now own.
     HomeDropped = "a home is handed over and dropped",
     /// A node notices that it has stalled.
     StallNoticed = "a stall is noticed",
     /// A record from a node that is not an owner is stored by the rules for any sender.
     TakenAsFromAnyone = "a record is stored by the rules for any sender",
-    /// An owner whose changes a feed follows stops sending them.
+    /// An owner stops sending the changes that a feed is following.
     FeedBrokeOff = "a feed goes on at another owner",
     /// A record that was damaged here is fetched from another node.
     DamageHealed = "a damaged record is fetched",
 }
 
 thread_local! {
-    /// A bit for each decision.
+    /// Bit set of the decisions that were reached.
     static REACHED: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -65,7 +65,7 @@ pub fn reached(decision: Decision) {
     }
 }
 
-/// The decisions in this thread's simulation since the last call.
+/// Returns and clears the decisions reached in this thread's simulation.
 pub fn take_reached() -> Vec<Decision> {
     let reached = REACHED.take();
     Decision::ALL

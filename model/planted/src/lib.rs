@@ -13,7 +13,7 @@ pub use decisions::{Decision, reached, take_reached};
 
 use std::cell::Cell;
 
-/// A bug.
+/// A deliberate bug that the simulation is expected to detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlantedBug {
     /// The log syncs before it writes a batch and not after.
@@ -28,7 +28,7 @@ pub enum PlantedBug {
     HintDroppedAtRestart,
     /// A hint is dropped once one owner has confirmed it.
     HintDischargedByOneOwner,
-    /// Of two valid envelopes of one id the one that came first stays.
+    /// If two valid envelopes have the same id, the first to arrive is kept.
     FirstEnvelopeStays,
     /// A read of all owners repairs only the first of them.
     ReadRepairSkipsOneSide,
@@ -36,19 +36,20 @@ pub enum PlantedBug {
     ServedBeforeItMet,
     /// A stamp that lies too far ahead is accepted, and the clock rises to it.
     StampOfTheFutureAdopted,
-    /// The promise of a founding is written but not synced.
+    /// A node's promise during the founding of a cluster is written but not synced.
     PromiseNotSynced,
     /// Recovery keeps an unsealed tail of the log without writing and syncing it again, though it
     /// may be in the page cache alone.
     UnsealedTailTrusted,
     /// A node accepts records that were routed by an older placement table than its own.
     StaleEpochAccepted,
-    /// A former owner drops a home as soon as the table says so, even if the new owners do not have
-    /// it yet.
+    /// A former owner drops a partition as soon as the placement table changes, even if the new
+    /// owners do not have it yet.
     FormerOwnerDropsTooEarly,
     /// A draining node is removed although it still keeps hints.
     DrainForgetsHints,
-    /// A replacement is ready, and the next node may stop, before the lost copies are made again.
+    /// A replacement node reports ready, so the next node may stop, before lost copies are
+    /// restored.
     CopiesNotAwaited,
     /// The cluster forgets a removed node, and treats it as a new one when it returns.
     RejoinWithOldId,
@@ -63,27 +64,27 @@ pub enum PlantedBug {
     /// A new owner reports at once that it has caught up, serves reads, and reports a stable time
     /// up to its closed time.
     NewOwnerServesBeforeFrontier,
-    /// A log is raised to the newest version that its node speaks, even if that version is not
+    /// A log is upgraded to the newest version that its node supports, even if that version is not
     /// active.
     NextWrittenBeforeActive,
-    /// A node accepts records of the newest version that it speaks, even if that version is not
+    /// A node accepts records of the newest version that it supports, even if that version is not
     /// active.
     NextSentBeforeActive,
     /// Records that the scrubber finds damaged are counted, but not requested from other nodes.
     DamageOnlyCounted,
-    /// A written record changes the sums, the hours and the sketches of its home only with the next
-    /// batch that holds records.
+    /// A partition's set sums, hourly sums and sketches include a written record only after the
+    /// next batch of records.
     TreeLagsItsLog,
-    /// If a sketch does not suffice, more of it is requested, though there is no more.
+    /// If a sketch cannot be decoded, more symbols are requested although none are left.
     SketchBoundIgnored,
     /// A ruling counts from the time of its request, even if a later time mark was set.
     RulingOnThePast,
-    /// A node that a feed follows for some homes raises the feed's mark for a home that it no
-    /// longer serves.
+    /// A node that supplies a feed advances the feed's mark for a partition that it no longer
+    /// serves.
     MarkOfAFormerSpeaker,
     /// A write counts the copy of a stand-in as soon as it is requested.
     StandInCountsWhenAsked,
-    /// A write takes any two nodes for two zones.
+    /// A write assumes that any two nodes are in different zones.
     NodesCountedAsZones,
     /// A read of all owners leaves out the hints on other nodes.
     HintsLeftOutOfAll,
@@ -95,7 +96,8 @@ pub enum PlantedBug {
     HintsNotCounted,
     /// A member counts as unreachable as soon as one of its status reports is late.
     OutOfReachWithoutReport,
-    /// A node on an older copy of its disk takes part in Raft, whatever mark the others remember.
+    /// A node whose disk was rolled back takes part in Raft, ignoring the high-water mark that the
+    /// other nodes remember for it.
     OlderDiskCopyUnnoticed,
     /// A change of voters that a leader left half done counts as done.
     VotersLeftHalfChanged,
@@ -106,7 +108,7 @@ pub enum PlantedBug {
 }
 
 impl PlantedBug {
-    /// All of them.
+    /// All bugs that can be planted.
     pub const ALL: &[Self] = &[
         Self::AckBeforeSync,
         Self::SyncTriedAgain,
@@ -148,7 +150,7 @@ impl PlantedBug {
         Self::StampsLostInCompaction,
     ];
 
-    /// Its name on the command line.
+    /// The bug's name on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::AckBeforeSync => "ack_before_sync",
@@ -192,7 +194,7 @@ impl PlantedBug {
         }
     }
 
-    /// The bug of that name.
+    /// Looks up a bug by its command-line name.
     pub fn named(name: &str) -> Option<Self> {
         Self::ALL.iter().find(|bug| bug.name() == name).copied()
     }
@@ -203,8 +205,8 @@ thread_local! {
     static AWAKE: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Plants a bug in all nodes that this thread simulates from now on, in the place of the one
-/// before.
+/// Plants a bug in all nodes that this thread simulates, replacing the previous one. `None` removes
+/// it.
 pub fn plant(bug: Option<PlantedBug>) {
     PLANTED.set(bug);
 }
@@ -214,7 +216,7 @@ pub fn is(bug: PlantedBug) -> bool {
     AWAKE.get() && PLANTED.get() == Some(bug)
 }
 
-/// The planted bug is active until this is dropped.
+/// A guard that keeps the planted bug active until it is dropped.
 #[derive(Debug)]
 #[must_use]
 pub struct AwakeBug(());

@@ -1,13 +1,13 @@
-//! Many signatures at once, by a random linear combination of their equations.
+//! Batch verification of signatures, by a random linear combination of their equations.
 //!
 //! A batch gives each signature the same verdict as [`super::signature`], only faster. Coefficients
 //! are derived from the batch itself, so the answer stays a pure function of the bytes.
 //!
-//! With T = R + kA - SB for each signature, the batch holds if `[8] sum(z T) = 0`, with 128-bit z.
-//! A signature that does not hold has `[8]T` of prime order L, so whatever the others are at most
-//! one z in 2^128 hides it: wrong with a chance of at most 2^-128 a batch tried, and then towards
-//! accepting. z comes out of BLAKE3 over every A, R, S and k of the batch (Fiat-Shamir), so it is
-//! fixed only after them.
+//! With T = R + kA - SB for each signature, the batch is valid if `[8] sum(z T) = 0`, with 128-bit
+//! z. For an invalid signature `[8]T` has prime order L, so at most one z in 2^128 hides it,
+//! whatever the other signatures are. The only possible error is thus a false accept, with
+//! probability at most 2^-128 per batch. z is derived by BLAKE3 from every A, R, S and k of the
+//! batch (Fiat-Shamir), so it cannot be known before they are chosen.
 //!
 //! Sources: Bernstein, Duif, Lange, Schwabe and Yang, "High-speed high-security signatures", 2012,
 //! section 5; Bellare, Garay and Rabin, "Fast batch verification", Eurocrypt 1998.
@@ -25,32 +25,31 @@ use std::iter;
 /// One signature to check.
 #[derive(Clone, Copy, Debug)]
 pub struct SignatureItem<'m> {
-    /// Who is said to have signed.
+    /// The claimed signer.
     pub agent: AgentId,
-    /// What.
+    /// The signed message.
     pub message: &'m [u8],
     /// The signature.
     pub signature: Signature,
 }
 
-/// After a batch failed, so many are tried together before each is tried alone.
+/// Size of the groups in which a failed batch is retried, before signatures are checked singly.
 const SECOND_TRY: usize = 32;
-/// Below this many, one by one is as fast. Two together take 34 us each where one takes 48.
+/// Smallest batch that beats single verification: two signatures take 34 us each, one takes 48.
 const BATCH_MIN: usize = 2;
 /// Separates these coefficients from every other use of BLAKE3.
 const CONTEXT: &str = "stemedb v1 batch verification coefficients";
 
-/// Checks each signature: exactly what [`super::verify`] says of it, in the same order.
+/// Verifies a batch of signatures. Returns the result of [`super::verify`] for each, in order.
 ///
-/// About 10 us a signature from 256 on by few keys, 19 us if every key is another. If all hold, one
-/// multiscalar multiplication decides; if not, groups of 32 are tried, and the members of a failing
-/// group one by one. Wrong with a chance of at most 2^-128 a batch.
+/// Batches of 256 or more cost about 10 us per signature with few keys, and 19 us if all keys
+/// differ. A valid batch needs one multiscalar multiplication. An invalid one is retried in groups
+/// of 32, and a failing group one by one. The error probability is at most 2^-128 per batch.
 pub fn verify_batch(items: &[SignatureItem<'_>]) -> Vec<bool> {
     verify_batch_with(items, &mut KeyCache::default())
 }
 
-/// [`verify_batch`] with public keys that an earlier batch decoded; the cache changes the cost and
-/// nothing else.
+/// Like [`verify_batch`], but reuses decoded public keys. The cache never affects the result.
 pub fn verify_batch_with(items: &[SignatureItem<'_>], keys: &mut KeyCache) -> Vec<bool> {
     verdicts(items, keys)
         .into_iter()
@@ -58,7 +57,7 @@ pub fn verify_batch_with(items: &[SignatureItem<'_>], keys: &mut KeyCache) -> Ve
         .collect()
 }
 
-/// [`verify_batch`], telling keys that may not sign from signatures that do not hold.
+/// Like [`verify_batch`], but distinguishes weak keys from invalid signatures.
 pub(super) fn verdicts(items: &[SignatureItem<'_>], cache: &mut KeyCache) -> Vec<SignatureVerdict> {
     let mut keys: Vec<Option<EdwardsPoint>> = Vec::new();
     let mut numbers: BTreeMap<AgentId, usize> = BTreeMap::new();
@@ -90,17 +89,17 @@ pub(super) fn verdicts(items: &[SignatureItem<'_>], cache: &mut KeyCache) -> Vec
     verdicts
 }
 
-/// A signature of which only the equation is still to be checked.
+/// A decoded signature whose verification equation has not been checked yet.
 struct UncheckedSignature<'i> {
     item: &'i SignatureItem<'i>,
-    /// Of its key among the distinct keys of the batch, from 0.
+    /// Index of the signer's key among the distinct keys of the batch.
     number: usize,
     key: &'i EdwardsPoint,
     parts: SignatureParts,
     verdict: &'i mut SignatureVerdict,
 }
 
-/// Sets the verdict of those whose equation holds.
+/// Marks each candidate as `Good` if its verification equation holds.
 fn settle(candidates: &mut [UncheckedSignature<'_>], keys: usize) {
     if candidates.len() > SECOND_TRY && all_hold(candidates, keys) {
         candidates
@@ -149,7 +148,7 @@ fn all_hold(candidates: &[UncheckedSignature<'_>], keys: usize) -> bool {
     .is_identity()
 }
 
-/// A 128-bit coefficient for each, out of BLAKE3 over all of them.
+/// Derives a 128-bit coefficient for each candidate from a BLAKE3 hash of the whole batch.
 fn coefficients(candidates: &[UncheckedSignature<'_>]) -> Vec<Scalar> {
     let mut transcript = Vec::with_capacity(candidates.len() * 128);
     for UncheckedSignature { item, parts, .. } in candidates {

@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 /// Checks that a public key may sign: it decodes, re-encodes to the same bytes and is not of small
 /// order.
 ///
-/// A key of small order signs every message at once. Cost: about 5 us.
+/// A key of small order has signatures that are valid for every message. Cost: about 5 us.
 ///
 /// # Errors
 ///
-/// [`RefusalCode::WeakKey`] on `agent_id`.
+/// [`RefusalCode::WeakKey`] on `agent_id` if the key fails any of these checks.
 pub fn check_key(agent: &AgentId) -> Result<(), InputRefusal> {
     usable_key(agent)
         .map(|_| ())
@@ -29,19 +29,19 @@ pub(super) fn refusal(field: impl Into<Cow<'static, str>>) -> InputRefusal {
     )
 }
 
-/// The point of a key that may sign.
+/// Decodes a public key to its curve point; `None` if it is invalid or of small order.
 pub(super) fn usable_key(agent: &AgentId) -> Option<EdwardsPoint> {
     decode_canonical(&agent.0).filter(|point| !point.is_small_order())
 }
 
-/// Decodes a point whose bytes are its own encoding.
+/// Decodes a curve point; `None` if the encoding is invalid or not canonical.
 pub(super) fn decode_canonical(bytes: &[u8; 32]) -> Option<EdwardsPoint> {
     CompressedEdwardsY(*bytes).decompress_rfc8032()
 }
 
-/// Decoded keys that may sign, kept from batch to batch. It saves time and never changes a verdict.
+/// A cache of decoded, valid public keys, shared between batches. It never changes a verdict.
 ///
-/// About 200 bytes a key. When full it is emptied: keys in use come back with the next batch.
+/// Each key takes about 200 bytes. A full cache is cleared, and the next batch refills it.
 #[derive(Clone, Debug)]
 pub struct KeyCache {
     points: BTreeMap<AgentId, EdwardsPoint>,
@@ -57,7 +57,7 @@ impl KeyCache {
         }
     }
 
-    /// The point of a key that may sign, from the cache or decoded.
+    /// Returns a key's curve point, decoding it on a cache miss; `None` if the key is weak.
     pub(super) fn usable_key(&mut self, agent: &AgentId) -> Option<EdwardsPoint> {
         if let Some(point) = self.points.get(agent) {
             return Some(*point);
@@ -74,7 +74,7 @@ impl KeyCache {
 }
 
 impl Default for KeyCache {
-    /// Keeps nothing.
+    /// A disabled cache, with capacity 0.
     fn default() -> Self {
         Self::new(0)
     }

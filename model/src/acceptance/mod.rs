@@ -1,4 +1,4 @@
-//! The one acceptance rule: which envelopes are records.
+//! The acceptance rule, which decides whether an envelope is a valid record.
 //!
 //! A pure function of the bytes. It never depends on what else was checked at the same time, on a
 //! random number or on what was accepted before: one by one and in batches it gives the same
@@ -31,13 +31,13 @@ use crate::refusal::{InputRefusal, RefusalCode};
 use batch::verdicts;
 use signature::SignatureVerdict;
 
-/// Room for the canonical bytes of an ordinary claim.
+/// Initial buffer capacity, enough for the canonical bytes of a typical claim.
 const CANONICAL_BYTES: usize = 1 << 10;
 
-/// Accepts an envelope as a record.
+/// Checks an envelope's size and signatures, and returns it as a verified record.
 ///
-/// Cost: about 43 us a signature; [`accept_batch`] is two to four times as fast from a few hundred
-/// on.
+/// Cost: about 43 us per signature. For a few hundred or more, [`accept_batch`] is two to four
+/// times as fast.
 ///
 /// # Errors
 ///
@@ -53,18 +53,16 @@ pub fn accept(envelope: Envelope) -> Result<Record, InputRefusal> {
     })
 }
 
-/// Accepts each of a batch of envelopes: the verdicts and refusals of [`accept`], in the same
-/// order.
+/// Verifies a batch of envelopes. Returns the result of [`accept`] for each, in order.
 ///
-/// Sound but for a chance of 2^-128; see [`verify_batch`]. 256 to 1,024 are a good size. A bad
-/// signature costs its neighbours a second check: one among 256 doubles the time, and when all are
-/// bad it takes 1.4 times as long as one by one.
+/// The error probability is 2^-128; see [`verify_batch`]. A good batch size is 256 to 1,024. A bad
+/// signature forces the others to be checked again: one among 256 doubles the time, and an entirely
+/// bad batch takes 1.4 times as long as single verification.
 pub fn accept_batch(envelopes: Vec<Envelope>) -> Vec<Result<Record, InputRefusal>> {
     accept_batch_with(envelopes, &mut KeyCache::default())
 }
 
-/// [`accept_batch`] with public keys that an earlier batch decoded; the cache changes the cost and
-/// nothing else.
+/// Like [`accept_batch`], but reuses decoded public keys. The cache never affects the result.
 pub fn accept_batch_with(
     envelopes: Vec<Envelope>,
     keys: &mut KeyCache,
@@ -106,7 +104,7 @@ pub fn accept_batch_with(
     judged.collect()
 }
 
-/// The id of a body that may be accepted. `canonical` is only a buffer.
+/// Validates a body and computes its id. `canonical` is a scratch buffer.
 fn name(body: &RecordBody, canonical: &mut Vec<u8>) -> Result<RecordId, InputRefusal> {
     canonical.clear();
     canonical::write_body(body, canonical);
@@ -117,7 +115,7 @@ fn name(body: &RecordBody, canonical: &mut Vec<u8>) -> Result<RecordId, InputRef
     Ok(canonical::id_of(canonical))
 }
 
-/// Makes the record, or refuses by the first signature that fails.
+/// Returns the verified record, or a refusal that names the first invalid signature.
 fn judge(
     id: RecordId,
     envelope: Envelope,

@@ -8,12 +8,12 @@ use crate::hex;
 use crate::record::OpaqueBody;
 use crate::refusal::{InputRefusal, RefusalCode};
 
-/// Checks that the top level of the canonical bytes has exactly one `authors`, and that it lists
-/// the envelope's.
+/// Checks that the canonical bytes have exactly one top-level `authors` field, and that it lists
+/// the envelope's authors.
 ///
 /// # Errors
 ///
-/// [`RefusalCode::BadSignature`] on `authors`.
+/// [`RefusalCode::BadSignature`] on `authors` if the field is missing, repeated or different.
 pub(super) fn check_authors(opaque: &OpaqueBody) -> Result<(), InputRefusal> {
     let mut expected = b"\"authors\":[".to_vec();
     for (position, agent) in opaque.authors.as_slice().iter().enumerate() {
@@ -34,8 +34,8 @@ pub(super) fn check_authors(opaque: &OpaqueBody) -> Result<(), InputRefusal> {
     }
 }
 
-/// The `"key":value` members of a canonical JSON object, as bytes; for anything else, pieces
-/// without meaning.
+/// Splits a canonical JSON object into its `"key":value` members. The result for any other input is
+/// meaningless.
 fn top_level_members(object: &[u8]) -> impl Iterator<Item = &[u8]> {
     let inside = object
         .strip_prefix(b"{")

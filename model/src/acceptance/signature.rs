@@ -1,4 +1,4 @@
-//! One signature. Nothing here knows about batches; they must agree with this file.
+//! Verification of a single signature. Batch verification must agree with this module.
 
 use super::key::{decode_canonical, usable_key};
 use crate::id::{AgentId, Signature};
@@ -7,14 +7,14 @@ use curve25519_dalek::scalar::Scalar;
 use curve25519_dalek::traits::IsIdentity;
 use sha2::{Digest, Sha512};
 
-/// What the rule says of one signature.
+/// The result of verifying one signature.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SignatureVerdict {
-    /// It holds.
+    /// The signature is valid.
     Good,
-    /// The key may not sign anything.
+    /// The public key is invalid or of small order.
     WeakKey,
-    /// It does not hold.
+    /// The signature is invalid.
     BadSignature,
 }
 
@@ -29,12 +29,12 @@ pub(super) struct SignatureParts {
     pub(super) challenge: Scalar,
 }
 
-/// Whether `signature` is one of `message` by `agent` under the acceptance rule. About 45 us.
+/// Whether `signature` is `agent`'s valid signature of `message`. Takes about 45 us.
 pub fn verify(agent: &AgentId, message: &[u8], signature: &Signature) -> bool {
     verdict(agent, message, signature) == SignatureVerdict::Good
 }
 
-/// [`verify`], telling a key that may not sign from a signature that does not hold.
+/// Like [`verify`], but distinguishes a weak key from an invalid signature.
 pub(super) fn verdict(agent: &AgentId, message: &[u8], signature: &Signature) -> SignatureVerdict {
     let Some(key) = usable_key(agent) else {
         return SignatureVerdict::WeakKey;
@@ -45,7 +45,7 @@ pub(super) fn verdict(agent: &AgentId, message: &[u8], signature: &Signature) ->
     }
 }
 
-/// Decodes a signature; `None` if R or S is not canonical or R is no point.
+/// Decodes a signature; `None` if R or S is not canonical or R is not on the curve.
 pub(super) fn parts(
     agent: &AgentId,
     message: &[u8],
@@ -67,7 +67,7 @@ pub(super) fn parts(
     })
 }
 
-/// `[8](R + kA - SB) = 0`.
+/// Checks the cofactored verification equation, `[8](R + kA - SB) = 0`.
 pub(super) fn equation_holds(key: &EdwardsPoint, parts: &SignatureParts) -> bool {
     let difference =
         EdwardsPoint::vartime_double_scalar_mul_basepoint(&parts.challenge, &-key, &parts.response);

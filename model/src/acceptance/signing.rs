@@ -6,16 +6,16 @@ use crate::record::{Envelope, Record, RecordBody};
 use crate::refusal::{InputRefusal, RefusalCode};
 use ed25519_dalek::{Signer, SigningKey};
 
-/// Signs a body with the keys of all its authors, given in any order, and puts the signatures in
-/// theirs.
+/// Signs a body with the keys of all its authors. The keys may be in any order; the signatures are
+/// stored in author order.
 ///
 /// Deterministic (RFC 8032): the same body and keys give the same bytes. Cost: about 20 us a key.
 ///
 /// # Errors
 ///
-/// [`RefusalCode::MissingSignature`] if an author's key is not among them,
-/// [`RefusalCode::ExtraSignature`] if there are others, and those of [`super::accept`] that concern
-/// the body.
+/// [`RefusalCode::MissingSignature`] if an author's key is missing, and
+/// [`RefusalCode::ExtraSignature`] if there are more keys than authors. Also fails if
+/// [`super::accept`] would refuse the body.
 pub fn sign(body: RecordBody, keys: &[SigningKey]) -> Result<Record, InputRefusal> {
     let id = super::name(&body, &mut Vec::with_capacity(super::CANONICAL_BYTES))?;
     let message = canonical::signing_message(id);

@@ -1,5 +1,5 @@
-//! The values that an agent adopts when it adds to a list that only others have stated. Its own
-//! statement would otherwise oppose theirs with the new value alone.
+//! When an agent adds to a list that only others have stated, it can adopt (restate) their values.
+//! Otherwise its statement, with only the new value, would contradict theirs.
 
 use super::question::{AgentView, ClaimSet};
 use super::{Act, ActRefusal, ActValue, PeriodChoices};
@@ -7,22 +7,22 @@ use crate::lens::{self, LensTerms};
 use crate::record::{Object, Validity};
 use crate::{InputRefusal, RefusalCode};
 
-/// The most values that are adopted.
+/// Maximum number of values that an act may adopt.
 const VALUES_MAX: usize = 1_000;
 
-/// The answer of the default lens, as values of an act.
+/// The values that currently win under the default lens, for an act to restate.
 #[derive(Default)]
 pub(super) struct AdoptedList {
     pub values: Vec<ActValue>,
-    /// The claims that state them.
+    /// The claims that state the adopted values.
     pub claims: ClaimSet,
-    /// Whether there are several, in no order.
+    /// True if there are several values and their order has no meaning.
     pub is_set: bool,
 }
 
 impl AdoptedList {
-    /// What holds in a period. It refuses a bounded one in parts of which other claims count: the
-    /// new list would overrule those.
+    /// Resolves the values that hold in `period`. Refuses a bounded period if different claims
+    /// count in parts of it, because the new list would overrule them.
     pub(super) fn of(
         act: &Act,
         view: &AgentView<'_>,
@@ -74,8 +74,8 @@ impl AdoptedList {
 }
 
 impl Act {
-    /// The act that names the adopted values before its own. Its bare numbers take the unit of the
-    /// last one, as those that join a list do.
+    /// Returns this act with the adopted values before its own. Its numbers without a unit take the
+    /// unit of the last adopted value, as when they are appended to a list.
     pub(super) fn after_adopting(&self, adopted: &[ActValue]) -> Self {
         let unit = adopted.last().and_then(|last| last.unit.as_ref());
         let own = self.values.iter().map(|value| {

@@ -1,23 +1,23 @@
-//! The effect of a stored claim: the timeline of its authors' claims, without it and with it.
+//! Finds the effect of a stored claim by comparing its authors' timeline with and without it.
 
 use super::OwnClaims;
 use super::question::{ActQuestion, AgentView, ClaimSet};
 use crate::lens::{self, ExclusionReason, LensTerms, Rule};
 use crate::{AgentId, RecordId};
 
-/// What a claim does, within its validity.
+/// The effect of a stored claim on its authors' other claims, within its validity period.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClaimEffect {
-    /// Why it counts at no moment.
+    /// Why the claim never counts; `None` if it counts at some time.
     pub exclusion: Option<ExclusionReason>,
-    /// The claims that counted until it came, and those that it supersedes.
+    /// The claims that stopped counting when this one arrived, and those that it supersedes.
     pub replaced: OwnClaims,
-    /// Whether other claims of its statement count beside it.
+    /// True if other claims of the same statement also count.
     pub is_beside_others: bool,
 }
 
 impl ActQuestion<'_> {
-    /// The effect of a claim, if it is on this question.
+    /// Computes the effect of the claim `id`; `None` if it is not on this question.
     pub fn effect_of(&self, id: RecordId) -> Option<ClaimEffect> {
         let (at, claim) = (self.claims.iter().enumerate()).find(|(_, claim)| claim.id == id)?;
         let view = AgentView::of(self, AgentId::from(claim.authors.first()?));

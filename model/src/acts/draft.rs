@@ -1,37 +1,38 @@
-//! What comes of an act: unsigned records, and their effect.
+//! The result of drafting an act: unsigned records and their effect.
 
 use super::{ActValue, NamedPeriod};
 use crate::canonical::canonical_bytes;
 use crate::record::Retraction;
 use crate::{Assertion, Envelope, RecordId, Stamp};
 
-/// The records of an act. Claims are sent first, then retractions, each in their order: if sending
-/// breaks off, no replaced claim counts again.
+/// The unsigned records of an act. Send the claims first and then the retractions, both in order,
+/// so that an interruption never restores a replaced claim.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ActDraft {
     /// The new claims.
     pub claims: Vec<DraftedClaim>,
-    /// The values that hold and are stated before those of the act, if it adopts them.
+    /// The current values that the act restates before its own. Empty unless it adopts them.
     pub adopted: Vec<ActValue>,
     /// The retractions.
     pub retractions: Vec<DraftedRetraction>,
-    /// The agent's signed claim from which the new ones inherit: the end of the list that they
-    /// join, or the decision that they correct.
+    /// The agent's signed claim from which the new claims inherit fields: the last item of the list
+    /// that they extend, or the decision that they correct.
     pub follows: Option<Envelope>,
     /// The period of the act.
     pub period: NamedPeriod,
-    /// What these records will change.
+    /// The changes that storing these records will cause.
     pub effect: ActEffect,
-    /// How much of the room for retractions it takes.
+    /// Size of the retractions and their targets, which counts against the budget of one round.
     pub used_bytes: usize,
-    /// Whether more is to be done once these records are stored. New claims come in the last round.
+    /// True if another round is needed after these records are stored. New claims come in the last
+    /// round.
     pub is_cut: bool,
 }
 
 /// A new claim.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DraftedClaim {
-    /// Which value it states, of the adopted ones and then the act's.
+    /// Index of the claim's value, counting the adopted values first and then the act's own.
     pub value: usize,
     /// The claim.
     pub claim: Assertion,
@@ -42,18 +43,19 @@ pub struct DraftedClaim {
 pub struct DraftedRetraction {
     /// The retraction.
     pub retraction: Retraction,
-    /// The claim whose id it names, so that a client sees what it retracts.
+    /// The retracted claim, so that a client can see what it is retracting.
     pub target: Assertion,
 }
 
-/// What an act does to its agent's earlier claims, within its period.
+/// The effect of an act on its agent's earlier claims, within the act's period.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ActEffect {
-    /// Those that stop counting.
+    /// The claims that stop counting.
     pub ended: OwnClaims,
-    /// Those that go on counting.
+    /// The claims that still count.
     pub kept: OwnClaims,
-    /// Those that count again. Their period differs from that of the claim that had replaced them.
+    /// Replaced claims that count again. This happens if their period differs from that of the
+    /// claim that had replaced them.
     pub restored: OwnClaims,
     /// Whether the new claims are a decision.
     pub decides: bool,
@@ -67,12 +69,12 @@ pub struct ActEffect {
     pub is_abridged: bool,
 }
 
-/// Some claims of the agent.
+/// A count of an agent's claims, with a bounded list of them.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OwnClaims {
-    /// How many there are.
+    /// Total number of claims, including those not listed.
     pub count: usize,
-    /// The first [`OwnClaims::LISTED_MAX`], in list order.
+    /// The first [`OwnClaims::LISTED_MAX`] claims, in list order.
     pub listed: Vec<OwnClaim>,
 }
 
@@ -81,9 +83,9 @@ pub struct OwnClaims {
 pub struct OwnClaim {
     /// The id of the claim.
     pub id: RecordId,
-    /// When a node accepted it.
+    /// When a node accepted the claim.
     pub received_at: Stamp,
-    /// What it says.
+    /// The body of the claim.
     pub claim: Assertion,
 }
 
@@ -95,7 +97,7 @@ impl ActDraft {
         self.retractions.push(drafted);
     }
 
-    /// Adds the retractions on a further question of the subject.
+    /// Merges in the retractions drafted for another question on the same subject.
     pub fn append(&mut self, other: Self) {
         self.retractions.extend(other.retractions);
         self.effect.ended.append(other.effect.ended);
@@ -108,7 +110,7 @@ impl ActDraft {
 }
 
 impl OwnClaims {
-    /// The most claims that are listed.
+    /// Maximum number of claims listed.
     pub const LISTED_MAX: usize = 100;
 
     fn append(&mut self, other: Self) {

@@ -1,6 +1,6 @@
 //! Finds the claims that state a value which an act names.
 //!
-//! No tolerance applies: who removes 100 does not mean 101.
+//! No tolerance applies: removing 100 must not remove 101.
 
 use super::ActValue;
 use super::question::{AgentView, ClaimSet};
@@ -9,15 +9,15 @@ use crate::lens::{ClaimValue, StoredClaim};
 use crate::units::WrittenUnit;
 use std::collections::BTreeMap;
 
-/// The share of a number by which the errors of converting it are surely covered.
+/// Upper bound on the relative rounding error of a unit conversion.
 const CONVERSION_ERROR_MAX: f64 = 1e-9;
 
-/// Some claims, by their values.
+/// An index of claims by value.
 pub(super) struct ValueIndex<'a> {
     view: &'a AgentView<'a>,
     by_key: BTreeMap<String, ClaimSet>,
     by_text: BTreeMap<String, ClaimSet>,
-    /// Numbers and texts such as `30 s`: each number with its claim.
+    /// Each numeric amount and its claim's index, grouped by unit. Includes texts such as `30 s`.
     amounts_by_unit: BTreeMap<&'a str, Vec<(f64, usize)>>,
 }
 
@@ -52,8 +52,8 @@ impl<'a> ValueIndex<'a> {
         index
     }
 
-    /// The claims of a value, in any spelling or unit and under any alias. A bare number has the
-    /// unit of each claim.
+    /// Finds the claims that state `wanted`, in any spelling or unit and under any alias. A number
+    /// without a unit is read in each claim's own unit.
     pub(super) fn same(&self, wanted: &ActValue) -> ClaimSet {
         let context = self.view.question.context;
         let comparison = ValueComparison {
@@ -66,7 +66,7 @@ impl<'a> ValueIndex<'a> {
             let stated = Quantity {
                 value: context.referent(claim.value),
                 unit: match unit_in_force(claim.unit, &context.unit) {
-                    // Answers show it in the unit of the claims that it decides between.
+                    // Answers show a decision that has no unit in the unit of the rival claims.
                     "" if context.decisions.contains(&claim.id) => unit.unwrap_or_default(),
                     stated => stated,
                 },
@@ -86,8 +86,8 @@ impl<'a> ValueIndex<'a> {
         self.view.those(&near, is_same)
     }
 
-    /// The claims that somebody means who takes a value back: of this very spelling if one of
-    /// those counts. Else of any, and of any type, since a command line has only texts.
+    /// Finds the claims to retract for `wanted`. Returns the exact matches if one of them counts.
+    /// Otherwise matches any spelling and any type, because command-line arguments are untyped.
     pub(super) fn meant(&self, wanted: &ActValue, counting: &ClaimSet) -> ClaimSet {
         let value = ClaimValue::from(&wanted.object);
         let mut same = self.same(wanted);
@@ -103,8 +103,8 @@ impl<'a> ValueIndex<'a> {
         same
     }
 
-    /// The claims that may state the same amount. Reading a unit is slow, so the value is converted
-    /// once for each unit, and not for each claim.
+    /// Finds the claims that may state the same amount. Parsing a unit is slow, so the value is
+    /// converted once per unit instead of once per claim.
     fn near_in_amount(&self, wanted: Quantity<'_>) -> ClaimSet {
         let mut near = ClaimSet::new();
         if amount(wanted).is_none() {
@@ -125,7 +125,7 @@ impl<'a> ValueIndex<'a> {
     }
 }
 
-/// The number and the unit of a number, or of a text that lenses read as one.
+/// Extracts the number and unit from a numeric value, or from a text such as `30 s`.
 fn amount(quantity: Quantity<'_>) -> Option<(f64, &str)> {
     let read = match quantity.value {
         ClaimValue::Text(text) => {

@@ -1,4 +1,4 @@
-//! Acts: the records by which an agent says, corrects, decides, adds, removes or forgets.
+//! Acts: high-level edits (say, correct, decide, add, remove, forget) that expand into records.
 //!
 //! [`Act::draft`] is a pure function from the claims on a question to unsigned records and their
 //! effect. It has no rule of its own about which claims count: it asks the [timeline], before and
@@ -33,12 +33,12 @@ use crate::record::{Brief, Confidence, Lifecycle, Object, Predicate, SourceClass
 use crate::{AgentId, InputRefusal, Timestamp};
 use question::AgentView;
 
-/// What an agent does.
+/// The kind of edit that an act makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ActKind {
-    /// As `Correct`, but where a predicate has many values, the earlier ones stay.
+    /// Like `Correct`, but keeps the earlier values if the predicate's cardinality is `many`.
     Say,
-    /// States values in place of the agent's earlier ones. Its decision stays a decision.
+    /// Replaces the agent's earlier values. The correction of a decision is also a decision.
     Correct,
     /// States a curator's decision, in place of its earlier one.
     Decide,
@@ -48,42 +48,42 @@ pub enum ActKind {
     Remove,
     /// Retracts the agent's claims, whether they count or not.
     Forget,
-    /// As `Forget`, but a claim that a retracted one had replaced counts again.
+    /// Like `Forget`, but restores any claim that a retracted claim had replaced.
     Retract,
 }
 
-/// An act, as its agent asks for it.
+/// An edit that an agent requests, from which claims and retractions are drafted.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Act {
-    /// What is done.
+    /// The kind of edit.
     pub kind: ActKind,
-    /// Who will sign.
+    /// The agent that will sign the records.
     pub agent: AgentId,
-    /// The agent's clock.
+    /// The current time on the agent's clock.
     pub now: Timestamp,
-    /// The time to sign, if the agent insists on one.
+    /// An explicit timestamp for the records; `None` lets drafting choose one.
     pub timestamp: Option<Timestamp>,
     /// The subject, under the name that new claims get.
     pub subject: Subject,
-    /// The predicate. Without one, a whole subject is forgotten.
+    /// The predicate; `None` to forget a whole subject.
     pub predicate: Option<Predicate>,
-    /// Whether claims under other names of the question are meant too.
+    /// Whether the act also applies to claims under aliases of the subject and predicate.
     pub follows_aliases: bool,
-    /// The values. Without any, all are forgotten.
+    /// The values to state or retract. For a retraction, empty means all values.
     pub values: Vec<ActValue>,
-    /// Whether a single value is a list.
+    /// Whether to state even a single value as a list.
     pub is_list: bool,
-    /// Whether an addition by an agent without a list first states the values that hold.
+    /// Whether `Add` first restates the currently winning values if the agent has no list yet.
     pub adopts: bool,
-    /// The time that it is about.
+    /// The period that the act applies to.
     pub period: ActPeriod,
-    /// The reason of a decision, and of retractions.
+    /// The reason to record in a decision or in retractions.
     pub reason: Option<Brief>,
     /// The confidence of new claims, if not the default.
     pub confidence: Option<Confidence>,
-    /// Their tier, if not the default.
+    /// The tier of new claims, if not the default.
     pub source_class: Option<SourceClass>,
-    /// Their lifecycle, if not the default.
+    /// The lifecycle of new claims, if not the default.
     pub lifecycle: Option<Lifecycle>,
 }
 
@@ -96,16 +96,16 @@ pub struct ActValue {
     pub unit: Option<String>,
 }
 
-/// Why an act has no drafts. Unchanged, it will be refused again.
+/// Why an act cannot be drafted. Retrying the same act will fail again.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ActRefusal {
-    /// It could mean several periods.
+    /// The act could refer to several periods.
     #[error("the claims on this question are about certain periods")]
     AmbiguousPeriod(PeriodChoices),
-    /// It would retract a claim that also holds outside its period.
+    /// The act would retract a claim that also holds outside the act's period.
     #[error("your claim also holds outside that period, and can only be retracted as a whole")]
     WiderClaim(PeriodChoices),
-    /// Its agent may not decide.
+    /// The agent may not decide, because it is not a curator of the subject.
     #[error("nothing is decided: agent {0} is not a curator of that subject")]
     NotCurator(AgentId),
     /// The decision would not count.
@@ -114,13 +114,13 @@ pub enum ActRefusal {
          decision, or has said something else since"
     )]
     WithoutEffect,
-    /// A record would break a rule.
+    /// The act or one of its records is invalid.
     #[error(transparent)]
     Input(#[from] InputRefusal),
 }
 
 impl ActKind {
-    /// The word that stands for it in requests.
+    /// The kind's name in requests.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Say => "say",
@@ -147,20 +147,21 @@ impl ActKind {
         all.into_iter().find(|kind| kind.as_str() == word)
     }
 
-    /// Whether it makes claims.
+    /// Whether acts of this kind create claims.
     pub fn states(self) -> bool {
         !matches!(self, Self::Remove | Self::Forget | Self::Retract)
     }
 }
 
 impl Act {
-    /// The records that carry out the act on one question, and their effect.
+    /// Drafts the records that carry out the act on one question, and computes their effect.
     ///
-    /// Cost: a few timelines of the agent's claims. Without a period, one of a dated question.
+    /// Cost: a few timelines of the agent's claims. If the act has no period and the question has
+    /// dated claims, also one timeline of all claims.
     ///
     /// # Errors
     ///
-    /// [`ActRefusal`].
+    /// An [`ActRefusal`] if the act is invalid, ambiguous or cannot take effect.
     pub fn draft(&self, question: &ActQuestion<'_>) -> Result<ActDraft, ActRefusal> {
         let view = AgentView::of(question, self.agent);
         match self.kind.states() {
@@ -169,11 +170,12 @@ impl Act {
         }
     }
 
-    /// The claims of a [`ActKind::Say`] whose question cannot be read, in a version of the formats.
+    /// Drafts the claims of an [`ActKind::Say`] when the existing claims cannot be read. `format`
+    /// is the active format version.
     ///
     /// # Errors
     ///
-    /// [`ActRefusal`].
+    /// An [`ActRefusal`] if the period or a claim is invalid.
     pub fn draft_unread(&self, format: u16) -> Result<ActDraft, ActRefusal> {
         let mut draft = self.draft(&ActQuestion {
             claims: &[],
@@ -190,7 +192,7 @@ impl Act {
         Ok(draft)
     }
 
-    /// Whether its drafts depend on the claims of other agents.
+    /// Whether drafting this act needs the claims of other agents.
     pub fn reads_others(&self) -> bool {
         let is_exact = matches!(self.period, ActPeriod::Exact(_));
         self.kind == ActKind::Decide || self.adopts || (self.kind.states() && !is_exact)

@@ -10,39 +10,40 @@ use std::collections::BTreeMap;
 /// The time that an act is about.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ActPeriod {
-    /// None is named: all time, unless that is ambiguous.
+    /// No period was given. The act applies to all time, unless that is ambiguous.
     Unnamed,
-    /// These bounds; without any, all time.
+    /// Explicit bounds. If both are absent, the act applies to all time.
     Exact(NamedPeriod),
-    /// The period that claims on the question call so, else that of the calendar.
+    /// A period given by name. The bounds come from claims on the question that use this name, or
+    /// else from the calendar.
     Named {
-        /// Such as `2015-2020`, which a table may end where 2020 begins.
+        /// A name such as `2015-2020`, which some sources end at the start of 2020.
         name: String,
-        /// What the calendar makes of it. The act never reaches beyond that.
+        /// The name's bounds on the calendar, if it has any. The act never extends beyond them.
         calendar: Option<Validity>,
     },
 }
 
-/// A validity, and what people call it. By default all time.
+/// A validity period with an optional name. Defaults to all time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NamedPeriod {
     /// The bounds.
     pub validity: Validity,
-    /// The name that is signed with them.
+    /// The period's name, such as `2020-Q1`, which is signed with the bounds.
     pub name: Option<String>,
 }
 
-/// The periods that an act could name, beside all time.
+/// The bounded periods that a refused act could specify instead.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PeriodChoices {
-    /// The last [`PeriodChoices::LISTED_MAX`], ascending.
+    /// The last [`PeriodChoices::LISTED_MAX`] periods, in ascending order.
     pub listed: Vec<NamedPeriod>,
-    /// How many earlier ones there are.
+    /// Number of earlier periods that are not listed.
     pub left_out: usize,
 }
 
 impl ActPeriod {
-    /// The period that is meant, if one is named.
+    /// Resolves the period against the question's claims; `None` if no period was given.
     pub(super) fn on(&self, view: &AgentView<'_>) -> Result<Option<NamedPeriod>, ActRefusal> {
         let (name, calendar) = match self {
             Self::Unnamed => return Ok(None),
@@ -57,7 +58,7 @@ impl ActPeriod {
             [only] if covers(calendar.unwrap_or_default(), only.validity) => Some(only.validity),
             all if all.is_empty() || all.iter().any(is_calendar) => calendar,
             _ => {
-                // The name does not tell them apart; their bounds do.
+                // These periods share a name, so offer them by their bounds.
                 choices.listed.iter_mut().for_each(|it| it.name = None);
                 return Err(ActRefusal::AmbiguousPeriod(choices));
             }
@@ -70,7 +71,7 @@ impl ActPeriod {
         }))
     }
 
-    /// The time beyond which the act must not reach, whatever the claims are.
+    /// The widest period that the act may affect, regardless of existing claims.
     pub(super) fn reach(&self) -> Validity {
         match self {
             Self::Unnamed => Validity::default(),
@@ -95,7 +96,7 @@ impl NamedPeriod {
 }
 
 impl PeriodChoices {
-    /// The most periods that are listed.
+    /// Maximum number of periods listed.
     pub const LISTED_MAX: usize = 100;
 
     /// The distinct periods of these claims.
@@ -119,7 +120,7 @@ impl PeriodChoices {
     }
 }
 
-/// The moments that two periods share, if there are any.
+/// The intersection of two periods; `None` if they are disjoint.
 pub(super) fn overlap(one: Validity, other: Validity) -> Option<Validity> {
     let to = one.to().into_iter().chain(other.to()).min();
     Validity::new(one.from().max(other.from()), to).ok()
@@ -130,7 +131,7 @@ pub(super) fn covers(outer: Validity, inner: Validity) -> bool {
     overlap(outer, inner) == Some(inner)
 }
 
-/// The moments at which all of these claims are valid, if there are any.
+/// The intersection of these claims' validity periods; `None` if it is empty.
 pub(super) fn shared(view: &AgentView<'_>, claims: &ClaimSet) -> Option<Validity> {
     let mut periods = view.each(claims).map(|(_, claim)| claim.validity);
     periods.try_fold(Validity::default(), overlap)

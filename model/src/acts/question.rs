@@ -9,34 +9,35 @@ use crate::{AgentId, Assertion, Stamp, ValidTime};
 use rkyv::rancor::{Panic, ResultExt as _};
 use std::collections::BTreeSet;
 
-/// The claims on one question under all its names, and the terms of drafting.
+/// The input for drafting an act: the claims on one question, including aliases, and the limits.
 #[derive(Clone, Copy)]
 pub struct ActQuestion<'a> {
-    /// All of the agent's, and of others if [`super::Act::reads_others`]. In any order.
+    /// All of the agent's claims, in any order. Includes other agents' claims if
+    /// [`super::Act::reads_others`].
     pub claims: &'a [StoredClaim<'a>],
-    /// The archive of each.
+    /// The archived body of each claim, in the same order.
     pub archives: &'a [&'a ArchivedStoredBody<Assertion>],
-    /// What is known beside them.
+    /// The retractions, votes and other context of the claims.
     pub context: &'a LensContext,
     /// The node's time. No claim was accepted later.
     pub as_of: Stamp,
-    /// The version of the formats that is active.
+    /// The active format version.
     pub format: u16,
-    /// How many bytes of retractions, with their targets, one round should have.
+    /// Soft limit on the bytes of retractions and their targets in one round.
     pub room_bytes: usize,
 }
 
-/// Claims by their positions in a question. Drafts are numbered after its claims.
+/// A set of indices into a question's claims. Drafts are numbered after the stored claims.
 pub(super) type ClaimSet = BTreeSet<usize>;
 
-/// The claims on a question, sorted out for one agent.
+/// The claims on a question, classified from one agent's point of view.
 pub(super) struct AgentView<'a> {
     pub question: &'a ActQuestion<'a>,
-    /// Everybody's claims that nothing takes out for all periods.
+    /// The claims of any author, except those excluded for all periods, as by a retraction.
     pub upheld: ClaimSet,
-    /// Those that the agent signed, also with others, whatever became of them.
+    /// The claims that the agent signed or co-signed, including excluded ones.
     pub signed: ClaimSet,
-    /// Those that it signed alone, and that are not retracted.
+    /// The unretracted claims that the agent signed alone.
     pub own: ClaimSet,
 }
 
@@ -88,7 +89,7 @@ impl<'a> AgentView<'a> {
             .collect()
     }
 
-    /// The oldest statement first, and each in the order of its list.
+    /// Sorts claims by statement, oldest first, and then by list position.
     pub(super) fn in_order(&self, set: &ClaimSet) -> Vec<usize> {
         let mut claims: Vec<_> = self.each(set).collect();
         claims.sort_unstable_by_key(|(_, claim)| (claim.timestamp, claim.list_order(), claim.id));
@@ -116,7 +117,8 @@ impl<'a> AgentView<'a> {
         period.map(|period| self.before(period)).unwrap_or_default()
     }
 
-    /// The claims with the agent's signature that would count, with some drafts and retractions.
+    /// The agent's claims that would count in `period` after adding `drafts` and removing
+    /// `retracted`.
     pub(super) fn after(
         &self,
         period: Validity,
@@ -130,7 +132,7 @@ impl<'a> AgentView<'a> {
         )
     }
 
-    /// Of upheld claims and drafts, those that count at some moment of a period.
+    /// Selects the upheld claims and drafts that count at some moment of `period`.
     pub(super) fn counting(
         &self,
         period: Validity,
@@ -157,7 +159,7 @@ impl<'a> AgentView<'a> {
         counting
     }
 
-    /// What changes for the agent's own claims between two sets that count.
+    /// Compares which of the agent's claims count before and after an act.
     pub(super) fn effect(&self, before: &ClaimSet, after: &ClaimSet) -> ActEffect {
         ActEffect {
             ended: self.listed(&(before - after)),

@@ -1,4 +1,4 @@
-//! The records of an act, once the little is settled that depends on earlier claims.
+//! Builds an act's records, given the few parameters that depend on earlier claims.
 //!
 //! A node builds its drafts here, and a client builds them again to compare.
 
@@ -14,25 +14,25 @@ use crate::record::{
 use crate::timeline::PERIOD_META_KEY;
 use crate::{Assertion, InputRefusal, RecordId, RefusalCode, Timestamp};
 
-/// The confidence of an agent that names none.
+/// The confidence of a claim whose agent does not specify one.
 pub const CONFIDENCE_DEFAULT: f64 = 0.5;
 
-/// All that a node settles about the claims of an act.
+/// The parameters of an act's claims that the node chooses.
 pub(super) struct StatementTerms<'a> {
     pub timestamp: Timestamp,
     pub period: &'a NamedPeriod,
-    /// The position of the first value, if they are a list.
+    /// The list position of the first value, if the values form a list.
     pub first_position: u64,
-    /// As [`super::ActDraft::follows`].
+    /// The claim from which the new claims inherit fields; see [`super::ActDraft::follows`].
     pub follows: Option<&'a Assertion>,
-    /// Whether the order of the list that they begin means nothing.
+    /// True if the claims start an unordered list.
     pub is_set: bool,
     /// The unit of the numbers that a decision chooses between.
     pub decided_unit: Option<&'a str>,
 }
 
 impl Act {
-    /// The claim of a value that has `offset` others before it.
+    /// Builds the claim for `value`, which is at index `offset` among the new claims.
     pub(super) fn claim(
         &self,
         value: &ActValue,
@@ -58,7 +58,7 @@ impl Act {
             .filter(|_| matches!(value.object, Object::Number(_)));
         let order = of_list(ORDER_META_KEY).or(terms.is_set.then_some(ANY_ORDER));
         let meta = [
-            // It also gives a value that was removed and is added again a new id.
+            // This time also gives a new id to a value that is removed and added again.
             (ADDED_META_KEY, joined.map(|_| self.now.ms().to_string())),
             (DECISION_META_KEY, decision.map(str::to_owned)),
             (ORDER_META_KEY, order.map(str::to_owned)),
@@ -104,7 +104,7 @@ impl Act {
         reason.filter(|_| self.kind == ActKind::Decide || earlier.is_some())
     }
 
-    /// The retraction of a claim, under the name of the subject that the claim has.
+    /// Drafts the retraction of `target`, scoped to its own subject, which may be an alias.
     pub(super) fn retraction(&self, target: Assertion) -> Result<DraftedRetraction, InputRefusal> {
         let retraction = Retraction {
             authors: Authors::new(vec![self.agent])?,

@@ -1,8 +1,8 @@
 //! The acts that retract: remove, forget and retract.
 //!
-//! Retracting a statement would restore the one that it replaced. So with the last value of a
-//! statement, the agent's replaced claims on the same period are retracted too. A removal does so
-//! with any value, since another one may take the rest of the list at the same time.
+//! Retracting a statement would restore the one that it replaced. So when a statement loses its
+//! last value, the agent's replaced claims for the same period are retracted too. `Remove` always
+//! does this, because a concurrent removal may empty the rest of the list.
 
 use super::matching::ValueIndex;
 use super::period::{covers, shared};
@@ -19,7 +19,7 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     let now = act.now.into();
     let needs_period = act.kind == ActKind::Remove && named.is_none();
     let meant = match needs_period.then(|| view.list_at(now)) {
-        // As for an addition, the list that holds now is meant, if there is one.
+        // As with `Add`, target the list that is valid now, if there is one.
         Some(list) if !list.is_empty() => view.those(&meant(act, view, &list), |claim| {
             claim.validity.contains(now)
         }),
@@ -33,13 +33,14 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     }
     let targets = view.those(&meant, |claim| covers(period, claim.validity));
     let ending = &targets & &before;
-    // Claims on a longer time stay. That is an error if they are named, or all that there is.
+    // Claims with a wider period are kept. Fail if the act names their values, or ends no claim.
     if act.predicate.is_some() && (ending.is_empty() || !act.values.is_empty()) {
         must_lie_in(period, view, &counting)?;
     }
     let hidden = &(&targets | &replaced_by(act.kind, view, &ending, &before)) - &before;
 
-    // The next round finds the hidden claims by the values that count, so these go last, together.
+    // The next round finds hidden claims through the claims that count, so retract those last and
+    // in one round.
     let divisible = hidden.len()
         + if act.values.is_empty() {
             ending.len()
@@ -80,7 +81,8 @@ pub(super) fn must_lie_in(
     }
 }
 
-/// The agent's claims of the values. A removal passes over a value that is not in the list.
+/// Finds the agent's claims that state the act's values. `Remove` skips values that are not in the
+/// current list.
 fn meant(act: &Act, view: &AgentView<'_>, counting: &ClaimSet) -> ClaimSet {
     if act.values.is_empty() {
         return view.own.clone();
@@ -96,7 +98,8 @@ fn meant(act: &Act, view: &AgentView<'_>, counting: &ClaimSet) -> ClaimSet {
     meant
 }
 
-/// The agent's claims on the periods whose statements may lose their last value.
+/// Finds the agent's claims in each period whose statement may lose its last value. They would
+/// count again unless they are also retracted.
 fn replaced_by(
     kind: ActKind,
     view: &AgentView<'_>,

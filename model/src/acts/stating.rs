@@ -94,15 +94,15 @@ pub(super) fn draft(act: &Act, view: &AgentView<'_>) -> Result<ActDraft, ActRefu
     Ok(draft)
 }
 
-/// The period of the list that an addition joins if it names none: the one that holds now.
+/// The default period of an `Add`: that of the agent's currently valid list, if it has one.
 fn period_of_list(act: &Act, view: &AgentView<'_>) -> Option<NamedPeriod> {
     let now = (act.kind == ActKind::Add).then_some(ValidTime::from(act.now))?;
     let last = view.in_order(&view.list_at(now)).pop()?;
     Some(NamedPeriod::of(&view.decoded(last)?.body))
 }
 
-/// The unit of all numbers that count in a period, if the predicate has none. A decision signs it,
-/// so that 5 stays 5 kg when the sources turn to grams.
+/// The common unit of all numbers that count in `period`, unless the predicate defines a unit. A
+/// decision signs this unit, so that 5 still means 5 kg if the sources switch to grams.
 fn shared_unit<'a>(view: &AgentView<'a>, period: Validity) -> Option<&'a str> {
     let context = view.question.context;
     let numbers = view.those(&view.counting(period, &view.upheld, &[]), |claim| {
@@ -112,8 +112,8 @@ fn shared_unit<'a>(view: &AgentView<'a>, period: Validity) -> Option<&'a str> {
     Some(unit_of_truth("", units)).filter(|unit| !unit.is_empty() && context.unit.trim().is_empty())
 }
 
-/// Refuses a statement for all time where the claims that count share no moment. A decision
-/// overrides everybody, so for one they must share the moment of deciding.
+/// Refuses an undated statement if the periods of the counting claims have no common moment. A
+/// decision overrides all authors, so for a decision they must all include `decided_at`.
 fn must_be_of_one_time(
     view: &AgentView<'_>,
     decided_at: Option<ValidTime>,
@@ -134,8 +134,8 @@ fn must_be_of_one_time(
     }
 }
 
-/// Refuses an addition if the agent has other lists in parts of its period: it would replace the
-/// older ones, and not reach the newer.
+/// Refuses an addition if the agent has other lists in parts of the period. The addition would
+/// replace the older lists and be missing from the newer ones.
 fn must_be_one_list(
     view: &AgentView<'_>,
     counting: &ClaimSet,
@@ -157,8 +157,8 @@ fn decisions(view: &AgentView<'_>, claims: &ClaimSet) -> ClaimSet {
     })
 }
 
-/// Later than all that the agent said, also within a millisecond or after a clock that was fast.
-/// The newest decision counts, so a new one is also later than those of other curators.
+/// Picks a timestamp after all of the agent's claims, even those made in the same millisecond or
+/// with a fast clock. A decision also goes after other curators' decisions, as the newest wins.
 fn next_timestamp(act: &Act, view: &AgentView<'_>, decides: bool) -> Timestamp {
     let mut earlier = view.signed.clone();
     if decides {
@@ -182,8 +182,8 @@ fn next_position(view: &AgentView<'_>, list: &ClaimSet) -> u64 {
         .fold(list.len() as u64, u64::max)
 }
 
-/// The values to state, with their numbers. Of an addition: the adopted ones, and those that its
-/// list lacks, each once.
+/// Returns the values to state, with their indices. For `Add`, these are the adopted values and the
+/// distinct values that the list lacks.
 fn values<'a>(
     act: &'a Act,
     view: &AgentView<'_>,
@@ -209,8 +209,8 @@ fn values<'a>(
     values
 }
 
-/// Tries the new claims on the timeline, retracts what they should replace and do not, and notes
-/// the effect.
+/// Simulates the new claims on the timeline, drafts retractions for the claims that they should
+/// replace but do not, and records the effect.
 fn replace(
     act: &Act,
     view: &AgentView<'_>,
@@ -268,8 +268,8 @@ fn replace(
     }
 }
 
-/// Drafts as many retractions as a round has room for, and returns their targets. The final round
-/// keeps a decision and a claim that is `in_the_way`, so that it drafts as the first one did.
+/// Drafts as many retractions as fit in one round, and returns their targets. One decision and one
+/// claim of `in_the_way` are left for the final round, so that it drafts as the first round did.
 fn retract(
     act: &Act,
     view: &AgentView<'_>,
@@ -293,7 +293,8 @@ fn retract(
     Ok(retracted)
 }
 
-/// The claims that the act must retract to replace them, since the predicate has many values.
+/// The earlier claims that the act must retract explicitly, because a new statement replaces
+/// nothing when the cardinality is `many`.
 fn unreplaced(act: &Act, view: &AgentView<'_>) -> ClaimSet {
     let is_earlier =
         |claim: &StoredClaim<'_>| act.timestamp.is_none_or(|time| claim.timestamp < time);

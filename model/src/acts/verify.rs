@@ -1,4 +1,4 @@
-//! A client's check that drafts say what it asked, before it signs them.
+//! Lets a client check, before signing, that drafts match its request.
 //!
 //! It cannot tell whether the node left something out, whether two names are aliases, which of the
 //! agent's claims on the question had to be retracted, in which unit a bare number is decided, or
@@ -13,12 +13,12 @@ use crate::lens::{ORDER_META_KEY, POSITION_META_KEY, TIMESTAMP_LEAD_MS_MAX};
 use crate::{Assertion, InputRefusal, RefusalCode};
 use std::collections::BTreeSet;
 
-/// The aliases under which the agent made the earlier claims of a draft, as the node tells them.
+/// The aliases used by the earlier claims that a draft refers to, as reported by the node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OtherNames {
-    /// Of the subject.
+    /// Aliases of the subject.
     pub subjects: BTreeSet<String>,
-    /// Of the predicate.
+    /// Aliases of the predicate.
     pub predicates: BTreeSet<String>,
 }
 
@@ -45,7 +45,8 @@ impl Act {
     ///
     /// # Errors
     ///
-    /// An [`InputRefusal`] that names the part which differs. Sign nothing.
+    /// An [`InputRefusal`] that names the part which differs from the act. The caller must then
+    /// sign nothing.
     pub fn verify(&self, draft: &ActDraft, aliases: &OtherNames) -> Result<(), InputRefusal> {
         let is_own = |claim: &Assertion| claim.authors.as_slice() == [self.agent];
         ensure(

@@ -1,7 +1,7 @@
-//! The one spelling of each kind, written once for the typed body and for its archive.
+//! Canonical serialisation of each record kind, shared by the typed body and its archive.
 //!
-//! Keys stand in UTF-16 order because they are written in that order; nothing sorts them at run
-//! time but `meta`. Nothing is copied from an archive.
+//! The code lists keys in UTF-16 order, so only `meta` is sorted at run time. Archives are read in
+//! place.
 
 use super::json::{JsonObject, array, hex_string, string};
 use super::number::write_number;
@@ -13,7 +13,7 @@ use crate::record::{
 };
 use crate::time::Timestamp;
 
-/// A body that can be written in its one spelling, typed or in place in its archive.
+/// A record body, typed or archived, that can be serialised to canonical JSON.
 pub trait CanonicalBody {
     /// Appends the canonical bytes to `out`. Cost: one pass, about 1 ns a byte.
     fn write_canonical(&self, out: &mut Vec<u8>);
@@ -143,7 +143,7 @@ spelt! {
     }
 }
 
-/// What a claim or a gold standard says of its subject.
+/// Writes the value of a claim or gold standard as an object with `type` and `value`.
 fn stated(value: ClaimValue<'_>, out: &mut Vec<u8>) {
     let mut object = JsonObject::open(out);
     match value {
@@ -167,8 +167,8 @@ fn stated(value: ClaimValue<'_>, out: &mut Vec<u8>) {
     object.close();
 }
 
-/// Stored by UTF-8 bytes; JCS wants UTF-16, which differs where a surrogate pair meets U+E000 to
-/// U+FFFF.
+/// Writes `meta` with its keys in UTF-16 order, as JCS requires. They are stored in UTF-8 order,
+/// which differs when a surrogate pair is compared with U+E000 to U+FFFF.
 fn meta<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>, out: &mut Vec<u8>) {
     let mut pairs: Vec<_> = pairs.collect();
     pairs.sort_by(|(a, _), (b, _)| a.encode_utf16().cmp(b.encode_utf16()));
@@ -195,7 +195,7 @@ fn boolean(truth: bool, out: &mut Vec<u8>) {
     out.extend_from_slice(if truth { b"true" } else { b"false" });
 }
 
-/// Below 2^53, so an f64 prints every digit.
+/// Writes an integer. It must be below 2^53, so that an f64 represents it exactly.
 pub(crate) fn integer(number: u64, out: &mut Vec<u8>) {
     assert!(
         number < Timestamp::LIMIT,

@@ -3,8 +3,7 @@
 
 use crate::hex;
 
-/// One JSON object being written: commas and colons, no more. The caller passes keys in UTF-16
-/// order and closes it.
+/// A minimal writer for one JSON object. The caller must pass keys in UTF-16 order and close it.
 pub(crate) struct JsonObject<'o> {
     out: &'o mut Vec<u8>,
     separator: u8,
@@ -19,7 +18,7 @@ impl<'o> JsonObject<'o> {
         }
     }
 
-    /// Writes a key and returns where its value goes.
+    /// Writes a key and returns the buffer to which its value must be appended.
     pub(crate) fn key(&mut self, key: &str) -> &mut Vec<u8> {
         self.out.push(self.separator);
         self.separator = b',';
@@ -28,7 +27,7 @@ impl<'o> JsonObject<'o> {
         self.out
     }
 
-    /// Closes it.
+    /// Closes the object.
     pub(crate) fn close(self) {
         if self.separator == b'{' {
             self.out.push(b'{');

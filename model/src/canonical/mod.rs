@@ -1,4 +1,4 @@
-//! Canonical bytes: the one spelling of a body, over which its id and its signatures are made.
+//! Canonical bytes: the unique serialisation of a body, from which its id and signatures derive.
 //!
 //! RFC 8785 (JSON Canonicalization Scheme) of the body, written straight from the typed body or
 //! from its archive; no JSON value is ever built, and nothing here parses a body. Both forms pass
@@ -20,14 +20,13 @@ use crate::id::{RecordId, Signature};
 use crate::record::{BODY_BYTES_MAX, RecordBody, SOURCE_BYTES_MAX};
 use crate::refusal::{InputRefusal, RefusalCode};
 
-/// The longest canonical bytes of a body that this release does not know: as long as the longest of
-/// any kind.
+/// Maximum canonical size of a body of unknown kind. Equals the largest limit of any known kind.
 pub const OPAQUE_BYTES_MAX: usize = SOURCE_BYTES_MAX;
 
-/// The ASCII tag that stands before the id in what authors sign.
+/// The ASCII prefix of the signed message; the record id follows it.
 pub const SIGNING_TAG: &[u8; 16] = b"stemedb-v1-sign:";
 
-/// The canonical bytes of a body; of a body of unknown kind, those it came with.
+/// Serialises a body to its canonical bytes. A body of unknown kind keeps its original bytes.
 ///
 /// Cost: one pass over the body, about 1 ns a byte.
 pub fn canonical_bytes(body: &RecordBody) -> Vec<u8> {
@@ -36,7 +35,7 @@ pub fn canonical_bytes(body: &RecordBody) -> Vec<u8> {
     out
 }
 
-/// Appends the canonical bytes of `body` to `out`: [`canonical_bytes`] without a buffer of its own.
+/// Like [`canonical_bytes`], but appends to `out`.
 pub fn write_body(body: &RecordBody, out: &mut Vec<u8>) {
     match body {
         RecordBody::Assertion(assertion) => assertion.write_canonical(out),
@@ -58,7 +57,7 @@ pub fn write_body(body: &RecordBody, out: &mut Vec<u8>) {
 ///
 /// # Errors
 ///
-/// [`RefusalCode::TooLarge`] on `body`.
+/// [`RefusalCode::TooLarge`] on `body` if the limit is exceeded.
 pub fn check_size(body: &RecordBody, canonical: &[u8]) -> Result<(), InputRefusal> {
     let (limit, expected) = match body {
         RecordBody::Source(_) | RecordBody::Opaque(_) => {
@@ -79,12 +78,12 @@ pub fn check_size(body: &RecordBody, canonical: &[u8]) -> Result<(), InputRefusa
     }
 }
 
-/// The name of the record with these canonical bytes: their BLAKE3-256 hash. About 1 ns a byte.
+/// Computes a record's id: the BLAKE3-256 hash of its canonical bytes. About 1 ns per byte.
 pub fn id_of(canonical: &[u8]) -> RecordId {
     RecordId(*blake3::hash(canonical).as_bytes())
 }
 
-/// What every author of the record signs: [`SIGNING_TAG`] and the 32 bytes of the id.
+/// The message that each author of a record signs: [`SIGNING_TAG`] and the 32 bytes of the id.
 pub fn signing_message(id: RecordId) -> [u8; 48] {
     let mut message = [0; 48];
     let (tag, name) = message.split_at_mut(SIGNING_TAG.len());
@@ -93,8 +92,7 @@ pub fn signing_message(id: RecordId) -> [u8; 48] {
     message
 }
 
-/// Of two valid lists of signatures for one id, the one that every node keeps: the bytewise
-/// smaller.
+/// Chooses between two valid signature lists for one id. Every node keeps the bytewise smaller.
 ///
 /// Both have one signature per author, in the order of the authors, so neither is a prefix of the
 /// other.
@@ -102,8 +100,7 @@ pub fn kept_signatures<'a>(a: &'a [Signature], b: &'a [Signature]) -> &'a [Signa
     if b < a { b } else { a }
 }
 
-/// BLAKE3-256 of the signatures, one after the other: what Merkle leaves and `erased` frames say of
-/// them.
+/// BLAKE3-256 of the concatenated signatures, as used in Merkle leaves and `erased` frames.
 pub fn signatures_digest(signatures: &[Signature]) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new();
     for signature in signatures {

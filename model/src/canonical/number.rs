@@ -1,16 +1,15 @@
-//! Numbers, as ECMAScript prints them and as clients may write them. Integers never lose digits in
-//! silence.
+//! Prints numbers as ECMAScript does, and parses JSON numbers. Integers are never silently rounded.
 
 use crate::record::FiniteNumber;
 use crate::refusal::{InputRefusal, RefusalCode};
 
-/// The integers up to here, either side of 0, are all exact in an f64: 2^53.
+/// 2^53: every integer up to this magnitude is exact in an f64.
 const EXACT_INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// Appends the shortest text that reads back as `number`, as ECMAScript prints it; -0 prints as
 /// `0`.
 ///
-/// `number` must be finite: JSON has no other. Cost: about 30 ns.
+/// JSON can only represent finite numbers. Cost: about 30 ns.
 ///
 /// # Panics
 ///
@@ -20,7 +19,7 @@ pub fn write_number(number: f64, out: &mut Vec<u8>) {
     out.extend_from_slice(ryu_js::Buffer::new().format_finite(number).as_bytes());
 }
 
-/// Reads a JSON number literal as the format's one kind of number.
+/// Parses a JSON number literal into a finite f64, the only number type in records.
 ///
 /// The nearest double, -0 as 0. An integer literal (no `.`, `e` or `E`) beyond ±2^53 must be
 /// exactly what canonical bytes would print: `1152921504606847000` is 2^60, `1152921504606846976`
@@ -28,9 +27,9 @@ pub fn write_number(number: f64, out: &mut Vec<u8>) {
 ///
 /// # Errors
 ///
-/// [`RefusalCode::MalformedJson`] if `text` is no JSON number, [`RefusalCode::OutOfRange`] if it is
-/// too large for a double or an integer that a double does not hold. The field is `number`; callers
-/// know the path and put it in its place.
+/// [`RefusalCode::MalformedJson`] if `text` is not a JSON number. [`RefusalCode::OutOfRange`] if it
+/// is too large for a double, or an integer that would lose digits. The error's field is `number`;
+/// callers replace it with the real path.
 pub fn number_literal(text: &str) -> Result<FiniteNumber, InputRefusal> {
     let refuse = |code, expected: &'static str| InputRefusal::new(code, "number", expected);
     if !is_json_number(text) {

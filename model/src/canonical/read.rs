@@ -1,8 +1,7 @@
-//! Reads the canonical bytes of a body whose keys are known: in their order, without values of any
-//! other shape. The input may still be spelt wrongly, so the caller writes the body again and
-//! compares.
+//! Parses canonical bytes whose keys, key order and value types are known in advance. Some
+//! non-canonical input is accepted, so the caller must serialise the body again and compare.
 
-/// Canonical bytes, read from the front.
+/// A forward-only cursor over canonical bytes.
 #[derive(Debug)]
 pub(crate) struct CanonicalReader<'b> {
     rest: &'b [u8],
@@ -13,7 +12,7 @@ impl<'b> CanonicalReader<'b> {
         Self { rest: canonical }
     }
 
-    /// The next member if it has this key: its value is next.
+    /// Consumes the next key and returns true if it is `key`, leaving the cursor at its value.
     fn key(&mut self, key: &str) -> bool {
         let member = format!("\"{key}\":");
         let rest = self
@@ -25,12 +24,12 @@ impl<'b> CanonicalReader<'b> {
         value.is_some()
     }
 
-    /// The text of a member that must come next.
+    /// Reads the required string member `key`, which must come next.
     pub(crate) fn string(&mut self, key: &str) -> Option<String> {
         self.key(key).then(|| self.text())?
     }
 
-    /// The text of a member that may come next. The outer `None`: it is no text.
+    /// Reads the optional string member `key`: `Some(None)` if absent, `None` if malformed.
     pub(crate) fn optional_string(&mut self, key: &str) -> Option<Option<String>> {
         if self.key(key) {
             self.text().map(Some)
@@ -39,17 +38,17 @@ impl<'b> CanonicalReader<'b> {
         }
     }
 
-    /// The texts of a member that must come next.
+    /// Reads the required member `key` as an array of strings.
     pub(crate) fn strings(&mut self, key: &str) -> Option<Vec<String>> {
         self.key(key).then(|| self.list(Self::text))?
     }
 
-    /// The lists of texts of a member that must come next.
+    /// Reads the required member `key` as an array of string arrays.
     pub(crate) fn string_lists(&mut self, key: &str) -> Option<Vec<Vec<String>>> {
         self.key(key).then(|| self.list(|it| it.list(Self::text)))?
     }
 
-    /// The whole number of a member that must come next.
+    /// Reads the required member `key` as an unsigned integer.
     pub(crate) fn integer(&mut self, key: &str) -> Option<u64> {
         if !self.key(key) {
             return None;
@@ -60,7 +59,7 @@ impl<'b> CanonicalReader<'b> {
         std::str::from_utf8(digits).ok()?.parse().ok()
     }
 
-    /// An array that is not empty.
+    /// Reads a non-empty array, parsing each item with `element`.
     fn list<T>(&mut self, element: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
         self.rest = self.rest.strip_prefix(b"[")?;
         let mut elements = Vec::new();

@@ -1,16 +1,16 @@
-//! Brings the numbers of one question into common units.
+//! Converts the numbers on one question to common units.
 //!
-//! Of the units that convert into each other, the first that is met is the common one. So no number
-//! changes the amount of one that was met before it.
+//! Among convertible units, the first one seen becomes the common unit. So a later number never
+//! changes the amount of an earlier one.
 
 use super::{Quantity, unit_key};
 use crate::lens::ClaimValue;
 use crate::units::{UnitConversion, WrittenUnit};
 use std::cmp::Ordering;
 
-/// The most units of one question that are read. Further ones agree only with themselves.
+/// Maximum number of units parsed per question. Further units are not converted.
 const UNITS_MAX: usize = 64;
-/// A longer text is not read as a number with a unit.
+/// Maximum length of a text that is parsed as a number with a unit.
 const TEXT_BYTES_MAX: usize = 48;
 
 /// A number in a common unit.
@@ -23,11 +23,11 @@ pub(crate) struct CommonAmount<'a> {
     conversion: UnitConversion,
 }
 
-/// The units that were met on a question.
+/// The units seen on a question, each with its conversion to a common unit.
 pub(crate) struct CommonUnits<'a> {
     predicate: &'a str,
     met: Vec<ConvertedUnit<'a>>,
-    /// How many may be met.
+    /// Maximum number of entries in `met`.
     room: usize,
 }
 
@@ -39,7 +39,7 @@ struct ConvertedUnit<'a> {
 }
 
 impl<'a> CommonUnits<'a> {
-    /// Whatever converts to the unit `preferred` is given in it.
+    /// Creates a converter that uses `preferred` as the common unit wherever it can.
     pub(crate) fn new(predicate: &'a str, preferred: &'a str) -> Self {
         let mut units = Self {
             predicate,
@@ -50,7 +50,7 @@ impl<'a> CommonUnits<'a> {
         units
     }
 
-    /// Converts nothing.
+    /// Creates a converter that leaves every number in its own unit.
     pub(crate) fn none() -> Self {
         Self {
             predicate: "",
@@ -59,7 +59,7 @@ impl<'a> CommonUnits<'a> {
         }
     }
 
-    /// The amount of a number, or of a text such as `30 s`.
+    /// Converts a number, or a text such as `30 s`, to its common unit; `None` for other values.
     pub(crate) fn amount(&mut self, quantity: Quantity<'a>) -> Option<CommonAmount<'a>> {
         match quantity.value {
             ClaimValue::Number(number) => {
@@ -113,12 +113,12 @@ impl<'a> ConvertedUnit<'a> {
 }
 
 impl CommonAmount<'_> {
-    /// Unit by unit, and ascending in each.
+    /// Orders amounts by unit, then by number.
     pub(super) fn order(&self, other: &Self) -> Ordering {
         (self.unit.cmp(other.unit)).then(self.number.total_cmp(&other.number))
     }
 
-    /// How far from it the amounts lie that would be stated like it.
+    /// The rounding uncertainty implied by the stated digits, in the common unit.
     pub(super) fn rounding(&self) -> f64 {
         self.conversion.rounding(self.stated).unwrap_or(0.0)
     }
@@ -127,13 +127,13 @@ impl CommonAmount<'_> {
         self.unit == other.unit && (self.number - other.number).abs() <= distance
     }
 
-    /// Whether whoever converts between the units that they were stated in has to round.
+    /// Whether converting between the two amounts' original units requires rounding.
     pub(super) fn needs_rounding(&self, other: &Self) -> bool {
         !self.conversion.is_commensurate(other.conversion)
     }
 }
 
-/// The digits of a text such as `5,000 g`, and what may be its unit. Commas group thousands.
+/// Splits a text such as `5,000 g` into its digits and a possible unit. Commas group thousands.
 pub(super) fn split_amount(text: &str) -> Option<(&str, &str)> {
     let text = text.trim();
     let unsigned = text.strip_prefix('-').unwrap_or(text);
@@ -146,7 +146,7 @@ pub(super) fn split_amount(text: &str) -> Option<(&str, &str)> {
     let is_number = (whole == "0" || !whole.starts_with('0'))
         && whole.split(',').skip(1).all(|group| group.len() == 3)
         && !fraction.contains(['.', ',']);
-    // `32F` is a seat, and `12B` a gate.
+    // A single capital letter is a code, not a unit: seat `32F`, gate `12B`.
     let is_code = matches!(rest.as_bytes(), [b'A'..=b'Z']);
     let unit = rest.trim_start();
     let is_unit = unit.starts_with(|first: char| {

@@ -1,10 +1,10 @@
-//! Gathers distinct values round centres, one tier after the other.
+//! Clusters distinct values around centres, tier by tier.
 //!
-//! A centre takes the free values that support it: those within its tolerance, and those that
-//! contain it. The next centre is always the value that would take the most weight. Two laws
-//! follow:
+//! A centre takes the unassigned values that support it: those within its tolerance, and coarser
+//! values that contain it. The next centre is always the value that would take the most weight.
+//! This gives two invariants:
 //!
-//! - A weaker tier only adds to the groups of a stronger one, and never joins or parts them.
+//! - A weaker tier only adds to the groups of a stronger one, and never merges or splits them.
 //! - More weight on a value never puts it into a lighter group. Groups are formed heaviest first,
 //!   and that weight changes nothing until the value is taken, which is no later than before.
 
@@ -15,16 +15,16 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::iter::successors;
 use std::ops::Range;
 
-/// Values, named by their places on a line, and the groups that they are in so far.
+/// The state of clustering. Values are identified by their index in sorted order.
 pub(super) struct ValueCentres {
-    /// For each value, those within its tolerance, itself among them.
+    /// For each value, the range of values within its tolerance, including itself.
     near: Vec<Range<usize>>,
-    /// For each value that is taken, the first centre of its group.
+    /// For each value, the first centre of its group; `None` while it is unassigned.
     leaders: Vec<Option<usize>>,
-    /// In the order in which they were chosen.
+    /// The centres, in the order in which they were chosen.
     centres: Vec<usize>,
-    /// The centres of stronger tiers that a finer value may still join. Only one may: two days of a
-    /// year do not agree.
+    /// The centres of stronger tiers that a finer value may still join. Each accepts only one,
+    /// because two days in the same year do not agree with each other.
     unrefined: BTreeSet<usize>,
     free: FreeWeights,
 }
@@ -43,19 +43,19 @@ impl ValueCentres {
         }
     }
 
-    /// The value that stands for the group of this one.
+    /// The representative of this value's group; `None` if the value is unassigned.
     pub(super) fn leader(&self, value: usize) -> Option<usize> {
         self.leaders.get(value).copied().flatten()
     }
 
-    /// Notes that the next tier states a value.
+    /// Adds weight to a value that the current tier states, unless it is already in a group.
     pub(super) fn state(&mut self, value: usize, weight: Millionths) {
         if self.leader(value).is_none() {
             self.free.add(value, weight);
         }
     }
 
-    /// Puts the values of that tier into groups. Cost: O(n log n).
+    /// Assigns the current tier's values to groups. Cost: O(n log n).
     pub(super) fn gather(&mut self, containers: &ValueContainers) {
         let stronger = self.centres.len();
         for centre in self.centres.clone() {
@@ -84,7 +84,7 @@ impl ValueCentres {
         self.unrefined.extend(self.centres.iter().skip(stronger));
     }
 
-    /// The weight that a centre would take.
+    /// The total weight of the unassigned values that would join `centre`.
     fn support(&self, centre: usize, containers: &ValueContainers) -> Millionths {
         let near = self.near.get(centre).cloned().unwrap_or_default();
         let far = containers.of(centre).filter(|value| !near.contains(value));
@@ -112,13 +112,13 @@ impl ValueCentres {
 /// The weights of the values that no centre has taken.
 struct FreeWeights {
     weights: BTreeMap<usize, Millionths>,
-    /// A Fenwick tree over them, from 1.
+    /// A 1-based Fenwick tree of the weights, for prefix sums.
     sums: Vec<Millionths>,
 }
 
 impl FreeWeights {
     fn add(&mut self, value: usize, weight: Millionths) {
-        // A day without any weight must still be a better centre than its year.
+        // Use a weight of at least 1, so that a day is always a better centre than its year.
         let weight = weight.max(u64::from(!self.weights.contains_key(&value)));
         *self.weights.entry(value).or_default() += weight;
         self.change_sums(value, |sum| sum + weight);
@@ -137,7 +137,7 @@ impl FreeWeights {
         }
     }
 
-    /// The weight of the values before this one.
+    /// The total weight of the values with a lower index than `value`.
     fn before(&self, value: usize) -> Millionths {
         let places = successors(Some(value), |at| Some(at & at.checked_sub(1)?));
         places.filter_map(|at| self.sums.get(at)).sum()

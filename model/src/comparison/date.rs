@@ -4,7 +4,7 @@ use super::Quantity;
 use super::instant::{WrittenInstant, read_day, read_digits};
 use crate::lens::ClaimValue;
 
-/// How much a date tells, the least first.
+/// The precision of a date, from coarsest to finest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DatePrecision {
     Year,
@@ -13,7 +13,7 @@ pub(crate) enum DatePrecision {
     Instant,
 }
 
-/// A date without its time of day. What it does not tell is 0.
+/// A date without its time of day. An unspecified month or day is 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct WrittenDate {
     pub precision: DatePrecision,
@@ -23,7 +23,7 @@ pub(crate) struct WrittenDate {
 }
 
 impl WrittenDate {
-    /// The date that a value may be. Tables give a year as a number.
+    /// Interprets a value as a date, if possible. A four-digit number without a unit is a year.
     #[expect(
         clippy::cast_possible_truncation,
         reason = "it is whole and has four digits"
@@ -39,7 +39,8 @@ impl WrittenDate {
         }
     }
 
-    /// The date, if the whole text is one that exists. An instant is on the day that it names.
+    /// Parses the whole text as a valid date. An instant keeps its written day, whatever its
+    /// offset.
     pub(crate) fn read(text: &str) -> Option<Self> {
         let text = text.trim();
         let (year, rest) = read_digits(text, 4, 9999)?;
@@ -63,7 +64,7 @@ impl WrittenDate {
         })
     }
 
-    /// The second since 1970 at which the date that a value may be begins.
+    /// The start of a date value, in seconds since 1970; `None` if the value is not a date.
     pub(crate) fn first_second(quantity: Quantity<'_>) -> Option<i64> {
         if let ClaimValue::Text(text) = quantity.value
             && let Some(instant) = WrittenInstant::read(text.trim())
@@ -77,7 +78,7 @@ impl WrittenDate {
         Some(days * 86_400)
     }
 
-    /// The coarser dates that contain it.
+    /// The coarser dates that contain this date, such as its year.
     pub(super) fn containers(self) -> impl Iterator<Item = Self> {
         let day = Self {
             precision: DatePrecision::Day,

@@ -5,28 +5,28 @@ use crate::lens::ClaimValue;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// How near numbers are called near where nobody gave a tolerance: 1 %.
+/// Default threshold for classifying a conflict as `NearNumbers`: 1 %.
 const NEAR: Tolerance = Tolerance::Relative(10_000);
 
-/// Whole numbers below this may be years or counts, which are not near for being close.
+/// Integers below this may be years or counts, so they are not treated as near each other.
 const YEAR_MAX: f64 = 10_000.0;
 
-/// How values differ, the slightest first.
+/// How the values on a question differ, from the least to the most serious.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ConflictKind {
-    /// They are spellings of one text, date or amount, or names of one thing.
+    /// The values are spellings of one text, date or amount, or names of one thing.
     Spelling,
-    /// They are numbers within the tolerance or, without one, within 1 %.
+    /// The values are numbers within the tolerance, or within 1 % if none is set.
     NearNumbers,
-    /// They say different things.
+    /// The values mean different things.
     Substance,
 }
 
 impl ConflictKind {
-    /// All of them, in order.
+    /// All kinds, from the least to the most serious.
     pub const ALL: &[Self] = &[Self::Spelling, Self::NearNumbers, Self::Substance];
 
-    /// The word that stands for it in JSON.
+    /// The kind's name in JSON.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Spelling => "spelling",
@@ -41,32 +41,33 @@ impl ConflictKind {
     }
 }
 
-/// Which values agree.
+/// A grouping of values by agreement.
 ///
 /// Groups and variants are numbered from 0 without gaps, whatever the order of the values: variants
 /// in the order of [`ClaimValue`], groups in the order of their first variants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ValueGroups {
-    /// For each value, its group: the values that agree.
+    /// For each value, the index of its group. Values in one group agree.
     pub group_of: Vec<usize>,
-    /// For each value, its variant: the values that are equal.
+    /// For each value, the index of its variant. Values of one variant are equal.
     pub variant_of: Vec<usize>,
     /// How many groups there are.
     pub groups: usize,
-    /// How the values differ; nothing if all are equal.
+    /// How the values differ; `None` if all are equal.
     pub kind: Option<ConflictKind>,
     /// Whether there are numbers in units that were not compared.
     pub has_unlike_units: bool,
-    /// Whether values agree that only a curator's rule calls the same.
+    /// Whether some values agree only because a curator's rule lists them as synonyms.
     pub has_synonyms: bool,
 }
 
 impl ValueGroups {
-    /// Groups `values`, which name a value as often as it is stated.
+    /// Groups `values`, in which a value appears once for each time that it is stated.
     ///
-    /// With a tolerance, numbers gather round centres: first the most stated number, then the one
-    /// with the most statements within its tolerance, then the least. A centre takes the free
-    /// numbers within its own tolerance, so no chain of near numbers joins far ones.
+    /// With a tolerance, numbers cluster around centres. The most often stated number is chosen
+    /// first; ties go to the one with the most statements within its tolerance, then to the
+    /// smallest. A centre takes only unassigned numbers within its own tolerance, so a chain of
+    /// near numbers cannot join distant ones.
     ///
     /// Cost: O(n log n) comparisons, and one pass over each distinct text. No allocation for a
     /// value, unless it is a text that is not in NFC.
@@ -153,7 +154,7 @@ impl ValueGroups {
         }
     }
 
-    /// Numbers the groups without gaps again, after some were joined or parted.
+    /// Renumbers the groups without gaps, after some were merged or split.
     pub(crate) fn renumber(&mut self) {
         let mut by_variant: Vec<_> = self.variant_of.iter().zip(&mut self.group_of).collect();
         by_variant.sort_unstable();
@@ -169,9 +170,9 @@ impl ValueGroups {
 /// One of the distinct values.
 struct ValueVariant<'a> {
     value: ClaimValue<'a>,
-    /// How often it is stated.
+    /// Number of times that the value is stated.
     stated: usize,
-    /// The variant that stands for its group.
+    /// Index of the variant that represents this one's group.
     leader: usize,
 }
 
@@ -191,7 +192,7 @@ impl ValueVariant<'_> {
     }
 }
 
-/// The distinct values, ascending and each in a group of its own, and the variant of each value.
+/// Returns the sorted distinct values, each in its own group, and each input's variant index.
 fn variants_of<'a>(values: &[ClaimValue<'a>]) -> (Vec<ValueVariant<'a>>, Vec<usize>) {
     let mut variant_of = vec![0; values.len()];
     let mut sorted: Vec<_> = values.iter().zip(&mut variant_of).collect();
@@ -217,7 +218,7 @@ fn variants_of<'a>(values: &[ClaimValue<'a>]) -> (Vec<ValueVariant<'a>>, Vec<usi
     (variants, variant_of)
 }
 
-/// Gives the texts of one key the first of them as their leader.
+/// Groups texts with equal comparison keys, making the first one the leader.
 fn join_spellings(variants: &mut [ValueVariant<'_>]) {
     let mut keys = String::new();
     let mut texts = Vec::new();
@@ -240,7 +241,7 @@ fn join_spellings(variants: &mut [ValueVariant<'_>]) {
     }
 }
 
-/// Gives each number its centre as its leader.
+/// Clusters numbers within the tolerance, making each cluster's centre its leader.
 fn join_near_numbers(variants: &mut [ValueVariant<'_>], tolerance: Tolerance) {
     let mut numbers: Vec<_> = variants
         .iter_mut()
@@ -267,8 +268,8 @@ fn join_near_numbers(variants: &mut [ValueVariant<'_>], tolerance: Tolerance) {
         if centre_of.get(place) != Some(&None) {
             continue;
         }
-        // What lies beyond a taken number is nearer to the centre that took it, so each number is
-        // visited once.
+        // Stop at the first assigned number: any beyond it are nearer to that number's centre. So
+        // each number is visited once.
         let below = centre_of.get_mut(start..place).unwrap_or_default();
         take_free(below.iter_mut().rev(), leader);
         let above = centre_of.get_mut(place..end).unwrap_or_default();
@@ -279,7 +280,7 @@ fn join_near_numbers(variants: &mut [ValueVariant<'_>], tolerance: Tolerance) {
     }
 }
 
-/// Gives numbers to `leader`, up to the first that has a centre.
+/// Assigns numbers to `leader`, stopping at the first that already has a centre.
 fn take_free<'a>(centres: impl Iterator<Item = &'a mut Option<usize>>, leader: usize) {
     for centre in centres.take_while(|centre| centre.is_none()) {
         *centre = Some(leader);

@@ -1,5 +1,5 @@
-//! Instants as RFC 3339 writes them, with its common liberties: a space for the `T`, no seconds,
-//! an offset without a colon, `UTC` for `Z`.
+//! Parses RFC 3339 instants and common variants: a space for the `T`, no seconds, an offset without
+//! a colon, `UTC` for `Z`.
 
 use std::fmt::Write;
 
@@ -7,16 +7,16 @@ use std::fmt::Write;
 pub(super) struct WrittenInstant<'a> {
     /// Minutes since 1970, in UTC if `zoned`.
     minute: i64,
-    /// Apart from the minute, so that a leap second is not the second after it.
+    /// The second within the minute. Kept separately, so that a leap second stays distinct.
     second: i64,
-    /// The digits of the fraction, without zeros at the end.
+    /// The digits of the fractional second, without trailing zeros.
     fraction: &'a str,
-    /// A time without an offset is some place's, and agrees with no time that has one.
+    /// True if an offset was given. A local time never agrees with a time that has an offset.
     zoned: bool,
 }
 
 impl<'a> WrittenInstant<'a> {
-    /// The instant, if the whole text is one that exists.
+    /// Parses the whole text as a valid instant.
     pub(super) fn read(text: &'a str) -> Option<Self> {
         let (day, rest) = read_day(text)?;
         let (hour, rest) = read_digits(rest.strip_prefix(['T', 't', ' '])?, 2, 23)?;
@@ -40,12 +40,12 @@ impl<'a> WrittenInstant<'a> {
         })
     }
 
-    /// Whole seconds since 1970. A time without an offset is taken for UTC.
+    /// Whole seconds since 1970. A time without an offset is treated as UTC.
     pub(super) fn seconds(&self) -> i64 {
         self.minute * 60 + self.second
     }
 
-    /// Appends what all spellings of the instant share.
+    /// Appends a key that is equal for all spellings of this instant.
     pub(super) fn write_key(&self, out: &mut String) {
         let kind = if self.zoned { 'i' } else { 'l' };
         let Self {
@@ -59,15 +59,15 @@ impl<'a> WrittenInstant<'a> {
     }
 }
 
-/// Which of two texts is the earlier instant, if both are instants. A time without an offset is
-/// taken for UTC.
+/// Compares two texts chronologically; `None` unless both are instants. A time without an offset is
+/// treated as UTC.
 pub(crate) fn order_of_instants(one: &str, other: &str) -> Option<std::cmp::Ordering> {
     let [one, other] = [one, other]
         .map(|text| WrittenInstant::read(text).map(|it| (it.minute, it.second, it.fraction)));
     Some(one?.cmp(&other?))
 }
 
-/// The days since 1970 of the date at the start of `text`, and what follows it.
+/// Parses a leading date. Returns its days since 1970 and the rest of `text`.
 pub(super) fn read_day(text: &str) -> Option<(i64, &str)> {
     let (year, rest) = read_digits(text, 4, 9999)?;
     let (month, rest) = read_digits(rest.strip_prefix('-')?, 2, 12)?;
@@ -79,14 +79,14 @@ pub(super) fn read_day(text: &str) -> Option<(i64, &str)> {
         _ => 31,
     };
     let (day, rest) = read_digits(rest.strip_prefix('-')?, 2, days)?;
-    // In years that begin in March, the leap day comes last.
+    // Count years from March, so that the leap day comes last.
     let year = year - i64::from(month <= 2);
     let leap_days = year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400);
     let in_year = (153 * ((month + 9) % 12) + 2) / 5 + day - 1;
     (day > 0).then_some((year * 365 + leap_days + in_year - 719_468, rest))
 }
 
-/// The minutes ahead of UTC that all of `text` names.
+/// Parses the whole text as a UTC offset, in minutes.
 fn read_offset(text: &str) -> Option<i64> {
     let text = text.trim_start();
     if ["Z", "UTC", "GMT"]
@@ -104,7 +104,7 @@ fn read_offset(text: &str) -> Option<i64> {
     rest.is_empty().then_some(sign * (hours * 60 + minutes))
 }
 
-/// The number, at most `max`, in the first `count` digits of `text`, and what follows them.
+/// Parses `count` leading digits as a number up to `max`. Returns it and the rest of `text`.
 pub(super) fn read_digits(text: &str, count: usize, max: i64) -> Option<(i64, &str)> {
     let (digits, rest) = text.split_at_checked(count)?;
     let number = digits.chars().try_fold(0, |number, digit| {

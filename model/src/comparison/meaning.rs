@@ -1,7 +1,7 @@
 //! Joins groups of spellings by what their values mean, as lenses do from version 6 on.
 //!
-//! First, values that are the same become one: equal amounts, and references to one thing. These
-//! are put on a line, where [`super::centres`] gathers those that are near or contain each other.
+//! First, equal amounts and references to one thing are merged. The distinct values are then
+//! sorted, and [`super::centres`] clusters those that are near or contain each other.
 
 use super::amount::{CommonAmount, CommonUnits, split_amount};
 use super::centres::ValueCentres;
@@ -18,33 +18,33 @@ use std::ops::Range;
 /// A value as a claim states it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ComparedValue<'a> {
-    /// With the [key](super::unit_key) of its unit.
+    /// The value, with the [key](super::unit_key) of its unit.
     pub quantity: Quantity<'a>,
-    /// What an import says that it has converted it from.
+    /// The original quantity, if the claim says that an import converted it.
     pub written: Option<Quantity<'a>>,
     pub tier: SourceClass,
     pub weight: Millionths,
 }
 
-/// What the meaning of the values on a question depends on.
+/// The settings for comparing a question's values by meaning.
 #[derive(Clone, Copy)]
 pub(crate) struct MeaningRules<'a> {
     pub comparison: ValueComparison,
     /// Whether a value supports a finer one that it contains.
     pub heeds_precision: bool,
     pub predicate: &'a str,
-    /// That of the predicate; may be empty.
+    /// The predicate's unit; may be empty.
     pub unit: &'a str,
-    /// For subjects with aliases, the name that stands for all of them.
+    /// Maps each subject that has aliases to its canonical name.
     pub referents: &'a BTreeMap<String, String>,
 }
 
-/// What is equal for values that are the same.
+/// A value's normalised meaning, which is equal for equivalent values.
 #[derive(Clone, Copy)]
 enum ValueMeaning<'a> {
     Amount(CommonAmount<'a>),
     Referent(&'a str),
-    /// Nothing but its group of spellings, named by the first value that is in it.
+    /// A value that is compared only by spelling. Holds the rank of its group's first value.
     Spelled(usize),
 }
 
@@ -77,8 +77,8 @@ impl<'a> MeaningRules<'a> {
         false
     }
 
-    /// Joins `groups`, which are those of the spellings of `values`. The values stand newest first.
-    /// Cost: O(n log n).
+    /// Merges `groups`, which group `values` by spelling, where their meanings agree. `values` must
+    /// be sorted newest first. Cost: O(n log n).
     pub(crate) fn join(&self, values: &[ComparedValue<'a>], groups: &mut ValueGroups) {
         // In this order, neither a weaker nor a newer value changes the meaning of another.
         let mut ranked: Vec<_> = values
@@ -134,7 +134,7 @@ impl<'a> MeaningRules<'a> {
         units.amount(quantity).map(ValueMeaning::Amount)
     }
 
-    /// Gives each value, strongest tier first, the place of its leader as its group.
+    /// Clusters the values, strongest tier first, and sets each one's group to its leader's index.
     fn gather(&self, line: &[ValueMeaning<'a>], read: &mut [ReadValue<'_, 'a>]) {
         let near = (0..line.len()).map(|place| self.near(line, place).unwrap_or(place..place + 1));
         let mut centres = ValueCentres::new(near.collect());
@@ -160,7 +160,7 @@ impl<'a> MeaningRules<'a> {
         }
     }
 
-    /// The places of the amounts within the tolerance of the one at `place`.
+    /// The index range of the amounts within the tolerance of `line[place]`.
     fn near(&self, line: &[ValueMeaning<'a>], place: usize) -> Option<Range<usize>> {
         let tolerance = self.comparison.tolerance?;
         let (below, above) = line.split_at_checked(place)?;
@@ -191,18 +191,18 @@ impl<'a> MeaningRules<'a> {
     }
 }
 
-/// A value on its way into a group.
+/// A parsed value, with a reference to its group number.
 struct ReadValue<'s, 'a> {
     value: &'s ComparedValue<'a>,
     meaning: ValueMeaning<'a>,
-    /// As it was written, unless a value before it was written the same.
+    /// The amount as originally written; `None` if it is unused or repeats an earlier value's.
     amount: Option<CommonAmount<'a>>,
     group: &'s mut usize,
 }
 
 impl<'a> ComparedValue<'a> {
-    /// Its amount before any conversion. A claim cannot say one number and count for another: what
-    /// it gives as written is ignored unless that is the number which it states.
+    /// The amount before any conversion by an import. `written` is ignored unless it matches the
+    /// stated number, so that a claim cannot state one number and count for another.
     fn as_written(&self, units: &mut CommonUnits<'a>) -> Option<CommonAmount<'a>> {
         let stated = units.amount(self.quantity)?;
         let written = self.written.and_then(|written| units.amount(written));

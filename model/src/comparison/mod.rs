@@ -1,4 +1,4 @@
-//! Whether two values say the same, as people would judge it.
+//! Decides whether two values agree, as people would judge it.
 //!
 //! Texts agree if they differ only in spelling, and numbers if they lie within a [`Tolerance`].
 //! From version 6 of the lenses on, so do equal amounts in different units and references to one
@@ -47,9 +47,9 @@ pub struct Quantity<'a> {
 /// How values are compared. The default is as people compare them, without a tolerance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ValueComparison {
-    /// Whether texts that are spelled differently stay apart, and numbers in different units.
+    /// If true, differently spelled texts and numbers in different units never agree.
     pub exact: bool,
-    /// How far numbers may lie apart and agree, whatever `exact` says of texts.
+    /// The maximum difference between numbers that agree. Applies even if `exact` is set.
     pub tolerance: Option<Tolerance>,
 }
 
@@ -60,13 +60,14 @@ impl ValueComparison {
         tolerance: None,
     };
 
-    /// Whether two values of a predicate are the same but for their spelling, their units or the
-    /// tolerance. A tolerance that is a distance is in the unit of `one`.
+    /// Whether two values of a predicate are equal, allowing for spelling, units and the tolerance.
+    /// An absolute tolerance is in the unit of `one`.
     pub fn same(self, predicate: &str, one: Quantity<'_>, other: Quantity<'_>) -> bool {
         self.joins(predicate, [one, other], false)
     }
 
-    /// Whether they are the [same](Self::same), or one contains the other, as a year does its days.
+    /// Whether two values are the [same](Self::same), or one contains the other, as a year does a
+    /// day.
     pub fn compatible(self, predicate: &str, one: Quantity<'_>, other: Quantity<'_>) -> bool {
         self.joins(predicate, [one, other], !self.exact)
     }
@@ -119,7 +120,7 @@ impl ValueComparison {
     }
 }
 
-/// A text that is equal for the values that agree without a tolerance, and for no others.
+/// Returns a key that is equal for exactly those values that agree without a tolerance.
 ///
 /// Learned models store it, so the key of a value must not change.
 pub fn comparison_key(value: ClaimValue<'_>) -> String {
@@ -128,7 +129,7 @@ pub fn comparison_key(value: ClaimValue<'_>) -> String {
     key
 }
 
-/// Appends the key of a value: a letter for its type, a colon, and what is left of it.
+/// Appends a value's comparison key: a type letter, a colon and the normalised value.
 fn write_key(value: ClaimValue<'_>, out: &mut String) {
     match value {
         ClaimValue::Text(text) => {
@@ -152,7 +153,7 @@ fn write_key(value: ClaimValue<'_>, out: &mut String) {
     }
 }
 
-/// A text as equality sees it: in NFC, without whitespace around it.
+/// Trims a text and normalises it to NFC, as for equality.
 fn composed(text: &str) -> Cow<'_, str> {
     let text = text.trim();
     if text.is_ascii() {

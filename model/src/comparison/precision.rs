@@ -1,5 +1,5 @@
-//! Which values contain finer ones: a year its days, and a number those in another system of units
-//! that round to it.
+//! Finds values that contain finer ones. A year contains its days, and a number contains the
+//! numbers in another unit system that round to it.
 //!
 //! Between units that are whole multiples of each other nothing is taken to be rounded, so 5 kg
 //! contains 11 lb, but neither 5.1 kg nor 5,100 g.
@@ -8,7 +8,7 @@ use super::amount::CommonAmount;
 use super::date::WrittenDate;
 use std::collections::BTreeSet;
 
-/// With how many of the nearest numbers on each side a number is compared.
+/// Number of neighbours on each side with which a number is compared.
 const NEIGHBOURS_MAX: usize = 32;
 
 /// The ways in which some distinct values were written. One value may have several.
@@ -50,7 +50,7 @@ impl<'a> WrittenForms<'a> {
         });
     }
 
-    /// Cost: O(n log n).
+    /// Finds the pairs in which one value contains the other. Cost: O(n log n).
     pub(super) fn containers(&mut self) -> ValueContainers {
         let mut pairs = BTreeSet::new();
         for (date, finer) in &self.dates {

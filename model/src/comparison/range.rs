@@ -4,17 +4,17 @@ use super::amount::{CommonUnits, split_amount};
 use super::{Quantity, unit_key};
 use crate::lens::ClaimValue;
 
-/// The amounts between two ends, both included.
+/// An inclusive range of amounts.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AmountRange {
-    /// The least and the greatest number.
+    /// The lower and upper bound.
     pub ends: [f64; 2],
-    /// The unit of both.
+    /// The unit of both bounds.
     pub unit: String,
 }
 
 impl AmountRange {
-    /// Whether a value of a predicate lies in it, in any unit that converts.
+    /// Whether the range contains `quantity`, after conversion to the range's unit.
     pub fn contains(&self, predicate: &str, quantity: Quantity<'_>) -> bool {
         let [least, greatest] = self.ends;
         let number = quantity.in_unit(predicate, &self.unit);
@@ -30,7 +30,8 @@ impl<'a> Quantity<'a> {
         Some(Self { value, unit })
     }
 
-    /// The number in another unit, as a value of a predicate; `None` if it does not convert.
+    /// Converts the number to `unit`; `None` if that is impossible. `predicate` helps to resolve
+    /// ambiguous units.
     pub fn in_unit(self, predicate: &str, unit: &str) -> Option<f64> {
         let [stated, wanted] = [self.unit, unit].map(|unit| unit_key(unit.trim()));
         if let (ClaimValue::Number(number), true) = (self.value, stated == wanted) {

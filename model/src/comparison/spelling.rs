@@ -1,4 +1,4 @@
-//! What is left of a text without its spelling.
+//! Folds (normalises) texts, so that different spellings compare equal.
 //!
 //! A text is cut at spaces into tokens. A token of words loses its case, its Latin and Greek
 //! accents and the punctuation between its words, and joins the words before it. Every other token
@@ -6,15 +6,15 @@
 
 use icu_normalizer::DecomposingNormalizerBorrowed;
 
-/// Short words that follow numbers and are no units.
+/// Month abbreviations, which may follow a number but are not units.
 const MONTHS: [&str; 12] = [
     "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
 ];
 
-/// Units that are too long to be known by their length once they have a prefix.
+/// Units that, with a prefix, exceed the three letters by which other units are recognised.
 const LONG_UNITS: [&str; 8] = ["bar", "bit", "bits", "bps", "byte", "cal", "mol", "rad"];
 
-/// Appends `text`, which is trimmed and in NFC, without its spelling.
+/// Appends the folded form of `text`, which must be trimmed and in NFC.
 pub(super) fn write_folded(text: &str, out: &mut String) {
     let mut folded = FoldedText {
         start: out.len(),
@@ -40,8 +40,8 @@ pub(super) fn write_folded(text: &str, out: &mut String) {
     }
 }
 
-/// A text whose letters are all folded like those of words. Spaces and signs stay, so that a part
-/// of it folds as it does within the whole.
+/// Folds the case and accents of all letters. Spaces and punctuation are kept, so a substring folds
+/// in the same way as it does within the whole text.
 pub(crate) fn with_folded_letters(text: &str) -> String {
     let composer = icu_normalizer::ComposingNormalizerBorrowed::new_nfc();
     let mut folded = String::with_capacity(text.len());
@@ -58,23 +58,23 @@ fn is_symbol(text: &str) -> bool {
         && !text.ends_with(is_dash)
 }
 
-/// Whether a text is a unit whose prefix means another size in the other case: `mmol` and `Mmol`.
+/// Whether a text is a unit whose prefix is case-sensitive, like `mmol` and `Mmol`.
 fn is_milli_or_mega(text: &str) -> bool {
     (text.strip_prefix(['m', 'M', 'p', 'P'])).is_some_and(|unit| LONG_UNITS.contains(&unit))
 }
 
-/// What a folded text ends with.
+/// The kind of token that was last appended to a folded text.
 #[derive(Clone, Copy)]
 enum TextPiece {
     /// A folded word, with the number of its letters.
     Word { letters: usize },
-    /// A number, after which a unit may come, or `pm` if it is the time on a clock.
+    /// A number, which may be followed by a unit, or by `pm` if it is a time of day.
     Number { clock: bool },
     /// Anything else that stays as written.
     Kept,
 }
 
-/// A text while it is folded.
+/// A builder for a folded text.
 struct FoldedText<'a> {
     out: &'a mut String,
     /// Where the text begins in `out`.
@@ -100,7 +100,7 @@ impl FoldedText<'_> {
         } else if self.is_unit(bare) {
             self.keep(bare.trim_end_matches('.'));
         } else if self.is_dash_between_words(token, next) {
-            // Like a hyphen, it leaves nothing.
+            // Drop the dash, like a hyphen.
         } else if is_words(token) {
             self.fold(token);
         } else {
@@ -140,7 +140,7 @@ impl FoldedText<'_> {
         }
     }
 
-    /// Appends a token that [`is_words`].
+    /// Folds and appends a token for which [`is_words`] is true.
     fn fold(&mut self, token: &str) {
         for (gap, word) in runs(token) {
             let at_edge = word.is_empty() || gap.as_ptr() == token.as_ptr();
@@ -170,14 +170,15 @@ impl FoldedText<'_> {
     }
 }
 
-/// Whether a token is one word like `paris` or `Paris`, as most are: a short cut for [`is_words`].
+/// Fast path for [`is_words`]: whether a token is a plain word like `paris` or `Paris`.
 fn is_ascii_word(token: &str) -> bool {
     token.as_bytes().split_first().is_some_and(|(first, rest)| {
         first.is_ascii_alphabetic() && rest.iter().all(u8::is_ascii_lowercase)
     })
 }
 
-/// Cuts a number from the letters that follow it, if any: `5mg`. Nothing if more digits follow.
+/// Splits a token such as `5mg` into a number and a short, possibly empty suffix. `None` if the
+/// suffix contains digits.
 fn split_number(token: &str) -> Option<(&str, &str)> {
     let (number, unit) = token.split_at_checked(token.find(is_letter).unwrap_or(token.len()))?;
     (number.ends_with(char::is_numeric) && !unit.contains(char::is_numeric))
@@ -185,7 +186,7 @@ fn split_number(token: &str) -> Option<(&str, &str)> {
         .filter(|_| unit.len() <= 5)
 }
 
-/// The runs of letters in a token, each with what stands before it; the last may be empty.
+/// Splits a token into pairs of a separator and a run of letters. The last run may be empty.
 fn runs(token: &str) -> impl Iterator<Item = (&str, &str)> {
     let mut rest = token;
     std::iter::from_fn(move || {
@@ -295,7 +296,7 @@ fn is_accent(c: char) -> bool {
     matches!(c, '\u{300}'..='\u{36f}')
 }
 
-/// Whether a character belongs to the word that it stands by: `C++`, `C#`, `AT&T`, `yes?`.
+/// Whether a character is a significant part of its word: `C++`, `C#`, `AT&T`, `yes?`.
 fn is_sign(c: char) -> bool {
     matches!(c, '+' | '#' | '&' | '!' | '?')
 }

@@ -110,7 +110,7 @@ fn grouped(numbers: &[f64], comparison: ValueComparison) -> ValueGroups {
     ValueGroups::of(&values, comparison)
 }
 
-/// The pairs within the lines of which `agree` does not say `expected`.
+/// Returns the pairs of texts within a line for which `agree` does not return `expected`.
 fn misjudged(lines: &[&'static str], expected: bool) -> Vec<(&'static str, &'static str)> {
     let mut pairs = Vec::new();
     for line in lines {

@@ -1,4 +1,4 @@
-//! How far two numbers may lie apart and still agree.
+//! Tolerances for comparing numbers.
 
 use crate::record::FiniteNumber;
 use std::fmt;
@@ -6,20 +6,21 @@ use std::fmt;
 /// The millionths in one per cent.
 const PER_CENT: u32 = 10_000;
 
-/// How far two numbers may lie apart and still agree. The bound itself is within.
+/// The maximum difference between two numbers that agree, inclusive.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Tolerance {
     /// Millionths of the greater magnitude, below 1,000,000: `0.5%` is 5,000.
     Relative(u32),
-    /// A distance, not negative: `2`.
+    /// A non-negative absolute difference, such as `2`.
     Absolute(FiniteNumber),
 }
 
-/// A finite number is equal to itself.
+/// `Eq` is valid because a tolerance is never NaN.
 impl Eq for Tolerance {}
 
 impl Tolerance {
-    /// Reads a share below 100 % with at most four decimals, `0.5%`, or a distance, `2`.
+    /// Parses a percentage below 100 with up to four decimals (`0.5%`), or an absolute difference
+    /// (`2`).
     pub fn from_word(word: &str) -> Option<Self> {
         let word = word.trim();
         if let Some(share) = word.strip_suffix('%') {
@@ -33,14 +34,14 @@ impl Tolerance {
 
     /// Whether two numbers lie within this tolerance of each other.
     ///
-    /// Only operations that IEEE 754 rounds in one way, so every machine answers alike.
+    /// Uses only operations whose rounding IEEE 754 defines, so all machines get the same result.
     pub fn covers(self, one: f64, other: f64) -> bool {
         let magnitude = one.abs().max(other.abs());
         let allowed = match self {
             Self::Relative(millionths) => magnitude * (f64::from(millionths) / 1e6),
             Self::Absolute(distance) => distance.get(),
         };
-        // As doubles, 1.1 and 1 are a little more than 0.1 apart; as people wrote them, not.
+        // Allow for binary rounding: as doubles, 1.1 and 1 differ by slightly more than 0.1.
         let rounding = (magnitude * (2.0 * f64::EPSILON)).min(allowed / 1024.0);
         (one - other).abs() - rounding <= allowed
     }
@@ -56,7 +57,7 @@ impl fmt::Display for Tolerance {
     }
 }
 
-/// The millionths in a number of per cent.
+/// Parses a percentage into millionths.
 fn millionths_of(per_cent: &str) -> Option<u32> {
     let (whole, fraction) = per_cent.split_once('.').unwrap_or((per_cent, ""));
     let mut digits = whole.bytes().chain(fraction.bytes()).peekable();

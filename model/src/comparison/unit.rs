@@ -25,14 +25,14 @@ pub fn unit_in_force<'a>(stated: &'a str, defined: &'a str) -> &'a str {
     }
 }
 
-/// A text that is equal for the units whose numbers may agree. A count is a plain number.
+/// Normalises a unit for comparison: count units such as `people` become the empty unit.
 pub fn unit_key(unit: &str) -> &str {
     let is_count = COUNTS.iter().any(|count| count.eq_ignore_ascii_case(unit));
     if is_count { "" } else { unit }
 }
 
-/// The unit of a true value that names none, like a gold standard: that of its predicate, else the
-/// one that all numbers on its question have. These are given, and it is returned, as keys.
+/// Infers the unit of a true value that has none, such as a gold standard: the predicate's unit,
+/// else the unit shared by all claimed numbers. `claimed` and the result are unit keys.
 pub fn unit_of_truth<'a>(defined: &'a str, mut claimed: impl Iterator<Item = &'a str>) -> &'a str {
     match defined.trim() {
         "" => (claimed.next())

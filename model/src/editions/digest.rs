@@ -1,4 +1,4 @@
-//! What claims say, apart from their question, author, date and source, in 16 bytes.
+//! 16-byte digests of the content of claims, excluding their question, author, date and source.
 
 use crate::lens::ClaimValue;
 use crate::record::{ArchivedAssertion, Confidence, Lifecycle, SourceClass, Validity};
@@ -7,16 +7,16 @@ use rkyv::rancor::{Failure, Panic, ResultExt as _};
 use rkyv::util::AlignedVec;
 use std::fmt;
 
-/// The digest of one claim, or the sum of those of several.
+/// The content digest of one claim, or the sum of the digests of several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ContentDigest(pub [u8; 16]);
 
-/// A claim in the form that nodes store, so that a client makes the same digest of it.
+/// A claim archived as nodes store it, so that clients and nodes compute the same digest.
 #[derive(Debug)]
 pub struct ClaimArchive(AlignedVec);
 
 impl ContentDigest {
-    /// That of a claim.
+    /// Computes the digest of one claim.
     pub fn of(claim: &ArchivedAssertion) -> Self {
         let mut content = Vec::with_capacity(256);
         let mut field = |bytes: &[u8]| {
@@ -46,7 +46,7 @@ impl ContentDigest {
         Self(hash.as_bytes().first_chunk().copied().unwrap_or_default())
     }
 
-    /// That of a set of claims. Equal ones count once.
+    /// Combines the digests of a set of claims. Duplicates count once.
     pub fn of_set(digests: &mut [Self]) -> Self {
         digests.sort_unstable();
         let distinct = digests.chunk_by(PartialEq::eq).flat_map(<[Self]>::first);
@@ -69,24 +69,24 @@ impl fmt::Display for ContentDigest {
 }
 
 impl ClaimArchive {
-    /// That of a claim.
+    /// Archives a claim.
     pub fn of(claim: &Assertion) -> Self {
         Self(rkyv::to_bytes::<Panic>(claim).always_ok())
     }
 
-    /// The claim of [`ClaimArchive::bytes`].
+    /// Decodes a claim from the output of [`ClaimArchive::bytes`]; `None` if it is malformed.
     pub fn decode(bytes: &[u8]) -> Option<Assertion> {
         let mut aligned = AlignedVec::<16>::with_capacity(bytes.len());
         aligned.extend_from_slice(bytes);
         rkyv::from_bytes::<Assertion, Failure>(&aligned).ok()
     }
 
-    /// The claim, in place.
+    /// A zero-copy view of the claim.
     pub fn claim(&self) -> &ArchivedAssertion {
         rkyv::access::<ArchivedAssertion, Panic>(&self.0).always_ok()
     }
 
-    /// Its bytes.
+    /// The archived bytes.
     pub fn bytes(&self) -> &[u8] {
         &self.0
     }

@@ -1,8 +1,8 @@
-//! Editions: how a source repeats a table at a new date, and signs only what changed.
+//! Editions let a source republish a table at a new date, signing only the cells that changed.
 //!
 //! An importer compares the [`ContentDigest`] of each cell of its file with the [`CellStatement`]
-//! that a node makes of the source's claims. For the equal cells it signs one [`Edition`]. A claim
-//! that this confirms competes with the edition's date, and rests on its source.
+//! that a node derives from the source's claims. It signs one [`Edition`] for all unchanged cells.
+//! Lenses then use the edition's date and source for the claims that it confirms.
 //!
 //! Invariant: an edition changes nothing about which of its author's claims replace each other.
 
@@ -20,46 +20,46 @@ use crate::timeline::PERIOD_META_KEY;
 use crate::{RecordId, Stamp, Timestamp};
 use std::cmp::Reverse;
 
-/// How many of an author's editions count: the last ones as of the time of a query.
+/// Maximum number of editions that count per author: the latest ones as of the query's time.
 pub const EDITIONS_MAX: usize = 1_000;
 
-/// An edition, and how it came here.
+/// A stored edition, with its id and stamp.
 #[derive(Debug)]
 pub struct KnownEdition {
-    /// The id of its record.
+    /// The id of the edition's record.
     pub id: RecordId,
-    /// When a node accepted it.
+    /// When a node accepted the edition.
     pub received_at: Stamp,
-    /// What it says.
+    /// The body of the edition.
     pub edition: Edition,
 }
 
-/// What an edition makes of a claim.
+/// The date and source that an edition gives to a claim that it confirms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Confirmation {
-    /// The edition.
+    /// The id of the confirming edition.
     pub edition: RecordId,
-    /// When the claim counts as made.
+    /// The date that lenses use instead of the claim's timestamp.
     pub date: Timestamp,
-    /// The source that it rests on, if that is not the one that it names.
+    /// The source that lenses use instead of the claim's own; `None` keeps the claim's.
     pub source: Option<RecordId>,
 }
 
-/// A claim of the author of some editions.
+/// A claim that its author's editions may confirm.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfirmableClaim<'a> {
-    /// Its id.
+    /// The id of the claim.
     pub id: RecordId,
     cell: ClaimCell<'a>,
     timestamp: Timestamp,
     received_at: Stamp,
-    /// When the first claim with a later timestamp came to its cell, or its author retracted it.
+    /// When the claim was first replaced in its cell or retracted by its author; `None` if never.
     replaced_at: Option<Stamp>,
 }
 
 impl<'a> ConfirmableClaim<'a> {
-    /// Of all claims that one author signed alone on a question, whatever became of them.
-    /// `taken_back` tells when the author first retracted one.
+    /// Builds an entry for each claim that one author signed alone on a question, including
+    /// excluded ones. `taken_back` returns when the author first retracted a claim.
     pub fn all<'c>(
         claims: impl Iterator<Item = (&'c StoredClaim<'c>, &'a ArchivedAssertion)>,
         taken_back: impl Fn(RecordId) -> Option<Stamp>,
@@ -85,8 +85,8 @@ impl<'a> ConfirmableClaim<'a> {
         all
     }
 
-    /// Those that stand by it, the latest first, of its author's editions in the order of their
-    /// acceptance. They came while it was the author's last word on its cell.
+    /// Yields the editions that confirm this claim, latest first. They were accepted while it was
+    /// the author's latest in its cell. `editions` must be the author's, in order of acceptance.
     pub fn confirming<'e>(
         self,
         editions: &'e [KnownEdition],
@@ -100,7 +100,7 @@ impl<'a> ConfirmableClaim<'a> {
 }
 
 impl KnownEdition {
-    /// What it makes of the claims that it confirms.
+    /// The date and source that this edition gives to the claims that it confirms.
     pub fn confirmation(&self) -> Confirmation {
         Confirmation {
             edition: self.id,
@@ -110,7 +110,7 @@ impl KnownEdition {
     }
 }
 
-/// The cell of a claim.
+/// The table cell of a claim: its subject, predicate and period name.
 pub fn cell_of(claim: &ArchivedAssertion) -> ClaimCell<'_> {
     let mut pairs = claim.meta.pairs();
     let name = pairs.find_map(|(key, name)| (key == PERIOD_META_KEY).then_some(name));

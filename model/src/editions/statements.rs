@@ -1,4 +1,4 @@
-//! What each author says last in each cell of a question.
+//! Finds each author's latest statement in each cell of a question.
 //!
 //! Invariant: a cell has a digest only if signing its latest statement again, with a later date,
 //! would replace no claim and revive none of the author's own.
@@ -13,24 +13,24 @@ use std::collections::BTreeSet;
 /// An author's latest statement in a cell.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CellStatement<'a> {
-    /// Who signed it, alone.
+    /// The statement's sole author.
     pub author: AgentId,
     /// The cell.
     pub cell: ClaimCell<'a>,
-    /// How many of the author's claims there count, or would without its later ones.
+    /// Number of the author's claims in this cell that count, or are only replaced by later ones.
     pub claims: usize,
     /// How many claims of the statement a curator has retracted, quarantined or superseded.
     pub overruled: usize,
-    /// That of its claims, if they are all that the author says for their time, and have one date
-    /// and one source.
+    /// The digest of the statement's claims. `None` unless they are the author's only values for
+    /// their period and share one date and source.
     pub digest: Option<ContentDigest>,
-    /// The timestamp that it signs.
+    /// The statement's signed timestamp.
     pub timestamp: Timestamp,
-    /// The source that it names.
+    /// The source that the statement's claims cite.
     pub signed_source: Option<RecordId>,
-    /// Its date, which an edition may have changed.
+    /// The effective date, which an edition may have changed.
     pub date: Timestamp,
-    /// The source that it rests on, likewise.
+    /// The effective source, which an edition may have changed.
     pub source: Option<RecordId>,
 }
 
@@ -39,9 +39,9 @@ struct CellClaim<'a, 'c> {
     cell: ClaimCell<'a>,
     claim: &'c StoredClaim<'c>,
     archive: &'a ArchivedAssertion,
-    /// What takes it out, whatever else its author says.
+    /// Why the claim is excluded regardless of its author's other claims, if it is.
     exclusion: Option<ExclusionReason>,
-    /// Whether its author ever retracted it. No later edition confirms it then.
+    /// True if the author ever retracted the claim, after which no edition can confirm it.
     was_taken_back: bool,
 }
 
@@ -67,8 +67,8 @@ impl<'a> CellStatement<'a> {
     }
 }
 
-/// The statements on a question, from its claims and the archive of each. A cell whose claims their
-/// author has all retracted has none.
+/// Returns each author's latest statement in each cell of a question. `archives` must parallel
+/// `claims`. A cell is omitted if the author has retracted all of its claims there.
 pub fn cell_statements<'a>(
     claims: &[StoredClaim<'_>],
     archives: impl Iterator<Item = &'a ArchivedAssertion>,
@@ -119,7 +119,7 @@ pub fn cell_statements<'a>(
     statements
 }
 
-/// Of one author's cells, those that share a time with another, or are linked to one by a third.
+/// Finds one author's cells whose periods overlap, directly or through a third cell.
 fn overlapping_cells<'a>(own: &[CellClaim<'a, '_>]) -> BTreeSet<ClaimCell<'a>> {
     let mut overlapping = BTreeSet::new();
     if own.first().map(|it| it.cell) == own.last().map(|it| it.cell) {
@@ -142,7 +142,7 @@ fn overlapping_cells<'a>(own: &[CellClaim<'a, '_>]) -> BTreeSet<ClaimCell<'a>> {
     overlapping
 }
 
-/// Of the claims of one author in a cell, the latest first.
+/// Builds the latest statement from one author's claims in a cell, which are sorted newest first.
 fn statement<'a>(cell: &[CellClaim<'a, '_>], context: &LensContext) -> Option<CellStatement<'a>> {
     let kept = || cell.iter().filter(|it| !it.is_gone());
     let first = kept().next()?;

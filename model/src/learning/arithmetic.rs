@@ -1,4 +1,4 @@
-//! Ratios, logarithms and powers in whole numbers, coarse and fast.
+//! Fast, approximate integer arithmetic for ratios, logarithms and powers.
 
 use crate::lens::{EXP2_ONE, LOG2_ONE, Millionths, WHOLE, exp2_neg, log2};
 use std::num::NonZeroU64;
@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 /// One bit, in the unit of [`logarithm`] and [`power`].
 pub(super) const BIT: u64 = 256;
 
-/// `value * numerator / denominator`, rounded down; 0 if the denominator is.
+/// `value * numerator / denominator`, rounded down; 0 if the denominator is 0.
 pub(super) fn scaled(value: u64, numerator: u64, denominator: u64) -> u64 {
     if denominator == 0 {
         return 0;
@@ -46,20 +46,20 @@ pub(super) fn power(cost: u64) -> u64 {
     entry(&FRACTIONS, cost % BIT) >> (cost / BIT).min(63)
 }
 
-/// The number at a place, or 0 beyond the end.
+/// Returns `numbers[place]`, or 0 if the index is out of range.
 pub(super) fn entry(numbers: &[u64], place: impl TryInto<usize>) -> u64 {
     let found = place.try_into().ok().and_then(|place| numbers.get(place));
     found.copied().unwrap_or(0)
 }
 
-/// Adds to the number at a place, if there is one.
+/// Adds `more` to `numbers[place]`, saturating. Does nothing if the index is out of range.
 pub(crate) fn add_at(numbers: &mut [u64], place: usize, more: u64) {
     if let Some(number) = numbers.get_mut(place) {
         *number = number.saturating_add(more);
     }
 }
 
-/// A count or an index in 32 bits, or the greatest such number.
+/// Converts a count or index to `u32`, saturating.
 pub(super) fn narrow(number: impl TryInto<u32>) -> u32 {
     number.try_into().unwrap_or(u32::MAX)
 }

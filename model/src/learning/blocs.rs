@@ -1,4 +1,4 @@
-//! Finds authors who copy each other, and how often each author could be checked.
+//! Finds blocs (authors who copy each other), and counts each author's checkable statements.
 
 use super::arithmetic::{add_at, entry, narrow};
 use super::pools::{AuthorFooting, PROVEN_FROM};
@@ -6,18 +6,19 @@ use super::sample::{QuestionSample, SampledQuestion};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// A copier departs from its original in at most one of so many claims.
+/// A copier differs from the author that it copies in at most one in this many claims.
 const DEPARTS_ONE_IN: usize = 10;
-/// An original is looked for among those who share one of the author's rarest claims: so many.
+/// Number of an author's rarest claims that are used to search for the author it copies.
 const PROBES_MAX: usize = 8;
-/// For each of those claims, so many originals are looked at, the latest first.
+/// Maximum number of possible originals examined per rare claim, latest first.
 const ORIGINALS_MAX: usize = 32;
-/// So many of them are compared in full.
+/// Maximum number of possible originals that are compared with an author in full.
 const COMPARISONS_MAX: usize = 4;
-/// More voices than these, all of one bloc, do not check each other.
+/// If a question has more voices than this, all from one bloc, they do not check each other.
 const BLOC_WITNESSES_MAX: usize = 3;
 
-/// The footing of each author. Questions on which a bloc is alone cease to be `compared`.
+/// Computes each author's bloc and number of checked statements. Clears `compared` on questions
+/// that only one bloc answers.
 pub(super) fn footings(sample: &mut QuestionSample) -> Vec<AuthorFooting> {
     let blocs = blocs(sample);
     let mut checks = vec![0; blocs.len()];
@@ -38,7 +39,7 @@ pub(super) fn footings(sample: &mut QuestionSample) -> Vec<AuthorFooting> {
 struct StatedValue {
     authors: u32,
     contested: bool,
-    /// The last link of the chain of originals that state it.
+    /// Head of the linked list of original (non-copying) authors that state this value.
     chain: Option<u32>,
 }
 
@@ -49,7 +50,8 @@ fn is_one_bloc(question: &SampledQuestion, blocs: &[u32]) -> bool {
     first != Some(&0) && of.all(|bloc| bloc == first) && voices.count() > BLOC_WITNESSES_MAX
 }
 
-/// Takes authors by falling number of claims. Each joins an earlier original, or becomes one.
+/// Assigns bloc numbers. Authors are visited in descending order of claim count; each joins the
+/// bloc of an earlier author that it copies, or becomes an original.
 fn blocs(sample: &QuestionSample) -> Vec<u32> {
     let (mut values, stated) = stated_values(sample);
     let mut order: Vec<_> = stated.iter().enumerate().collect();
@@ -80,7 +82,7 @@ fn blocs(sample: &QuestionSample) -> Vec<u32> {
     blocs
 }
 
-/// All values of all questions, and for each author the ascending places of those it states.
+/// Returns the values of all questions, and the sorted indices of the values each author states.
 fn stated_values(sample: &QuestionSample) -> (Vec<StatedValue>, Vec<Vec<u32>>) {
     let mut values = Vec::new();
     let mut stated = vec![Vec::new(); sample.authors.len()];
@@ -106,7 +108,7 @@ fn stated_values(sample: &QuestionSample) -> (Vec<StatedValue>, Vec<Vec<u32>>) {
     (values, stated)
 }
 
-/// The originals that share most of an author's rarest claims.
+/// Finds the original authors that share the most of an author's rarest claims.
 fn suspects(
     own: &[u32],
     values: &[StatedValue],

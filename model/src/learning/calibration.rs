@@ -1,34 +1,34 @@
-//! From the odds that the evidence gives to the probability that gold bears out.
+//! Calibrates the odds of an answer against gold standards, to give a probability.
 
 use super::arithmetic::{logarithm, power, scaled};
 use crate::lens::{Millionths, WHOLE};
 use std::collections::BTreeMap;
 
-/// With fewer trials there is no curve.
+/// Minimum number of gold trials needed to fit a curve.
 const TRIALS_MIN: usize = 10;
-/// Odds beyond 12 bits, either way, say no more than 12 bits do.
+/// Log odds are clamped to ±12 bits.
 const ODDS_MAX: i64 = 12 * 256;
-/// Trials are gathered in steps of a quarter bit.
+/// Trials are bucketed by log odds, in steps of a quarter bit.
 const ODDS_STEP: i64 = 64;
-/// The unit of both numbers of a curve is a sixteenth.
+/// A curve's slope and shift are in sixteenths.
 const UNIT: i64 = 16;
 const SLOPE_MAX: u8 = 64;
 const SHIFT_MAX: i8 = 96;
-/// The cost, in 256ths of a bit, of the square of each step that the slope lies from 1.
+/// Penalty per squared step between the slope and 1, in 256ths of a bit.
 const SLOPE_COST: u64 = 2;
-/// The same for the shift from 0, in quarters of that unit.
+/// Penalty per squared step between the shift and 0, in 1,024ths of a bit.
 const SHIFT_COST: u64 = 2;
 
-/// How a question with gold was answered without its gold.
+/// The result of answering a question with its gold standard held out.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct GoldTrial {
-    /// Of the best value, in 256ths of a bit.
+    /// Log odds of the best value, in 256ths of a bit.
     pub(super) odds: i64,
-    /// 1 or 0, or between them for a tie.
+    /// 1 if the answer was right, 0 if it was wrong, and a fraction for a tie.
     pub(super) right: Millionths,
 }
 
-/// `1 / (1 + 2^-(slope * odds + shift))`, both numbers in sixteenths.
+/// The logistic curve `1 / (1 + 2^-(slope * odds + shift))`. Both parameters are in sixteenths.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CalibrationCurve {
     pub(super) slope: u8,
@@ -36,7 +36,8 @@ pub(super) struct CalibrationCurve {
 }
 
 impl CalibrationCurve {
-    /// The curve under which the trials are likeliest, drawn towards taking odds as they are.
+    /// Fits a maximum-likelihood curve, regularised towards slope 1 and shift 0. `None` if there
+    /// are too few trials.
     pub(super) fn fit(trials: &[GoldTrial]) -> Option<Self> {
         if trials.len() < TRIALS_MIN {
             return None;
@@ -54,7 +55,7 @@ impl CalibrationCurve {
         curves.min_by_key(|curve| curve.cost(&steps))
     }
 
-    /// Never quite 0 or 1.
+    /// Maps log odds to a probability, which is never exactly 0 or 1.
     pub(super) fn probability(self, odds: i64) -> Millionths {
         let odds = odds.clamp(-ODDS_MAX, ODDS_MAX);
         let bits = (i64::from(self.slope) * odds + i64::from(self.shift) * 256) / UNIT;

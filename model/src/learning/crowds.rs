@@ -6,10 +6,10 @@
 use super::sample::{QuestionSample, SampledQuestion};
 use std::collections::BTreeMap;
 
-/// A crowd has at least so many authors. Those with a small part of the claims count in part.
+/// Minimum effective number of authors in a crowd. Authors with few claims count fractionally.
 pub const CROWD_AUTHORS_MIN: usize = 6;
 
-/// Marks each question whose authors are of a crowd, on its predicate or over all predicates.
+/// Marks each question whose authors belong to a crowd, on its predicate or over all predicates.
 pub(super) fn mark(sample: &mut QuestionSample) {
     let overall = AuthorCircles::of(sample.questions());
     for predicate in sample.predicates.values_mut() {
@@ -20,16 +20,16 @@ pub(super) fn mark(sample: &mut QuestionSample) {
     }
 }
 
-/// Authors who share a question are in one circle: a disjoint-set forest.
+/// A disjoint-set forest of circles: groups of authors that are connected by shared questions.
 #[derive(Default)]
 struct AuthorCircles {
-    /// For each author but the root of a circle, another author in it, with a smaller number.
+    /// Maps each non-root author to a lower-numbered author in the same circle.
     parents: BTreeMap<u32, u32>,
-    /// By the root of each circle.
+    /// The size of each circle, keyed by its root.
     sizes: BTreeMap<u32, CircleSize>,
 }
 
-/// The statements of a circle's authors: their sum, and the sum of their squares.
+/// The sum, and the sum of squares, of the statement counts of a circle's authors.
 #[derive(Clone, Copy, Default)]
 struct CircleSize {
     sum: u128,
@@ -58,8 +58,9 @@ impl AuthorCircles {
         circles
     }
 
-    /// The effective number of authors is the inverse Simpson index, `sum² / squares`. It is
-    /// rounded, so that a passing remark does not make a crowd of five sources.
+    /// Whether the question's authors belong to a crowd. The effective number of authors is the
+    /// inverse Simpson index, `sum² / squares`. It is rounded to the nearest integer, so that one
+    /// stray claim does not turn five sources into a crowd.
     fn has_crowd_on(&self, question: &SampledQuestion) -> bool {
         let first = question.claims.first();
         let size = first.and_then(|claim| self.sizes.get(&self.root(claim.author)));
@@ -81,7 +82,7 @@ impl AuthorCircles {
         author
     }
 
-    /// The root of an author, which becomes the parent of all on the way to it.
+    /// Finds an author's root, with path compression.
     fn flatten(&mut self, mut author: u32) -> u32 {
         let root = self.root(author);
         while let Some(parent) = self.parents.get_mut(&author) {

@@ -1,4 +1,4 @@
-//! The bytes of a model; `docs/formats.md` has the diagram.
+//! The binary encoding of a reliability model; `docs/formats.md` has the diagram.
 
 use super::calibration::CalibrationCurve;
 use super::reliability::{LearnedAuthor, LearnedPredicate};
@@ -7,11 +7,11 @@ use super::{AuthorRecord, GoldRecord, LearningMethod, ReliabilityModel};
 use crate::AgentId;
 use crate::lens::{Millionths, WHOLE};
 
-/// No weight is greater, so sums of them do not overflow.
+/// Maximum weight in a decoded model, so that sums of weights cannot overflow.
 const WEIGHT_MAX: Millionths = 1000 * WHOLE;
 
 impl ReliabilityModel {
-    /// The bytes that are stored. Equal models have equal bytes.
+    /// Encodes the model for storage. Equal models have equal bytes.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = ModelWriter(vec![self.method.model_version()]);
         out.number(self.newcomer);
@@ -28,14 +28,14 @@ impl ReliabilityModel {
         out.0
     }
 
-    /// The bytes that stand for the name of a predicate, or for a label, in an encoded model.
+    /// Encodes a predicate name or a label as it appears in an encoded model.
     pub fn encode_text(text: &str) -> Vec<u8> {
         let mut out = ModelWriter(Vec::new());
         out.text(text);
         out.0
     }
 
-    /// Reads what [`Self::encode`] wrote, and nothing else.
+    /// Decodes the output of [`Self::encode`]; `None` for any other bytes.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (version, rest) = bytes.split_first()?;
         let mut methods = LearningMethod::ALL.into_iter();
@@ -185,7 +185,8 @@ impl ModelReader<'_> {
         String::from_utf8(text.to_vec()).ok()
     }
 
-    /// Every item takes a byte at least, so a false count ends with the input.
+    /// Reads a counted list. Each item consumes a byte or more, so a bogus count fails at the end
+    /// of the input.
     fn list<T>(&mut self, read: impl Fn(&mut Self) -> Option<T>) -> Option<Vec<T>> {
         (0..self.number::<u64>()?).map(|_| read(self)).collect()
     }

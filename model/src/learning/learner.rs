@@ -18,29 +18,31 @@ use crate::comparison::Tolerance;
 use crate::lens::{Millionths, WHOLE};
 use std::collections::BTreeMap;
 
-/// Vote or tables replace the other if they get more than so many more gold questions right.
+/// To replace the default method (weighted vote or confusion tables), the other one must lead by
+/// more than this: one gold question.
 const LEAD_MAX: Millionths = 1_000_000;
-/// A predicate has tables only if other labels than the commonest win so often.
+/// A predicate gets confusion tables only if labels other than the commonest win at least this
+/// percentage of questions.
 const OTHER_WINNERS_PER_CENT_MIN: u64 = 2;
-/// A predicate with fewer gold questions of its own gets no probabilities.
+/// Minimum number of gold questions that a predicate needs to get probabilities.
 const PREDICATE_TRIALS_MIN: usize = 5;
 
-/// What a run of learning gives.
+/// The result of a learning run.
 #[derive(Clone, Debug)]
 pub struct LearningOutcome {
-    /// What was learned.
+    /// The learned model.
     pub model: ReliabilityModel,
-    /// The questions that it was learned from: those of the sample with gold or several voices.
+    /// Number of sampled questions. Each has a gold standard or several voices.
     pub questions: u64,
-    /// Their testimonies.
+    /// Number of testimonies on the sampled questions.
     pub claims: u64,
-    /// Those of the questions that have gold.
+    /// Number of sampled questions that have a gold standard.
     pub gold: u64,
-    /// Those of the questions whose authors are too few for agreement to tell them apart.
+    /// Number of sampled questions with too few authors for agreement to show who is reliable.
     pub among_few: u64,
-    /// 1, or how many questions were read for each that was kept.
+    /// The sampling rate: one question in this many was kept.
     pub sampled_one_in: u64,
-    /// Proposals for the predicates whose numbers look like measurements.
+    /// Proposed tolerances for the predicates whose numbers look like measurements.
     pub tolerances: Vec<(String, Tolerance)>,
 }
 
@@ -53,7 +55,7 @@ pub struct ReliabilityLearner {
 }
 
 impl ReliabilityLearner {
-    /// A learner that goes on with a sample when the questions need more memory than this.
+    /// Creates a learner that samples the questions if they need more than `memory_bytes_max`.
     pub fn new(method: LearningMethod, memory_bytes_max: usize) -> Self {
         Self {
             method,
@@ -62,14 +64,14 @@ impl ReliabilityLearner {
         }
     }
 
-    /// Takes in a question. Questions come in ascending order.
+    /// Adds a question. Questions must be added in ascending order.
     pub fn add(&mut self, question: &ObservedQuestion<'_>) {
         let is_sampled = !question.is_correction || self.method == LearningMethod::Agreement2;
         let gold = if is_sampled { &question.gold[..] } else { &[] };
         self.sample.add(question, gold, self.memory_bytes_max);
     }
 
-    /// Learns.
+    /// Learns a model from the added questions.
     pub fn finish(self) -> LearningOutcome {
         let mut sample = self.sample;
         sample.renumber();
@@ -113,7 +115,7 @@ fn model(
             studied.push((name, learned, trials.len()));
         }
     }
-    // Few predicates have gold enough for a curve of their own.
+    // Fit shared curves, because few predicates have enough gold standards for their own.
     let of_votes = CalibrationCurve::fit(&vote_trials);
     let of_tables = CalibrationCurve::fit(&table_trials);
     let mut predicates = BTreeMap::new();
@@ -142,7 +144,8 @@ fn model(
     }
 }
 
-/// Chooses between vote and tables, and adds to `tallies` how the authors did on the predicate.
+/// Chooses between the weighted vote and confusion tables for one predicate, and adds its authors'
+/// results to `tallies`.
 fn study(
     method: LearningMethod,
     predicate: &SampledPredicate,
@@ -165,7 +168,7 @@ fn study(
     if let Some(learner) = &mut tables {
         let rival = try_gold(predicate, |question| learner.supports(question));
         let hits = |trials: &[GoldTrial]| trials.iter().map(|trial| trial.right).sum::<u64>();
-        // Tables are learned from agreement, so among few authors they must prove themselves.
+        // Tables are learned from agreement, so with few authors they must beat the vote on gold.
         let are_better = match is_of_crowd(predicate) {
             true => hits(&trials) <= hits(&rival) + LEAD_MAX,
             false => hits(&rival) > hits(&trials) + LEAD_MAX,
@@ -179,7 +182,7 @@ fn study(
     }
     let agreed = |question: &SampledQuestion| {
         let supports = match &tables {
-            // By the weights, the heavier of two authors would always agree: with itself.
+            // Use equal weights, or the heavier of two authors would always agree with the winner.
             _ if question.is_among_few() => {
                 sums(&count(question, vote.footings, |_| WHOLE), question.values)
             }
@@ -216,14 +219,14 @@ fn study(
     (learned, trials)
 }
 
-/// Whether most of the compared questions of a predicate are those of a crowd.
+/// Whether at least half of a predicate's compared questions are answered by a crowd.
 fn is_of_crowd(predicate: &SampledPredicate) -> bool {
     let questions = || predicate.questions.iter();
     questions().filter(|q| q.weighs()).count() >= questions().filter(|q| q.is_among_few()).count()
 }
 
-/// Whether the vote finds another than the commonest label true often enough. Where one label is
-/// nearly always true, tables would take the guesses of poor authors for signs of other labels.
+/// Whether labels other than the commonest win the vote often enough. If one label is nearly always
+/// true, confusion tables would mistake poor authors' guesses for evidence of others.
 fn truth_varies(
     predicate: &SampledPredicate,
     vote: impl Fn(&SampledQuestion) -> Vec<Millionths>,
@@ -258,7 +261,7 @@ fn try_gold(
     known.map(trial).collect()
 }
 
-/// 1 for the best value, shared among those that tie, and 0 for the others.
+/// Maps supports to 1 for the best value, split evenly in a tie, and 0 for all other values.
 fn winners(mut supports: Vec<Millionths>) -> Vec<Millionths> {
     let best = supports.iter().copied().max().unwrap_or(0);
     let tied = supports.iter().filter(|support| **support == best).count() as u64;
@@ -268,7 +271,7 @@ fn winners(mut supports: Vec<Millionths>) -> Vec<Millionths> {
     supports
 }
 
-/// 1 for the best value unless it ties, and 0 for the others.
+/// Maps supports to 1 for a unique best value, and 0 for all other values.
 fn sole_winner(supports: Vec<Millionths>) -> Vec<Millionths> {
     let shares = winners(supports).into_iter();
     shares.map(|share| share - share % WHOLE).collect()

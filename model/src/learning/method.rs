@@ -5,10 +5,12 @@ use crate::lens::LensVersion;
 /// How a model is made, stored and applied. A run names its method, so that it can be repeated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LearningMethod {
-    /// Of earlier releases. It weighs any number of authors by their agreement, takes decisions for
-    /// a sample of the truth, and gives a probability that ignores who speaks.
+    /// The method of lens versions 4 and 5. It weighs authors by agreement however few they are,
+    /// treats decisions as a sample of the truth, and gives a probability that ignores who the
+    /// authors are.
     Agreement2,
-    /// Agreement weighs only the authors of a crowd, and only gold standards check an author.
+    /// Weighs authors by agreement only within a crowd, and checks them only against gold
+    /// standards.
     Agreement3,
 }
 
@@ -36,7 +38,7 @@ impl LearningMethod {
         Self::ALL.into_iter().find(|one| one.as_str() == word)
     }
 
-    /// The first byte of its encoded models.
+    /// The first byte of the models that this method encodes.
     pub(super) fn model_version(self) -> u8 {
         match self {
             Self::Agreement2 => 1,

@@ -1,4 +1,4 @@
-//! Which authors to believe, learned from how their claims agree and from gold standards.
+//! Learns the reliability of authors from their agreement and from gold standards.
 //!
 //! A [`ReliabilityLearner`] reads questions and makes a [`ReliabilityModel`]; [`weigh`] applies the
 //! model to one question. Both work in whole numbers, so the same questions give the same bytes on

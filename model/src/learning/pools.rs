@@ -1,23 +1,23 @@
-//! Authors who are not known to be independent count together, and their number buys little.
+//! Pools authors who are not known to be independent, so that adding more of them gains little.
 
 use super::arithmetic::{add_at, scaled};
 use crate::lens::{Millionths, WHOLE};
 
-/// An author with fewer checked statements is fresh.
+/// Number of checked statements at which an author stops counting as new.
 pub(super) const PROVEN_FROM: u64 = 5;
-/// The factor on the weight of an author without any.
+/// The weight factor for an author with no checked statements.
 const UNCHECKED_FACTOR: Millionths = 250_000;
 
-/// How far an author's word stands on its own.
+/// The evidence that an author is established and independent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct AuthorFooting {
-    /// How many of its statements could be checked.
+    /// Number of the author's statements that could be checked.
     pub(super) checks: u64,
     /// The number, from 1, of the bloc of authors who copy each other; 0 for none.
     pub(super) bloc: u32,
 }
 
-/// A testimony with what it counts for.
+/// A testimony with its weight.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CountedTestimony {
     pub(super) value: usize,
@@ -26,12 +26,12 @@ pub(super) struct CountedTestimony {
 }
 
 impl AuthorFooting {
-    /// The factor on its weight, which grows evenly to 1 with its first checks.
+    /// The author's weight factor, which grows linearly to 1 over its first checked statements.
     pub(super) fn maturity(self) -> Millionths {
         UNCHECKED_FACTOR + (WHOLE - UNCHECKED_FACTOR) * self.checks.min(PROVEN_FROM) / PROVEN_FROM
     }
 
-    /// 0 is the pool of the fresh.
+    /// The author's pool: its bloc, or 0 for a new author; `None` if it counts independently.
     fn pool(self) -> Option<u32> {
         if self.bloc == 0 && self.checks >= PROVEN_FROM {
             return None;
@@ -40,7 +40,7 @@ impl AuthorFooting {
     }
 }
 
-/// Lowers the weights of those in one pool who state one value.
+/// Reduces the weights of testimonies that state the same value and are in the same pool.
 ///
 /// Their sum `s` becomes `2h - h²/s`, where `h` is the heaviest. That still grows with every
 /// weight, so one more author never harms a value, and among equals the majority wins.
@@ -59,7 +59,7 @@ pub(super) fn pool(testimonies: &mut [CountedTestimony]) {
             continue;
         }
         let mut together = heaviest.saturating_mul(2) - scaled(heaviest, heaviest, sum);
-        // Each takes its part of what is left, so that rounding loses nothing.
+        // Divide the remaining total at each step, so that rounding loses nothing.
         for (_, weight) in members {
             let part = scaled(**weight, together, sum).min(together);
             sum = sum.saturating_sub(**weight);
@@ -69,7 +69,7 @@ pub(super) fn pool(testimonies: &mut [CountedTestimony]) {
     }
 }
 
-/// For each of so many values, the sum of the weights of its testimonies.
+/// Sums the weights of the testimonies for each value.
 pub(super) fn sums(testimonies: &[CountedTestimony], values: usize) -> Vec<Millionths> {
     let mut sums = vec![0; values];
     for testimony in testimonies {

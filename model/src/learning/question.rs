@@ -3,12 +3,12 @@
 use crate::AgentId;
 use crate::lens::{ClaimValue, Millionths};
 
-/// One voice states one value.
+/// One voice's statement of one value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VoiceTestimony {
     /// The number of the voice within its question.
     pub voice: usize,
-    /// Whose record counts.
+    /// The author whose track record applies.
     pub author: AgentId,
     /// An index into [`ObservedQuestion::values`].
     pub value: usize,
@@ -21,19 +21,19 @@ pub struct VoiceTestimony {
 /// The claims of the deciding tier on one subject and predicate.
 #[derive(Clone, Debug)]
 pub struct ObservedQuestion<'a> {
-    /// What is asked about.
+    /// The question's subject.
     pub subject: &'a str,
-    /// What is asked.
+    /// The question's predicate.
     pub predicate: &'a str,
     /// Whether several values can be true at once.
     pub many: bool,
-    /// One for each group of values that agree.
+    /// One representative for each group of values that agree.
     pub values: Vec<ClaimValue<'a>>,
-    /// One for each voice and value, sorted by both. A voice may state several values.
+    /// One testimony per voice and value, sorted by both. A voice may state several values.
     pub testimonies: Vec<VoiceTestimony>,
     /// The indexes of the values that are known to be true. Nobody need have stated them.
     pub gold: Vec<usize>,
-    /// Whether that is known only by a decision outside a review. Curators decide where an answer
-    /// is wrong, so such a question is no sample of the truth.
+    /// True if `gold` comes only from a decision made outside a review. Curators mostly decide
+    /// where an answer is wrong, so such questions are a biased sample.
     pub is_correction: bool,
 }

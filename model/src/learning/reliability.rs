@@ -1,4 +1,4 @@
-//! What was learned.
+//! The learned model of author reliability.
 
 use super::LearningMethod;
 use super::arithmetic::narrow;
@@ -9,25 +9,26 @@ use crate::AgentId;
 use crate::lens::Millionths;
 use std::collections::BTreeMap;
 
-/// How an author has done: "agrees in 90 of 100".
+/// An author's track record, such as "agrees in 90 of 100".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AuthorRecord {
-    /// How often it stated the gold value, or without gold the one that wins. A tie is no win.
+    /// How often the author stated the gold value, or the winner if there is no gold. A tie is not
+    /// a win.
     pub agrees: u32,
-    /// How many of its statements could be compared, with gold or with other voices.
+    /// Number of the author's statements that could be compared with gold or with other voices.
     pub of: u32,
-    /// The part of them that gold standards have checked, if there is any.
+    /// The author's results against gold standards alone; `None` if none checked it.
     pub checked: Option<GoldRecord>,
-    /// What its word weighs in a vote.
+    /// The author's weight in a vote.
     pub weight: Millionths,
 }
 
 /// How an author has done against gold standards: "right in 27 of 30".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct GoldRecord {
-    /// How often it stated the gold value.
+    /// How often the author stated the gold value.
     pub right: u32,
-    /// How many of its statements have a gold standard; at least one.
+    /// Number of the author's statements that have a gold standard; at least one.
     pub of: u32,
 }
 
@@ -37,9 +38,9 @@ pub struct ReliabilityModel {
     pub(super) method: LearningMethod,
     /// The weight of an author that is not listed.
     pub(super) newcomer: Millionths,
-    /// In the order of their ids. An author's number is its place here.
+    /// The authors, sorted by id. An author's number is its index here.
     pub(super) authors: Vec<LearnedAuthor>,
-    /// The predicates of which more is known.
+    /// Predicate-specific results, for the predicates that have any.
     pub(super) predicates: BTreeMap<String, LearnedPredicate>,
 }
 
@@ -52,15 +53,17 @@ pub(super) struct LearnedAuthor {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct LearnedPredicate {
-    /// Of the authors that its gold has judged, by ascending number.
+    /// Track records of the authors judged by this predicate's gold standards, sorted by author
+    /// number.
     pub(super) records: Vec<(u32, AuthorRecord)>,
     pub(super) tables: Option<ConfusionTables>,
-    /// For the odds of the tables if there are any, else for those of the vote.
+    /// Calibrates the odds of the confusion tables if there are any, else those of the vote.
     pub(super) curve: Option<CalibrationCurve>,
 }
 
 impl ReliabilityModel {
-    /// The record of an author: on this predicate if gold has judged it there, else on all.
+    /// An author's track record on `predicate` if gold standards judged it there, else over all
+    /// predicates. `None` for an unknown author.
     pub fn record(&self, author: &AgentId, predicate: &str) -> Option<AuthorRecord> {
         let (number, author) = self.find(author)?;
         let predicate = self.predicates.get(predicate);
@@ -73,14 +76,14 @@ impl ReliabilityModel {
         self.authors.iter().map(|author| (author.id, author.record))
     }
 
-    /// The [comparison keys](crate::comparison::comparison_key) of the values that it holds of a
-    /// predicate; `None` if it does not name the predicate.
+    /// The [comparison keys](crate::comparison::comparison_key) of the values that the model stores
+    /// for `predicate`; `None` if the model has no entry for it.
     pub fn labels(&self, predicate: &str) -> Option<&[String]> {
         let tables = &self.predicates.get(predicate)?.tables;
         Some(tables.as_ref().map_or(&[], |tables| &tables.labels))
     }
 
-    /// The author that leads the bloc of this one, if it copies or is copied.
+    /// The leader of this author's bloc; `None` if the author neither copies nor is copied.
     pub fn bloc(&self, author: &AgentId) -> Option<AgentId> {
         let leader = self.find(author)?.1.bloc.checked_sub(1)?;
         Some(self.authors.get(leader as usize)?.id)

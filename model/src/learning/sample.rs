@@ -1,4 +1,4 @@
-//! The questions that are learned from, stored compactly and thinned to fit into memory.
+//! The training questions, stored compactly and downsampled to fit in memory.
 
 use super::ObservedQuestion;
 use super::arithmetic::narrow;
@@ -8,18 +8,18 @@ use crate::AgentId;
 use crate::comparison::comparison_key;
 use std::collections::BTreeMap;
 
-// What is charged against the limit, working memory included. These are not sizes of types, so
-// that every machine draws the same sample.
+// Bytes charged against the memory limit, including working memory. They are constants instead of
+// type sizes, so that every machine draws the same sample.
 const CLAIM_BYTES: usize = 80;
 const QUESTION_BYTES: usize = 224;
 const AUTHOR_BYTES: usize = 256;
 const PREDICATE_BYTES: usize = 8192;
-/// A longer value is no label.
+/// Maximum length of a value that can be a label.
 const LABEL_BYTES_MAX: usize = 256;
-/// Gold outlasts so many halvings more than other questions.
+/// Number of extra halvings of the sample that a question with a gold standard survives.
 const GOLD_HALVINGS: u32 = 16;
 
-/// A testimony.
+/// A testimony in compact form.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SampledClaim {
     pub(super) voice: u32,
@@ -33,16 +33,16 @@ pub(super) struct SampledClaim {
 pub(super) struct SampledQuestion {
     pub(super) claims: Box<[SampledClaim]>,
     pub(super) values: usize,
-    /// For each value its place among the labels of the predicate, while that has labels.
+    /// Each value's index among the predicate's labels. Unused once the predicate is `open`.
     pub(super) labels: Box<[u8]>,
     pub(super) gold: Box<[usize]>,
     pub(super) many: bool,
-    /// Whether its voices can check each other.
+    /// Whether the question's voices can check each other.
     pub(super) compared: bool,
-    /// Whether its authors are so many that their agreement tells them apart.
+    /// Whether there are enough authors for their agreement to show who is reliable.
     pub(super) is_of_crowd: bool,
     pub(super) numbers: Option<NumberShape>,
-    /// How many halvings of the sample it outlasts.
+    /// Number of halvings of the sample that this question survives.
     halvings: u32,
 }
 
@@ -50,9 +50,9 @@ pub(super) struct SampledQuestion {
 #[derive(Debug, Default)]
 pub(super) struct SampledPredicate {
     pub(super) questions: Vec<SampledQuestion>,
-    /// The comparison keys of its values, unless it is `open`.
+    /// The comparison keys of the predicate's values, unless it is `open`.
     pub(super) labels: Vec<String>,
-    /// Whether its values are too many or too long to be labels, or come in lists.
+    /// True if the values are too many or too long to be labels, or come in lists.
     pub(super) open: bool,
 }
 
@@ -62,12 +62,12 @@ pub(super) struct QuestionSample {
     pub(super) predicates: BTreeMap<String, SampledPredicate>,
     pub(super) authors: BTreeMap<AgentId, u32>,
     pub(super) halvings: u32,
-    /// What is charged for all but the authors.
+    /// Bytes charged against the memory limit, excluding the authors.
     bytes: usize,
 }
 
 impl QuestionSample {
-    /// Takes in a question, with the gold that counts of it.
+    /// Adds a question, with `gold` as its true values, and downsamples to stay within `bytes_max`.
     pub(super) fn add(
         &mut self,
         question: &ObservedQuestion<'_>,

@@ -1,7 +1,7 @@
 use super::*;
 use Cardinality::{Many, One};
 
-/// What agent 1 says of the years 10 and 20 after some acts.
+/// Asserts agent 1's values for the years 10 and 20 after the acts in `lines`.
 #[track_caller]
 fn check(cardinality: Cardinality, lines: &str, expected: [&str; 2]) {
     let scene = ActScene::after(cardinality, lines);

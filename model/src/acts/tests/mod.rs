@@ -1,4 +1,4 @@
-//! Acts are carried out as a client does it, and the lens says what holds afterwards.
+//! Runs acts as a client would, and checks the result through a lens.
 
 mod cases;
 mod effects;
@@ -46,8 +46,8 @@ fn years(from: i64, to: i64) -> Validity {
     .unwrap()
 }
 
-/// Reads `correct Rome 5:kg @20`. A period is `@all`, a year, or `@20-23` without its end. `by2`
-/// names another agent than 1.
+/// Parses an act such as `correct Rome 5:kg @20`. A period is `@all`, a year, or `@20-23` (end
+/// exclusive). `by2` selects agent 2 instead of agent 1.
 fn act(line: &str) -> Act {
     let mut words = line.split_whitespace();
     let kind = ActKind::from_word(words.next().unwrap()).unwrap();
@@ -100,7 +100,7 @@ fn act(line: &str) -> Act {
 }
 
 impl ActScene {
-    /// After acts with semicolons between them.
+    /// Builds a scene by running the semicolon-separated acts in `lines`.
     fn after(cardinality: Cardinality, lines: &str) -> Self {
         let mut context = LensContext {
             cardinality,
@@ -190,7 +190,7 @@ impl ActScene {
         claims.unzip()
     }
 
-    /// An agent's values that count in a year, each decided one with an exclamation mark.
+    /// Formats an agent's values that count in `year`, marking decisions with `!`.
     fn said(&self, by: u8, year: i64) -> String {
         let (claims, _) = self.claims();
         let terms = LensTerms {
