@@ -1,5 +1,5 @@
-//! Measures a cluster of many machines that come and go: false verdicts, how fast a crash is found,
-//! what it costs, and how much moves; and how large the control state is. The figures are in
+//! Measures a large cluster whose machines join and leave: false failure verdicts, crash detection
+//! time, gossip traffic, copies moved, and the size of the control state. The figures are in
 //! `docs/scaling.md`.
 //!
 //! ```text
@@ -110,7 +110,7 @@ fn changes(what: &str, made: &[ChurnOutcome]) {
     );
 }
 
-/// The control state and the commands that carry a table, in bytes.
+/// Prints the encoded sizes of the control state and of a command that carries a placement table.
 fn sizes() {
     for machines in [3, 50, 100, 1_000] {
         let members = (0..machines)

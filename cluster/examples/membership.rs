@@ -1,8 +1,8 @@
-//! Measures membership: false verdicts, how fast a crash is found, and what it costs.
+//! Measures gossip: false failure verdicts, crash detection time, and traffic.
 //!
-//! Three machines at 5 % loss and 0.2 to 1 ms, killed one after the other, and stood still from
-//! time to time, with the membership code that ships. The figures of the defaults are in
-//! `docs/benchmarks.md`.
+//! Runs the production membership code on three simulated machines, with 5 % packet loss and 0.2 to
+//! 1 ms of latency. The machines are killed and stalled in turn. The figures for the defaults are
+//! in `docs/benchmarks.md`.
 //!
 //! ```text
 //! cargo run --release -p cluster --example membership -- --node-hours 1000
@@ -20,7 +20,7 @@ mod simulation;
 
 use simulation::{GossipSimulation, SECOND, SimulationShape, percentile};
 
-/// What the run is to be.
+/// The parameters of a run.
 struct Plan {
     node_hours: f64,
     machines: usize,
@@ -97,8 +97,8 @@ fn undisturbed(simulation: &mut GossipSimulation, plan: &Plan) {
     );
 }
 
-/// One after the other is killed and started again. A kill is found once every survivor has told
-/// it.
+/// Kills and restarts the machines in turn. A kill counts as detected once every survivor has
+/// reported it.
 fn kills(simulation: &mut GossipSimulation, plan: &Plan) {
     let mut found = Vec::new();
     let mut wrong = 0;
@@ -128,7 +128,7 @@ fn kills(simulation: &mut GossipSimulation, plan: &Plan) {
     print_times("found by all", &mut found);
 }
 
-/// One after the other stands still for 1 to 5 s, and must not accuse the others.
+/// Stalls the machines in turn for 1 to 5 s. A stalled machine must not declare the others down.
 fn stalls(simulation: &mut GossipSimulation, plan: &Plan) {
     let mut back = Vec::new();
     let mut accused = 0;

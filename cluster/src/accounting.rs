@@ -4,9 +4,9 @@
 //! It compares and repairs nothing itself. It adds up the results of anti-entropy sessions and the
 //! hint counts that members report.
 //!
-//! A record lacks a copy if an owner of its home or an undischarged hint has it, and not every
-//! owner has confirmed it. A hint counts until it is discharged. In a home in transit, the readers
-//! count as owners. One node counts each home: the one with the lowest id among the home's readers
+//! A record lacks a copy if an owner of its partition or a hint has it, and not every owner has
+//! confirmed it. A hint counts until it is discharged. For a partition in transit, the readers
+//! count as owners. One node counts each partition: the one with the lowest id among the readers
 //! that compare with each other.
 //!
 //! Invariants: nodes that compare with each other never count an id twice; a count holds as of the
@@ -20,7 +20,7 @@ use crate::placement::{PlacementTable, homes};
 use model::{Home, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many records of a home lack a copy.
+/// The number of under-replicated records in a partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CopyShortfall {
     /// The number of records.
@@ -41,18 +41,18 @@ pub struct ClusterView<'a> {
     /// Live members that were compared with this node recently, itself included. No other node can
     /// tell which records are missing here.
     pub in_contact: &'a BTreeSet<NodeId>,
-    /// By home, the greatest stamp that this node holds. Homes without records are left out.
+    /// The greatest stamp that this node holds in each partition. Empty partitions are left out.
     pub newest: &'a BTreeMap<Home, Stamp>,
-    /// The number of copies that each home should have.
+    /// The number of copies that each partition should have.
     pub copies: usize,
 }
 
-/// What this node knows about the records of its peers. See the module.
+/// Tracks under-replicated records and replication lag, from comparisons and hint counts.
 #[derive(Clone, Debug)]
 pub struct CopyAccounting {
     me: NodeId,
     compared: BTreeMap<(Home, NodeId), PeerComparison>,
-    /// When records of each home were last stored on this node.
+    /// When this node last stored a record in each partition.
     changed: BTreeMap<Home, Millis>,
     hints: BTreeMap<NodeId, PeerHints>,
 }
@@ -71,8 +71,8 @@ struct PeerHints {
     by_home: BTreeMap<Home, u64>,
 }
 
-/// The node that counts a home: the reader with the lowest id among `in_contact`. `None` if
-/// `in_contact` has no reader of the home.
+/// Returns the node that counts a partition's missing copies: the reader with the lowest id in
+/// `in_contact`. `None` if `in_contact` has no reader of the partition.
 pub fn counter(
     table: &PlacementTable,
     home: Home,
@@ -111,14 +111,14 @@ impl CopyAccounting {
         }
     }
 
-    /// Notes that records of these homes were stored on this node, from whatever source.
+    /// Notes that this node stored records in these partitions, from any source.
     pub fn changed(&mut self, homes: impl IntoIterator<Item = Home>, now: Millis) {
         self.changed
             .extend(homes.into_iter().map(|home| (home, now)));
     }
 
-    /// Records how many hints a member, or this node, held at `at`, by home. Homes without hints
-    /// may be left out.
+    /// Records how many hints `node` held for each partition at `at`. Partitions without hints may
+    /// be left out.
     pub fn hints(&mut self, node: NodeId, by_home: BTreeMap<Home, u64>, at: Stamp) {
         self.hints.insert(node, PeerHints { at, by_home });
     }
@@ -131,9 +131,9 @@ impl CopyAccounting {
         self.hints.retain(|node, _| members.contains(node));
     }
 
-    /// By home, the oldest cutoff among the last comparisons with its other readers. Homes without
-    /// a comparison are left out. Only readers by `table` count, since a session may end under a
-    /// newer table than it began with.
+    /// Returns, for each partition, the oldest cutoff among the last comparisons with its other
+    /// readers. Partitions without a comparison are left out. Only readers in `table` count, since
+    /// the table may change during a session.
     pub fn cutoffs(&self, table: &PlacementTable) -> BTreeMap<Home, Stamp> {
         let mut cutoffs = BTreeMap::new();
         for (home, _, compared) in self.compared_by(table) {
@@ -143,7 +143,7 @@ impl CopyAccounting {
         cutoffs
     }
 
-    /// The comparisons that are valid under this table, each with its home and the other reader.
+    /// The comparisons that are valid under `table`, each with its partition and the other reader.
     fn compared_by(
         &self,
         table: &PlacementTable,
@@ -155,8 +155,8 @@ impl CopyAccounting {
         all.filter(|(home, peer, _)| both_read(table, *home, [self.me, *peer]))
     }
 
-    /// The homes that this node counts, each with its shortfall. Cost: of the order of the missing
-    /// records.
+    /// Returns the shortfall of each partition that this node counts. The cost grows with the
+    /// number of missing records.
     pub fn shortfalls(&self, view: ClusterView<'_>) -> BTreeMap<Home, CopyShortfall> {
         let counted =
             homes().filter(|home| counter(view.table, *home, view.in_contact) == Some(self.me));
@@ -212,7 +212,7 @@ impl CopyAccounting {
         }
     }
 
-    /// Whether a comparison is complete, and the home has not changed here since.
+    /// Whether a comparison is complete, and the partition has not changed on this node since.
     fn is_current(&self, home: Home, compared: &PeerComparison, view: ClusterView<'_>) -> bool {
         let unchanged = self
             .changed
@@ -237,8 +237,8 @@ impl CopyAccounting {
             .all(|node| view.live.contains(node) && reported(node))
     }
 
-    /// How far each other owner lags behind this node. `stamp` is the stamp that a new record would
-    /// get now. Homes that an owner is still joining do not count.
+    /// Returns how far each other owner lags behind this node. `stamp` is the stamp that a new
+    /// record would get now. Partitions that an owner is still joining do not count.
     ///
     /// The lag is the age of the oldest record that the owner is known to lack. An owner without a
     /// recent comparison may lack more, even if gossip reports it alive. If there are records after
@@ -322,7 +322,7 @@ mod tests {
         }
     }
 
-    /// Three nodes that own every home, seen from A. Its newest record has the stamp 1,000.
+    /// Three nodes that own every partition, seen from A. A's newest record has the stamp 1,000.
     struct AccountingStory {
         accounting: CopyAccounting,
         table: PlacementTable,

@@ -1,10 +1,10 @@
-//! Tracks which homes in transit this node, as a joining owner, has received in full.
+//! Tracks which partitions in transit this node, as a joining owner, has received in full.
 //!
 //! It transfers nothing itself; it evaluates the results of sessions.
 //!
-//! A node that held a home under an earlier table may have accepted records by that table until a
-//! moment ago. So each node reports **since** when it has not: no such record is stamped after that
-//! time. A session with a cutoff at or after it has seen all of them.
+//! A node that held a partition under an earlier placement table may have accepted writes routed by
+//! that table until a moment ago. So each node reports a time, **since**, after which no such write
+//! is stamped. A session with a cutoff at or after that time has seen all of them.
 //!
 //! A query with a past `as_of` must give the same answer on the joining owner, too. Every stable
 //! time that was announced without this node lies at or below the time that each reader had
@@ -12,39 +12,40 @@
 //! this node agrees. So this node must have had the same set as the reader up to that closed time,
 //! and must have closed it, too.
 //!
-//! Invariants: a home counts as received only if this node had the same set as each of its readers
-//! under the current table. The cutoff of that comparison was no earlier than the reader's `since`
-//! and its closed time, and this node had closed that time, too. Any change to the nodes that join
-//! or leave a home resets its progress.
+//! Invariants: a partition counts as received only if this node had the same set as each of its
+//! readers under the current table. The cutoff of that comparison was no earlier than the reader's
+//! `since` and its closed time, and this node had closed that time, too. Any change to the nodes
+//! that join or leave a partition resets its progress.
 
 use crate::id::NodeId;
 use crate::placement::{HomeMove, PlacementTable};
 use model::{Home, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The catch-up state of one node. See the module.
+/// A node's progress in receiving the partitions that are moving to it.
 #[derive(Clone, Debug, Default)]
 pub struct CatchUp {
     homes: BTreeMap<Home, HomeTransit>,
-    /// By peer, the `since` that it last reported for each home.
+    /// The `since` that each peer last reported for each partition.
     reported: BTreeMap<NodeId, BTreeMap<Home, Stamp>>,
 }
 
-/// A home in transit under the current table.
+/// A partition in transit under the current table.
 #[derive(Clone, Debug)]
 struct HomeTransit {
     owners: Vec<NodeId>,
     change: HomeMove,
-    /// `None` while records that were routed by an earlier table may still be in flight.
+    /// No record routed by an earlier table is stamped after this. `None` while such records may
+    /// still be in flight.
     since: Option<Stamp>,
-    /// By peer, the closed time that it reported first.
+    /// The first closed time that each peer reported.
     closed: BTreeMap<NodeId, Stamp>,
     same: BTreeSet<NodeId>,
 }
 
 impl CatchUp {
-    /// Applies a new table, or the same one again. Returns whether a home in transit still waits
-    /// for [`CatchUp::quiet`].
+    /// Applies a placement table, which may be unchanged. Returns whether a partition in transit
+    /// still waits for [`CatchUp::quiet`].
     pub fn retable(&mut self, table: &PlacementTable) -> bool {
         self.homes.retain(|home, transit| {
             table.transit(*home) == Some(&transit.change) && table.owners(*home) == transit.owners
@@ -61,7 +62,7 @@ impl CatchUp {
         self.homes.values().any(|transit| transit.since.is_none())
     }
 
-    /// Forgets in which homes this node matched its peers, since it may have lost records.
+    /// Forgets in which partitions this node matched its peers, since it may have lost records.
     pub fn forget(&mut self) {
         self.homes
             .values_mut()
@@ -76,16 +77,17 @@ impl CatchUp {
             .for_each(|transit| transit.since = transit.since.or(Some(last)));
     }
 
-    /// The stamp after which this node accepted no record of `home` by an earlier table. The least
-    /// stamp if the home is not in transit, the greatest while the time is unknown.
+    /// Returns the stamp after which this node accepted no record of `home` that was routed by an
+    /// earlier table. `Stamp::ZERO` if the partition is not in transit, `Stamp::MAX` while the time
+    /// is unknown.
     pub fn since(&self, home: Home) -> Stamp {
         self.homes
             .get(&home)
             .map_or(Stamp::ZERO, |transit| transit.since.unwrap_or(Stamp::MAX))
     }
 
-    /// Records what a peer with the same table reports at the beginning of a session: its
-    /// [`CatchUp::since`] of these homes, and its closed time.
+    /// Records the report that a peer with the same table sends at the start of a session: its
+    /// [`CatchUp::since`] for these partitions, and its closed time.
     pub fn reported(&mut self, peer: NodeId, closed: Stamp, since: BTreeMap<Home, Stamp>) {
         for home in since.keys() {
             if let Some(transit) = self.homes.get_mut(home) {
@@ -95,8 +97,8 @@ impl CatchUp {
         self.reported.insert(peer, since);
     }
 
-    /// Records that this session found the same sets of these homes on this node and on `peer`, up
-    /// to `cutoff`. Both nodes had closed `closed`.
+    /// Records that a session found these partitions equal on this node and on `peer`, up to
+    /// `cutoff`. `closed` is a time that both nodes had closed.
     pub fn same(
         &mut self,
         peer: NodeId,
@@ -124,8 +126,8 @@ impl CatchUp {
         }
     }
 
-    /// The homes in transit that `me` owns and has received in full: it had the same set as every
-    /// reader. `table` is the one that was last passed to [`CatchUp::retable`].
+    /// Returns the partitions in transit that `me` owns and has received in full: its set matched
+    /// that of every reader. `table` must be the one last passed to [`CatchUp::retable`].
     pub fn taken(&self, table: &PlacementTable, me: NodeId) -> BTreeSet<Home> {
         let owned = self.homes.iter().filter(|(home, _)| table.owns(me, **home));
         #[cfg(feature = "planted")]
@@ -159,7 +161,8 @@ mod tests {
         Stamp::new(ms, 0).unwrap()
     }
 
-    /// One home moves from A to C while B stays an owner. The others are at rest.
+    /// A table in which one partition moves from A to C while B stays an owner. No other partition
+    /// moves.
     fn table(epoch: u64) -> PlacementTable {
         let owners = |each: Home| {
             if each == home() {

@@ -21,14 +21,14 @@ pub enum DrainState {
     Ready,
 }
 
-/// The result of a check of the node.
+/// The result of checking whether a draining node can be removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DrainCheck {
-    /// The node is to leave. It has no home, and none is moving to it.
+    /// The node is draining, holds no partition by the placement table, and none is moving to it.
     pub is_spare: bool,
-    /// The node holds no hint, and no record of a home that it does not own.
+    /// The node holds no hint, and no record of a partition that it does not own.
     pub is_empty: bool,
-    /// No write that was accepted before the node shut is on its way into the store.
+    /// All writes that the node accepted before it stopped taking hints have reached the store.
     pub is_quiet: bool,
 }
 

@@ -1,14 +1,14 @@
-//! Anti-entropy: pairs of owners compare the record sets of the homes that they share, and send
-//! each other the missing records.
+//! Anti-entropy: pairs of owners compare the record sets of the partitions that they share, and
+//! send each other the missing records.
 //!
-//! - [`schedule`] picks the next peer to compare with, and `shared` the homes.
-//! - [`session`] compares and repairs by one [`question`] after another.
+//! - [`schedule`] picks the next peer to compare with, and `shared` picks the partitions.
+//! - [`session`] compares and repairs, using the requests in [`question`].
 //! - [`turns`] decides which of two nodes sends records.
-//! - [`read_eligibility`] tracks which homes this node may serve reads for meanwhile.
-//! - [`catch_up`] tracks when a joining owner has all records of a home in transit.
+//! - [`read_eligibility`] tracks which partitions this node may serve reads for meanwhile.
+//! - [`catch_up`] tracks when a joining owner has all records of a partition in transit.
 //! - [`crate::throttle`] limits how fast records are stored, and [`write_delay`] measures how much
 //!   clients notice.
-//! - [`handover`] sends the records of homes that this node no longer owns to their owners.
+//! - [`handover`] sends the records of partitions that this node no longer owns to their owners.
 //! - [`salvage`] recovers the records of a removed node.
 //! - [`drain_state`] decides when a draining node may be removed.
 //! - [`peer_sync`] reports the sync progress with each peer.
@@ -36,18 +36,19 @@ use model::set::SetLeaf;
 use model::{Home, RecordId, Stamp};
 use std::collections::BTreeSet;
 
-/// One element of a home's set. Lists of elements are sorted by stamp, then by id.
+/// One element of a partition's record set. Lists of elements are sorted by stamp, then by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SetElement {
-    /// Its stamp on this node.
+    /// The record's stamp on this node.
     pub stamp: Stamp,
-    /// The record.
+    /// The record's id.
     pub id: RecordId,
-    /// The hash of its id, stamp and signatures.
+    /// The hash of the record's id, stamp and signatures.
     pub leaf: SetLeaf,
 }
 
-/// The records of a home, up to a cutoff, that only one of two nodes had at the end of a session.
+/// The records of a partition, up to a cutoff, that only one of two nodes had at the end of a
+/// session.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HomeDifference {
     /// Records that this node still lacks.
@@ -59,16 +60,16 @@ pub struct HomeDifference {
 /// Records that a node lacks.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MissingRecords {
-    /// Their ids, at most [`MissingRecords::IDS_MAX`].
+    /// The ids of the missing records, at most [`MissingRecords::IDS_MAX`].
     pub ids: BTreeSet<RecordId>,
-    /// How many more are missing, without their ids.
+    /// Number of missing records that are not listed in `ids`.
     pub others: u64,
-    /// The smallest stamp among all of them.
+    /// The earliest stamp of a missing record; `None` if none is missing.
     pub oldest: Option<Stamp>,
 }
 
 impl MissingRecords {
-    /// The most ids that are kept.
+    /// Maximum number of ids that are listed.
     pub const IDS_MAX: usize = 256;
 
     /// How many records are missing.
@@ -113,10 +114,10 @@ impl MissingRecords {
     }
 }
 
-/// The homes of which `me` holds records although only other nodes own them. These records must be
+/// Returns the partitions in `held` that the table no longer assigns to `me`. Their records must be
 /// handed over.
 ///
-/// [`handover`] does that. [`Home::GLOBAL`] is never among them.
+/// [`handover`] sends them. The result never includes [`Home::GLOBAL`].
 pub fn former_homes(
     table: &PlacementTable,
     me: NodeId,

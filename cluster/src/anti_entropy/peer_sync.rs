@@ -10,19 +10,19 @@ use model::set::SetSum;
 
 /// How long the result of a comparison, or a transfer, counts as recent.
 const LATELY: Millis = Millis(10_000);
-/// The shortest period that a transfer rate covers, once a transfer has run for longer.
+/// The minimum window over which the rate of a long transfer is measured.
 const RATE_OVER: Millis = Millis(5_000);
 
 /// Whether two nodes have the same records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SyncState {
-    /// They had the same records at their last comparison, which was recent.
+    /// A recent comparison found the same records on both nodes.
     Same,
-    /// They differ, and records are being transferred.
+    /// The nodes differ, and records are being transferred.
     Repairing,
-    /// They differ, and no transfer is in progress.
+    /// The nodes differ, and no transfer is in progress.
     Differing,
-    /// They were not compared recently.
+    /// The nodes were not compared recently.
     Unknown,
 }
 
@@ -31,24 +31,25 @@ pub enum SyncState {
 pub struct TransferLoad {
     /// The number of records.
     pub records: u64,
-    /// Their total size.
+    /// The total size of the records.
     pub bytes: u64,
 }
 
 /// The sync progress of two nodes at one point in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SyncProgress {
-    /// Whether they have the same records.
+    /// Whether the nodes have the same records.
     pub state: SyncState,
-    /// The latest time up to which they were found to have the same records.
+    /// The latest cutoff at which the nodes had the same records; `None` if they have not matched
+    /// yet.
     pub same_until: Option<Stamp>,
-    /// How many records have to be transferred since then, in either direction, as far as is known.
+    /// Number of records known to need a transfer since `same_until`, in either direction.
     pub wanted: u64,
-    /// How many of them were transferred.
+    /// Number of wanted records that have been transferred.
     pub moved: u64,
     /// The transfer rate per second; zero unless the state is [`SyncState::Repairing`].
     pub rate: TransferLoad,
-    /// The time that the remaining records need at that rate.
+    /// The estimated time left; `None` unless records are being transferred.
     pub left: Option<Millis>,
 }
 
@@ -62,21 +63,21 @@ pub struct PeerSync {
     differs: bool,
     /// When records were last found to be missing, or were transferred.
     busy_at: Option<Millis>,
-    /// The load transferred since both nodes last had the same records.
+    /// The records and bytes transferred since both nodes last had the same records.
     moved: TransferLoad,
-    /// How many of these records had been transferred at the last comparison.
+    /// The value of `moved.records` at the last comparison.
     moved_before: u64,
-    /// How many records were missing at that comparison, at least, by the sums.
+    /// A lower bound on the records missing at the last comparison, derived from the set sums.
     missing: u64,
-    /// How many missing records were found one by one since.
+    /// Number of missing records identified since the last comparison.
     found: u64,
-    /// Two points in time, the older one first, and the load transferred by then.
+    /// Two samples of `moved` with their times, the older first. They give the transfer rate.
     marks: [(Millis, TransferLoad); 2],
 }
 
 impl PeerSync {
-    /// Records a comparison up to `cutoff`. `gap` is the least number of records by which the nodes
-    /// differ, `None` if they have the same.
+    /// Records a comparison up to `cutoff`. `gap` is a lower bound on the number of differing
+    /// records, or `None` if the sets are equal.
     pub fn compared(&mut self, gap: Option<u64>, cutoff: Stamp, now: Millis) {
         let Some(missing) = gap else {
             let same_until = self.same_until.max(Some(cutoff));
@@ -170,8 +171,8 @@ impl PeerSync {
     }
 }
 
-/// By how many records two nodes differ at least, by the sums of the homes that they share. `None`
-/// if they have the same.
+/// Returns a lower bound on the number of records by which two nodes differ, from the sums of their
+/// shared partitions. `None` if the sets are equal.
 pub fn gap(
     shared: &SharedHomes,
     own: &HomeRoots,
@@ -180,7 +181,7 @@ pub fn gap(
     let by =
         |one: SetSum, other: SetSum| (one != other).then(|| one.count.abs_diff(other.count).max(1));
     let rest = by(own.whole(&shared.rest).sum, whole.sum).filter(|_| !shared.rest.is_empty());
-    // A home that one of the nodes cannot sum now may differ.
+    // A partition that one of the nodes cannot sum now may differ.
     let of_home = |home| {
         own.sums
             .get(home)

@@ -1,37 +1,36 @@
-//! Questions about the record sets of the homes that two nodes share. A session puts the same
-//! question to its peer and to its own store.
+//! Requests about the record sets of the partitions that two nodes share. A session sends the same
+//! request to its peer and to its own store.
 //!
-//! An answer depends only on the set up to a cutoff, so the answering node keeps no state between
-//! questions.
+//! A response depends only on the set up to a cutoff, so the responding node keeps no state between
+//! requests.
 
 use model::HomeRange;
 use model::sketch::SketchItem;
 use model::tree::{SpanDigest, TimeSpan};
 
-/// The most time spans in one question.
+/// Maximum number of time spans in one request.
 pub const SPANS_MAX: usize = 256;
-/// The most items in one answer.
+/// Maximum number of items in one response.
 pub const ITEMS_MAX: usize = 65_536;
 
-/// A question about the combined set of a range of homes, up to a cutoff.
+/// A request about the combined record set of a range of partitions, up to a cutoff.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SetQuestion {
-    /// The digests of the sixteen children of each of these spans.
+    /// Asks for the digests of the sixteen children of each of these time spans.
     Children(HomeRange, Vec<TimeSpan>),
-    /// The elements in each of these spans, as sketch items.
+    /// Asks for the elements in each of these time spans, as sketch items.
     Items(HomeRange, Vec<TimeSpan>),
 }
 
 impl SetQuestion {
-    /// The homes that it is about.
+    /// The partitions that the request covers.
     pub fn range(&self) -> HomeRange {
         let (Self::Children(range, _) | Self::Items(range, _)) = self;
         *range
     }
 }
 
-/// The answer to a [`SetQuestion`] of the same kind, with one entry per span, in the order of the
-/// question.
+/// The response to a [`SetQuestion`] of the same kind, with one entry per span, in request order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SetAnswer {
     /// The digests of the sixteen children of each span.
@@ -43,14 +42,14 @@ pub enum SetAnswer {
 /// Records that one of two nodes has and the other lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WantedRecords {
-    /// One record, by its item.
+    /// One record, identified by its sketch item.
     One(SketchItem),
-    /// All records of a range of homes that were stamped in a time span, and their number.
+    /// All records of a range of partitions that were stamped in a time span, and their number.
     All(HomeRange, TimeSpan, u64),
 }
 
 impl WantedRecords {
-    /// The homes that the records belong to.
+    /// The partitions that the records belong to.
     pub fn range(&self) -> HomeRange {
         match self {
             Self::One(item) => HomeRange::only(item.home()),
@@ -66,7 +65,7 @@ impl WantedRecords {
         }
     }
 
-    /// The number of records in all of these together. The sum saturates, since a peer may report
+    /// Returns the total number of records in `wants`. The sum saturates, since a peer may report
     /// any number.
     pub fn total<'a>(wants: impl IntoIterator<Item = &'a Self>) -> u64 {
         wants

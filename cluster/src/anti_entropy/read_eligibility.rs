@@ -1,7 +1,7 @@
-//! Tracks which homes this node may serve reads for: those in which it was in sync with another
-//! reader since it last started or stalled. There are two exceptions. The only reader of a home
-//! serves it at once. A node that reaches no other reader serves it 3 s after the start or stall
-//! ([`Settings::alone_after`]).
+//! Tracks which partitions this node may serve reads for: those in which it has been in sync with
+//! another reader since it last started or stalled. There are two exceptions. The only reader of a
+//! partition serves it at once. A node that reaches no other reader serves it 3 s after the start
+//! or stall ([`Settings::alone_after`]).
 //!
 //! It reads no clock and runs no session itself; it evaluates the results of sessions.
 
@@ -10,7 +10,7 @@ use crate::placement::PlacementTable;
 use model::{Home, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// When a node's answers may be out of date.
+/// The time limits that decide when a node's data counts as stale.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
     /// The longest time between two ticks that is not a stall. A node that stalled may have missed
@@ -19,19 +19,19 @@ pub struct Settings {
     /// How long a node waits after a start or a stall before it treats the other readers as
     /// unreachable.
     pub alone_after: Millis,
-    /// How long a node may have been away and still answer from its copy of the global home at
-    /// once.
+    /// How long a node may have been down and still use its copy of the global partition at once.
     pub away_max: Millis,
-    /// How long after a start the copy is used only if it is in sync. After that it is used anyway,
-    /// since a record that every node has lost would prevent a sync for ever.
+    /// How long after a start the node waits for its global partition to be in sync. After that it
+    /// uses its copy anyway, since a record that every node has lost would prevent a sync for ever.
     pub behind_max: Millis,
 }
 
-/// The homes that this node may serve reads for.
+/// Tracks the partitions that this node may serve reads for.
 ///
-/// Invariants: after a start or a stall, this node may serve a home only once it was in sync with
-/// another reader at a cutoff no earlier than that, or once [`Settings::alone_after`] has passed
-/// and no other reader is reachable; it never serves a home of which it is not a reader.
+/// Invariants: after a start or a stall, this node may serve a partition only once it was in sync
+/// with another reader at a cutoff no earlier than that event, or once [`Settings::alone_after`]
+/// has passed and no other reader is reachable. It never serves a partition of which it is not a
+/// reader.
 #[derive(Clone, Debug)]
 pub struct ReadEligibility {
     settings: Settings,
@@ -39,12 +39,12 @@ pub struct ReadEligibility {
     since: (Millis, Stamp),
     last: Millis,
     in_sync: BTreeMap<Home, Stamp>,
-    /// The last cutoff at which the global home was in sync, whether or not this node owns it.
+    /// The last cutoff at which the global partition was in sync, whether or not this node owns it.
     in_sync_global: Option<Stamp>,
     /// When the node started.
     started: Millis,
-    /// This node's copy of the global home may lack records that were written while the node was
-    /// away.
+    /// This node's copy of the global partition may lack records that were written while it was
+    /// down.
     is_behind: bool,
 }
 
@@ -88,8 +88,8 @@ impl ReadEligibility {
         self.since = (now, stamp);
     }
 
-    /// Records that a session found this node in sync with another reader of these homes, up to
-    /// `cutoff`.
+    /// Records that a session found this node in sync with another reader of these partitions, up
+    /// to `cutoff`.
     pub fn note_in_sync(&mut self, homes: &BTreeSet<Home>, cutoff: Stamp) {
         for home in homes {
             let last = self.in_sync.entry(*home).or_insert(cutoff);
@@ -100,8 +100,8 @@ impl ReadEligibility {
         }
     }
 
-    /// Applies a new table. A home that this node owns only from now on must be in sync first, even
-    /// if the node owned it before.
+    /// Applies a new placement table. A newly assigned partition must get in sync first, even if
+    /// this node owned it at some earlier time.
     pub fn retable(&mut self, table: &PlacementTable, me: NodeId) {
         self.in_sync.retain(|home, _| table.holds(me, *home));
     }
@@ -120,8 +120,8 @@ impl ReadEligibility {
         table.reads(me, home) && (self.last_in_sync(home).is_some() || alone)
     }
 
-    /// Whether this node may serve reads for `home` whoever is reachable: it was in sync, or is the
-    /// only reader.
+    /// Whether this node may serve reads for `home` regardless of which peers are reachable: it was
+    /// in sync, or is the only reader.
     pub fn is_surely_eligible(&self, home: Home, table: &PlacementTable, me: NodeId) -> bool {
         table.reads(me, home) && (self.last_in_sync(home).is_some() || table.readers(home).eq([me]))
     }
@@ -157,7 +157,8 @@ impl ReadEligibility {
         self.is_behind
     }
 
-    /// Whether `home` has no other reader, or none is reachable some time after `since`.
+    /// Whether `home` has no other reader, or none is reachable and `alone_after` has passed since
+    /// `since`.
     fn is_alone(
         &self,
         since: Millis,
@@ -176,11 +177,13 @@ impl ReadEligibility {
             || (!is_waiting && others.all(|reader| !reachable.contains(&reader)))
     }
 
-    /// The age of the last cutoff at which `home` was in sync. `stamp` is the stamp that a new
-    /// record would get now. Zero for the only owner, which misses nothing. `None` if the home was
-    /// not in sync since the last start or stall: this node's records of it may then be of any age,
-    /// even if it may serve them because no other reader is reachable. `None`, too, if this node
-    /// is no reader of the home: a new table may take it away while a request is on its way.
+    /// Returns the age of the last cutoff at which `home` was in sync, or zero if this node is its
+    /// only reader. `stamp` is the stamp that a new record would get now.
+    ///
+    /// `None` if the partition has not been in sync since the last start or stall. It may then be
+    /// arbitrarily stale, even if this node serves it because no other reader is reachable. Also
+    /// `None` if this node is not a reader: a new table may take the partition away during a
+    /// request.
     pub fn cutoff_age(
         &self,
         home: Home,
@@ -196,8 +199,8 @@ impl ReadEligibility {
             .map(|cutoff| Millis(stamp.ms().saturating_sub(cutoff.ms())))
     }
 
-    /// Whether being in sync at `cutoff` would be the first time for one of `homes` since the last
-    /// start or stall.
+    /// Whether a match at `cutoff` would put one of `homes` in sync for the first time since the
+    /// last start or stall.
     pub fn wants(&self, homes: &BTreeSet<Home>, cutoff: Stamp) -> bool {
         cutoff >= self.since.1 && homes.iter().any(|home| self.last_in_sync(*home).is_none())
     }
@@ -245,8 +248,8 @@ mod tests {
         Home::from_number(number).unwrap()
     }
 
-    /// Below home 100, this node shares the even homes with the other node and owns the odd ones
-    /// alone. The other node alone owns the rest.
+    /// Below partition 100, this node shares the even partitions with the other node and owns the
+    /// odd ones alone. The other node alone owns the rest.
     fn table() -> PlacementTable {
         let owners = |home: Home| match home.number() {
             0..100 if home.number() % 2 == 1 => vec![ME],

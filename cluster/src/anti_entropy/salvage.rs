@@ -1,39 +1,39 @@
 //! Salvages the records of a removed node: a live member takes the ones that owners lack, and keeps
 //! them for the owners.
 //!
-//! [`Salvage`] only decides. For each home, it sends the ids of all records to one live member (a
-//! *salvager*), which answers which of them every owner has synced. The others are sent to that
-//! member, and checked again later. The removed node never deletes a record: operators decide what
-//! happens to its disk.
+//! [`Salvage`] only decides. For each partition, it sends all record ids to one live member (a
+//! *salvager*), which reports the records that every owner has synced. The other records are sent
+//! to that member, and checked again later. The removed node never deletes a record: operators
+//! decide what happens to its disk.
 //!
-//! Invariants: it ends only after a last check of every home that was found, in which the owners
-//! had all of its records; it ends once. One home is in progress at a time. Nothing expires:
-//! without a live member it waits.
+//! Invariants: a salvage ends once, and only when the last check of every partition showed that its
+//! owners have all the records. One partition is in progress at a time. Nothing expires: without a
+//! live member, the salvage waits.
 
 use crate::id::{Millis, NodeId};
 use model::Home;
 use std::collections::{BTreeSet, VecDeque};
 
-/// The pauses of a salvage.
+/// The retry backoff of a salvage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
     /// The pause after a failure, or before records that were sent are checked again. It doubles
     /// with each attempt that makes no progress.
     pub pause_min: Millis,
-    /// The longest such pause.
+    /// The maximum pause between attempts.
     pub pause_max: Millis,
 }
 
-/// What has happened to a salvage.
+/// An event for the salvage state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The homes of which this node holds records, including hints.
+    /// The partitions in which this node stores records, including hints.
     Found(BTreeSet<Home>),
     /// The members that are believed to be alive.
     Salvagers(BTreeSet<NodeId>),
-    /// All records of the home in progress were checked.
+    /// All records of the current partition were checked.
     Given {
-        /// How many of them some owner still lacks.
+        /// Number of records that some owner still lacks.
         left: u64,
     },
     /// The records could not be read, or the member did not answer.
@@ -42,18 +42,18 @@ pub enum Input {
     Tick,
 }
 
-/// What a salvage asks the outside world to do.
+/// An action that the caller performs for a salvage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Find the homes of which this node holds records. Answered by [`Input::Found`] or
+    /// List the partitions in which this node stores records. Answered by [`Input::Found`] or
     /// [`Input::Failed`].
     Find,
-    /// Send the ids of all records of a home to a member, then the records that some owner lacks.
+    /// Send a member all record ids of a partition, then the records that some owner lacks.
     /// Answered by [`Input::Given`] or [`Input::Failed`].
     Give {
-        /// The home.
+        /// The partition to send.
         home: Home,
-        /// The member.
+        /// The receiving member.
         to: NodeId,
     },
     /// The owners have all records that this node held.
@@ -63,20 +63,20 @@ pub enum Output {
 /// The stage of a salvage.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum SalvageStage {
-    /// The homes are yet to be found.
+    /// The partitions have not been listed yet.
     Empty,
     Finding,
     Giving {
-        /// Homes to check in this round, the one in progress first.
+        /// Partitions to check in this round, the current one first.
         queue: VecDeque<Home>,
-        /// Homes to check again in the next round.
+        /// Partitions to check again in the next round.
         again: VecDeque<Home>,
         under_way: bool,
     },
     Over,
 }
 
-/// The state machine of a removed node. See the module.
+/// The state machine by which a removed node hands over the records that owners lack.
 #[derive(Clone, Debug)]
 pub struct Salvage {
     settings: Settings,
@@ -102,8 +102,8 @@ impl Salvage {
         }
     }
 
-    /// How many homes are not known to be complete on their owners; `None` before the homes are
-    /// found.
+    /// Number of partitions that are not known to be complete on their owners; `None` until the
+    /// partitions are listed.
     pub fn left(&self) -> Option<usize> {
         match &self.stage {
             SalvageStage::Empty | SalvageStage::Finding => None,
@@ -122,7 +122,7 @@ impl Salvage {
         waits.then_some(self.due)
     }
 
-    /// Takes one step. `now` never goes back.
+    /// Handles one event and appends the resulting actions to `out`. `now` must never decrease.
     pub fn handle(&mut self, input: Input, now: Millis, out: &mut Vec<Output>) {
         match (input, &mut self.stage) {
             (Input::Found(homes), SalvageStage::Finding) => {
@@ -318,8 +318,8 @@ mod tests {
     }
 
     proptest! {
-        /// Whatever the member answers, the salvage ends only after a last answer for each home
-        /// that nothing is left, and then it does.
+        /// For any sequence of responses, the salvage ends exactly when the last response for every
+        /// partition says that no record is missing.
         #[test]
         fn salvage_ends_once_the_last_check_of_each_home_finds_nothing_missing(
             numbers in vec(0..257u16, 0..6),

@@ -10,18 +10,18 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct Settings {
     /// The time from one session with a peer to the next.
     pub period: Millis,
-    /// The most sessions at a time, at least 1.
+    /// Maximum number of concurrent sessions, at least 1.
     pub sessions_max: usize,
     /// The longest pause after a session that failed. Pauses start at `period` and double.
     pub pause_max: Millis,
-    /// The same after sessions in which the peer sent an answer that no honest node sends.
+    /// The longest pause after a session in which the peer sent an invalid response.
     pub doubted_pause_max: Millis,
 }
 
-/// What has happened.
+/// An event for the session schedule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The nodes that share homes with this one. Sessions with others should be dropped.
+    /// The nodes that share partitions with this one. Sessions with other nodes should be dropped.
     Peers(BTreeSet<NodeId>),
     /// A session is over.
     Finished {
@@ -29,13 +29,13 @@ pub enum Input {
         peer: NodeId,
         /// Whether the session ran to the end.
         complete: bool,
-        /// Whether the peer sent an answer that no honest node sends.
+        /// Whether the peer sent a response that no correct node would send.
         doubted: bool,
     },
-    /// This node is believed to be back. If the last session with it failed, the next one is due at
-    /// once.
+    /// The given peer appears to be back. If the last session with it failed, the next one is due
+    /// at once.
     Up(NodeId),
-    /// A session with this node is due at once.
+    /// A session with the given peer is due at once.
     Wanted(NodeId),
     /// This peer runs a session of its own with the local node, which serves both.
     ComparedBy(NodeId),
@@ -60,7 +60,7 @@ struct ScheduledPeer {
     /// When the session in progress began.
     running: Option<Millis>,
     failures: u32,
-    /// The peer sent an invalid answer, so no event brings its next session forward.
+    /// The peer sent an invalid response, so no event brings its next session forward.
     doubted: bool,
 }
 
@@ -74,7 +74,7 @@ impl SyncSchedule {
         }
     }
 
-    /// Takes one step and appends the peers to start a session with now.
+    /// Handles one event, and appends to `out` the peers to start a session with now.
     ///
     /// `now` never goes back. `jitter` is a new random value for every call. It is added to the
     /// next pause, so that nodes do not stay in step.
@@ -100,8 +100,8 @@ impl SyncSchedule {
                     peer.due = peer.due.min(now);
                 }
             }
-            // Postponed by two periods, so that no own session begins while the peer keeps running
-            // its own.
+            // Wait two periods, so that this node starts no session while the peer keeps running
+            // them.
             Input::ComparedBy(node) => {
                 if let Some(peer) = self.peers.get_mut(&node) {
                     peer.due = peer

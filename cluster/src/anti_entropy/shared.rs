@@ -1,25 +1,25 @@
-//! Which homes two nodes compare, and which of these they compare as one.
+//! Decides which partitions two nodes compare, and which of these they compare as one set.
 
 use crate::id::NodeId;
 use crate::placement::PlacementTable;
 use model::{Home, HomeRange};
 use std::collections::BTreeSet;
 
-/// The homes that one node compares with another under a placement table. Both nodes derive the
-/// same list.
+/// The partitions that one node compares with another under a placement table. Both nodes derive
+/// the same list.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SharedHomes {
-    /// Homes that both own and that no node is joining or leaving. Their sets are added up and
+    /// Partitions that both nodes own and that are not in transit. Their sets are added up and
     /// compared as one.
     pub rest: BTreeSet<Home>,
-    /// Homes that are compared one by one: homes in transit, and [`Home::GLOBAL`] if the asking
-    /// node only keeps a copy of it.
+    /// Partitions that are compared separately: those in transit, and [`Home::GLOBAL`] if the
+    /// requesting node only keeps a copy of it.
     pub apart: BTreeSet<Home>,
 }
 
 impl SharedHomes {
-    /// The homes that `asker` compares with `asked`: those that both hold by the table, and
-    /// [`Home::GLOBAL`] if `asked` holds it, since every node keeps a copy of that.
+    /// Returns the partitions that `asker` compares with `asked`: those that the table assigns to
+    /// both, and [`Home::GLOBAL`] if `asked` holds it, since every node keeps a copy of that.
     pub fn of(table: &PlacementTable, asker: NodeId, asked: NodeId) -> Self {
         if asker == asked {
             return Self::default();
@@ -31,7 +31,7 @@ impl SharedHomes {
         Self { rest, apart }
     }
 
-    /// A single home that is compared by itself.
+    /// A single partition that is compared separately.
     pub fn only(home: Home) -> Self {
         Self {
             rest: BTreeSet::new(),
@@ -39,8 +39,8 @@ impl SharedHomes {
         }
     }
 
-    /// The same homes, each compared by itself. This costs more, but one home that differs does not
-    /// hide that the others are the same.
+    /// Marks every partition for separate comparison. This costs more, but one differing partition
+    /// no longer hides that the others are equal.
     pub fn one_by_one(self) -> Self {
         Self {
             apart: self.all(),
@@ -48,18 +48,18 @@ impl SharedHomes {
         }
     }
 
-    /// Whether there are no homes.
+    /// Whether the nodes share no partition.
     pub fn is_empty(&self) -> bool {
         self.rest.is_empty() && self.apart.is_empty()
     }
 
-    /// All homes, in both groups.
+    /// All partitions in `rest` and `apart`.
     pub fn all(&self) -> BTreeSet<Home> {
         self.rest.union(&self.apart).copied().collect()
     }
 
-    /// The homes that a range covers. A range of several homes covers only those that are compared
-    /// as one.
+    /// Returns the shared partitions in `range`. A range of several partitions covers only those in
+    /// `rest`.
     pub fn within(&self, range: HomeRange) -> BTreeSet<Home> {
         self.rest
             .range(range.first()..=range.last())
@@ -68,13 +68,13 @@ impl SharedHomes {
             .collect()
     }
 
-    /// The home of a range of one, if that home is compared by itself.
+    /// Returns the partition in `range` if there is exactly one and it is compared separately.
     pub fn apart_in(&self, range: HomeRange) -> Option<Home> {
         Some(range.first()).filter(|home| range.last() == *home && self.apart.contains(home))
     }
 
-    /// Splits a range of the homes that are compared as one into at most `parts` ranges, at least
-    /// one. Together they cover the same homes.
+    /// Splits the shared partitions in `range` into at most `parts` ranges that together cover
+    /// them. Zero `parts` counts as one.
     pub(crate) fn split(&self, range: HomeRange, parts: usize) -> Vec<HomeRange> {
         let homes: Vec<_> = self.within(range).into_iter().collect();
         let size = homes.len().div_ceil(parts.max(1)).max(1);

@@ -1,17 +1,18 @@
-//! Decides which of two nodes sends records if both compare the same homes with each other.
+//! Decides which of two nodes runs the repair if each has started a session with the other.
 //!
 //! It sends nothing itself, and takes the time as an argument.
 //!
-//! The node whose session began first sends them; if both began at once, the one with the smaller
-//! id. A peer's turn begins with its first question about a difference. It ends when the peer
-//! compares sums again, since it has then repaired what it found. A session that broke off asks no
-//! more questions, so a turn also ends some time after the peer's last sign of activity.
+//! The node whose session began first runs it; if both began at once, the one with the smaller id.
+//! A peer's turn begins with its first request about a difference. It ends when the peer compares
+//! sums again, since it has then repaired what it found. An aborted session sends no more requests,
+//! so a turn also ends some time after the peer's last activity.
 
 use crate::id::{Millis, NodeId};
 use crate::timing::REPAIR_TURN_LASTS;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The turns of a node's peers.
+/// Tracks which peers are running a repair with this node, so that it does not duplicate their
+/// work.
 ///
 /// Invariant: a peer that looks for differences but transfers no records delays this node's own
 /// repair once, not for ever.
@@ -29,18 +30,18 @@ pub struct PeerTurns {
 }
 
 impl PeerTurns {
-    /// A peer compares sums, so its last repair is done.
+    /// Notes that a peer is comparing sums, which means that its last repair is done.
     pub fn compares(&mut self, peer: NodeId) {
         self.moved.remove(&peer);
         self.searched.remove(&peer);
     }
 
-    /// A peer with precedence looks for differences.
+    /// Notes that a peer whose session takes precedence is looking for differences.
     pub fn searches(&mut self, peer: NodeId, now: Millis) {
         self.searched.insert(peer, now);
     }
 
-    /// The session of a peer transfers records.
+    /// Notes that a peer's session is transferring records.
     pub fn moves(&mut self, peer: NodeId, now: Millis) {
         self.moved.insert(peer, now);
         self.trusted.remove(&peer);

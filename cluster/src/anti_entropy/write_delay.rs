@@ -10,13 +10,13 @@ use std::time::Duration;
 
 /// The time between two measurements.
 const LOOK_EVERY: Millis = Millis(500);
-/// The fewest writes in one measurement. If there are fewer, they are measured together with later
-/// ones.
+/// Minimum number of writes in one measurement. If there are fewer, they are measured together with
+/// later ones.
 const WRITES_MIN: u64 = 20;
-/// If there are fewer writes for this long, pauses return to normal: no client is known to notice.
+/// If there are too few writes to measure for this long, pauses return to their normal length.
 const FORGOTTEN_AFTER: Millis = Millis(5_000);
-/// The tolerated mean delay, in percent of that without transfers. The slowest writes are delayed
-/// more.
+/// The tolerated mean write latency, in percent of the latency without transfers. The slowest
+/// writes are delayed more.
 const TOLERATED_PERCENT: u64 = 120;
 /// The longest pauses, in percent of normal ones. They are limited so that transfers still finish.
 const RESTS_PERCENT_MAX: u32 = 300;
@@ -24,13 +24,14 @@ const RESTS_PERCENT_MAX: u32 = 300;
 /// Client writes since a node started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClientWrites {
-    /// How many were acknowledged.
+    /// Number of acknowledged writes.
     pub count: u64,
-    /// Their total duration.
+    /// The total duration of the acknowledged writes.
     pub took: Duration,
 }
 
-/// The duration of client writes, without transfers and now.
+/// Compares write latency with its baseline, and lengthens the pauses between transfers if it
+/// rises.
 #[derive(Clone, Copy, Debug)]
 pub struct WriteDelay {
     /// Moving average of a write's duration without transfers; zero if unknown.

@@ -1,4 +1,4 @@
-//! The acknowledgement policy of a cluster: the chosen one, as its zones allow it.
+//! Derives the effective acknowledgement policy from the chosen one and the cluster's zones.
 
 use super::{ChosenSettings, ControlState};
 use crate::id::NodeId;
@@ -7,7 +7,7 @@ use model::Stamp;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl ControlState {
-    /// The policy in force. Cost: a pass over the rulings.
+    /// The acknowledgement policy in force. Costs one pass over the rulings.
     pub fn ack_policy(&self) -> AckPolicy {
         let mut policy = self.chosen_ack_policy();
         let sizes = self.zone_sizes(|_| true);
@@ -18,7 +18,8 @@ impl ControlState {
         policy
     }
 
-    /// The policy as operators left it: [`Durability::PreferZones`] if they chose no durability.
+    /// The policy that operators chose, with [`Durability::PreferZones`] if they chose no
+    /// durability.
     pub fn chosen_ack_policy(&self) -> AckPolicy {
         ChosenSettings::after(self.rulings(Stamp::MAX)).ack_policy
     }
@@ -32,7 +33,7 @@ impl ControlState {
             && (!needs_two_zones || self.zone_sizes(|node| nodes.contains(node)).len() > 1)
     }
 
-    /// How many of the counted members each named zone has.
+    /// Counts the members that match `is_counted` in each named zone.
     fn zone_sizes(&self, is_counted: impl Fn(&NodeId) -> bool) -> BTreeMap<&str, usize> {
         let mut sizes = BTreeMap::new();
         for (node, member) in self.members().into_iter().flatten() {

@@ -21,14 +21,14 @@ use model::record::SourceClass;
 use model::{AgentId, Stamp};
 use serde::{Deserialize, Serialize};
 
-/// With this many rulings no further right is granted. Rights can still be taken back, so there are
-/// at most twice as many rulings. One with a long prefix counts as several.
+/// Once there are this many rulings, no further right is granted. Rights can still be revoked, so
+/// the list can grow to twice this size. A ruling with a prefix counts as several.
 pub const RULINGS_MAX: usize = 8_192;
 
 /// The first byte of encoded rulings.
 const VERSION: u8 = 1;
 
-/// A decision of operators on agents, or on a setting.
+/// An operator's decision about an agent or a setting.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AuthorityRuling {
     /// Makes an agent a curator: it may retract what others claim, and judge their claims.
@@ -46,16 +46,16 @@ pub enum AuthorityRuling {
     /// one.
     OpenTiers(bool),
     // Version 2 added the variants below.
-    /// Admits an agent: its records count where only those of admitted agents do.
+    /// Admits an agent, so that its records count even if the cluster is closed to other agents.
     Admit(#[serde(with = "forms::agent")] AgentId),
-    /// Takes that back.
+    /// Revokes an agent's admission.
     Expel(#[serde(with = "forms::agent")] AgentId),
     /// Blocks an agent: its records do not count if nodes accept them after this time.
     Block(
         #[serde(with = "forms::agent")] AgentId,
         #[serde(with = "forms::stamp")] Stamp,
     ),
-    /// Takes that back.
+    /// Lifts the block on an agent.
     Unblock(#[serde(with = "forms::agent")] AgentId),
     /// Whether everybody's records count, or only those of admitted agents.
     OpenAgents(bool),
@@ -75,7 +75,7 @@ pub struct TimedRuling {
 }
 
 impl TimedRuling {
-    /// The bytes of rulings, for a backup: a version, then postcard.
+    /// Encodes rulings for a backup: a version byte, then postcard.
     pub fn encode_all(rulings: &[Self]) -> Vec<u8> {
         wire::encode(VERSION, &rulings)
     }
@@ -84,7 +84,7 @@ impl TimedRuling {
     ///
     /// # Errors
     ///
-    /// [`WireError`] for bytes that `encode_all` of this release cannot have made.
+    /// [`WireError`] if the bytes are malformed or have an unknown version.
     pub fn decode_all(bytes: &[u8]) -> Result<Vec<Self>, WireError> {
         wire::decode(VERSION, bytes)
     }
@@ -100,7 +100,7 @@ pub(super) struct AuthorityLog {
 }
 
 impl AuthorityLog {
-    /// The rulings of a restored cluster, which begins with those of another one.
+    /// Starts a log with the given rulings, as after a restore. Fails if they are out of order.
     pub(super) fn inherited(rulings: &[TimedRuling]) -> Result<Self, CommandRefusal> {
         let inherited = Self {
             rulings: rulings.to_vec(),
@@ -172,14 +172,15 @@ impl AuthorityLog {
     }
 }
 
-/// The standing that results from rulings.
+/// Computes the curators, tiers, admissions and lens settings that result from `rulings`.
 pub(super) fn standing(rulings: &[TimedRuling]) -> AuthorStanding {
     let mut standing = AuthorStanding {
         lenses: LensSettings::INHERITED,
         ..AuthorStanding::default()
     };
     let chosen = ChosenSettings::after(rulings);
-    // Releases with version 4 do not know these settings, and all nodes must answer alike.
+    // Releases with lens version 4 do not know these settings, and all nodes must give the same
+    // answers.
     if chosen.lenses.version > LensVersion::V4 {
         standing.lenses = chosen.lenses;
         for PrefixAppointment { agent, prefix } in chosen.appointments {
@@ -210,7 +211,7 @@ pub(super) fn standing(rulings: &[TimedRuling]) -> AuthorStanding {
 }
 
 impl AuthorityRuling {
-    /// The format version that has to be active for it.
+    /// The oldest format version that supports this ruling.
     pub fn since(&self) -> FormatVersion {
         if matches!(self, Self::Set(_)) {
             TYPED_SINCE
@@ -221,8 +222,8 @@ impl AuthorityRuling {
         }
     }
 
-    /// Whether it names an id under which formats 1 and 2 keep a setting. Operators neither see nor
-    /// make such a ruling as one on an agent.
+    /// Whether the ruling names a reserved id, under which formats 1 and 2 store a setting.
+    /// Operators can neither list nor create it as a ruling on an agent.
     pub fn is_reserved(&self) -> bool {
         match self {
             Self::Appoint(id)
@@ -237,7 +238,8 @@ impl AuthorityRuling {
         }
     }
 
-    /// As how many it counts towards [`RULINGS_MAX`], so that a state fits in one message.
+    /// How much this ruling counts towards [`RULINGS_MAX`]. Larger rulings weigh more, so that the
+    /// control state fits in one message.
     fn weight(&self) -> usize {
         if let Self::Set(RuledSetting::AppointFor(one) | RuledSetting::DismissFrom(one)) = self {
             1 + one.prefix.as_str().len().div_ceil(size_of::<AgentId>())
@@ -246,7 +248,7 @@ impl AuthorityRuling {
         }
     }
 
-    /// Whether both rulings are on the same matter, so that the later one counts.
+    /// Whether both rulings decide the same thing, so that the later one overrides the earlier.
     fn is_on_the_matter_of(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Appoint(a) | Self::Dismiss(a), Self::Appoint(b) | Self::Dismiss(b))
@@ -275,7 +277,8 @@ impl AuthorityRuling {
         }
     }
 
-    /// Whether it is on whose word counts at all. Version 2 brought these rulings.
+    /// Whether the ruling is about admitting or blocking agents. Format version 2 added these
+    /// rulings.
     fn is_on_admission(&self) -> bool {
         match self {
             Self::Admit(_)
@@ -292,8 +295,8 @@ impl AuthorityRuling {
         }
     }
 
-    /// Whether `later`, on the same matter, changes nothing: a blocked agent stays blocked from the
-    /// earlier time.
+    /// Whether this ruling makes `later` redundant. Both must decide the same thing. An agent that
+    /// is blocked twice stays blocked from the earlier time.
     fn implies(&self, later: &Self) -> bool {
         match (self, later) {
             (Self::Block(_, since), Self::Block(_, again)) => since <= again,
@@ -301,7 +304,7 @@ impl AuthorityRuling {
         }
     }
 
-    /// Whether this is the default, without any ruling.
+    /// Whether the ruling only restates the default.
     fn holds_unruled(&self) -> bool {
         matches!(
             self,
@@ -314,8 +317,8 @@ impl AuthorityRuling {
         )
     }
 
-    /// Whether it grants a right, or adds to the list without an earlier ruling: their number is
-    /// limited.
+    /// Whether the ruling is subject to `RULINGS_MAX`: it grants a right, or can grow the list
+    /// without undoing an earlier ruling.
     fn gives(&self) -> bool {
         matches!(
             self,

@@ -13,13 +13,13 @@ use std::num::NonZeroU8;
 /// out.
 const VERSION: u8 = 1;
 
-/// One change to the state.
+/// One change to the control state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ControlCommand {
     /// Founds a cluster of exactly these members. Each founder may propose it; the first one
     /// applied counts.
     Found {
-        /// The founding list.
+        /// The founding members.
         members: BTreeMap<NodeId, ClusterMember>,
         /// The settings at the start.
         settings: ClusterSettings,
@@ -33,28 +33,28 @@ pub enum ControlCommand {
     UpdateMember {
         /// The member.
         node: NodeId,
-        /// Its addresses, zone and versions from now on.
+        /// The member's new addresses, zone and versions.
         member: ClusterMember,
     },
-    /// Changes a setting. This moves no home: only a new table does.
+    /// Changes a setting. This moves no partition: only a new placement table does.
     SetSetting(ClusterSetting),
     /// Replaces the placement table, if the new one has the next epoch.
     SetTable(PlacementTable),
-    /// Replaces the goal, if the new one has the next epoch of goals. This moves no home either:
-    /// tables follow, step by step.
+    /// Replaces the goal (the target placement), if the new one has the next goal epoch. This moves
+    /// no partition: new tables follow step by step.
     SetGoal(PlacementTable),
-    /// Makes a node a member. It owns no home yet.
+    /// Makes a node a member. It owns no partition yet.
     Admit {
-        /// The node. An id that was removed never comes back.
+        /// The node to admit. The id of a removed node is refused.
         node: NodeId,
-        /// Its addresses, zone and versions.
+        /// The new member's addresses, zone and versions.
         member: ClusterMember,
     },
-    /// Starts or stops draining a member: the other nodes take over all its homes.
+    /// Starts or stops draining a member: the other nodes take over all its partitions.
     Drain {
         /// The member.
         node: NodeId,
-        /// Whether to drain it; `false` stops the drain.
+        /// `true` starts the drain, `false` cancels it.
         leaves: bool,
     },
     /// Removes a member at once and for ever: a dead one, or one that has been drained.
@@ -63,16 +63,16 @@ pub enum ControlCommand {
         node: NodeId,
     },
     /// Removes a member and admits another one in a single step, so that the new member gets the
-    /// homes of the old one.
+    /// partitions of the old one.
     Replace {
         /// The member that is removed, for ever.
         old: NodeId,
-        /// The node that replaces it.
+        /// The node that replaces `old`.
         node: NodeId,
-        /// Its addresses, zone and versions.
+        /// The new member's addresses, zone and versions.
         member: ClusterMember,
     },
-    /// Pauses or resumes the moves towards the goal. Homes in transit arrive all the same.
+    /// Pauses or resumes rebalancing. Partitions already in transit still finish their move.
     Pause(bool),
     /// Activates a format version. Only the next one can be activated, never an earlier one.
     Activate(FormatVersion),
@@ -88,14 +88,14 @@ pub enum ControlCommand {
     /// Sets a time mark: no later ruling counts at or before this time. The leader marks the time
     /// that it has closed.
     Mark(#[serde(with = "forms::stamp")] Stamp),
-    /// Changes a named entry, see [`super::ENTRIES_SINCE`]. `None` stands for no entry. The
-    /// proposer has seen `before`: if another change came first, this one is refused.
+    /// Changes a named entry by compare-and-swap: the command is refused if the value is no longer
+    /// `before`. Needs format version [`super::ENTRIES_SINCE`].
     SetEntry {
         /// The name of the entry.
         name: String,
-        /// Its present value.
+        /// The expected current value; `None` if the entry should not exist yet.
         before: Option<Vec<u8>>,
-        /// Its new value.
+        /// The new value; `None` deletes the entry.
         value: Option<Vec<u8>>,
     },
 }
@@ -108,11 +108,12 @@ pub enum ClusterSetting {
 }
 
 impl ControlCommand {
-    /// The founding of a cluster of `members`. It plans the first table, and brings no rulings.
+    /// Builds the command that founds a cluster of `members`, with a planned first table and no
+    /// rulings.
     ///
     /// # Errors
     ///
-    /// [`PlanError`] if there is no plan for them.
+    /// [`PlanError`] if no placement can be planned for these members and settings.
     pub fn found(
         members: BTreeMap<NodeId, ClusterMember>,
         settings: ClusterSettings,
@@ -131,7 +132,7 @@ impl ControlCommand {
         })
     }
 
-    /// Its bytes: a version, then postcard.
+    /// Encodes the command: a version byte, then postcard.
     pub fn encode(&self) -> Vec<u8> {
         wire::encode(VERSION, self)
     }
@@ -140,7 +141,7 @@ impl ControlCommand {
     ///
     /// # Errors
     ///
-    /// [`WireError`] for bytes that `encode` of this release cannot have made.
+    /// [`WireError`] if the bytes are malformed or have an unknown version.
     pub fn decode(bytes: &[u8]) -> Result<Self, WireError> {
         wire::decode(VERSION, bytes)
     }

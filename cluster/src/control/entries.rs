@@ -1,4 +1,4 @@
-//! Named entries: decisions of operators that the control plane keeps and does not read.
+//! Named entries: key-value pairs that the control plane replicates without interpreting them.
 
 use super::FormatVersion;
 use super::state::CommandRefusal;
@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-/// The version that brought entries.
+/// The format version that introduced named entries.
 pub const ENTRIES_SINCE: FormatVersion = FormatVersion(2);
-/// The most bytes that all names and values may take. With the greatest number of rulings, a state
-/// still fits in one message between nodes.
+/// Maximum total size of all entry names and values. Even with the maximum number of rulings, the
+/// control state then fits in one message between nodes.
 pub const ENTRIES_BYTES_MAX: usize = 192 << 10;
 
 /// Values by name.
@@ -21,7 +21,7 @@ impl Entries {
         self.0.get(name).map(Vec::as_slice)
     }
 
-    /// The entries whose names begin like this.
+    /// Iterates over the entries whose names start with `beginning`.
     pub(super) fn beginning<'a>(
         &'a self,
         beginning: &'a str,
@@ -63,7 +63,7 @@ impl Entries {
         }
     }
 
-    /// Whether they are within [`ENTRIES_BYTES_MAX`].
+    /// Whether the entries fit within [`ENTRIES_BYTES_MAX`].
     pub(super) fn fit(&self) -> bool {
         self.bytes() <= ENTRIES_BYTES_MAX
     }

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::id::{NodeId, NodeKey};
 
-/// A new cluster of the nodes 1, 2, …, in the zones that the letters name.
+/// Founds a cluster of the nodes 1, 2, …, one per letter of `zones`; the letter is the node's zone.
 pub(crate) fn founded(zones: &str, copies: u8) -> ControlState {
     let nodes = (1..).map(NodeId).zip(zones.chars());
     let members = nodes.map(|(id, zone)| (id, member(id, zone))).collect();

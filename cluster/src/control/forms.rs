@@ -64,7 +64,7 @@ pub(super) mod tier {
     }
 }
 
-/// A lens, as its word in requests.
+/// Serialises a lens as the name that requests use.
 pub(super) mod lens {
     use model::lens::Lens;
     use serde::de::Error;

@@ -1,12 +1,13 @@
-//! High-water marks of control logs: how far each node's log ever was, remembered by its peers.
+//! High-water marks of control logs: peers remember the furthest position that each node's log has
+//! reached.
 //!
-//! On one disk a vote is never taken back, and the committed part of the log only grows. So a node
+//! On one disk, a vote never goes backwards and the committed part of the log only grows. So a node
 //! that once reported more than it has now runs on an **older copy of its disk**: a virtual machine
-//! was rolled back, or a folder restored. It may have forgotten a vote, or a committed entry that
-//! counted on its copy, and cannot notice that by itself.
+//! was rolled back, or a folder restored. It may have forgotten a vote, or an entry whose commit
+//! relied on its copy, and cannot notice that by itself.
 //!
 //! Its peers therefore return the highest mark that it ever reported. The mark carries the node's
-//! own seal, so no peer can make a node believe that it was further than it was.
+//! own seal (a MAC), so no peer can forge a higher one.
 
 use crate::id::NodeId;
 use crate::placement::NODES_MAX;
@@ -22,7 +23,7 @@ const VERSION: u8 = 1;
 pub struct HighWater {
     /// The node's last vote, or the leader that it knows: the term, and the node.
     pub vote: (u64, NodeId),
-    /// The last entry that it knows to be committed.
+    /// The index of the last entry that the node knows to be committed.
     pub decided: u64,
 }
 
@@ -59,7 +60,7 @@ impl SealedHighWater {
         is_own.then_some(self.mark)
     }
 
-    /// Its bytes: a version, then postcard.
+    /// Encodes the sealed mark: a version byte, then postcard.
     pub fn encode(&self) -> Vec<u8> {
         wire::encode(VERSION, self)
     }
@@ -68,7 +69,7 @@ impl SealedHighWater {
     ///
     /// # Errors
     ///
-    /// [`WireError`] for bytes that `encode` of this release cannot have made.
+    /// [`WireError`] if the bytes are malformed or have an unknown version.
     pub fn decode(bytes: &[u8]) -> Result<Self, WireError> {
         wire::decode(VERSION, bytes)
     }

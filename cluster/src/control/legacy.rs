@@ -1,9 +1,9 @@
 //! How formats 1 and 2 keep a [`RuledSetting`]: as grants of a tier to **reserved ids**.
 //!
-//! Nobody has the key of such an id, so a release that does not know it keeps the grant and changes
-//! no answer by it. Rulings are never rewritten, so every release reads these. They are written
-//! only while version 3 is not active. `docs/formats.md` has the ids, and no other module knows
-//! them.
+//! Nobody has the private key of such an id, so a release that does not know the id stores the
+//! grant without any effect on answers. Rulings are never rewritten, so every release must read
+//! this encoding. It is written only until version 3 is active. `docs/formats.md` lists the ids; no
+//! other module knows them.
 
 use super::{AuthorityRuling, PrefixAppointment, RuledSetting, TimedRuling};
 use crate::zones::{AckPolicy, Durability};
@@ -34,7 +34,8 @@ const DURABILITIES: [(Durability, u8, SourceClass); 4] = [
     (Durability::Local, 2, SourceClass::Anecdotal),
     (Durability::PreferZones, 1, SourceClass::Community),
 ];
-/// In the id of a piece of an appointment: where its number stands, and how much text follows.
+/// An appointment is split into pieces, one per id. These are the offset of the piece number in the
+/// id, and the size of the payload after it.
 const NUMBER_AT: usize = 16;
 const PIECE_BYTES: usize = 15;
 
@@ -53,8 +54,8 @@ pub(super) fn founded() -> TimedRuling {
     }
 }
 
-/// The rulings for a change, if it has a spelling. `asked` makes an id new, so that a value can be
-/// chosen again after another one.
+/// Encodes a setting change as legacy rulings; `None` if it has no legacy encoding. `asked` makes
+/// the id unique, so that an earlier value can be chosen again.
 pub(super) fn write(change: &RuledSetting, asked: Stamp) -> Option<Vec<AuthorityRuling>> {
     let asked = asked.to_bits().to_be_bytes();
     let ruling = match change {
@@ -85,7 +86,7 @@ pub(super) fn write(change: &RuledSetting, asked: Stamp) -> Option<Vec<Authority
     Some(vec![ruling])
 }
 
-/// Reads rulings in their order.
+/// Decodes setting changes from legacy rulings, which must be fed in order.
 #[derive(Debug, Default)]
 pub(super) struct GrantReader {
     /// The pieces of appointments so far.
@@ -93,7 +94,7 @@ pub(super) struct GrantReader {
 }
 
 impl GrantReader {
-    /// The changes that the next ruling makes; none if it is one on an agent.
+    /// Returns the setting changes that the next ruling encodes; empty for a ruling on an agent.
     pub(super) fn read(&mut self, ruled: &TimedRuling) -> Vec<RuledSetting> {
         if *ruled == founded() {
             return RuledSetting::founded(LensVersion::V5).into();
@@ -163,7 +164,7 @@ fn pieces(appointment: &PrefixAppointment) -> Vec<AgentId> {
         .collect()
 }
 
-/// These parts, filled up with zeros.
+/// Concatenates `parts` into an id, padded with zeros.
 fn id(parts: &[&[u8]]) -> AgentId {
     let mut bytes = parts.iter().copied().flatten();
     AgentId(std::array::from_fn(|_| bytes.next().copied().unwrap_or(0)))

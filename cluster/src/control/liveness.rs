@@ -1,7 +1,7 @@
-//! Notices that the control plane decides nothing, although enough voters are alive.
+//! Detects that the control plane commits nothing although enough voters are alive.
 //!
-//! A leader is no proof of progress: it keeps its office while every one of its messages times
-//! out. So this goes by what is applied.
+//! Having a leader does not prove progress: it stays leader even while all its messages time out.
+//! So this module watches the applied index.
 
 use crate::id::Millis;
 
@@ -9,20 +9,21 @@ use crate::id::Millis;
 /// that Raft's timeouts allow for takes less.
 const STALLED_AFTER: Millis = Millis(15_000);
 
-/// What a node sees of Raft at one moment.
+/// A node's view of Raft at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CommitSample {
     /// Whether enough voters are alive. If not, other findings name the cause.
     pub sees_quorum: bool,
     /// Whether the node hears a leader, or leads and is heard by a quorum.
     pub is_led: bool,
-    /// The index of the last entry that it applied.
+    /// The index of the last entry that this node applied.
     pub applied: u64,
-    /// The index of the last entry that it knows of: in its log, or applied by another member.
+    /// The index of the last entry that this node knows of: in its own log, or applied by another
+    /// member.
     pub known: u64,
 }
 
-/// Since when a node waits for the control plane in vain.
+/// Tracks how long the control plane has made no progress.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct CommitWatch {
     applied: u64,
@@ -30,8 +31,8 @@ pub struct CommitWatch {
 }
 
 impl CommitWatch {
-    /// Takes the next sample. Returns for how long the control plane has stood still, once that is
-    /// too long.
+    /// Records a sample. Returns how long the control plane has been stalled, or `None` below
+    /// `STALLED_AFTER`.
     pub fn observe(&mut self, sample: CommitSample, now: Millis) -> Option<Millis> {
         let has_advanced = sample.applied > self.applied;
         let is_idle = sample.is_led && sample.applied >= sample.known;
@@ -54,7 +55,7 @@ mod tests {
         known: 7,
     };
 
-    /// Whether it is stalled after a sample for each of twenty seconds.
+    /// Feeds one sample per second for twenty seconds, and returns whether a stall is reported.
     fn is_stalled(sample: impl Fn(u64) -> CommitSample) -> bool {
         let mut watch = CommitWatch::default();
         let seen = (0..=20).map(|second| watch.observe(sample(second), Millis(second * 1_000)));

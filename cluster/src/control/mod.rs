@@ -6,9 +6,9 @@
 //! So nodes of two releases that plan differently still agree.
 //!
 //! The state holds two placement tables: the one in force, and the **goal**, which was planned for
-//! the present members and settings. [`steps`] leads from one to the other, a few homes at a time.
-//! So a change of the cluster is a series of small commands, and continues where it stopped if a
-//! node dies.
+//! the present members and settings. [`steps`] leads from one to the other, a few partitions at a
+//! time. So a change of the cluster is a series of small commands, and continues where it stopped
+//! if a node dies.
 //!
 //! Other decisions of operators, such as the keys of clients, are kept in named **entries**. This
 //! module does not read their values, so that a new kind of decision needs no new command.
@@ -71,8 +71,7 @@ pub const ZONE_BYTES_MAX: usize = 64;
 /// A node of the cluster, as the others know it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ClusterMember {
-    /// Its public key. The node's id is the beginning of the key, so another key is another node,
-    /// and the key never changes.
+    /// The node's public key. It never changes, since the node's id is a prefix of it.
     pub key: NodeKey,
     /// The address for calls from other nodes.
     pub rpc: SocketAddr,
@@ -80,10 +79,10 @@ pub struct ClusterMember {
     pub gossip: SocketAddr,
     /// The address for clients' requests.
     pub api: SocketAddr,
-    /// Its failure domain; see [`crate::placement::StorageNode::zone`]. At most [`ZONE_BYTES_MAX`]
-    /// bytes.
+    /// The node's failure domain; see [`crate::placement::StorageNode::zone`]. At most
+    /// [`ZONE_BYTES_MAX`] bytes.
     pub zone: String,
-    /// The format versions that it speaks.
+    /// The format versions that the node supports.
     pub versions: VersionRange,
 }
 

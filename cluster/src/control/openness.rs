@@ -1,23 +1,24 @@
 //! Decides whether a node without access keys may believe that its cluster has none.
 //!
-//! The first key may be made while a node is down or stalled. It is decided by a majority of the
-//! voters, so any other majority includes a node that has it. A node therefore **confirms** that
-//! the cluster is open by taking over the states of a majority. That needs no leader, and holds for
-//! as long as the node runs without a pause.
+//! The first key may be created while a node is down or stalled. A majority of the voters commits
+//! it, so any other majority includes a node that has it. A node therefore **confirms** that the
+//! cluster is open by fetching the control states of a majority. That needs no leader, and stays
+//! valid for as long as the node runs without a stall.
 //!
-//! A node that runs on and is cut off keeps its confirmation: otherwise no open cluster could
-//! answer without a majority.
+//! A running node that is cut off keeps its confirmation: otherwise no open cluster could answer
+//! without a majority.
 
 use crate::{Millis, NodeId};
 use std::collections::BTreeSet;
 
-/// A node that stood still for longer confirms anew.
+/// After a longer stall than this, a node must confirm again that the cluster has no access key.
 const PAUSE_MAX: Millis = Millis(2_500);
-/// The same for a node that saw no majority before the pause. Others would have had to come back
-/// for a decision, and if they did not, it cannot confirm at all.
+/// The stall limit for a node that saw no majority beforehand. It is longer because creating a key
+/// needs other nodes to return, and if they have not, this node cannot confirm at all.
 const LONE_PAUSE_MAX: Millis = Millis(60_000);
 
-/// Until when a node counts as having run without a pause since it confirmed.
+/// A lease on a node's confirmation that the cluster has no access key. It lapses if the node
+/// stalls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OpennessLease(Option<Millis>);
 
@@ -45,8 +46,8 @@ impl OpennessLease {
     }
 }
 
-/// Whether one of these nodes took part in every decision. `quorums_of` has the sets of voters; a
-/// node that does not know them has to hear all members.
+/// Whether `nodes` overlaps every quorum, so that each committed entry is on at least one of them.
+/// `quorums_of` lists the voter sets; if it is empty, `nodes` must include all members.
 pub fn witness_all_decisions(
     nodes: &BTreeSet<NodeId>,
     members: &BTreeSet<NodeId>,

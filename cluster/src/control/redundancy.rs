@@ -1,4 +1,4 @@
-//! Whether the cluster has its copies and votes again after it lost a disk.
+//! Decides whether the cluster has regained its copies and voters after losing a disk.
 
 use super::ControlState;
 use crate::id::NodeId;
@@ -6,26 +6,27 @@ use crate::placement::homes;
 use model::Home;
 use std::collections::BTreeSet;
 
-/// The fewest voters that outlive one of them.
+/// The smallest number of voters that tolerates the failure of one.
 const VOTERS_MIN: usize = 3;
 
-/// Whether a node that has started still makes up for a lost disk. It stays unready for that time,
-/// so that an orchestrator which waits for readiness does not take the next disk.
+/// Whether a newly started node is still restoring the copies of a lost disk. It stays unready
+/// meanwhile, so that an orchestrator which waits for readiness does not replace the next disk.
 ///
-/// The wait never begins again: after a removal, all running nodes fetch copies at once.
+/// A finished wait never restarts: after a removal, all running nodes fetch copies, and would
+/// become unready together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CopyWait {
-    /// The node knows no state yet in which it is a member.
+    /// The node has not yet seen a control state in which it is a member.
     #[default]
     Undecided,
-    /// It was to fetch missing copies, and the cluster still lacks copies or voters.
+    /// The node started with copies to fetch, and the cluster still lacks copies or voters.
     Fetching,
-    /// It waits no longer.
+    /// The wait is over, or was not needed.
     Over,
 }
 
 impl CopyWait {
-    /// The wait of node `me` once it knows this state.
+    /// Returns the next wait state of node `me`, given the current control state and voters.
     #[must_use]
     pub fn after(self, me: NodeId, state: &ControlState, voters: &BTreeSet<NodeId>) -> Self {
         let is_member = state
@@ -47,7 +48,7 @@ impl CopyWait {
 }
 
 impl ControlState {
-    /// The homes that fewer nodes hold completely than should.
+    /// The under-replicated partitions: those with too few complete copies.
     pub fn short_homes(&self) -> impl Iterator<Item = Home> {
         let due = self.copies_due();
         #[cfg(feature = "planted")]
@@ -62,13 +63,14 @@ impl ControlState {
         })
     }
 
-    /// How many copies each home has once nothing moves.
+    /// The number of copies that each partition has once rebalancing is done.
     pub(super) fn copies_due(&self) -> usize {
         let copies = self.settings().map_or(1, |it| it.replication_factor.get());
         usize::from(copies).min(self.count_staying())
     }
 
-    /// Whether the leader has yet to give out votes before the cluster outlives any voter.
+    /// Whether the leader must still change the voters before the cluster can tolerate the failure
+    /// of any one.
     pub(super) fn lacks_voters(&self, voters: &BTreeSet<NodeId>) -> bool {
         voters.iter().any(|voter| self.was_removed(*voter))
             || (voters.len() < VOTERS_MIN && self.count_staying() >= VOTERS_MIN)

@@ -1,6 +1,6 @@
 //! The settings that have a history: lenses, the write policy, and curators of prefixes.
 //!
-//! Each change is a ruling. So it has a time after the last mark, and a place in backups.
+//! Each change is a ruling, so it takes effect after the last time mark and is included in backups.
 
 use super::{AuthorityRuling, FormatVersion, TYPED_SINCE, TimedRuling, forms, legacy};
 use crate::zones::{AckPolicy, Durability};
@@ -22,7 +22,7 @@ pub enum RuledSetting {
     AckPolicy(AckPolicy),
     /// Makes an agent the curator of a prefix.
     AppointFor(PrefixAppointment),
-    /// Takes that back.
+    /// Dismisses an agent as the curator of a prefix.
     DismissFrom(PrefixAppointment),
 }
 
@@ -32,7 +32,7 @@ pub struct PrefixAppointment {
     /// The agent.
     #[serde(with = "forms::agent")]
     pub agent: AgentId,
-    /// The prefix, never that of all subjects.
+    /// The subject prefix. It never covers all subjects.
     #[serde(with = "forms::prefix")]
     pub prefix: SubjectPrefix,
 }
@@ -40,7 +40,7 @@ pub struct PrefixAppointment {
 /// The settings that result from rulings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChosenSettings {
-    /// The lenses. Under version 4 the default is chosen, and does not count yet.
+    /// The lens version and default lens. Under lens version 4, a chosen default has no effect yet.
     pub lenses: LensSettings,
     /// The write policy: with [`Durability::PreferZones`] if operators chose no durability.
     pub ack_policy: AckPolicy,
@@ -49,7 +49,7 @@ pub struct ChosenSettings {
 }
 
 impl RuledSetting {
-    /// The changes among these rulings, of every format version, each with its time.
+    /// Extracts the setting changes from rulings of any format version, each with its time.
     pub fn history(rulings: &[TimedRuling]) -> impl Iterator<Item = (Stamp, Self)> {
         let mut reader = legacy::GrantReader::default();
         rulings.iter().flat_map(move |ruled| {
@@ -62,8 +62,8 @@ impl RuledSetting {
         })
     }
 
-    /// The rulings that make this change under a format version, in the order in which they are to
-    /// be decided. `None` if that version cannot hold it.
+    /// Encodes this change as rulings for the `active` format version, in the order in which to
+    /// commit them. `None` if that version cannot express the change.
     pub fn rulings(self, active: FormatVersion, asked: Stamp) -> Option<Vec<AuthorityRuling>> {
         match active >= TYPED_SINCE {
             true => Some(vec![AuthorityRuling::Set(self)]),
@@ -71,7 +71,7 @@ impl RuledSetting {
         }
     }
 
-    /// What a new cluster begins with.
+    /// The initial settings of a new cluster.
     pub(super) fn founded(lenses: LensVersion) -> [Self; 3] {
         [
             Self::LensVersion(lenses.number()),
@@ -85,8 +85,8 @@ impl RuledSetting {
 }
 
 impl TimedRuling {
-    /// The first rulings of a new cluster whose founders all have lens version 5 or later. From
-    /// [`TYPED_SINCE`] on they make that version the active one.
+    /// The first rulings of a new cluster whose founders all support lens version 5 or later. If
+    /// `format` is at least [`TYPED_SINCE`], the rulings also activate that format version.
     pub fn founded(format: FormatVersion) -> Vec<Self> {
         if format < TYPED_SINCE {
             return vec![legacy::founded()];
@@ -99,8 +99,8 @@ impl TimedRuling {
             .collect()
     }
 
-    /// The next ruling of a cluster that begins with access keys: its operator knows the agents
-    /// before there are claims, so tiers are closed.
+    /// The extra ruling of a cluster that is founded with access keys. It closes tiers, since the
+    /// operator knows the agents before there are claims.
     pub fn founded_with_keys() -> Self {
         Self {
             at: Stamp::end_of_ms(0),
@@ -149,7 +149,7 @@ pub(super) fn is_repeated(change: &RuledSetting, rulings: &[TimedRuling]) -> boo
     }
 }
 
-/// The nearest version that this release has.
+/// Returns the supported lens version that is nearest to `number`.
 fn lens_version(number: u32) -> LensVersion {
     match number {
         ..=4 => LensVersion::V4,

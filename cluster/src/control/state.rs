@@ -17,7 +17,7 @@ use std::num::NonZeroU8;
 
 /// The first byte of an encoded state.
 const VERSION: u8 = 1;
-/// The same of a state with entries: the state, then they.
+/// The first byte of an encoded state that is followed by its named entries.
 const VERSION_WITH_ENTRIES: u8 = 2;
 
 /// Members, placement, settings, and rulings on curators and tiers. It is empty before the
@@ -45,32 +45,33 @@ struct FoundedCluster {
     /// The active version of the formats.
     active: FormatVersion,
     authorities: AuthorityLog,
-    /// Encoded behind the rest, see [`ControlState::encode`].
+    /// Encoded after the other fields; see [`ControlState::encode`].
     #[serde(skip)]
     entries: Entries,
 }
 
-/// The input of a plan, besides the plan before it.
+/// The inputs of the placement planner, other than the previous plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct PlanBasis {
-    /// The nodes that may own homes, with their zones.
+    /// The nodes that may own partitions, with their zones.
     zones: BTreeMap<NodeId, String>,
     copies: NonZeroU8,
 }
 
-/// How many commands were applied since the founding, itself included, by outcome.
+/// Counts of the applied commands by outcome, including the founding command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CommandHistory {
-    /// Those that changed something.
+    /// Number of commands that changed the state.
     pub changed: u64,
-    /// Those whose result was in place already.
+    /// Number of commands whose result was already in place.
     pub unchanged: u64,
-    /// Those that were refused.
+    /// Number of refused commands.
     pub refused: u64,
 }
 
 impl CommandHistory {
-    /// All of them. Of two states of one cluster, the one with more is the later one.
+    /// Total number of applied commands. Within one cluster, the state with the higher number is
+    /// newer.
     pub fn applied(self) -> u64 {
         self.changed
             .saturating_add(self.unchanged)
@@ -89,10 +90,10 @@ pub enum CommandOutcome {
     Refused(CommandRefusal),
 }
 
-/// Why a command changes nothing.
+/// Why a control command was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum CommandRefusal {
-    /// Found a cluster first.
+    /// No cluster has been founded yet.
     #[error("there is no cluster yet")]
     NotFounded,
     /// Other nodes founded a cluster here. Join it.
@@ -101,8 +102,8 @@ pub enum CommandRefusal {
     /// No members, or more than [`NODES_MAX`].
     #[error("a cluster has 1 to {NODES_MAX} members, not {0}")]
     Members(usize),
-    /// Its key is another node's, its zone's name is too long, or its range of versions is empty.
-    /// Correct its settings.
+    /// The node's key does not match its id, its zone name is too long, or its version range is
+    /// empty. Correct its settings.
     #[error(
         "node {0} has another node's key, a zone longer than {ZONE_BYTES_MAX} bytes, or a reversed \
          range of versions"
@@ -120,19 +121,19 @@ pub enum CommandRefusal {
     /// An id is never used again. Start the node with an empty data folder: it gets a new one.
     #[error("node {0} was removed from this cluster, and its id cannot be used again")]
     Removed(NodeId),
-    /// At least one member must be able to own homes. Admit another node first.
+    /// At least one member must be able to own partitions. Admit another node first.
     #[error("node {0} is the last member that may own partitions")]
     Last(NodeId),
-    /// No other node has all records of some home. Bring the node back, or restore its records from
-    /// a backup.
+    /// The node has the only complete copy of a partition. Bring the node back, or restore its
+    /// records from a backup.
     #[error("node {0} has the only complete copy of one of its partitions")]
     OnlyCopy(NodeId),
-    /// Members were drained or removed since the goal was planned, or it has homes in transit. Plan
-    /// again.
+    /// Members were drained or removed since the goal was planned, or the goal has partitions in
+    /// transit. Plan again.
     #[error("the goal assigns partitions to nodes that may not own any")]
     Goal,
-    /// Run a release on the node that speaks the active version, or found the cluster with builds
-    /// that have a version in common.
+    /// The node does not support this format version. Run a release on it that does, or found the
+    /// cluster with builds that have a version in common.
     #[error("node {0} does not speak version {1}")]
     Mute(NodeId, FormatVersion),
     /// Versions are activated one after the other, and there is no way back. Ask for the next one.
@@ -142,8 +143,8 @@ pub enum CommandRefusal {
         next = .1
     )]
     Order(FormatVersion, FormatVersion),
-    /// The list of rulings is full for ever, since rulings are never deleted. Rights can still be
-    /// taken back.
+    /// The list of rulings is permanently full, since rulings are never deleted. Rights can still
+    /// be revoked.
     #[error(
         "there are {RULINGS_MAX} rulings on curators and tiers, so no further right can be granted"
     )]
@@ -151,19 +152,19 @@ pub enum CommandRefusal {
     /// The last possible time was marked, or the rulings of a founding are out of order.
     #[error("the ruling cannot be given a later time than those before it")]
     Time,
-    /// Activate that version first.
+    /// The command needs this format version. Activate it first.
     #[error("version {0} must be active first")]
     Early(FormatVersion),
-    /// Look at the entry, and decide again.
+    /// A concurrent change came first. Read the current state and retry.
     #[error("it conflicts with a concurrent change")]
     Overtaken,
-    /// Remove entries that are no longer needed.
+    /// The named entries would exceed their size limit. Remove those that are no longer needed.
     #[error("the control plane has no room for it")]
     Room,
 }
 
 impl CommandOutcome {
-    /// Its bytes, for an answer to another node: a version, then postcard.
+    /// Encodes the outcome for a response to another node: a version byte, then postcard.
     pub fn encode(&self) -> Vec<u8> {
         wire::encode(VERSION, self)
     }
@@ -172,7 +173,7 @@ impl CommandOutcome {
     ///
     /// # Errors
     ///
-    /// [`WireError`] for bytes that `encode` of this release cannot have made.
+    /// [`WireError`] if the bytes are malformed or have an unknown version.
     pub fn decode(bytes: &[u8]) -> Result<Self, WireError> {
         wire::decode(VERSION, bytes)
     }
@@ -184,7 +185,7 @@ impl ControlState {
         self.founded.as_ref().map(|founded| founded.cluster)
     }
 
-    /// Its members by id; `None` before the founding.
+    /// The cluster's members by id; `None` before the founding.
     pub fn members(&self) -> Option<&BTreeMap<NodeId, ClusterMember>> {
         self.founded.as_ref().map(|founded| &founded.members)
     }
@@ -204,8 +205,8 @@ impl ControlState {
         self.history
     }
 
-    /// The table that the present one moves towards; `None` before the founding. Its epoch counts
-    /// the goals.
+    /// The target placement table, which has its own sequence of epochs; `None` before the
+    /// founding.
     pub fn goal(&self) -> Option<&PlacementTable> {
         self.founded.as_ref().map(|founded| &founded.goal)
     }
@@ -242,7 +243,7 @@ impl ControlState {
         self.founded.as_ref()?.entries.get(name)
     }
 
-    /// The entries whose names begin like this, in the order of their names.
+    /// Iterates in name order over the entries whose names start with `beginning`.
     pub fn entries<'a>(&'a self, beginning: &'a str) -> impl Iterator<Item = (&'a str, &'a [u8])> {
         self.founded
             .iter()
@@ -257,7 +258,8 @@ impl ControlState {
             .copied()
     }
 
-    /// Whether this member is draining, holds no home, and gets none by the goal.
+    /// Whether this member is draining, and has no partition in either the current table or the
+    /// goal.
     pub fn is_spare(&self, node: NodeId) -> bool {
         self.founded
             .as_ref()
@@ -279,26 +281,27 @@ impl ControlState {
             .is_some_and(|founded| founded.removed.contains(&node))
     }
 
-    /// Whether moves are paused: no further home starts to move.
+    /// Whether rebalancing is paused, so that no further partition starts to move.
     pub fn is_paused(&self) -> bool {
         self.founded.as_ref().is_some_and(|founded| founded.paused)
     }
 
-    /// The next command on the way to the placement that settings and members ask for; `None` if
-    /// there is nothing to do now. Only the leader proposes it. A proposal by any other node is
-    /// refused by its epoch.
+    /// Returns the next command towards the placement that the settings and members require; `None`
+    /// if there is nothing to do now. Only the leader proposes it; the epoch check refuses a stale
+    /// proposal from another node.
     ///
     /// The arguments are reports of members that use the present table:
     ///
-    /// - `taken`: the homes in transit of which every owner has all records that each reader holds;
+    /// - `taken`: the partitions in transit in which every owner has all records of every reader;
     /// - `there`: the members that use the present table;
-    /// - `empty`: those of them that hold no hint, and no record of a home that is not theirs.
+    /// - `empty`: the members in `there` that hold no hint, and no record of a partition that is
+    ///   not theirs.
     ///
-    /// Cost: that of a plan if members or settings have changed.
+    /// This runs the placement planner if members or settings have changed.
     ///
     /// # Errors
     ///
-    /// [`PlanError`] if there is no plan.
+    /// [`PlanError`] if no placement can be planned for the members and settings.
     pub fn next(
         &self,
         taken: &BTreeSet<Home>,
@@ -340,8 +343,8 @@ impl ControlState {
         Ok(then)
     }
 
-    /// How many homes still have to move for the present members and settings, even if that goal is
-    /// not planned yet.
+    /// Number of partitions that still have to move for the present members and settings, even if
+    /// that goal is not planned yet.
     pub fn homes_to_move(&self) -> usize {
         let Some(founded) = &self.founded else {
             return 0;
@@ -384,7 +387,7 @@ impl ControlState {
         outcome
     }
 
-    /// The cluster after the command.
+    /// Returns the cluster as it would be after `command`, or the reason to refuse the command.
     fn changed(&self, command: &ControlCommand) -> Result<FoundedCluster, CommandRefusal> {
         if let ControlCommand::Found {
             members,
@@ -428,7 +431,8 @@ impl ControlState {
                 if next.active < ruling.since() {
                     return Err(CommandRefusal::Early(ruling.since()));
                 }
-                // It was spelt before the activation, and might pass for a repetition.
+                // This legacy ruling was encoded before the activation, and could be mistaken for a
+                // duplicate.
                 if next.active >= TYPED_SINCE && ruling.is_reserved() {
                     return Err(CommandRefusal::Overtaken);
                 }
@@ -484,8 +488,8 @@ impl ControlState {
             draining: BTreeSet::new(),
             removed: BTreeSet::new(),
             paused: false,
-            // The oldest version that all founders speak, unless its rulings have typed settings.
-            // Those of version 2 never raised it, and old logs must give the same state.
+            // The oldest version that all founders support, unless the rulings have typed settings.
+            // Version 2 rulings do not raise it, because old logs must replay to the same state.
             active: members
                 .values()
                 .map(|member| member.versions.min)
@@ -500,8 +504,9 @@ impl ControlState {
         Ok(founded)
     }
 
-    /// Its bytes, for a snapshot: a version, then postcard. About 100 bytes a member, 3 a home and
-    /// 40 a ruling. The entries follow once the version that brought them is active.
+    /// Encodes the state for a snapshot: a version byte, then postcard. It takes about 100 bytes
+    /// per member, 3 per partition and 40 per ruling. The named entries follow once `ENTRIES_SINCE`
+    /// is active.
     pub fn encode(&self) -> Vec<u8> {
         match &self.founded {
             Some(founded) if founded.active >= ENTRIES_SINCE => {
@@ -515,7 +520,8 @@ impl ControlState {
     ///
     /// # Errors
     ///
-    /// [`WireError`] for bytes that `encode` of this release cannot have made.
+    /// [`WireError`] if the bytes are malformed, have an unknown version, or describe an invalid
+    /// state.
     pub fn decode(bytes: &[u8]) -> Result<Self, WireError> {
         let mut state: Self;
         if bytes.first() == Some(&VERSION_WITH_ENTRIES) {
@@ -573,7 +579,8 @@ impl FoundedCluster {
         Ok((basis != self.planned_for || !is_the_same).then_some(goal))
     }
 
-    /// Whether the goal gives each node a home, and each home its number of copies.
+    /// Whether the goal gives each node at least one partition, and each partition its full number
+    /// of copies.
     fn has_all_at_goal(&self, basis: &PlanBasis) -> bool {
         let copies = usize::from(basis.copies.get()).min(basis.zones.len());
         let owners = self.goal.nodes();
@@ -581,7 +588,7 @@ impl FoundedCluster {
             && homes().all(|home| self.goal.owners(home).len() == copies)
     }
 
-    /// Whether a node holds a home by the present table, or owns one by the goal.
+    /// Whether a node holds a partition in the current table, or owns one in the goal.
     fn is_needed(&self, node: NodeId) -> bool {
         homes().any(|home| self.table.holds(node, home) || self.goal.owns(node, home))
     }

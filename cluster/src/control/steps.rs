@@ -1,28 +1,29 @@
-//! The steps from the present placement table to the goal. Each is a table in which few homes are
-//! in transit.
+//! The steps from the current placement table to the goal. Each is a table in which few partitions
+//! are in transit.
 //!
-//! A home moves in two steps. First its new owners are joining, and its former owners are leaving.
-//! Both take writes, and reads go to the nodes that held the home before. Once every owner has all
-//! records that each reader holds, the move ends. Until then the home stays as it is, even if the
-//! goal changes: it first completes the move.
+//! A partition moves in two steps. First its new owners are joining, and its former owners are
+//! leaving. Both take writes, and reads go to the nodes that held the partition before. Once every
+//! owner has all records of every reader, the move ends. A move that has begun is completed even if
+//! the goal changes.
 
 use crate::id::{NodeId, TableEpoch};
 use crate::placement::{HomeMove, PlacementTable, TableError, homes};
 use model::Home;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most homes that are in transit at once.
+/// Maximum number of partitions in transit at once.
 pub const HOMES_IN_TRANSIT_MAX: usize = 64;
 
 /// The table after `table` on the way to `goal`; `None` if there is nothing to do now.
 ///
-/// `taken` are the homes in transit of which every owner has all records that each reader holds. A
-/// node that stores nothing yet gets a home only if it is in `there`: a node that was just admitted
-/// has to find its cluster first. If `paused`, no home starts to move, and those in transit arrive.
+/// `taken` lists the partitions in transit in which every owner has all records of every reader. A
+/// node that stores nothing yet gets a partition only if it is in `there`: a newly admitted node
+/// has to find its cluster first. If `paused`, no new move starts, but moves in progress finish.
 ///
 /// # Errors
 ///
-/// [`TableError`], but never for tables that the control plane accepted.
+/// [`TableError`] if the resulting table is invalid, which cannot happen with tables that the
+/// control plane accepted.
 pub fn next(
     table: &PlacementTable,
     goal: &PlacementTable,
@@ -65,16 +66,16 @@ pub fn next(
     Ok(moved.then_some(next))
 }
 
-/// How many homes are not yet where `goal` has them, or still in transit.
+/// Number of partitions that are in transit or not yet placed as in `goal`.
 pub fn left(table: &PlacementTable, goal: &PlacementTable) -> usize {
     homes()
         .filter(|home| table.transit(*home).is_some() || is_away(table, goal, *home))
         .count()
 }
 
-/// The table without a removed node. A node that was leaving one of its homes stays an owner, since
-/// it holds all of that home. `None` if no other node holds all of one of its homes: without the
-/// node, records of that home would be lost.
+/// Returns the table without the removed node `gone`. A node that was leaving one of the affected
+/// partitions becomes an owner again, since it has a complete copy. `None` if `gone` has the only
+/// complete copy of a partition.
 pub fn without(table: &PlacementTable, gone: NodeId) -> Option<PlacementTable> {
     let mut owners = Vec::new();
     let mut moves = BTreeMap::new();

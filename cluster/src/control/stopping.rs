@@ -1,26 +1,27 @@
 //! The verdict on whether a node may stop now, even if its disk never returns.
 //!
-//! [`StopFacts::judge`] only decides, and promises nothing for the next moment. It tells what
-//! passes once the cluster is healthy from what the cluster's layout makes unavoidable.
+//! [`StopFacts::judge`] only decides, and its verdict may be outdated a moment later. It
+//! distinguishes temporary obstacles from downtime that the cluster's layout makes unavoidable.
 
 use super::ControlState;
 use crate::id::{Millis, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A member may lack records this young: they are on their way, and on two other disks. It is below
-/// [`crate::timing::REPLACE_AFTER`], so a record that lost a copy with a replaced disk is older.
+/// The replication lag that does not block a stop: such recent records are still in flight, and on
+/// two other disks. It is below [`crate::timing::REPLACE_AFTER`], so a record that lost a copy with
+/// a replaced disk always exceeds it.
 const LAG_MAX: Millis = Millis(3_000);
 
-/// What the node that is to stop knows.
+/// The inputs for deciding whether this node may stop.
 #[derive(Clone, Copy, Debug)]
 pub struct StopFacts<'a> {
-    /// That node.
+    /// The node that wants to stop.
     pub me: NodeId,
-    /// Whether it is ready itself.
+    /// Whether this node is ready.
     pub is_ready: bool,
-    /// How many records it keeps for their owners.
+    /// Number of hints that this node has yet to deliver.
     pub hints: u64,
-    /// The decisions so far.
+    /// The current control state.
     pub state: &'a ControlState,
     /// The voters of the control plane; none if this node takes no part in it.
     pub voters: &'a BTreeSet<NodeId>,
@@ -28,25 +29,26 @@ pub struct StopFacts<'a> {
     pub others: &'a BTreeMap<NodeId, MemberCondition>,
 }
 
-/// How another member is.
+/// The health of another member, as far as it affects a stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemberCondition {
-    /// Whether it has no reason to refuse clients, apart from a stop.
+    /// Whether the member has no reason to refuse clients, apart from a stop.
     pub is_ready: bool,
-    /// Whether it reports no loss or damage, and has compared its homes since it started.
+    /// Whether the member reports no loss or damage, and has compared its partitions since it
+    /// started.
     pub is_complete: bool,
-    /// Whether it is stopping, or claims the next turn.
+    /// Whether the member is stopping, or has claimed the next turn to stop.
     pub is_going: bool,
-    /// The age of the oldest record of this node that it lacks.
+    /// The age of the oldest record that this node has and the member lacks.
     pub lag: Millis,
 }
 
-/// What speaks against a stop. A node may stop if both lists are empty.
+/// The reasons against stopping a node. It may stop if both lists are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StopVerdict {
-    /// What is worth waiting for.
+    /// Temporary problems that the node should wait out.
     pub obstacles: Vec<StopObstacle>,
-    /// What fails during the stop, however long the node waits.
+    /// The services that fail during the stop, however long the node waits.
     pub downtime: Vec<StopDowntime>,
 }
 
@@ -56,16 +58,16 @@ pub enum StopObstacle {
     /// A member is down or out of reach.
     #[error("node {0} does not answer")]
     Silent(NodeId),
-    /// It is another member's turn.
+    /// Another member stops first.
     #[error("node {0} stops first")]
     Turn(NodeId),
     /// A member refuses clients.
     #[error("node {0} is not ready")]
     Unready(NodeId),
-    /// A member cannot vouch for its copies.
+    /// A member may be missing records.
     #[error("node {0} may lack records")]
     Behind(NodeId),
-    /// Homes of this node are still being copied.
+    /// Some partitions of this node are still being copied.
     #[error("{0} partitions of this node do not have all their copies yet")]
     Copies(usize),
     /// This node has hints to deliver.
@@ -76,22 +78,22 @@ pub enum StopObstacle {
     Voters,
 }
 
-/// What a cluster cannot do without a node.
+/// A service that the cluster cannot provide while a node is stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StopDowntime {
-    /// The cluster keeps one copy.
+    /// Reads fail, because the cluster keeps only one copy.
     #[error("no other node has the records of this one")]
     Reads,
-    /// Too few nodes or zones are left.
+    /// Writes fail, because too few nodes or zones remain.
     #[error("writes fail without this node")]
     Writes,
-    /// It is the only voter.
+    /// The control plane loses its quorum, because the node is one of at most two voters.
     #[error("the control plane has no quorum without this node")]
     Quorum,
 }
 
 impl StopFacts<'_> {
-    /// The verdict. Nothing speaks against the stop of a node that is not a member.
+    /// Decides whether this node may stop. A node that is not a member always may.
     pub fn judge(&self) -> StopVerdict {
         let members = self.state.members().filter(|it| it.contains_key(&self.me));
         let Some((table, members)) = self.state.table().zip(members) else {
@@ -141,20 +143,21 @@ impl StopFacts<'_> {
     }
 }
 
-/// How nodes that wait at once take turns. A node shows its claim to the others before it asks them
-/// again, so of two that claim the turn, at least one sees the other. The lower id keeps its claim.
+/// A node's stage in taking turns to stop. A node publishes its claim before it polls the others
+/// again, so if two claim the turn, at least one sees the other. The lower id keeps its claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StopTurn {
-    /// The node waits.
+    /// The node waits for its turn.
     Awaited,
-    /// It claims the next turn.
+    /// The node has claimed the next turn.
     Claimed,
-    /// It stops.
+    /// The node has the turn, and stops.
     Taken,
 }
 
 impl StopTurn {
-    /// The turn of node `me` after a verdict whose facts were gathered while it showed this one.
+    /// Returns the next stage of node `me`. `obstacles` must have been gathered while the node
+    /// published its current stage.
     #[must_use]
     pub fn after(self, me: NodeId, obstacles: &[StopObstacle]) -> Self {
         let gives_way = |it: &StopObstacle| matches!(it, StopObstacle::Turn(other) if *other > me);
@@ -183,7 +186,7 @@ mod tests {
         lag: LAG_MAX,
     };
 
-    /// The verdict while all members but [`OTHER`] are well.
+    /// Returns the verdict when all members except [`OTHER`] are healthy.
     fn judge(
         state: &ControlState,
         voters: &[u64],

@@ -710,7 +710,7 @@ fn a_snapshot_with_an_owner_that_is_no_member_is_refused() {
     assert_eq!(ControlState::decode(&state.encode()), Err(WireError::Bytes));
 }
 
-/// Commands of which many are refused.
+/// Generates arbitrary commands, many of which will be refused.
 fn command() -> impl Strategy<Value = ControlCommand> {
     let ids = || {
         prop::collection::btree_set(1..5_u64, 1..4)
@@ -761,8 +761,8 @@ fn change() -> impl Strategy<Value = ControlCommand> {
     ]
 }
 
-/// The nodes that hold all records of each home, if a node drops a home as soon as the table no
-/// longer gives it to the node.
+/// Tracks which nodes have a complete copy of each partition, assuming that a node drops a
+/// partition as soon as the table allows.
 struct HandoverWorld {
     state: ControlState,
     whole: BTreeMap<Home, BTreeSet<NodeId>>,

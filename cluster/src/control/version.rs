@@ -6,7 +6,8 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The version that brought typed [settings](super::RuledSetting), quarantines and early times.
+/// The format version that introduced typed [settings](super::RuledSetting), quarantines and early
+/// times.
 pub const TYPED_SINCE: FormatVersion = FormatVersion(model::legacy::TYPED_SINCE);
 
 /// A version of formats and protocol, from 1. Nodes write and send only what the active version
@@ -23,9 +24,9 @@ impl fmt::Display for FormatVersion {
 /// The versions that a build speaks: all from `min` to `max`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct VersionRange {
-    /// The oldest.
+    /// The oldest supported version.
     pub min: FormatVersion,
-    /// The newest, at least `min`.
+    /// The newest supported version, at least `min`.
     pub max: FormatVersion,
 }
 
@@ -36,7 +37,8 @@ impl VersionRange {
         max: TYPED_SINCE,
     };
 
-    /// The least that a build speaks whose newest version is `max`: that one and the one before.
+    /// The smallest range that a build with the newest version `max` supports: `max` and the
+    /// version before it.
     pub const fn up_to(max: FormatVersion) -> Self {
         let min = if max.0 > 1 { max.0 - 1 } else { max.0 };
         Self {
@@ -45,19 +47,19 @@ impl VersionRange {
         }
     }
 
-    /// The number by which to name them to earlier releases. Those read it by
-    /// [`VersionRange::up_to`], so it is the one that includes the oldest.
+    /// The single version that stands for this range in messages to earlier releases. They expand
+    /// it with [`VersionRange::up_to`], so it is chosen to make their range include `min`.
     pub fn announced(self) -> FormatVersion {
         self.max.min(FormatVersion(self.min.0.saturating_add(1)))
     }
 
-    /// Whether `version` is one of them.
+    /// Whether this range includes `version`.
     pub fn speak(self, version: FormatVersion) -> bool {
         (self.min..=self.max).contains(&version)
     }
 
-    /// Whether a node that speaks these versions accepts a call or an answer from a build whose
-    /// newest version is `theirs`. `active` is the active version as far as this node knows.
+    /// Whether a node with this range accepts a request or response from a build whose newest
+    /// version is `theirs`. `active` is the active version as far as this node knows.
     ///
     /// The two need a version in common, and `theirs` must not be older than `active`. If `active`
     /// is older than all versions of the peer, the call is accepted all the same: this node has

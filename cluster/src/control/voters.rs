@@ -4,7 +4,7 @@ use super::ControlState;
 use crate::id::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most voters. The other members follow the log without a vote.
+/// Maximum number of voters. The other members follow the log without a vote.
 pub const VOTERS_MAX: usize = 5;
 
 /// Chooses the voters, given the present ones in `now`. Their number is odd, since one more voter
@@ -39,7 +39,7 @@ pub fn voters(
     let mut ranked: Vec<_> = ranked.into_iter().map(seat).collect();
     ranked.sort_by_key(|(seat, _)| *seat);
 
-    // Three voters in three zones outlive any zone; five with three in one zone do not.
+    // Three voters in three zones survive the loss of any zone; five with three in one zone do not.
     let counts = || {
         (1..=VOTERS_MAX)
             .rev()
@@ -59,7 +59,7 @@ mod tests {
     use crate::id::NodeKey;
     use std::num::NonZeroU8;
 
-    /// The tens of its id are its zone.
+    /// A member whose zone is `id / 10`.
     fn member(id: u64) -> ClusterMember {
         let at = ([10, 0, 0, 1], 1).into();
         let mut key = [0; 32];

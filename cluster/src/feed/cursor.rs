@@ -23,18 +23,18 @@ const VERSION: u8 = 1;
 /// How much a mark may be lowered to keep the text short, in milliseconds: about as far as the
 /// marks of a healthy cluster lie apart.
 pub const ALIKE_MS: u64 = 5_000;
-/// The most stamps in one cursor.
+/// Maximum number of stamps in one cursor.
 const STAMPS_MAX: usize = 8;
 const HOMES_BYTES: usize = (Home::COUNT as usize).div_ceil(8);
 const CHECK_BYTES: usize = 4;
-/// The longest text of a cursor.
+/// Maximum length of a cursor's text.
 pub const TEXT_BYTES_MAX: usize =
     2 * (1 + 8 + 8 + (STAMPS_MAX - 1) * (8 + HOMES_BYTES) + CHECK_BYTES);
 
 /// The content of a cursor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeedCursor {
-    /// The beginning of the id of its cluster.
+    /// The first bytes of the id of the cluster that issued the cursor.
     pub cluster: [u8; 8],
     /// The marks up to which everything was sent.
     pub marks: FeedMarks,
@@ -48,7 +48,7 @@ pub fn tag(cluster: ClusterId) -> [u8; 8] {
 /// Writes marks as the cursor of a cluster.
 pub fn print(cluster: ClusterId, marks: &FeedMarks) -> String {
     let mut groups = alike(marks);
-    // The stamp that most homes have comes first, without a list of these homes.
+    // The stamp that most partitions have comes first, without a list of those partitions.
     let most = groups
         .iter()
         .enumerate()
@@ -120,7 +120,7 @@ pub fn parse(text: &str) -> Option<FeedCursor> {
     })
 }
 
-/// Groups the homes with about the same marks, each group under its lowest mark. There are at most
+/// Groups partitions with similar marks, each group under its lowest mark. There are at most
 /// `STAMPS_MAX` groups.
 fn alike(marks: &FeedMarks) -> Vec<(Stamp, BTreeSet<Home>)> {
     let mut groups: Vec<(Stamp, BTreeSet<Home>)> = Vec::new();
@@ -211,7 +211,7 @@ mod tests {
             let read = parse(&text).unwrap().marks;
             for home in homes() {
                 prop_assert!(read.of(home) <= marks.of(home));
-                // Marks within 35 s never need more groups than there may be.
+                // Marks within 35 s of each other never exceed the group limit.
                 prop_assert!(marks.of(home).ms() - read.of(home).ms() < ALIKE_MS);
             }
             prop_assert_eq!(print(CLUSTER, &read), text);

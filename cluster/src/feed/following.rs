@@ -1,11 +1,11 @@
-//! Decides which owner a node follows for each home, and tracks the marks that all of them have
-//! reached.
+//! Decides which owner a node follows for each partition, and tracks the marks that the streams
+//! have reached.
 //!
 //! Its inputs are the state of the cluster and the events of each stream; its outputs say which
 //! streams to open and to close. It never looks at a record.
 //!
-//! Invariants: a home is followed at one owner at a time, from the marks that were reached; only
-//! the owner that is followed for a home can raise the home's mark.
+//! Invariants: a partition is followed at one owner at a time, starting from the marks reached so
+//! far. Only that owner can raise the partition's mark.
 
 use super::FeedMarks;
 use crate::id::{Millis, NodeId};
@@ -17,22 +17,22 @@ use std::collections::{BTreeMap, BTreeSet};
 /// How long a node whose stream broke off is not followed again. Other owners are preferred
 /// meanwhile.
 const AVOIDED: Millis = Millis(1_000);
-/// How long to wait before looking again for owners of homes for which none is available.
+/// The retry delay for partitions that have no available owner.
 const AGAIN: Millis = Millis(250);
-/// The most streams from one node. If there would be one more, a single new stream replaces them
-/// all.
+/// Maximum number of streams from one node. If there would be one more, a single new stream
+/// replaces them all.
 const WITH_ONE_MAX: usize = 4;
 
-/// What a follower asks the outside world to do.
+/// An action that the caller performs for a follower.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Open a stream from a node for these homes, under this number.
+    /// Open a stream from a node for these partitions.
     Follow {
-        /// The number.
+        /// The number that identifies the new stream.
         number: u64,
-        /// The node.
+        /// The owner to stream from.
         node: NodeId,
-        /// The homes.
+        /// The partitions to stream.
         homes: BTreeSet<Home>,
         /// The marks to start from.
         from: FeedMarks,
@@ -41,7 +41,7 @@ pub enum Output {
     Leave(u64),
 }
 
-/// See the module.
+/// Chooses the owner that streams each partition's feed, and tracks the streams' progress.
 #[derive(Clone, Debug)]
 pub struct OwnerFollower {
     homes: BTreeSet<Home>,
@@ -67,7 +67,7 @@ impl OwnerFollower {
         let followed = BTreeMap::new();
         let avoided = BTreeMap::new();
         let mut reached = FeedMarks::at(Stamp::ZERO);
-        // Other homes stay at zero, so that `reached` never raises their marks elsewhere.
+        // Other partitions stay at zero, so that `reached` never raises their marks elsewhere.
         homes
             .iter()
             .for_each(|home| reached.raise(*home, from.of(*home)));
@@ -81,7 +81,7 @@ impl OwnerFollower {
         }
     }
 
-    /// The homes that it follows.
+    /// The partitions being followed.
     pub fn homes(&self) -> &BTreeSet<Home> {
         &self.homes
     }
@@ -91,7 +91,7 @@ impl OwnerFollower {
         &self.reached
     }
 
-    /// How many homes have no owner that is followed.
+    /// Number of partitions that have no open stream.
     pub fn unanswered(&self) -> usize {
         self.homes.len()
             - self
@@ -113,8 +113,8 @@ impl OwnerFollower {
             .is_some_and(|followed| followed.homes.contains(&home))
     }
 
-    /// Chooses the owners to follow, by this table. `eligibility` says whether an owner of a home
-    /// can be asked, as for [`cover`]; `latency_us` is the latency of calls to a node.
+    /// Chooses the owners to follow under `table`. `eligibility` says whether an owner of a
+    /// partition can be asked, as for [`cover`]; `latency_us` is the latency of calls to a node.
     pub fn plan(
         &mut self,
         table: &PlacementTable,
@@ -193,8 +193,8 @@ impl OwnerFollower {
         self.wake_at
     }
 
-    /// Notes that a stream has sent everything up to this stamp in these homes. Returns whether
-    /// that is new.
+    /// Notes that a stream has sent everything up to `stamp` in these partitions. Returns whether
+    /// any mark advanced.
     pub fn has_reached(
         &mut self,
         number: u64,
@@ -224,8 +224,8 @@ impl OwnerFollower {
         }
     }
 
-    /// Notes that a stream broke off. Other owners are to be followed for its homes, from the marks
-    /// that were reached.
+    /// Notes that a stream failed. The next plan moves its partitions to other owners, starting
+    /// from the marks reached.
     pub fn broke_off(&mut self, number: u64, now: Millis) {
         if let Some(followed) = self.followed.remove(&number) {
             #[cfg(feature = "planted")]

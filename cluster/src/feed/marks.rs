@@ -1,20 +1,21 @@
-//! Positions in the feed: a stamp for each home.
+//! Positions in the feed: a stamp for each partition.
 
 use crate::placement::homes;
 use model::{Home, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A position in each home: everything stamped at or below a home's mark has been handled.
+/// A feed position in each partition: everything stamped at or below a partition's mark has been
+/// handled.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeedMarks(Box<[Stamp]>);
 
 impl FeedMarks {
-    /// The same mark for all homes.
+    /// Sets the mark of every partition to `stamp`.
     pub fn at(stamp: Stamp) -> Self {
         Self(homes().map(|_| stamp).collect())
     }
 
-    /// The mark of a home.
+    /// The mark of a partition.
     pub fn of(&self, home: Home) -> Stamp {
         self.0
             .get(usize::from(home.number()))
@@ -22,7 +23,7 @@ impl FeedMarks {
             .unwrap_or_default()
     }
 
-    /// Raises the mark of a home; never lowers it.
+    /// Raises the mark of a partition; never lowers it.
     pub fn raise(&mut self, home: Home, to: Stamp) {
         if let Some(mark) = self.0.get_mut(usize::from(home.number())) {
             *mark = to.max(*mark);
@@ -34,18 +35,18 @@ impl FeedMarks {
         homes().for_each(|home| self.raise(home, others.of(home)));
     }
 
-    /// Whether the marks of these homes are all at or above those of `others`.
+    /// Whether, for every partition in `of`, this mark is at or above the one in `others`.
     pub fn cover(&self, others: &Self, of: &BTreeSet<Home>) -> bool {
         of.iter().all(|home| self.of(*home) >= others.of(*home))
     }
 
-    /// The same marks, none of them above `stamp`.
+    /// Returns a copy with every mark capped at `stamp`.
     #[must_use]
     pub fn capped(&self, stamp: Stamp) -> Self {
         Self(self.0.iter().map(|mark| stamp.min(*mark)).collect())
     }
 
-    /// The same marks, `ms` milliseconds earlier.
+    /// Returns a copy with every mark moved `ms` milliseconds back.
     #[must_use]
     pub fn back(&self, ms: u64) -> Self {
         Self(
@@ -56,7 +57,7 @@ impl FeedMarks {
         )
     }
 
-    /// The homes, grouped by their marks.
+    /// Groups the partitions by their marks.
     pub fn groups(&self) -> BTreeMap<Stamp, BTreeSet<Home>> {
         let mut groups: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for home in homes() {

@@ -4,12 +4,12 @@
 //! [`FeedWindow`] buffers their latest entries for all readers, [`WindowReader`] tracks the
 //! position of one reader, and [`cursor`] writes that position as text.
 //!
-//! Positions are [`FeedMarks`], one stamp per home. A node that follows an owner from some marks
-//! gets every record that the owner has above them, and every record that it accepts later. Now and
-//! then the owner also reports the marks **reached** so far, which never exceed the stable time
-//! ([`crate::frontier`]). So marks that were reached mean the same on every owner, and a reader
-//! that starts again from them, on any node, misses nothing. `docs/decisions/0020-feed.md`
-//! describes what happens when something fails.
+//! Positions are [`FeedMarks`], one stamp per partition. A node that follows an owner from some
+//! marks gets every record that the owner has above them, and every record that it accepts later.
+//! The owner also periodically reports the marks **reached** so far, which never exceed the stable
+//! time ([`crate::frontier`]). So these marks mean the same on every owner, and a reader that
+//! resumes from them, on any node, misses nothing. `docs/decisions/0020-feed.md` describes what
+//! happens when something fails.
 
 pub mod cursor;
 mod following;

@@ -53,7 +53,7 @@ impl WindowReader {
         }
     }
 
-    /// The same reader, which skips these records because it got them elsewhere.
+    /// Makes the reader skip the `known` records, which it has already received elsewhere.
     #[must_use]
     pub fn knowing<T>(self, known: Arc<BTreeSet<RecordId>>, window: &FeedWindow<T>) -> Self {
         Self {

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 const NODES: u64 = 3;
-/// The number of homes with records.
+/// The number of partitions with records.
 const HOMES: u16 = 3;
 /// So small that a few records leave a slow reader behind.
 const WINDOW_BYTES: usize = 16_000;
@@ -23,13 +23,13 @@ type FeedPlace = (Home, Stamp);
 
 #[derive(Clone, Debug)]
 enum FeedEvent {
-    /// One of the owners of a home accepts a record.
+    /// One of the owners of a partition accepts a record.
     Write { home: u16, owner: usize },
-    /// The owners of a home make their sets equal.
+    /// The owners of a partition make their sets equal.
     Sync { home: u16 },
     /// The owners also close the time: no record at or below it arrives any more.
     Settle { home: u16 },
-    /// A home moves to two of the nodes; a node that owns it no longer drops it.
+    /// A partition moves to two of the nodes, and its former owner drops it.
     Move { home: u16, away_from: u64 },
     /// Each owner that is followed sends entries.
     Say { count: usize },
@@ -98,7 +98,7 @@ fn home(number: u16) -> Home {
     Home::from_number(number).unwrap()
 }
 
-/// The homes that readers are interested in.
+/// The partitions that readers subscribe to.
 fn few() -> BTreeSet<Home> {
     (0..HOMES).map(home).collect()
 }

@@ -4,15 +4,15 @@
 //! not read them has to start elsewhere. The writer can wait for readers before it adds an entry
 //! ([`FeedWindow::is_in_the_way`]).
 //!
-//! Invariant: of all records of its homes that were or will be added, those stamped above
-//! [`FeedWindow::floor`] are in the window or still to come.
+//! Invariant: every record of the window's partitions that is stamped above [`FeedWindow::floor`]
+//! is either in the window or has yet to be added.
 
 use super::FeedMarks;
 use model::{Home, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-/// About how many bytes marks take up in the window.
+/// The approximate size of one set of marks in the window.
 pub const MARKS_BYTES: usize = Home::COUNT as usize * size_of::<Stamp>();
 
 /// An entry of the feed.
@@ -20,11 +20,11 @@ pub const MARKS_BYTES: usize = Home::COUNT as usize * size_of::<Stamp>();
 pub enum FeedEntry<T> {
     /// A record.
     Record {
-        /// Its id.
+        /// The record's id.
         id: RecordId,
-        /// Its home.
+        /// The record's partition.
         home: Home,
-        /// Its stamp when it was sent.
+        /// The record's stamp when it was sent.
         stamp: Stamp,
         /// The record; `None` if it was erased since.
         what: Option<T>,
@@ -37,7 +37,7 @@ pub enum FeedEntry<T> {
     Missing(RecordId),
 }
 
-/// See the module.
+/// A size-limited buffer of the latest feed entries, shared by all readers.
 #[derive(Clone, Debug)]
 pub struct FeedWindow<T> {
     said: VecDeque<(FeedEntry<T>, usize)>,

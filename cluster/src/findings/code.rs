@@ -1,7 +1,7 @@
 //! The codes of all findings, each with its part, its severity and its texts. A new code is a new
 //! row here, and the module that notices the problem raises it.
 
-/// How much a finding matters.
+/// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FindingSeverity {
     /// Worth knowing. It ends by itself, or is intended.
@@ -14,10 +14,10 @@ pub enum FindingSeverity {
 }
 
 impl FindingSeverity {
-    /// All of them, ascending.
+    /// All severities, in ascending order.
     pub const ALL: [Self; 3] = [Self::Note, Self::NeedsAttention, Self::RefusesTraffic];
 
-    /// Its name in answers, metrics and messages between nodes.
+    /// The severity's name in responses, metrics and messages between nodes.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Note => "note",
@@ -45,7 +45,7 @@ pub enum NodePart {
 }
 
 impl NodePart {
-    /// Its name in `/v1/ready`.
+    /// The part's name in `/v1/ready`.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Log => "log",
@@ -74,14 +74,14 @@ macro_rules! codes {
             $meanwhile:literal,
             $remedy:literal;
     )*) => {
-        /// The code of a finding. Its spelling, [`Code::as_str`], never changes its meaning.
+        /// The code of a finding. Its name, [`Code::as_str`], keeps its meaning across releases.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum Code {
             $($(#[$doc])* $name,)*
         }
 
         impl Code {
-            /// All of them, in the order of the table.
+            /// All codes, in declaration order.
             pub const ALL: &[Self] = &[$(Self::$name),*];
 
             const fn row(self) -> CodeRow {
@@ -111,7 +111,7 @@ codes! {
         "nothing on this node",
         "`stemedb restore`, since only its backups have what is missing: \
          docs/runbooks/restore-from-backup.md";
-    /// Records are gone with a part of the log, and no other node sends them back.
+    /// Records were lost with a part of the log, and no other node has restored them.
     RecordsLost: "records_lost", Log, NeedsAttention,
         "reads and writes; answers that may lack these records say so",
         "start the nodes that are down; else import a backup, and `stemedb node repair \
@@ -211,15 +211,15 @@ codes! {
         "the other nodes take reads and writes",
         "correct the setting that is named, and restart the node: \
          docs/runbooks/server-wont-start.md";
-    /// The node was away, and fetches the records that every node needs before it answers.
+    /// The node was down, and must sync the global partition before it answers.
     CatchingUp: "catching_up", Cluster, RefusesTraffic,
         "the other nodes answer for it",
         "wait a few seconds";
-    /// A node with automatic membership makes up for a lost disk.
+    /// A node with automatic membership is restoring the copies of a lost disk.
     FetchingCopies: "fetching_copies", Cluster, RefusesTraffic,
         "reads and writes; some records are missing a copy",
         "wait, and stop no other node; `stemedb node repair` shows the progress: docs/stopping.md";
-    /// The node was away, knows no access key, and has not heard yet whether one was made.
+    /// The node was down, knows no access key, and has not yet confirmed that none was created.
     KeysUnknown: "keys_unknown", Cluster, RefusesTraffic,
         "commands on its own machine; the other nodes answer for it",
         "start the other nodes, or let it reach them: docs/runbooks/lost-quorum.md";
@@ -227,7 +227,7 @@ codes! {
     DiskFull: "disk_full", Disk, NeedsAttention,
         "reads, and writes to the other nodes",
         "free some space, or give the node a larger disk: docs/runbooks/disk-full.md";
-    /// The files of the node that was in this data folder before are still there.
+    /// The data folder still contains the files of a previous node.
     DataSetAside: "data_set_aside", Disk, Note,
         "everything",
         "nothing: the node deletes them within a day: docs/membership.md";
@@ -235,7 +235,7 @@ codes! {
     StopWaits: "stop_waits", Process, NeedsAttention,
         "everything, until `shutdown_wait_ms` has passed",
         "bring back the nodes that it waits for; SIGINT stops it at once: docs/stopping.md";
-    /// Of the nodes that were asked to stop, this one claims the next turn.
+    /// The node was asked to stop, and has claimed the next turn.
     StopsNext: "stops_next", Process, Note,
         "everything",
         "nothing, if the stop was intended";
@@ -255,7 +255,7 @@ codes! {
     FilesExhausted: "files_exhausted", Process, RefusesTraffic,
         "open connections; file descriptors are reserved for the log",
         "raise LimitNOFILE (deploy/systemd/stemedb.service) or `ulimit -n`, and restart it";
-    /// For some seconds no request of a client has got a place.
+    /// No client request has obtained a slot for several seconds.
     RequestsStuck: "requests_stuck", Process, RefusesTraffic,
         "requests that are under way; the other nodes take new ones",
         "stop the clients that send or read slowly (`ss -tn` shows them), or raise \
@@ -280,7 +280,7 @@ codes! {
     WritesFail: "writes_fail", Cluster, RefusesTraffic,
         "reads of partitions with a reachable owner",
         "start the nodes that are down: docs/runbooks/lost-quorum.md";
-    /// No owner of some homes answers.
+    /// Some partitions have no responding owner.
     ReadsFail: "reads_fail", Cluster, RefusesTraffic,
         "reads of the other partitions",
         "start the nodes that are down: docs/runbooks/lost-quorum.md";
@@ -303,7 +303,7 @@ codes! {
         "the other nodes answer for it, and keep what it misses",
         "open its port for other nodes (`rpc_addr`, 18182) to this one: \
          docs/runbooks/high-replication-lag.md";
-    /// A member is alive, but late with its answers, or its process stands still again and again.
+    /// A member is alive, but responds late or stalls repeatedly.
     NodeSlow: "node_slow", Cluster, NeedsAttention,
         "reads and writes; the other nodes do not wait for it",
         "look at its machine (`top`, `iostat -x 1`): docs/runbooks/high-query-latency.md";
@@ -319,20 +319,20 @@ codes! {
     CopiesMissing: "copies_missing", Cluster, Note,
         "reads and writes",
         "wait, and stop no node until all copies exist";
-    /// The root key that ends last ends within two weeks.
+    /// The last root key to expire does so within two weeks.
     LastRootKeyExpires: "last_root_key_expires", Cluster, NeedsAttention,
         "everything; after it expires, keys can be created only on a node's machine",
         "`stemedb key rotate NAME --expires 90d`: docs/runbooks/rotate-keys.md";
-    /// Access keys end within two weeks.
+    /// Some access keys expire within two weeks.
     KeyExpires: "key_expires", Cluster, NeedsAttention,
         "everything; after it expires, its holder gets 401",
         "`stemedb key rotate NAME --expires 90d`, or `key remove NAME`: \
          docs/runbooks/rotate-keys.md";
-    /// Access keys end that were made for two weeks or less.
+    /// Access keys with a lifetime of two weeks or less are about to expire.
     TemporaryKeyExpires: "temporary_key_expires", Cluster, Note,
         "everything; after it expires, its holder gets 401",
         "nothing, if the key is meant to expire; otherwise `stemedb key rotate NAME --expires 90d`";
-    /// The cluster has keys, and every root key has ended.
+    /// The cluster has keys, and every root key has expired.
     NoRootKey: "no_root_key", Cluster, Note,
         "all other keys, and logins",
         "`stemedb key add NAME --root` on the machine of a node: docs/access.md";
@@ -343,22 +343,22 @@ codes! {
 }
 
 impl Code {
-    /// Its name in answers and metrics.
+    /// The code's name in responses and metrics.
     pub const fn as_str(self) -> &'static str {
         self.row().code
     }
 
-    /// Its severity.
+    /// The severity of findings with this code.
     pub const fn severity(self) -> FindingSeverity {
         self.row().severity
     }
 
-    /// The part that it is about.
+    /// The part of the node that this code is about.
     pub const fn part(self) -> NodePart {
         self.row().part
     }
 
-    /// What still works.
+    /// Describes what still works while the problem lasts.
     pub const fn meanwhile(self) -> &'static str {
         self.row().meanwhile
     }

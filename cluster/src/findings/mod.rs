@@ -19,25 +19,25 @@ use crate::zones::Topology;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// This many unexpected ends of a process within [`CRASHES_WITHIN`] are a finding.
+/// This many crashes within [`CRASHES_WITHIN`] raise a finding.
 const CRASHES_MIN: usize = 3;
-/// How long an unexpected end of the process counts.
+/// The window in which crashes are counted.
 pub const CRASHES_WITHIN: Millis = Millis(3_600_000);
 /// A member that lacks records older than this is late, not just busy.
 const LATE: Millis = Millis(10_000);
 
-/// A problem, with what works meanwhile and what helps.
+/// A problem of a node or of the cluster, with its impact and remedy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
-    /// Its stable name: that of a [`Code`], or of a code that a later release has.
+    /// The stable name of a [`Code`], or of a code from a later release.
     pub code: Cow<'static, str>,
-    /// Its severity.
+    /// How serious the problem is.
     pub severity: FindingSeverity,
-    /// The node that it is about; `None` for the whole cluster.
+    /// The affected node; `None` for the whole cluster.
     pub node: Option<NodeId>,
-    /// What is wrong, in one sentence without a full stop.
+    /// The problem, in one sentence without a full stop.
     pub what: String,
-    /// What still works.
+    /// Describes what still works while the problem lasts.
     pub meanwhile: Cow<'static, str>,
     /// The command or runbook that helps.
     pub remedy: Cow<'static, str>,
@@ -56,7 +56,7 @@ impl Finding {
         }
     }
 
-    /// The part of a node that it is about; `None` for codes of a later release.
+    /// The affected part of the node; `None` for codes from a later release.
     pub fn part(&self) -> Option<NodePart> {
         Code::ALL
             .iter()
@@ -64,7 +64,7 @@ impl Finding {
             .map(|code| code.part())
     }
 
-    /// Whether it has that code.
+    /// Whether the finding has this code.
     pub fn is(&self, code: Code) -> bool {
         self.code == code.as_str()
     }
@@ -77,7 +77,7 @@ pub struct NodeFacts {
     pub noticed: Vec<(Code, String)>,
     /// How many records cannot be read here.
     pub damaged_records: u64,
-    /// How long ago each known unexpected end of the process was.
+    /// The time since each known crash of the process.
     pub crashes: Vec<Millis>,
     /// The open files of the process; `None` where the system does not report them.
     pub files: Option<OpenFiles>,
@@ -90,7 +90,7 @@ pub struct OpenFiles {
     pub open: u64,
     /// The limit of open files.
     pub max: u64,
-    /// How many of that limit are reserved for the log and the index.
+    /// Number of file descriptors that are reserved for the log and the index.
     pub reserve: u64,
 }
 
@@ -138,7 +138,7 @@ pub struct ClusterFacts<'a> {
     pub table: &'a PlacementTable,
     /// Every member, the node that checks included.
     pub members: &'a BTreeMap<NodeId, MemberFacts>,
-    /// Their zones.
+    /// The zones of the members.
     pub topology: &'a Topology,
     /// Whether the control plane has a leader, as far as this node knows.
     pub has_leader: bool,
@@ -151,14 +151,14 @@ pub struct ClusterFacts<'a> {
 /// A member, as another node sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberFacts {
-    /// Whether gossip hears it.
+    /// Whether gossip hears from the member.
     pub contact: GossipContact,
-    /// Its last report; `None` if it has answered no call lately.
+    /// The member's last report; `None` if it has not responded recently.
     pub said: Option<MemberReport>,
-    /// The age of the oldest record that it is known to lack, or the time since its last comparison
-    /// if it may lack records written since.
+    /// The age of the oldest record that the member is known to lack, or the time since its last
+    /// comparison if it may lack records written since.
     pub lag: Millis,
-    /// Whether it answers, but is often late.
+    /// Whether the member responds, but often late.
     pub is_slow: bool,
 }
 
@@ -167,10 +167,10 @@ pub struct MemberFacts {
 pub enum GossipContact {
     /// Gossip hears the member.
     Alive,
-    /// Gossip hears the member, and it has just left the last call without an answer.
+    /// Gossip hears the member, but the latest call to it has just failed.
     Silent,
-    /// Gossip hears the member and the last call ran into its deadline; or that call failed, and
-    /// the member said a moment ago that it is slow.
+    /// Gossip hears the member, but the last call timed out, or failed just after the member
+    /// reported being slow.
     Late,
     /// Gossip heard the member before, and does not hear it any more.
     Down,
@@ -181,14 +181,14 @@ pub enum GossipContact {
 /// The report of a member on itself.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberReport {
-    /// Its findings; `None` if its release does not report them.
+    /// The member's findings; `None` if its release does not report them.
     pub findings: Option<Vec<Finding>>,
-    /// How many records lack a copy, of the homes that it counts; a lower bound.
+    /// A lower bound on the under-replicated records in the partitions that the member counts.
     pub missing: u64,
 }
 
-/// The findings on the cluster and on each of its members, the most severe first, and for how many
-/// homes reads and writes work.
+/// Returns the findings on the cluster and its members, the most severe first, and the number of
+/// partitions available for reads and writes.
 pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
     let service = HomeAvailability::of(facts);
     let outage = service.outage(facts);
@@ -240,7 +240,8 @@ pub fn of_cluster(facts: ClusterFacts<'_>) -> (Vec<Finding>, HomeAvailability) {
             finding.what = format!("{}, as is all of zone {zone}", finding.what);
             finding.remedy = Code::ZoneCutOff.remedy().into();
         }
-        // These promise that the other nodes do the work.
+        // The `meanwhile` texts of these codes assume that other nodes do the work, which is false
+        // in an outage.
         let relies_on_others = [Code::NodeDown, Code::CopiesLate, Code::CopiesMissing];
         if let Some(outage) = &outage
             && relies_on_others.into_iter().any(|code| finding.is(code))

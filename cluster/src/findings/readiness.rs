@@ -1,7 +1,8 @@
 //! Which findings take a node out of its load balancer.
 //!
-//! With a **soft** finding a node still gives right answers, and others would only serve better. It
-//! counts only while they can, so that a cause which all nodes share never empties the balancer.
+//! With a **soft** finding, a node still answers correctly, but others would serve better. It makes
+//! the node unready only while the others can serve, so that a cause which all nodes share never
+//! empties the load balancer.
 
 use super::{Code, Finding, FindingSeverity};
 use crate::control::ControlState;
@@ -17,18 +18,19 @@ const SOFT: [Code; 6] = [
     Code::ZoneCutOff,
 ];
 
-/// What another member can do for clients.
+/// Whether another member can serve clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberService {
-    /// Nothing is known against it.
+    /// The member has no known problem.
     Serves,
-    /// It has a finding that refuses traffic, soft or not, or it waits to stop.
+    /// The member has a finding that refuses traffic, soft or not, or is waiting to stop.
     Hindered,
-    /// It is down, or beyond a cut.
+    /// The member is down or unreachable from this node.
     Silent,
 }
 
-/// Those of a node's findings that make it unready. `others` tells how the other members are.
+/// Returns the findings that make this node unready. `others` reports whether the other members can
+/// serve.
 pub fn refusals(
     mut findings: Vec<Finding>,
     state: &ControlState,

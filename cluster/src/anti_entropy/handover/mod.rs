@@ -1,17 +1,16 @@
-//! Hands over the records of homes that this node no longer owns. A former owner keeps a home until
-//! every current owner has confirmed that it has all of it.
+//! Hands over the records of partitions that this node no longer owns. A former owner keeps a
+//! partition until every current owner has confirmed all of its records.
 //!
-//! [`Handover`] only decides: it never reads, sends or deletes a record itself. It checks
-//! periodically which homes are held here and owned only by other nodes
-//! ([`crate::anti_entropy::former_homes`]). It compares each such home with one owner after
-//! another, and has the owner sent the records that it lacks. Once no owner lacks any, it drops the
-//! home.
+//! [`Handover`] only decides: it never reads, sends or deletes a record itself. It periodically
+//! checks which locally stored partitions are owned only by other nodes
+//! ([`crate::anti_entropy::former_homes`]). Each is compared with one owner after another, and the
+//! missing records are sent. Once no owner lacks any, the partition is dropped.
 //!
-//! Invariants: a home is dropped only if each of its owners, by the newest table that this node
-//! knows, was found to have all its records. Each comparison must have begun after this node had
-//! listed the home, and the home's set must still be the same. A new table, or a check that finds
-//! another set, starts a home again. At most [`Settings::homes_max`] homes are in progress at a
-//! time. Nothing expires.
+//! Invariants: a partition is dropped only if each of its owners, by the newest table that this
+//! node knows, was found to have all its records. Each comparison must have begun after this node
+//! listed the partition, and the partition's set must still be the same. A new table or a changed
+//! set restarts the partition's handover. At most [`Settings::homes_max`] partitions are in
+//! progress at a time. Nothing expires.
 
 #[cfg(test)]
 mod tests;
@@ -26,79 +25,77 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Limits on the cost of a handover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// The most homes that are compared or dropped at a time, at least 1.
+    /// Maximum number of partitions that are compared or dropped at a time, at least 1.
     pub homes_max: usize,
-    /// The pause between two checks of the homes that are held.
+    /// The pause between two checks of which partitions this node stores.
     pub look_every: Millis,
-    /// The pause of a home after a comparison or a drop that failed. It doubles each time.
+    /// The initial backoff after a failed comparison or drop. It doubles with each failure.
     pub pause_min: Millis,
-    /// The longest such pause.
+    /// The maximum backoff after a failed comparison or drop.
     pub pause_max: Millis,
 }
 
-/// What has happened to a handover.
+/// An event for the handover state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// A check is over: the homes of which this node holds records other than hints, each with the
-    /// sum of its set.
+    /// The result of a check: the set sum of each partition in which this node stores records other
+    /// than hints.
     Held(BTreeMap<Home, SetSum>),
-    /// A check is not possible now.
+    /// The store cannot list its partitions at the moment.
     Unknown,
     /// A comparison is over.
     Compared {
         /// The number of the call.
         call: u64,
-        /// Whether the owner has synced all records that this node holds of the home.
+        /// Whether the owner has synced all of this node's records in the partition.
         has_all: bool,
     },
     /// A drop is over, successful or not.
     Dropped {
         /// The number of the call.
         call: u64,
-        /// Whether the home is dropped.
+        /// Whether the partition was dropped.
         done: bool,
     },
-    /// This node is believed to be back, so a comparison with it is due at once.
+    /// The given peer appears to be back, so failed comparisons with it are retried at once.
     Up(NodeId),
     /// Time has passed.
     Tick,
 }
 
-/// What a handover asks the outside world to do. Each output gets one answer.
+/// An action that the caller performs for a handover. Each must be answered by one input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Check which homes this node holds records of.
+    /// List the partitions in which this node stores records.
     Look,
-    /// Compare a home with an owner, up to the last stamp there is, and send the owner the records
-    /// that it lacks.
+    /// Compare all records of a partition with an owner, and send the owner those that it lacks.
     Compare {
         /// The number of the call.
         call: u64,
-        /// The home.
+        /// The partition to compare.
         home: Home,
         /// The owner.
         with: NodeId,
-        /// The epoch of the table that it is based on.
+        /// The epoch of the placement table that this decision is based on.
         epoch: TableEpoch,
     },
-    /// Drop a home, if this node still uses the table of that epoch and the home's set still has
-    /// this sum.
+    /// Drop a partition, provided that the table epoch and the partition's set sum are unchanged.
     Drop {
         /// The number of the call.
         call: u64,
-        /// The home.
+        /// The partition to drop.
         home: Home,
-        /// The epoch of the table that it is based on.
+        /// The epoch of the placement table that this decision is based on.
         epoch: TableEpoch,
-        /// The sum of its set.
+        /// The partition's expected set sum.
         held: SetSum,
     },
 }
 
-/// A home that is held here and owned only by other nodes.
+/// A partition that this node stores although only other nodes own it.
 #[derive(Clone, Debug)]
 struct OrphanedHome {
-    /// The sum of its set at the check since which confirmations count.
+    /// The partition's set sum. Confirmations count only while it stays the same.
     held: SetSum,
     confirmed: BTreeSet<NodeId>,
     /// The number of the call in progress, and its peer if it is a comparison.
@@ -138,7 +135,7 @@ impl OrphanedHome {
     }
 }
 
-/// The state machine that hands over a node's orphaned homes. See the module.
+/// The state machine that hands over the partitions that a node no longer owns.
 #[derive(Clone, Debug)]
 pub struct Handover {
     settings: Settings,
@@ -148,7 +145,7 @@ pub struct Handover {
     /// When the next check is due; `None` while one is in progress.
     look_at: Option<Millis>,
     calls: u64,
-    /// The calls without an answer so far, including those whose answer no longer counts.
+    /// The outstanding calls, including those whose response will be ignored.
     running: BTreeSet<u64>,
 }
 
@@ -183,7 +180,7 @@ impl Handover {
             return;
         }
         self.table = table;
-        // The homes held are checked again. Results of calls in progress no longer count.
+        // List the stored partitions again, and ignore the results of outstanding calls.
         self.former_homes.clear();
         self.look_at = self.look_at.map(|_| now);
         self.go_on(now, out);
@@ -194,12 +191,12 @@ impl Handover {
         self.table.epoch()
     }
 
-    /// How many homes are held here and owned only by other nodes, as of the last check.
+    /// Number of partitions left to hand over, as of the last check.
     pub fn former_homes(&self) -> usize {
         self.former_homes.len()
     }
 
-    /// Takes one step. `now` never goes back.
+    /// Handles one event and appends the resulting actions to `out`. `now` must never decrease.
     pub fn handle(&mut self, input: Input, now: Millis, out: &mut Vec<Output>) {
         match input {
             Input::Held(held) => self.held(held, now),
@@ -218,8 +215,8 @@ impl Handover {
         self.go_on(now, out);
     }
 
-    /// When the next [`Input::Tick`] is due at the latest; `None` if nothing is due before an
-    /// answer arrives.
+    /// The deadline for the next [`Input::Tick`]; `None` if nothing is due before a response
+    /// arrives.
     pub fn wake_at(&self) -> Option<Millis> {
         let idle = self
             .former_homes
@@ -254,7 +251,8 @@ impl Handover {
             .collect();
     }
 
-    /// The home that this call is about; `None` if the call no longer counts.
+    /// Marks a call as finished, and returns its partition and peer. `None` if the call is
+    /// obsolete.
     fn answered(&mut self, call: u64) -> Option<(Home, &mut OrphanedHome, Option<NodeId>)> {
         self.running.remove(&call);
         let mut former_homes = self.former_homes.iter_mut();

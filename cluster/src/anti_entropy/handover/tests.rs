@@ -1,5 +1,5 @@
-//! Nodes lose homes, calls are lost and tables change. No home is dropped too early, and in the end
-//! only its owners hold it.
+//! Tests handover under lost calls and changing tables. No partition may be dropped too early, and
+//! in the end only its owners may hold it.
 
 use crate::anti_entropy::handover::*;
 use crate::placement::homes;
@@ -31,7 +31,7 @@ fn sum_of(ids: impl IntoIterator<Item = u8>) -> SetSum {
     sum
 }
 
-/// All homes have the same owners.
+/// A table in which all partitions have the same owners.
 fn table(epoch: u64, owners: &[NodeId]) -> PlacementTable {
     PlacementTable::new(TableEpoch(epoch), vec![owners.to_vec(); homes().count()]).unwrap()
 }
@@ -42,7 +42,7 @@ struct HandoverStory {
 }
 
 impl HandoverStory {
-    /// D is a former owner and has checked which homes it holds.
+    /// Starts with D as a former owner that has just listed its partitions.
     fn begin(owners: &[NodeId], held: &[u16]) -> Self {
         let mut out = Vec::new();
         let handover = Handover::start(SETTINGS, D, table(1, owners), Millis(0), &mut out);
@@ -247,7 +247,7 @@ struct OrphanWorld {
     nodes: BTreeMap<NodeId, HandoverNode>,
     /// All tables so far, the newest last.
     tables: Vec<PlacementTable>,
-    /// All records of each home, on whichever nodes.
+    /// All records of each partition, across all nodes.
     all: BTreeMap<Home, BTreeSet<u8>>,
     now: Millis,
 }
@@ -324,7 +324,8 @@ impl OrphanWorld {
         node.handover = Handover::start(SETTINGS, id, node.table.clone(), now, &mut node.calls);
     }
 
-    /// The answer of `with` to a comparison by `caller`; `reached` says whether the call arrives.
+    /// Returns the response of `with` to a comparison by `caller`; `reached` says whether the call
+    /// arrives.
     fn compare(
         &mut self,
         caller: NodeId,
@@ -343,8 +344,8 @@ impl OrphanWorld {
             return false;
         }
         let sent = self.holds(caller, home);
-        // A late answer to a check may name a home that was dropped since. Then there is nothing to
-        // send.
+        // The late result of a check may name a partition that has since been dropped. Then there
+        // is nothing to send.
         if !sent.is_empty() {
             self.nodes
                 .get_mut(&with)
@@ -357,7 +358,7 @@ impl OrphanWorld {
         true
     }
 
-    /// Carries out a call, and delivers the answer or adds it to `late`.
+    /// Carries out a call, and delivers the response or adds it to `late`.
     fn serve(
         &mut self,
         node: NodeId,
@@ -505,7 +506,7 @@ proptest! {
                 12 => world.restart(node),
                 13 => {
                     // Records that were in flight when a table changed reach a node that owns their
-                    // home, or did until just now.
+                    // partition, or did until just now.
                     let newest = world.nodes[&node].table.clone();
                     let there: Vec<_> = world
                         .all

@@ -1,8 +1,8 @@
 //! Compares the Merkle trees of two nodes from the root down, and finds the records that only one
 //! of them has.
 //!
-//! It sends no question itself. Memory is bounded: it holds at most one level of differences below
-//! [`SPANS_MAX`] time spans at a time, and a limited number of findings.
+//! It sends no request itself. Memory is bounded: it holds the differing children of at most
+//! [`SPANS_MAX`] time spans per level, and a limited number of missing records.
 
 use crate::anti_entropy::question::{SPANS_MAX, SetAnswer, SetQuestion, WantedRecords};
 use model::sketch::SketchItem;
@@ -10,14 +10,15 @@ use model::tree::{SpanDigest, TimeSpan};
 use model::{HomeRange, Stamp};
 use std::collections::BTreeSet;
 
-/// A time span is listed once both nodes together have at most this many elements in it.
+/// A time span is compared element by element once both nodes together have at most this many
+/// elements in it.
 const LISTED_MAX: u64 = 32;
-/// From this many differing spans on, in which both nodes have elements, differences are scattered.
+/// Differences count as scattered once this many spans differ and are non-empty on both nodes.
 const SCATTERED_MIN: usize = 12;
-/// Findings are transferred once there are this many.
+/// The descent pauses to transfer records once it has found this many differences.
 const FOUND_MAX: usize = 4_096;
 
-/// An answer that does not match the question, or that no set can give.
+/// A response that does not match the request, or that no valid set could produce.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct InvalidAnswer;
 
@@ -48,34 +49,34 @@ impl OneSidedRecords {
 /// The next step of a descent.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum DescentStep {
-    /// Put this question to both nodes.
+    /// Send this request to both nodes.
     Ask(SetQuestion),
-    /// Transfer the findings first, since there are many; then continue.
+    /// Many differences were found: transfer those records, then continue.
     Pause,
     /// The whole range has been examined.
     Done,
-    /// The differences are scattered: there are better ways to find them.
+    /// The differences are spread over many time spans, so a sketch finds them more cheaply.
     Scattered,
 }
 
-/// See the module.
+/// The state of a top-down comparison of two nodes' Merkle trees.
 #[derive(Clone, Debug)]
 pub(crate) struct MerkleDescent {
     range: HomeRange,
     /// Whether to continue even if differences are scattered.
     is_thorough: bool,
-    /// Spans in which both nodes have elements, and not the same; the deepest are last.
+    /// Spans that differ and are non-empty on both nodes; the deepest are last.
     open: Vec<TimeSpan>,
-    /// Such spans with few enough elements to be listed.
+    /// Differing spans that are small enough to compare element by element.
     listed: Vec<TimeSpan>,
-    /// The question that waits for its answers.
+    /// The outstanding request.
     asked: Option<SetQuestion>,
     pub(crate) found: OneSidedRecords,
 }
 
 impl MerkleDescent {
-    /// Begins with the root and, in the same question, all spans that contain `near`. If one node
-    /// lacks all records after `near`, this question finds them.
+    /// Starts a descent. Its first request covers the root and all spans that contain `near`, which
+    /// is enough if one node simply lacks all records after `near`.
     pub(crate) fn new(range: HomeRange, is_thorough: bool, near: Stamp) -> Self {
         let open = (0..TimeSpan::DEPTH_MAX)
             .map(|depth| TimeSpan::of(near, depth))
@@ -110,7 +111,7 @@ impl MerkleDescent {
         DescentStep::Ask(question)
     }
 
-    /// Takes both answers to the last question.
+    /// Handles both nodes' responses to the last request.
     pub(crate) fn take(&mut self, own: SetAnswer, peer: SetAnswer) -> Result<(), InvalidAnswer> {
         match (self.asked.take(), own, peer) {
             (
@@ -120,9 +121,9 @@ impl MerkleDescent {
             ) => {
                 let complete = own.len() == spans.len() && peer.len() == spans.len();
                 complete.then_some(()).ok_or(InvalidAnswer)?;
-                // If a child span was asked about as well, its own answer says more than its digest
-                // here. But if the digests are equal, or one node has nothing there, the span is
-                // settled as a whole.
+                // If the request also covered a child span, that span's own entry says more than
+                // its digest here. But if the digests are equal, or the span is empty on one node,
+                // it is settled as a whole.
                 let asked: BTreeSet<_> = spans.iter().copied().collect();
                 let mut whole = BTreeSet::new();
                 for ((span, own), peer) in spans.into_iter().zip(own).zip(peer) {
@@ -175,7 +176,7 @@ impl MerkleDescent {
         }
     }
 
-    /// Whether a valid set can have these items in a span, as far as the items show.
+    /// Whether the items are strictly ascending, and lie within the span and the partition range.
     fn are_in_order(&self, span: TimeSpan, items: &[SketchItem]) -> bool {
         let belongs = |item: &SketchItem| {
             let is_in_time = (span.first().ms()..=span.last().ms()).contains(&item.ms())
@@ -186,7 +187,7 @@ impl MerkleDescent {
     }
 }
 
-/// Removes as many spans from the end as one question may name.
+/// Removes and returns as many spans from the end as fit in one request.
 fn last_of(spans: &mut Vec<TimeSpan>) -> Vec<TimeSpan> {
     spans.split_off(spans.len().saturating_sub(SPANS_MAX))
 }

@@ -1,22 +1,22 @@
-//! One anti-entropy session with one peer: from a single sum over all homes down to the last
+//! One anti-entropy session with one peer: from a single sum over all partitions down to the last
 //! missing record.
 //!
 //! It sends no record that the peer is known to have. It ignores records stamped after its cutoff,
-//! since they may still be in flight. It puts the same questions to the peer and to this node's own
+//! since they may still be in flight. It sends the same requests to the peer and to this node's own
 //! store, and the peer keeps no state between them.
 //!
-//! Homes at rest are compared as one and repaired in both directions. Those in
-//! [`SharedHomes::apart`] are compared one by one and repaired in one direction. If few records
-//! seem to differ, a [sketch](model::sketch) finds them; if many do, the [Merkle tree](model::tree)
-//! does. If a sketch does not suffice, the session tries sketches of fewer homes, and in the end
-//! the tree of a single home.
+//! Partitions at rest (not in transit) are compared as one set and repaired in both directions.
+//! Partitions in [`SharedHomes::apart`] are compared one by one and repaired in one direction. If
+//! few records seem to differ, a [sketch](model::sketch) finds them; if many do, the [Merkle
+//! tree](model::tree) does. If a sketch does not suffice, the session tries sketches of fewer
+//! partitions, and finally the tree of a single partition.
 //!
-//! It makes one request at a time. The caller must provide each answer, or [`Input::Failed`].
+//! It makes one request at a time. The caller must provide each response, or [`Input::Failed`].
 //!
-//! Invariants: it finishes exactly once; it reports a home as in sync ([`Output::InSync`]) only if
-//! the sums were equal at the cutoff, or if this node has stored every record that only the peer
-//! had; whatever a peer answers, the cost is at most a sketch per home and a bounded number of
-//! questions about the peer's tree.
+//! Invariants: a session finishes exactly once. It reports a partition as in sync
+//! ([`Output::InSync`]) only if the sums were equal at the cutoff, or if this node has stored every
+//! record that only the peer had. Whatever the peer sends, the cost is at most one sketch per
+//! partition and a bounded number of tree requests.
 
 mod descent;
 mod sketching;
@@ -38,12 +38,12 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 /// If one set has at least this many more elements than the other, the tree is searched first: if
 /// many records are missing, most of them lie in one time span.
 const MUCH: u64 = 256;
-/// The number of parts that homes are split into if their sketch did not suffice.
+/// The number of parts into which a partition range is split if its sketch cannot be decoded.
 const PARTS: usize = 16;
 /// About how many differences one sketch should find.
 const PART_DIFFERENCES: u64 = 400;
-/// The most questions in one session; the next session does the rest. This also limits the work
-/// that a lying peer can cause.
+/// Maximum number of requests in one session; the next session does the rest. This also limits the
+/// work that a lying peer can cause.
 const QUESTIONS_MAX: u32 = 1_500;
 /// How often one session compares the sums: the second time is to verify a repair.
 const PASSES_MAX: u32 = 2;
@@ -51,62 +51,62 @@ const PASSES_MAX: u32 = 2;
 /// The purpose of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SessionPurpose {
-    /// Find out whether both nodes have the same records. None are sent. For a home that is
-    /// compared by itself, the summary says how many more records one node has than the other.
+    /// Check whether both nodes have the same records, and transfer none. For a partition that is
+    /// compared separately, the summary gives the difference in record counts.
     Compare,
-    /// Make both sets the same. Of homes in [`SharedHomes::apart`], this node only fetches the
+    /// Make both sets equal. For partitions in [`SharedHomes::apart`], this node only fetches the
     /// records that it lacks; the peer does the same in its own sessions.
     Repair,
-    /// Give the peer all records that this node has of homes in [`SharedHomes::apart`], as a former
-    /// owner does with the owners. This never puts this node in sync with the peer.
+    /// Send the peer the records that it lacks in the partitions of [`SharedHomes::apart`], as a
+    /// former owner does. This never puts this node in sync with the peer.
     HandOver,
 }
 
 /// The scope and the purpose of a session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionTerms {
-    /// The homes to compare.
+    /// The partitions to compare.
     pub shared: SharedHomes,
     /// The cutoff: the last stamp that is compared. It lies slightly in the past, so that no write
     /// up to it is still in flight.
     pub cutoff: Stamp,
-    /// Up to when both nodes are known to have had the same records. The search for differences
-    /// begins there.
+    /// The time up to which both nodes are known to have had the same records. The search for
+    /// differences begins there.
     pub near: Stamp,
-    /// The purpose.
+    /// Whether the session compares, repairs or hands over.
     pub purpose: SessionPurpose,
 }
 
-/// The sums of a node's homes at a cutoff.
+/// The set sums of a node's partitions at a cutoff.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HomeRoots {
-    /// The sum of each home.
+    /// The set sum of each partition.
     pub sums: BTreeMap<Home, SetSum>,
-    /// The node's closed time before it summed its homes.
+    /// The node's closed time, read before it computed the sums.
     pub closed: Stamp,
-    /// The stable time of each home, if the node knows it.
+    /// The stable time of each partition, if the node knows it.
     pub stable: BTreeMap<Home, Stamp>,
-    /// Only from the peer, for homes that it holds in full: the time up to which a joining owner
-    /// must have exactly the peer's records.
+    /// For each partition that the peer holds in full, the time up to which a joining owner must
+    /// have exactly the peer's records. Set only in a peer's roots.
     pub settled: BTreeMap<Home, Stamp>,
 }
 
-/// A node's summary of all homes at rest together, at a cutoff.
+/// A node's combined summary, at a cutoff, of the shared partitions that are not in transit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CombinedRoot {
-    /// The sum of their sets.
+    /// The sum of the partitions' sets.
     pub sum: SetSum,
-    /// The node's closed time before it summed its homes.
+    /// The node's closed time, read before it computed the sums.
     pub closed: Stamp,
-    /// The earliest stable time among them, [`Home::GLOBAL`] aside. `None` if the node does not
-    /// know the stable time of each.
+    /// The earliest stable time of the partitions other than [`Home::GLOBAL`]. `None` if any of
+    /// these times is unknown.
     pub stable: Option<Stamp>,
     /// The stable time of [`Home::GLOBAL`].
     pub global_stable: Option<Stamp>,
 }
 
 impl HomeRoots {
-    /// The summary of the homes in `rest`, taken together.
+    /// Combines the partitions in `rest` into one summary.
     pub fn whole(&self, rest: &BTreeSet<Home>) -> CombinedRoot {
         let sum = rest
             .iter()
@@ -125,8 +125,8 @@ impl HomeRoots {
         }
     }
 
-    /// For homes whose combined sum was equal: the sum of each home, and its stable time as the
-    /// peer knows it.
+    /// Returns each partition's sum, with its stable time as the peer knows it. Call this when the
+    /// combined sums of `rest` were equal.
     pub fn same(&self, rest: &BTreeSet<Home>, theirs: &CombinedRoot) -> BTreeMap<Home, EqualHome> {
         let stable = |home| {
             if home == Home::GLOBAL {
@@ -153,25 +153,25 @@ impl HomeRoots {
 pub struct TransferResult {
     /// How many records the receiver has synced to disk.
     pub synced: u64,
-    /// How many of these the receiver had before.
+    /// Number of synced records that the receiver already had.
     pub needless: u64,
     /// The records that the receiver still lacks.
     pub left: BTreeMap<Home, MissingRecords>,
 }
 
-/// What has happened to a session.
+/// An event for the session state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The roots of this node's homes at the cutoff.
+    /// The roots of this node's partitions at the cutoff.
     OwnRoots(HomeRoots),
-    /// The peer's summary of the homes at rest, and its roots of the others. Homes that it cannot
-    /// sum now are left out.
+    /// The peer's combined root, and its roots of the separately compared partitions. Partitions
+    /// that it cannot sum now are left out.
     PeerRoots(CombinedRoot, HomeRoots),
-    /// This node's answer to a question put to both.
+    /// The local store's response to `Output::AskBoth`.
     Own(SetAnswer),
-    /// The peer's answer to that question.
+    /// The peer's response to `Output::AskBoth`.
     Peer(SetAnswer),
-    /// The sketch of this node's homes; `None` if it is not available.
+    /// The sketch of this node's partitions; `None` if it is not available.
     OwnSketch(Option<SetSketch>),
     /// The next symbols of the peer's sketch; empty if that is not available.
     PeerSymbols(Vec<SketchSymbol>),
@@ -179,23 +179,23 @@ pub enum Input {
     Fetched(TransferResult),
     /// The peer has stored the records sent to it, or has not accepted them.
     Given(TransferResult),
-    /// The peer is unreachable, refused, or sent an invalid answer; or something failed on this
+    /// The peer is unreachable, refused, or sent an invalid response; or something failed on this
     /// node.
     Failed,
 }
 
-/// What a session asks the outside world to do. Every request concerns only records up to the
+/// An action that the caller performs for a session. Every request covers only records up to the
 /// cutoff.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Sum this node's homes.
+    /// Compute the set sums of these partitions on this node.
     ReadRoots(BTreeSet<Home>),
-    /// Send the peer this summary of the homes at rest. Ask for the peer's own, and for its roots
-    /// of the other homes.
+    /// Send the peer this combined root. Ask for the peer's own, and for its roots of the
+    /// separately compared partitions.
     AskRoots(CombinedRoot),
-    /// Put this question to this node's own store and to the peer.
+    /// Send this request to the local store and to the peer.
     AskBoth(SetQuestion),
-    /// Compute the sketch of a range of this node's homes.
+    /// Compute this node's sketch of a range of partitions.
     ReadSketch(HomeRange),
     /// Ask the peer for symbols of its sketch: the first one's position, and how many.
     AskSymbols(HomeRange, usize, usize),
@@ -203,14 +203,15 @@ pub enum Output {
     Fetch(Vec<WantedRecords>),
     /// Send these records to the peer, which stores them.
     Give(Vec<WantedRecords>),
-    /// The sums of these homes were equal.
+    /// The sums of these partitions were equal on both nodes.
     Same {
-        /// The sum and the stable time of each home.
+        /// The sum and the stable time of each partition.
         homes: BTreeMap<Home, EqualHome>,
-        /// The time that both nodes had closed before they summed their homes.
+        /// The time that both nodes had closed before they computed the sums.
         closed: Stamp,
     },
-    /// This node is in sync with the peer in these homes: it has all records that the peer has.
+    /// This node is in sync with the peer in these partitions: it has all records that the peer
+    /// has.
     InSync(BTreeSet<Home>),
     /// The session is over; no output follows.
     Finished(SessionSummary),
@@ -223,12 +224,13 @@ pub struct SessionSummary {
     pub peer: NodeId,
     /// The cutoff of the comparison.
     pub cutoff: Stamp,
-    /// Whether the session ran to the end. If not, `homes` still has the homes that it finished.
+    /// Whether the session ran to the end. If not, `homes` still has the partitions that it
+    /// finished.
     pub complete: bool,
-    /// Whether the peer sent an answer that no honest node sends.
+    /// Whether the peer sent a response that no correct node would send.
     pub is_contradicted: bool,
-    /// The homes that were compared to the end. A home without missing records has the default
-    /// value.
+    /// The remaining difference in each fully compared partition. It is the default value if no
+    /// record is missing.
     pub homes: BTreeMap<Home, HomeDifference>,
 }
 
@@ -245,7 +247,7 @@ impl SessionSummary {
     }
 }
 
-/// The state machine of one session. See the module.
+/// The state machine of one anti-entropy session.
 #[derive(Clone, Debug)]
 pub struct SyncSession {
     /// The key of all sketches.
@@ -266,7 +268,7 @@ pub struct SyncSession {
     has_moved: bool,
 }
 
-/// A range of homes that differ.
+/// A range of partitions in which the two nodes differ.
 #[derive(Clone, Copy, Debug)]
 struct DifferingRange {
     range: HomeRange,
@@ -288,7 +290,7 @@ enum SessionStage {
     Roots,
     Descent(Box<MerkleDescent>, Option<SetAnswer>, Option<SetAnswer>),
     Sketch(Option<Box<SketchDecoding>>),
-    /// Records are being transferred. The action comes next.
+    /// Records are being transferred; the given action follows.
     Moving(NextAction),
     Done,
 }
@@ -329,7 +331,7 @@ impl SyncSession {
         }
     }
 
-    /// Takes one step.
+    /// Handles one event and appends the resulting actions to `out`.
     pub fn handle(&mut self, input: Input, out: &mut Vec<Output>) {
         if matches!(self.stage, SessionStage::Done) {
             return;
@@ -445,7 +447,7 @@ impl SyncSession {
             }
         }
         for home in &shared.apart {
-            // A home that one of the nodes cannot sum now is not compared.
+            // Skip a partition that one of the nodes cannot sum now.
             let (Some(sum), Some(their)) = (self.own.sums.get(home), apart.sums.get(home)) else {
                 continue;
             };
@@ -484,7 +486,7 @@ impl SyncSession {
             return self.finish(true, out);
         }
         if self.pass == PASSES_MAX {
-            // Homes that still differ after a repair are left to the next session.
+            // Partitions that still differ after a repair are left to the next session.
             let left = differing
                 .iter()
                 .flat_map(|part| self.terms.shared.within(part.range))
@@ -522,8 +524,8 @@ impl SyncSession {
         }
     }
 
-    /// Reports those of `homes` as in sync in which this node lacks no record of the peer, even if
-    /// it has more records than the peer.
+    /// Reports each of `homes` as in sync if this node has all of the peer's records in it, even if
+    /// the peer lacks some.
     fn meet(&mut self, homes: BTreeSet<Home>, out: &mut Vec<Output>) {
         let is_in_sync = |home: &Home| {
             self.summary
@@ -586,7 +588,8 @@ impl SyncSession {
         }
     }
 
-    /// Splits the current range, since its sketch did not suffice. Sketches of its parts may.
+    /// Splits the current range because its sketch could not be decoded. Smaller ranges have fewer
+    /// differences.
     fn divide(&mut self, out: &mut Vec<Output>) {
         if self.terms.shared.within(self.part.range).len() < 2 {
             return self.go_down(SearchMethod::WholeTree, out);
@@ -690,7 +693,8 @@ impl SyncSession {
     }
 }
 
-/// The least that two nodes lack of a home in which they differ, by its sums at a cutoff.
+/// Derives a lower bound on the records that each node lacks from the differing sums of a
+/// partition.
 fn at_least(own: SetSum, peer: SetSum, cutoff: Stamp) -> HomeDifference {
     let here = peer.count.saturating_sub(own.count);
     let there = own.count.saturating_sub(peer.count);

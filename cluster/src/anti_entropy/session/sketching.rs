@@ -7,25 +7,26 @@ use model::sketch::{
     DecoderState, SYMBOLS_KEPT, SetSketch, SketchDecoder, SketchKey, SketchSymbol,
 };
 
-/// The fewest symbols in one request: the request itself costs as much as two or three.
+/// Minimum number of symbols per request. A request's overhead equals two or three symbols.
 const ASKED_MIN: usize = 8;
-/// The fewest symbols in the first request: if one element is missing, the first symbol shows it.
+/// Minimum number of symbols in the first request. If one element is missing, the first symbol
+/// shows it.
 const FIRST_MIN: usize = 4;
 
-/// The result of the last symbols.
+/// The state of decoding after a batch of symbols.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum SketchOutcome {
     /// More symbols are needed.
     Open,
     /// These records differ.
     Found(OneSidedRecords),
-    /// All available symbols do not suffice.
+    /// There are too many differences to decode from the available symbols.
     TooMuch,
     /// The peer has no sketch available.
     Unavailable,
 }
 
-/// See the module.
+/// Decodes a peer's sketch incrementally, as its symbols arrive.
 #[derive(Clone, Debug)]
 pub(crate) struct SketchDecoding {
     decoder: Option<SketchDecoder>,
@@ -56,7 +57,7 @@ impl SketchDecoding {
         Output::AskSymbols(range, self.received, self.asked)
     }
 
-    /// Takes the requested symbols.
+    /// Feeds the requested symbols to the decoder.
     pub(crate) fn take(
         &mut self,
         symbols: &[SketchSymbol],

@@ -1,4 +1,5 @@
-//! Automatic membership: the changes that the leader makes by itself, by the names of the nodes.
+//! Automatic membership: the leader admits, replaces, drains and removes nodes based on their
+//! names.
 //!
 //! A node has a **name** that outlives its disk, and the **roster** lists the names that the
 //! cluster is to have. [`MembershipFacts::decide`] only decides. Its changes are those that an
@@ -8,11 +9,11 @@
 //!
 //! - A node without a name is never admitted, drained, replaced or removed.
 //! - A member that answers is never replaced, and leaves only by a drain.
-//! - An absent member is given up only if the members that answer have a copy of every
+//! - An absent member is replaced or removed only if the responding members have a copy of every
 //!   acknowledged record.
 //! - No drain leaves fewer nodes than copies.
-//! - Without a roster, or with an empty or a new one, the cluster does not shrink.
-//! - No drain begins during another one, and none of an operator is taken back.
+//! - The cluster does not shrink if the roster is missing, empty or recently changed.
+//! - No drain begins during another one, and an operator's drain is never cancelled.
 
 mod roster;
 #[cfg(test)]
@@ -27,18 +28,18 @@ use crate::timing::{REMOVE_AFTER, REPLACE_AFTER};
 use crate::zones::Durability;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the entries with the names of nodes begin with.
+/// The prefix of the control entries that store node names.
 const NAME_ENTRIES: &str = "name/";
 
-/// The entry of the control plane that holds the name of a node.
+/// Returns the key of the control entry that stores a node's name.
 pub fn name_entry(node: NodeId) -> String {
     format!("{NAME_ENTRIES}{node}")
 }
 
-/// What the entries begin with that mark a drain as automatic.
+/// The prefix of the control entries that mark a drain as automatic.
 const DRAIN_ENTRIES: &str = "drain/";
 
-/// The entry of the control plane that says that a node is drained because of the roster.
+/// Returns the key of the control entry that marks a node's drain as caused by the roster.
 pub fn drain_entry(node: NodeId) -> String {
     format!("{DRAIN_ENTRIES}{node}")
 }
@@ -50,10 +51,10 @@ impl ControlState {
     }
 }
 
-/// What the leader knows.
+/// The leader's view of the cluster, from which it decides automatic membership changes.
 #[derive(Clone, Copy, Debug)]
 pub struct MembershipFacts<'a> {
-    /// The decisions so far.
+    /// The current control state.
     pub state: &'a ControlState,
     /// The names that live members and candidates give for themselves.
     pub greeted: &'a BTreeMap<NodeId, String>,
@@ -65,13 +66,13 @@ pub struct MembershipFacts<'a> {
     pub intact: &'a BTreeSet<NodeId>,
     /// The roster, if there is one and it can be read.
     pub roster: Option<&'a Roster>,
-    /// Whether it has changed so lately that it may be a slip.
+    /// Whether the roster changed so recently that the change may still be a mistake.
     pub is_roster_new: bool,
     /// The members that were told to stop.
     pub stopping: &'a BTreeSet<NodeId>,
 }
 
-/// A change that is due.
+/// A membership change that the leader should propose next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MembershipStep {
     /// Record the name of a node.
@@ -80,16 +81,16 @@ pub enum MembershipStep {
     Forget(String),
     /// Admit a candidate.
     Admit(NodeId),
-    /// Give the place of an absent member to the candidate with its name.
+    /// Replace an absent member with the candidate that has the same name.
     Replace {
-        /// The member.
+        /// The absent member.
         old: NodeId,
-        /// The candidate.
+        /// The candidate that replaces it.
         new: NodeId,
     },
     /// Record that the coming drain of a member is automatic.
     MarkDrain(NodeId),
-    /// Take back an automatic drain.
+    /// Cancel an automatic drain.
     Keep(NodeId),
     /// Drain a member. It is removed once it holds nothing.
     Drain(NodeId),
@@ -97,7 +98,7 @@ pub enum MembershipStep {
     Remove(NodeId),
 }
 
-/// Why a change is not made, for operators.
+/// The reason why a membership change is held back, as shown to operators.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipWait {
     /// The roster leaves out the name of a candidate.
@@ -114,26 +115,26 @@ pub enum MembershipWait {
     LastCopy {
         /// The name of the member.
         name: String,
-        /// Its id.
+        /// The id of the member.
         node: NodeId,
         /// Why no other copy is certain.
         because: String,
     },
-    /// The roster has a name that no member has: a node is yet to join, or a line is cut short.
+    /// The roster has a name that no member has: a node has yet to join, or a line is truncated.
     #[error("the cluster does not shrink while the roster names {0}, which is not a member")]
     UnknownName(String),
-    /// The roster has not stood for long enough yet.
+    /// The roster changed too recently to drain a node that it omits.
     #[error("the new roster leaves out {0}, which may be drained after `cluster.shrink_delay_ms`")]
     NewlyLeftOut(String),
-    /// The roster may have lost its end.
+    /// The roster omits most members, so it may be truncated.
     #[error(
         "the cluster does not shrink while the roster leaves out {left_out} of {members} members; \
          shorten it in smaller steps, or stop those nodes"
     )]
     MostLeftOut {
-        /// How many members it leaves out.
+        /// Number of members that the roster omits.
         left_out: usize,
-        /// How many there are.
+        /// Total number of members.
         members: usize,
     },
     /// A drain would leave fewer nodes than copies.
@@ -144,14 +145,14 @@ pub enum MembershipWait {
     TooFewNodes {
         /// The name of the member.
         name: String,
-        /// How many members would stay.
+        /// Number of members that would remain.
         staying: usize,
         /// The replication factor.
         copies: u8,
     },
 }
 
-/// What is to happen to one node: a step, nothing yet, or a wait.
+/// The decision for one node: a step, `None` if nothing is due, or a reason to wait.
 type NodeDecision = Result<Option<MembershipStep>, MembershipWait>;
 
 impl MembershipFacts<'_> {
@@ -184,8 +185,9 @@ impl MembershipFacts<'_> {
         self.roster.is_some_and(|roster| roster.leaves_out(name))
     }
 
-    /// Keeps the recorded names equal to the given ones. A candidate's is recorded before it is
-    /// admitted, so that it can be replaced however soon it dies.
+    /// Returns the next step that brings the recorded names in line with the reported ones. A
+    /// candidate's name is recorded before admission, so that the node can be replaced however soon
+    /// it dies.
     fn naming(&self) -> Option<MembershipStep> {
         let known: BTreeSet<_> = self.members().chain(self.candidates.clone()).collect();
         let mut named = self.greeted.iter().filter(|(node, _)| known.contains(node));
@@ -269,7 +271,8 @@ impl MembershipFacts<'_> {
                 copies,
             });
         }
-        // Whoever stops the node confirms the roster, and may kill it if it is not drained.
+        // Stopping the node confirms the roster, and the orchestrator may kill the node if it is
+        // not drained.
         if !self.stopping.contains(&node) {
             self.must_be_plausible(roster)?;
         }
@@ -284,7 +287,7 @@ impl MembershipFacts<'_> {
         Ok((*absence >= REMOVE_AFTER).then_some(MembershipStep::Remove(node)))
     }
 
-    /// Checks that the roster does not look like the beginning of a longer one.
+    /// Checks that the roster does not look truncated.
     fn must_be_plausible(&self, roster: &Roster) -> Result<(), MembershipWait> {
         let names: BTreeSet<_> = self
             .members()
@@ -328,7 +331,7 @@ impl MembershipFacts<'_> {
                 "no intact node that is up has {uncovered} of its partitions"
             )));
         }
-        // Any node may have stood in for an owner, so the table alone does not tell.
+        // Any node may hold hints for an owner, so the placement table alone is not enough.
         let missing: Vec<_> = (self.members().filter(|it| !self.intact.contains(it))).collect();
         if self.could_acknowledge(&missing) {
             let missing: Vec<_> = missing.iter().map(NodeId::to_string).collect();

@@ -2,18 +2,18 @@
 
 use crate::placement::NODES_MAX;
 
-/// Distinct names, in the order given. An empty roster stands for a cluster that is switched off,
-/// not for one without nodes.
+/// The distinct names of the nodes that a cluster should have, in the order given. An empty roster
+/// means that the cluster is switched off, not that its nodes should be removed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Roster(Vec<String>);
 
-/// Why a list of names is no roster.
+/// Why a list of names is not a valid roster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RosterError {
-    /// More names than a cluster has nodes.
+    /// The list has more names than a cluster can have nodes.
     #[error("it has more than {NODES_MAX} names")]
     TooLong,
-    /// A line is not one name.
+    /// A line contains a character that is not allowed in a name.
     #[error("the line {0:?} is not one name")]
     NoName(String),
     /// A name is repeated, perhaps in the place of another one.
@@ -22,11 +22,11 @@ pub enum RosterError {
 }
 
 impl Roster {
-    /// The roster with these names.
+    /// Builds a roster from these names.
     ///
     /// # Errors
     ///
-    /// [`RosterError`].
+    /// [`RosterError`] if a name is invalid or repeated, or there are too many.
     pub fn of(names: impl IntoIterator<Item = String>) -> Result<Self, RosterError> {
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b".-_:".contains(&byte);
         let mut distinct = Vec::new();
@@ -47,7 +47,7 @@ impl Roster {
     ///
     /// # Errors
     ///
-    /// [`RosterError`].
+    /// [`RosterError`] if a name is invalid or repeated, or there are too many.
     pub fn parse(text: &str) -> Result<Self, RosterError> {
         let lines = text.trim_start_matches('\u{feff}').lines();
         let names = lines
@@ -56,17 +56,17 @@ impl Roster {
         Self::of(names.filter(|name| !name.is_empty()).map(str::to_owned))
     }
 
-    /// The names.
+    /// The node names, in the order given.
     pub fn names(&self) -> &[String] {
         &self.0
     }
 
-    /// Whether it has this name.
+    /// Whether the roster contains `name`.
     pub fn lists(&self, name: &str) -> bool {
         self.0.iter().any(|listed| listed == name)
     }
 
-    /// Whether the node of this name is to leave.
+    /// Whether the node with this name should leave: the roster is not empty, and omits it.
     pub fn leaves_out(&self, name: &str) -> bool {
         !self.0.is_empty() && !self.lists(name)
     }

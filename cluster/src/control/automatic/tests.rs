@@ -17,7 +17,7 @@ struct LeaderScene {
 }
 
 impl LeaderScene {
-    /// A node for each letter, which is its zone.
+    /// Creates a cluster with one node per letter of `zones`; the letter is the node's zone.
     fn new(zones: &str, copies: u8) -> Self {
         let nodes = || (1..).map(NodeId).take(zones.len());
         let mut scene = Self {
@@ -111,7 +111,7 @@ impl LeaderScene {
         }
     }
 
-    /// The one reason why nothing happens.
+    /// Asserts that no change is due for exactly one reason, and returns that reason.
     #[track_caller]
     fn wait(&mut self) -> String {
         let (changes, mut waits) = self.settle();
