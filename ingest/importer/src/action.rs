@@ -1,4 +1,4 @@
-//! What `stemedb import` is asked to do: import a file, or list or undo earlier imports.
+//! The actions of `stemedb import`: import a file, or list or undo earlier imports.
 //!
 //! The latter two are flags and not subcommands, so that a file may have any name.
 
@@ -20,7 +20,8 @@ pub enum ImportAction {
 impl Args for ImportAction {
     fn augment_args(command: Command) -> Command {
         let command = ImportCommand::augment_args(command);
-        // `--undo` must not ignore `--dry-run`. A variable in the environment is no conflict.
+        // These flags conflict with all file flags, so that `--undo` cannot ignore `--dry-run`.
+        // Flags that can be set from the environment are exempt.
         let of_file: Vec<_> = command
             .get_arguments()
             .filter(|flag| flag.get_env().is_none())
@@ -60,11 +61,11 @@ impl FromArgMatches for ImportAction {
 }
 
 impl ImportSummary {
-    /// How the command ends: as refused if any line was.
+    /// Turns the summary into the command's exit status.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the import was not complete.
+    /// [`CommandFailure`] if any line was refused.
     pub fn verdict(&self) -> Result<(), CommandFailure> {
         match self.refused {
             0 => Ok(()),

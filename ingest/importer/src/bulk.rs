@@ -1,4 +1,4 @@
-//! An import's ways to read tables and to send records, for commands that sign other things.
+//! The importer's table reader and batch sender, for commands that sign other kinds of record.
 
 use super::claim::{self, ImportLine, UnsignedClaim};
 use super::input::{ImportInput, InputLine, LINE_BYTES_MAX};
@@ -15,12 +15,12 @@ use stemedb_client::NodeClient;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 
-/// Hands each claim of the tables at `place` to `take`, with its line. False if a table was only
-/// shown, as its meaning is a guess.
+/// Passes each claim of the tables at `place` to `take`, with its line number. Returns false if a
+/// table was only previewed because its mapping is a guess.
 ///
 /// # Errors
 ///
-/// [`CommandFailure`] if a file cannot be read or is no table, and those of `take`.
+/// [`CommandFailure`] if a file cannot be read or is not a table, or if `take` fails.
 pub fn read_claims(
     place: &Path,
     table: &TableOptions,
@@ -46,12 +46,13 @@ pub fn read_claims(
     Ok(true)
 }
 
-/// Sends envelopes in batches, again while the node is busy. A refusal names the number that comes
-/// with its envelope.
+/// Sends numbered envelopes in batches, retrying while the node is busy. Returns the refusals, each
+/// with the number of its envelope.
 ///
 /// # Errors
 ///
-/// Those of `envelopes`, and [`CommandFailure`] if the node keeps failing or refuses a request.
+/// [`CommandFailure`] if `envelopes` yields an error, or the node keeps failing or refuses a
+/// request.
 pub fn send_envelopes(
     client: &NodeClient,
     dry_run: bool,
@@ -80,11 +81,11 @@ pub fn send_envelopes(
     }
 }
 
-/// Sends envelopes of which none may be refused.
+/// Sends envelopes, and treats any refusal as an error.
 ///
 /// # Errors
 ///
-/// Those of [`send_envelopes`], and [`CommandFailure::Refused`] with the first refusal.
+/// Fails if [`send_envelopes`] does, or with [`CommandFailure::Refused`] quoting the first refusal.
 pub fn send_all(
     client: &NodeClient,
     envelopes: impl Iterator<Item = Result<Vec<u8>, CommandFailure>>,

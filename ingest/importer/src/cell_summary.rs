@@ -1,14 +1,14 @@
-//! Tells what became of the cells of the tables in an import.
+//! Reports how the cells of the imported tables were used.
 
 use intake::{CellCounts, ValueKinds};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use terminal::text::{counted, grouped, harmless};
 
-/// How many marks, flags or predicates are named.
+/// Maximum missing-value markers, flags or predicates listed by name.
 const NAMED_MAX: usize = 8;
 
-/// Lines for a person; none if no cell was read.
+/// Formats the cell counts as lines of text; empty if no cell was read.
 pub(super) fn lines(counts: &CellCounts) -> Vec<String> {
     let missing = format!("marked as missing ({})", by_name(&counts.missing));
     let parts = [
@@ -52,7 +52,7 @@ pub(super) fn lines(counts: &CellCounts) -> Vec<String> {
         .collect()
 }
 
-/// The summary of an import for a program, with `cells` if any were read.
+/// Adds `cells` to the JSON summary of an import, if any cells were read.
 pub(super) fn added(mut summary: Value, counts: &CellCounts) -> Value {
     if let Some(fields) = summary.as_object_mut().filter(|_| counts.total > 0) {
         fields.insert("cells".to_owned(), json!(counts));
@@ -60,7 +60,7 @@ pub(super) fn added(mut summary: Value, counts: &CellCounts) -> Value {
     summary
 }
 
-/// A line for each predicate of numbers that has texts, too.
+/// Returns a warning for each numeric predicate that also has text values.
 pub(super) fn warnings(counts: &CellCounts) -> Vec<String> {
     let mixed = &counts.texts_among_numbers;
     let line = |(predicate, kinds): (&String, &ValueKinds)| {
@@ -84,7 +84,7 @@ pub(super) fn warnings(counts: &CellCounts) -> Vec<String> {
     lines.chain(more).chain(hint).collect()
 }
 
-/// The most frequent marks or flags, each with its count.
+/// Lists the most frequent missing-value markers or flags, each with its count.
 fn by_name(counts: &BTreeMap<String, u64>) -> String {
     let mut counts: Vec<_> = counts.iter().collect();
     counts.sort_by_key(|(_, count)| std::cmp::Reverse(**count));

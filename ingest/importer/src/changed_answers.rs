@@ -1,4 +1,4 @@
-//! How many answers changed while an import ran, on its subjects.
+//! Counts the answers on an import's subjects that changed while it ran.
 
 use crate::edition::narrow_prefix;
 use api_types::answer::{ChangeCounts, CountedChanges};
@@ -7,34 +7,35 @@ use std::time::Duration;
 use stemedb_client::NodeClient;
 use terminal::text::{counted, grouped};
 
-/// Up to so many subjects are compared one by one, and more by their prefix.
+/// Maximum subjects queried one by one. Larger sets are queried by their common prefix.
 const SUBJECTS_MAX: usize = 16;
-/// The count may take as long as the import did, and at least so long.
+/// Minimum timeout for counting changes. After a longer import, the timeout is the import's
+/// duration.
 const TIME_MIN: Duration = Duration::from_secs(2);
-/// Fewer ties than these are sooner decided one by one.
+/// Minimum number of ties for suggesting `stemedb review`. Fewer are quicker to decide by hand.
 const TIES_WORTH_A_REVIEW: u64 = 10;
 
 /// The subjects of the claims that an import signs.
 #[derive(Debug, Default)]
 pub(super) struct ImportedSubjects {
-    /// One more than the limit, if there are more.
+    /// The first distinct subjects, up to `SUBJECTS_MAX + 1` so that overflow is detectable.
     first: BTreeSet<String>,
     prefix: Option<String>,
     /// Whether answers may have changed on questions that got no claim.
     pub(super) reach_further: bool,
 }
 
-/// What was counted.
+/// Counts of the answers that changed during an import.
 #[derive(Debug)]
 pub(super) struct ChangedAnswers {
-    /// The time with which answers were compared.
+    /// The time since which changes were counted.
     since: String,
     counts: ChangeCounts,
-    /// Whether the time ran out, or the node failed.
+    /// True if the counts may be incomplete, for example after a timeout or a node failure.
     is_partial: bool,
 }
 
-/// The time of the cluster, unless the key may not read.
+/// Fetches the cluster's current time; `None` if that fails, as with a write-only access key.
 pub(super) fn cluster_time(client: &NodeClient) -> Option<String> {
     let nothing = client.count_rows(&[("subject", "agent://".to_owned())]);
     Some(nothing.ok()?.meta.as_of)
@@ -48,8 +49,8 @@ impl ImportedSubjects {
         }
     }
 
-    /// The changes since a time; nothing if there are no subjects, or the node does not count.
-    /// `elapsed` tells how long the import has run.
+    /// Counts the answers that changed after `since`; `None` if there are no subjects or the node
+    /// returns no count. `elapsed` returns how long the import has run.
     pub(super) fn count_changes(
         &self,
         client: &NodeClient,
@@ -95,7 +96,7 @@ impl ImportedSubjects {
 }
 
 impl ChangedAnswers {
-    /// For a program.
+    /// Formats the counts for JSON output.
     pub(super) fn json(&self) -> serde_json::Value {
         let ChangeCounts {
             new,
@@ -113,7 +114,7 @@ impl ChangedAnswers {
         })
     }
 
-    /// For a person.
+    /// Formats the counts as text, and suggests a review if there are many ties.
     pub(super) fn note(&self) -> String {
         match self.counts.ties.filter(|ties| *ties >= TIES_WORTH_A_REVIEW) {
             Some(ties) => format!(

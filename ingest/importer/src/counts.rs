@@ -11,33 +11,33 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use terminal::console::CommandConsole;
 use terminal::text::{counted, grouped, harmless};
 
-/// How many sources the table has.
+/// Maximum sources listed in the summary.
 const SOURCES_SHOWN: usize = 10;
-/// How many names of sources are compared with each other.
+/// Maximum source names compared with each other to find typos.
 const NAMES_COMPARED: usize = 200;
 /// How many refusals of a kind are printed one by one.
 const REFUSALS_SHOWN: u64 = 5;
-/// How many kinds are told apart; refusals of further ones are all printed.
+/// Maximum kinds of refusal that are counted. Refusals of further kinds are all printed.
 const KINDS_MAX: usize = 1000;
 
-/// Among so many of the first questions, those are looked for that several sources answer.
+/// Maximum questions tracked to find those that several sources answer.
 const QUESTIONS_WATCHED_MAX: usize = 100_000;
-/// With fewer such questions, a source's record says little.
+/// Minimum shared questions for suggesting `stemedb learn`. Fewer say little about reliability.
 const SHARED_QUESTIONS_MIN: usize = 20;
-/// Agreement cannot tell fewer sources apart.
+/// Minimum sources for suggesting `stemedb learn`. Fewer cannot be ranked by their agreement.
 const SHARING_SOURCES_MIN: usize = model::learning::CROWD_AUTHORS_MIN;
 
 /// Finds out whether sources answer the same questions, so that learning can compare them.
 #[derive(Debug, Default)]
 pub(super) struct SharedQuestions {
-    /// By the hash of each question, who answered it first.
+    /// The first agent to answer each question, keyed by the question's hash.
     first: BTreeMap<u64, AgentId>,
     shared: BTreeSet<u64>,
     sharing: BTreeSet<AgentId>,
 }
 
 impl SharedQuestions {
-    /// Notes a claim.
+    /// Records that `agent` made a claim on a question.
     pub(super) fn note(&mut self, agent: AgentId, subject: &str, predicate: &str) {
         if self.are_enough() {
             return;
@@ -55,7 +55,7 @@ impl SharedQuestions {
         }
     }
 
-    /// A line for a person, if learning would help.
+    /// Suggests `stemedb learn` if enough sources answer the same questions.
     pub(super) fn hint(&self) -> Option<String> {
         let hint = "several sources answer the same questions: `stemedb learn` finds out which of \
                     them to believe";
@@ -67,7 +67,7 @@ impl SharedQuestions {
     }
 }
 
-/// The claims of each source.
+/// The number of claims from each source.
 #[derive(Debug, Default)]
 pub(super) struct SourceCounts(BTreeMap<(AgentId, String), SourceClaims>);
 
@@ -91,7 +91,8 @@ impl SourceCounts {
         source.classes.insert(class.as_str());
     }
 
-    /// A line for each source that is spelt almost like one of the table, or one with more claims.
+    /// Warns of each source whose name looks like a typo of one in `table`, or of one with more
+    /// claims.
     pub(super) fn misspelt(&self, table: &KnownSources) -> Vec<String> {
         let listed: BTreeSet<_> = table.names().map(as_read).collect();
         let sources = || self.0.values().take(NAMES_COMPARED);
@@ -108,7 +109,7 @@ impl SourceCounts {
         hints.take(SOURCES_SHOWN).collect()
     }
 
-    /// A table for a person, those with the most claims first; nothing if there are none.
+    /// Renders a table of the sources, most claims first; `None` if there are no sources.
     pub(super) fn table(&self, console: &CommandConsole<'_>) -> Option<String> {
         let mut sources: Vec<_> = self.0.values().collect();
         sources.sort_by(|a, b| b.claims.cmp(&a.claims).then_with(|| a.name.cmp(&b.name)));
@@ -131,8 +132,8 @@ impl SourceCounts {
     }
 }
 
-/// Whether one word of a name has a slip. `Atlas 1` and `Atlas 2`, or `Lab A` and `Lab B`, have
-/// none.
+/// Whether `name` is `other` with a typo in one word. `Atlas 1` and `Atlas 2`, or `Lab A` and
+/// `Lab B`, count as different names.
 fn is_misspelt(name: &str, other: &str) -> bool {
     let [name, other] = [name, other].map(as_read);
     let mut words = name.split(' ').zip(other.split(' '));
@@ -141,12 +142,13 @@ fn is_misspelt(name: &str, other: &str) -> bool {
         && words.any(|(one, other)| one != other && is_word(other))
 }
 
-/// Refusals by what is wrong, so that one fault in a million lines is not a million messages.
+/// Counts refusals by cause, so that one mistake in a million lines does not print a million
+/// messages.
 #[derive(Debug, Default)]
 pub(super) struct RefusalKinds(BTreeMap<[String; 3], u64>);
 
 impl RefusalKinds {
-    /// Counts a refusal; whether it is to be printed by itself.
+    /// Counts a refusal, and returns whether to print it individually.
     pub(super) fn is_printed(&mut self, refused: &RefusedLine) -> bool {
         let RefusedLine {
             code,
@@ -164,7 +166,7 @@ impl RefusalKinds {
         *count <= REFUSALS_SHOWN
     }
 
-    /// A line for each kind of which some were not printed.
+    /// Summarises the refusals that were not printed, one line per kind.
     pub(super) fn rest(&self) -> impl Iterator<Item = String> {
         self.0
             .iter()

@@ -12,7 +12,7 @@ const REDIRECTS_MAX: usize = 10;
 const CONNECT_MAX: Duration = Duration::from_secs(10);
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
-/// The body of a successful answer.
+/// The body of a successful HTTP response.
 #[derive(Debug)]
 pub(super) struct DownloadStream {
     response: Response,

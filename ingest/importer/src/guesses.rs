@@ -1,6 +1,6 @@
-//! Follows what a whole table suggests of its subject, types and units, unless the node has it
-//! otherwise already. So an edition or a release that would guess differently renames no subject,
-//! and splits no predicate into two types.
+//! Applies the subject, types and units inferred from a table, unless they conflict with stored
+//! claims. A new edition or release that guesses differently therefore never renames a subject or
+//! splits a predicate into two types.
 
 use super::units::ask;
 use api_types::answer::{Answer, QueryAnswer};
@@ -13,32 +13,32 @@ use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 use terminal::text::counted;
 
-/// How many rows are looked up to tell what subjects a table was given.
+/// Number of rows looked up on the node to find the subject template of an earlier import.
 const SUBJECTS_ASKED: usize = 5;
-/// How many questions on a predicate tell its type.
+/// Number of stored questions sampled to find a predicate's type.
 const TYPE_QUESTIONS_ASKED: usize = 100;
-/// For how many predicates of a table the node is asked, and how many decisions are told.
+/// Maximum predicate lookups on the node per table.
 const PREDICATES_ASKED_MAX: usize = 100;
 const DECISIONS_TOLD_MAX: usize = 10;
 
-/// Makes the guesses for one table, and collects what a person is told of them.
+/// Makes the guesses for one table, and collects the notes that explain them to the user.
 pub(super) struct TableGuesses<'a> {
-    /// Nothing for a preview.
+    /// The node to check guesses against; `None` in a preview.
     node: Option<&'a NodeClient>,
     predicates_asked: usize,
     notes: Vec<String>,
 }
 
-/// What some stored claims have.
+/// The kinds of value found in a sample of stored claims.
 #[derive(Default)]
 struct StoredValues {
     exists: bool,
     has_numbers: bool,
-    /// Numbers without a unit.
+    /// Whether any number has no unit.
     has_bare_numbers: bool,
-    /// Texts of digits,
+    /// Whether any text value consists of digits.
     has_digits: bool,
-    /// and such with a leading zero.
+    /// Whether any text value consists of digits with a leading zero.
     has_codes: bool,
 }
 
@@ -51,7 +51,7 @@ impl<'a> TableGuesses<'a> {
         }
     }
 
-    /// What was decided, and how to change it.
+    /// Returns the notes that explain each guess and how to override it.
     pub(super) fn notes(mut self) -> Vec<String> {
         let more = self.notes.len().saturating_sub(DECISIONS_TOLD_MAX) as u64;
         self.notes.truncate(DECISIONS_TOLD_MAX);
@@ -59,7 +59,8 @@ impl<'a> TableGuesses<'a> {
         self.notes.into_iter().chain(more).collect()
     }
 
-    /// Replaces a guessed subject that would merge rows by an id.
+    /// Replaces the guessed subject with an id if it would merge distinct rows. A subject used by
+    /// an earlier import takes precedence.
     pub(super) fn subject(
         &mut self,
         mapping: &mut Mapping,
@@ -107,7 +108,7 @@ impl<'a> TableGuesses<'a> {
         Ok(())
     }
 
-    /// Tells of the rows to which the plan of a merge gives one subject.
+    /// Adds a note if a merge plan gives several rows the same subject.
     pub(super) fn note_repeats(&mut self, mapping: &Mapping, table: &Table, name: &str) {
         self.notes
             .extend(mapping.try_subject(table, name).repeated.map(|it| {
@@ -121,7 +122,7 @@ impl<'a> TableGuesses<'a> {
             }));
     }
 
-    /// Gives columns the units that their names end in.
+    /// Sets each column's unit from the suffix of its name, unless its stored numbers have no unit.
     pub(super) fn units(
         &mut self,
         mapping: &mut Mapping,
@@ -148,7 +149,8 @@ impl<'a> TableGuesses<'a> {
         Ok(())
     }
 
-    /// Makes text of the numbers among codes and words.
+    /// Types a column as text if it mixes numbers with codes or words, unless the node stores
+    /// numbers for it.
     pub(super) fn types(
         &mut self,
         mapping: &mut Mapping,
@@ -199,7 +201,7 @@ impl<'a> TableGuesses<'a> {
         Ok(())
     }
 
-    /// Whether the node has claims on one of the first subjects that a template gives.
+    /// Whether the node has claims on any subject that the template yields for the first rows.
     fn has_subjects(&self, subject: &Template, table: &Table) -> Result<bool, CommandFailure> {
         let subjects = table.first.iter().filter_map(|row| subject.fill(row));
         for subject in subjects.take(SUBJECTS_ASKED) {
@@ -210,7 +212,8 @@ impl<'a> TableGuesses<'a> {
         Ok(false)
     }
 
-    /// Some claims on a predicate: of subjects like the table's, or else of any.
+    /// Samples the stored claims on a predicate: under the table's subject prefix, or else
+    /// anywhere.
     fn claims_on(
         &mut self,
         predicate: &str,
@@ -231,7 +234,7 @@ impl<'a> TableGuesses<'a> {
         self.claims(vec![predicate])
     }
 
-    /// The claims that count on the first questions of a query; none if the node does not say.
+    /// Summarises the claims on the first page of a query; empty if the node provides no result.
     fn claims(&self, mut terms: Vec<(&str, String)>) -> Result<StoredValues, CommandFailure> {
         let Some(node) = self.node else {
             return Ok(StoredValues::default());

@@ -20,12 +20,11 @@ use std::time::Duration;
 use terminal::console::tell;
 use terminal::failure::CommandFailure;
 
-/// The longest line that is read: as long as a node takes, and so longer than any that `export`
-/// writes.
+/// Maximum line length. It matches the node's limit, so every line that `export` writes fits.
 pub const LINE_BYTES_MAX: usize = 2400 * 1024;
-/// How much of the standard input is read at once,
+/// Size of each chunk read from standard input.
 const PART_BYTES: usize = 64 * 1024;
-/// and how often ahead of the import.
+/// Maximum chunks read ahead of the import.
 const PARTS_MAX: usize = 4;
 /// How often a reader that waits for input checks whether to stop.
 const LOOK: Duration = Duration::from_millis(100);
@@ -33,41 +32,41 @@ const LOOK: Duration = Duration::from_millis(100);
 /// An open input.
 pub struct ImportInput {
     lines: Box<dyn BufRead>,
-    /// The same file, if it is Parquet, which is read from its end.
+    /// A seekable handle if the input is a Parquet file, whose metadata is at the end.
     parquet: Option<File>,
     consumed: Arc<AtomicU64>,
     bytes_total: Option<u64>,
     number: u64,
-    /// What is read in place of the lines: claims that were made of a table.
+    /// Claims converted from a table. If set, they are read instead of `lines`.
     claims: Option<MadeClaims>,
     renamed: Vec<RenamedPredicate>,
-    /// Whether its lines are UTF-8, once one has more than ASCII.
+    /// Whether the input is UTF-8; `None` until the first non-ASCII line.
     is_utf_8: Option<bool>,
 }
 
 /// Claims of a table, each with the line or the row that it comes from.
 pub type MadeClaims = Box<dyn Iterator<Item = io::Result<(u64, InputLine)>>>;
 
-/// How far an input was read, and how long it is.
+/// The bytes read from an input so far, and its total size if known.
 pub type InputProgress = (Arc<AtomicU64>, Option<u64>);
 
 /// One line of the input.
 #[derive(Debug, PartialEq, Eq)]
 pub enum InputLine {
-    /// Its bytes without the end of the line.
+    /// The line's bytes, without the line ending.
     Bytes(Vec<u8>),
-    /// It is longer than [`LINE_BYTES_MAX`].
+    /// The line is longer than [`LINE_BYTES_MAX`].
     TooLong,
-    /// A row of a table that is no claim.
+    /// A table row that could not be converted to claims.
     Refused(RowRefusal),
 }
 
 impl ImportInput {
-    /// What comes on the standard input, until `stop` is asked for.
+    /// Opens standard input. A blocked read ends when `stop` is requested.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if it cannot be read.
+    /// [`CommandFailure::Failed`] if standard input cannot be read.
     pub fn standard(stop: &Arc<StopRequest>) -> Result<Self, CommandFailure> {
         let input = SlowInput::new(io::stdin(), stop).and_then(|input| Self::new(input, None));
         input.map_err(|error| CommandFailure::of("cannot read the input", &error))
@@ -77,7 +76,7 @@ impl ImportInput {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if it cannot be read.
+    /// [`CommandFailure::Failed`] if the file cannot be read.
     pub fn open(path: &Path) -> Result<Self, CommandFailure> {
         let unreadable = |error: io::Error| {
             CommandFailure::of(format!("cannot read {}", path.display()), &error)
@@ -132,12 +131,12 @@ impl ImportInput {
         })
     }
 
-    /// Whether this is a table, and no file of claims, by its first line that is no broken object.
-    /// If a person says what the columns mean (`is_mapped`), all is a table that may be one.
+    /// Detects whether the input is a table or a file of claims, from the first line that is not a
+    /// malformed JSON object. If the user gave a mapping (`is_mapped`), ambiguous input is a table.
     ///
     /// # Errors
     ///
-    /// Those of reading.
+    /// Fails if the input cannot be read.
     pub fn is_table(&mut self, is_mapped: bool) -> io::Result<bool> {
         let mut head = Vec::new();
         let mut begin = self.lines.by_ref().take(LINE_BYTES_MAX as u64);
@@ -161,34 +160,34 @@ impl ImportInput {
         Ok(is_table == Some(true))
     }
 
-    /// Whether it has no byte.
+    /// Whether the input is empty.
     ///
     /// # Errors
     ///
-    /// Those of reading.
+    /// Fails if the input cannot be read.
     pub fn is_empty(&mut self) -> io::Result<bool> {
         Ok(self.lines.fill_buf()?.is_empty())
     }
 
-    /// Whether it begins with these bytes.
+    /// Whether the input begins with `bytes`.
     ///
     /// # Errors
     ///
-    /// Those of reading.
+    /// Fails if the input cannot be read.
     pub fn begins_with(&mut self, bytes: &[u8]) -> io::Result<bool> {
         Ok(self.lines.fill_buf()?.starts_with(bytes))
     }
 
-    /// Its bytes from the beginning.
+    /// Converts the input into a reader of its decompressed bytes.
     pub fn into_bytes(self) -> Box<dyn BufRead> {
         self.lines
     }
 
-    /// The table in it, and how far it was read.
+    /// Opens the input as a table, and returns it with a progress counter.
     ///
     /// # Errors
     ///
-    /// [`TableError`] if there is none.
+    /// [`TableError`] if the input is not a readable table.
     pub fn into_table(self, layout: &TableLayout) -> Result<(Table, InputProgress), TableError> {
         let table = match self.parquet {
             Some(source) => {
@@ -201,7 +200,7 @@ impl ImportInput {
         Ok((table?, (self.consumed, self.bytes_total)))
     }
 
-    /// An input of claims that were made of a table.
+    /// Wraps claims converted from a table as an input.
     pub fn of_claims(claims: MadeClaims, (consumed, bytes_total): InputProgress) -> Self {
         Self {
             lines: Box::new(io::empty()),
@@ -215,32 +214,32 @@ impl ImportInput {
         }
     }
 
-    /// The same input, of which earlier releases named some predicates differently.
+    /// Attaches the list of predicates that earlier releases named differently.
     #[must_use]
     pub fn with_renamed(self, renamed: Vec<RenamedPredicate>) -> Self {
         Self { renamed, ..self }
     }
 
-    /// Its predicates that earlier releases named differently.
+    /// The input's predicates that earlier releases named differently.
     pub fn renamed(&self) -> &[RenamedPredicate] {
         &self.renamed
     }
 
-    /// How many bytes of the input (compressed, where it is) were read so far.
+    /// Number of bytes read so far, before decompression.
     pub fn consumed(&self) -> u64 {
         self.consumed.load(Ordering::Relaxed)
     }
 
-    /// How many bytes the input has, if that can be known.
+    /// Size of the input in bytes; `None` for a stream.
     pub fn bytes_total(&self) -> Option<u64> {
         self.bytes_total
     }
 
-    /// The next line that is not blank, with its number from 1; nothing at the end.
+    /// Returns the next non-blank line with its 1-based number; `None` at the end.
     ///
     /// # Errors
     ///
-    /// Those of reading, a broken gzip stream included.
+    /// Fails if the input cannot be read or its gzip stream is corrupt.
     pub fn next_line(&mut self) -> io::Result<Option<(u64, InputLine)>> {
         if let Some(claims) = &mut self.claims {
             return claims.next().transpose();
@@ -274,7 +273,8 @@ impl ImportInput {
         }
     }
 
-    /// A line as UTF-8. One that is not UTF-8 is Windows-1252, unless the file has shown otherwise.
+    /// Converts a line to UTF-8. Invalid UTF-8 is decoded as Windows-1252, or refused if earlier
+    /// non-ASCII text was UTF-8.
     fn decoded(&mut self, line: Vec<u8>) -> InputLine {
         if line.is_ascii() {
             return InputLine::Bytes(line);
@@ -310,7 +310,7 @@ impl std::fmt::Debug for ImportInput {
     }
 }
 
-/// A text from a place on, without a byte order mark and blanks around it.
+/// Returns `text[from..]` without a byte order mark or surrounding whitespace.
 fn content(text: &[u8], from: usize) -> &[u8] {
     let text = text.get(from..).unwrap_or_default();
     text.strip_prefix(b"\xef\xbb\xbf")
@@ -321,8 +321,8 @@ fn content(text: &[u8], from: usize) -> &[u8] {
 /// Whether a line is meant as a claim, or was written by `feed` or `export`.
 fn is_claim(line: &[u8], is_mapped: bool) -> bool {
     let Ok(Value::Object(fields)) = serde_json::from_slice(line) else {
-        // A broken claim counts as one, so that its fault is reported. A document goes on behind
-        // its first line.
+        // A malformed claim still counts as a claim, so that its error is reported. A JSON document
+        // differs in that it continues past its first line.
         let is_meant = line.ends_with(b"}") && line.len() < LINE_BYTES_MAX || names_predicate(line);
         // TriG and RTF begin with a brace, too.
         let inside = line.strip_prefix(b"{").map(<[u8]>::trim_ascii_start);
@@ -346,7 +346,8 @@ fn names_predicate(line: &[u8]) -> bool {
     parts.any(|part| part == field)
 }
 
-/// Lines may end as on old Macs, with a carriage return alone. Workbooks and UTF-16 have zeros.
+/// Converts classic Mac line endings (a lone carriage return) to line feeds. Input with zero bytes,
+/// such as a workbook or UTF-16, is left unchanged.
 fn with_line_feeds(mut lines: Box<dyn BufRead>) -> io::Result<Box<dyn BufRead>> {
     let head = lines.fill_buf()?;
     let has = |byte| head.contains(&byte);
@@ -370,7 +371,7 @@ impl Read for LineFeedReader {
     }
 }
 
-/// A file whose end is an error if it was rewritten meanwhile. A log that only grows is not.
+/// A file reader that fails at the end if the file was rewritten meanwhile. Appending is allowed.
 struct WatchedFile {
     file: File,
     opened: Metadata,
@@ -413,8 +414,8 @@ impl<R: Seek> Seek for CountedInput<R> {
     }
 }
 
-/// A source that may say nothing for long: it is read by a thread of its own, so that waiting for
-/// it can end.
+/// Reads a source that may block for a long time on a separate thread, so that the wait can be
+/// cancelled.
 struct SlowInput {
     parts: Receiver<io::Result<Vec<u8>>>,
     part: io::Cursor<Vec<u8>>,

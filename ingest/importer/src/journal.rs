@@ -1,8 +1,8 @@
 //! The journal of an import: the records that it created, under a name, so that it can be undone.
 //!
-//! Each import has a text file in the folder `imports` beside the keys: where it came from and
-//! went, then every record that it signed and the node did not have, and at last whether it is
-//! undone. The file is begun with the first such record. A torn line counts as never written.
+//! Each import has a text file in the folder `imports` beside the keys. It lists the input file and
+//! the node, every new record that the import signed, and finally whether it was undone. The file
+//! is created with the first such record. A torn line counts as never written.
 
 use model::record::Subject;
 use model::{AgentId, RecordId, Timestamp};
@@ -16,9 +16,9 @@ use terminal::failure::CommandFailure;
 
 const FOLDER: &str = "imports";
 const EXTENSION: &str = "import";
-/// The most letters of a file's name that its imports are named by.
+/// Maximum characters of the file name used in an import's name.
 const NAME_CHARS_MAX: usize = 40;
-/// How many imports may have one name, but for the number behind it.
+/// Upper bound of the numeric suffix that distinguishes imports of the same name.
 const NUMBER_MAX: u32 = 100_000;
 
 /// A record that an import signed.
@@ -26,12 +26,12 @@ const NUMBER_MAX: u32 = 100_000;
 pub(super) struct OwnRecord {
     pub agent: AgentId,
     pub id: RecordId,
-    /// None for an edition.
+    /// The record's subject; `None` for an edition.
     pub subject: Option<Subject>,
 }
 
 impl OwnRecord {
-    /// Bytes that sort by subject, and then by agent.
+    /// Encodes the record as bytes that sort by subject, then by agent.
     pub(super) fn packed(&self) -> Vec<u8> {
         let subject = self.subject.as_ref().map_or("", Subject::as_str);
         [subject.as_bytes(), &[0], &self.agent.0, &self.id.0].concat()
@@ -48,19 +48,19 @@ impl OwnRecord {
     }
 }
 
-/// The journal of an import that runs.
+/// The journal of a running import.
 #[derive(Debug)]
 pub(super) struct ImportJournal {
     folder: PathBuf,
     stem: String,
     heading: String,
     begun: Option<(File, String)>,
-    /// Whose records the last lines are.
+    /// The signer of the most recently written records.
     agent: Option<AgentId>,
 }
 
 impl ImportJournal {
-    /// Of an import from `source` to `node`; nothing is written yet.
+    /// Creates the journal for an import from `source` to `node`. Nothing is written yet.
     pub(super) fn new(keys: &Path, source: &Path, node: &str, now: Timestamp) -> Self {
         let name = source.file_name().unwrap_or_default().to_string_lossy();
         let letters = name.split('.').next().unwrap_or_default().chars();
@@ -80,12 +80,12 @@ impl ImportJournal {
         }
     }
 
-    /// Goes on in the journal with the same heading, if there is one: an import that was
-    /// interrupted keeps its name.
+    /// Reopens the journal with the same heading, if there is one, so that an interrupted import
+    /// keeps its name.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if it cannot be opened.
+    /// [`CommandFailure::Failed`] if a journal cannot be opened.
     pub(super) fn resume(&mut self, keys: &Path) -> Result<(), CommandFailure> {
         let failed =
             |error| CommandFailure::of(format!("cannot use {}", self.folder.display()), &error);
@@ -108,11 +108,11 @@ impl ImportJournal {
         self.begun.as_ref().map(|(_, name)| name.as_str())
     }
 
-    /// Notes records that a node took.
+    /// Appends records that the node accepted.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if they cannot be written.
+    /// [`CommandFailure::Failed`] if the journal cannot be written.
     pub(super) fn note(&mut self, records: &[OwnRecord]) -> Result<(), CommandFailure> {
         if records.is_empty() {
             return Ok(());
@@ -140,7 +140,7 @@ impl ImportJournal {
     }
 }
 
-/// A file that did not exist, and its name.
+/// Creates a journal file with the first free numeric suffix, and returns it with its name.
 fn begin(folder: &Path, stem: &str) -> io::Result<(File, String)> {
     DirBuilder::new()
         .recursive(true)
@@ -158,26 +158,26 @@ fn begin(folder: &Path, stem: &str) -> io::Result<(File, String)> {
     Err(io::Error::other("too many imports have that name"))
 }
 
-/// An import that ended, or was ended.
+/// A finished or interrupted import, as read from its journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct PastImport {
     path: PathBuf,
     pub name: String,
-    /// The file that it read.
+    /// The imported file.
     pub file: String,
-    /// The node that it wrote to.
+    /// The URL of the node that received the import.
     pub node: String,
     pub at: Timestamp,
-    /// How many records it created.
+    /// Number of records that the import created.
     pub records: u64,
-    /// The sources that signed one of them, and those that signed an edition.
+    /// The agents that signed any of the import's records.
     pub authors: BTreeSet<AgentId>,
     pub edition_authors: BTreeSet<AgentId>,
-    /// When somebody began to undo it.
+    /// When an undo of this import first started, if one did.
     pub undo: Option<Timestamp>,
-    /// Whether all of it is undone.
+    /// Whether the undo completed.
     pub is_undone: bool,
-    /// How many of its claims were left then, since editions of other imports confirm them.
+    /// Number of claims that the undo kept because editions from other imports confirm them.
     pub kept: u64,
 }
 
@@ -189,7 +189,7 @@ enum JournalLine {
     Agent(AgentId),
     Record(RecordId, Option<Subject>),
     Undo(Timestamp),
-    /// With the claims that were kept.
+    /// The undo completed, keeping this many claims.
     Undone(u64),
 }
 
@@ -218,11 +218,11 @@ impl JournalLine {
 }
 
 impl PastImport {
-    /// All of them, the latest first.
+    /// Lists all past imports, the latest first.
     ///
     /// # Errors
     ///
-    /// Those of the disk.
+    /// Fails if a journal cannot be read.
     pub(super) fn all(keys: &Path) -> io::Result<Vec<Self>> {
         let imports = journals(keys)?.into_iter().map(Self::read);
         let mut imports: Vec<_> = imports.collect::<io::Result<_>>()?;
@@ -230,11 +230,11 @@ impl PastImport {
         Ok(imports)
     }
 
-    /// The one of that name. The others, which may be long, are not read.
+    /// Finds an import by name, without reading the other journals.
     ///
     /// # Errors
     ///
-    /// Those of the disk.
+    /// Fails if the journal cannot be read.
     pub(super) fn find(keys: &Path, name: &str) -> io::Result<Option<Self>> {
         let mut journals = journals(keys)?.into_iter();
         let found = journals.find(|path| path.file_stem().is_some_and(|stem| stem == name));
@@ -279,11 +279,11 @@ impl PastImport {
         Ok(import)
     }
 
-    /// What it created, in order.
+    /// Iterates over the records that the import created, in order.
     ///
     /// # Errors
     ///
-    /// Those of the disk, here and with each record.
+    /// Fails if the journal cannot be opened. Later read errors are yielded as items.
     pub(super) fn own_records(&self) -> io::Result<impl Iterator<Item = io::Result<OwnRecord>>> {
         let mut author = None;
         Ok(lines(&self.path)?.filter_map(move |line| match line {
@@ -306,12 +306,12 @@ impl PastImport {
         }))
     }
 
-    /// When it is undone: the time that was noted before, or `now`, which is noted. So an undoing
-    /// that is repeated writes the same records.
+    /// Returns the time of the undo, recording `now` on the first attempt. A repeated undo
+    /// therefore writes identical records.
     ///
     /// # Errors
     ///
-    /// Those of the disk.
+    /// Fails if the journal cannot be written.
     pub(super) fn begin_undo(&mut self, now: Timestamp) -> io::Result<Timestamp> {
         if let Some(at) = self.undo {
             return Ok(at);
@@ -320,18 +320,18 @@ impl PastImport {
         Ok(*self.undo.insert(now))
     }
 
-    /// Notes that it is undone, but for so many claims.
+    /// Marks the import as undone, with the number of claims that were kept.
     ///
     /// # Errors
     ///
-    /// Those of the disk.
+    /// Fails if the journal cannot be written.
     pub(super) fn end_undo(&mut self, kept: u64) -> io::Result<()> {
         self.is_undone = true;
         self.kept = kept;
         self.append(&format!("undone {kept}"))
     }
 
-    /// A line by itself, also behind a torn one.
+    /// Appends and syncs a line. A leading newline separates it from any torn line.
     fn append(&self, line: &str) -> io::Result<()> {
         let mut file = OpenOptions::new().append(true).open(&self.path)?;
         file.write_all(format!("\n{line}\n").as_bytes())?;
@@ -339,7 +339,7 @@ impl PastImport {
     }
 }
 
-/// The files of all imports; none where nothing was imported.
+/// Lists the journal files; empty if nothing was ever imported.
 fn journals(keys: &Path) -> io::Result<Vec<PathBuf>> {
     let entries = match fs::read_dir(keys.join(FOLDER)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -350,7 +350,7 @@ fn journals(keys: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(paths?.into_iter().filter(is_journal).collect())
 }
 
-/// The lines of a journal that say something.
+/// Parses the lines of a journal, skipping blank and malformed ones.
 fn lines(path: &Path) -> io::Result<impl Iterator<Item = io::Result<JournalLine>> + use<>> {
     let lines = BufReader::new(File::open(path)?).split(b'\n');
     Ok(lines.filter_map(|line| match line {

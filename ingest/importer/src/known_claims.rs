@@ -12,42 +12,42 @@ use stemedb_client::NodeClient;
 use stemedb_client::whole_answer::whole_query;
 use terminal::failure::CommandFailure;
 
-/// How many requests are in flight.
+/// Maximum concurrent requests.
 const ASKING: usize = 8;
 
 /// A claim that one agent signed alone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct KnownClaim {
-    /// Its id.
+    /// The claim's record id.
     pub id: RecordId,
-    /// The time that its author signed.
+    /// The claim's signed timestamp, or that of its confirmation by an edition.
     pub timestamp: Timestamp,
-    /// Its value as people read it.
+    /// The claim's value, formatted for display.
     pub value: String,
-    /// Whether it holds for a part of all time only.
+    /// Whether the claim has a `valid_from` or a `valid_to`.
     pub has_validity: bool,
-    /// Whether it has a place in a list.
+    /// Whether the claim has a position in a list.
     pub has_position: bool,
-    /// The period of a table that it is about, like `2019`.
+    /// The named period that the claim is about, like `2019`.
     pub period: Option<String>,
-    /// Whether it counts.
+    /// Whether the claim counts in answers, and if not, why.
     pub state: ClaimState,
 }
 
-/// What became of a claim.
+/// The current status of a stored claim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClaimState {
-    /// It counts.
+    /// The claim counts in answers.
     Counts,
-    /// Its author has said something else since, in this claim.
+    /// Replaced by the given newer claim of the same author.
     Outdated(RecordId),
-    /// This retraction takes it back.
+    /// Retracted or quarantined by the given record.
     Retracted(RecordId),
-    /// It does not count for another reason.
+    /// Excluded from answers for another reason.
     Excluded,
 }
 
-/// Whose claims, and on what.
+/// Selects one agent's claims on one question.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct AgentQuestion<'a> {
     /// The author.
@@ -59,11 +59,11 @@ pub(crate) struct AgentQuestion<'a> {
 }
 
 impl AgentQuestion<'_> {
-    /// The claims of the agent there, whatever time they hold for.
+    /// Fetches the agent's claims on the question, regardless of their validity period.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses or does not answer.
+    /// [`CommandFailure`] if the node refuses or does not respond.
     pub(crate) fn ask(self, client: &NodeClient) -> Result<Vec<KnownClaim>, CommandFailure> {
         let parameters = [
             ("lens", "none".to_owned()),
@@ -76,7 +76,7 @@ impl AgentQuestion<'_> {
     }
 }
 
-/// The claims of an agent on a subject that an edition confirms.
+/// Fetches the ids of an agent's claims on a subject that are confirmed by an edition.
 pub(crate) fn confirmed_claims(
     client: &NodeClient,
     agent: AgentId,
@@ -106,7 +106,7 @@ pub(crate) fn confirmed_claims(
     }
 }
 
-/// Asks about several items at a time, and returns the replies in their order.
+/// Calls `ask` for each item concurrently, and returns the results in the order of `items`.
 pub(crate) fn ask_each<Item: Sync, Reply: Send>(
     items: &[Item],
     ask: impl Fn(&Item) -> Result<Reply, CommandFailure> + Sync,
@@ -135,14 +135,14 @@ fn known_claims(page: &QueryAnswer) -> Vec<KnownClaim> {
     claims.map(|(_, claim)| claim).collect()
 }
 
-/// The claims in an answer of the lens `none` at any time, each with its only author.
+/// Extracts the single-author claims from an answer to a query with `lens=none&valid_at=any`.
 fn claims_by_author(answer: &Answer) -> Vec<(AgentId, KnownClaim)> {
     let counting = answer.candidates().iter();
     let counting = counting.filter_map(|claim| known_claim(claim, ClaimState::Counts));
     let excluded = answer.excluded().iter().filter_map(|excluded| {
         let by = |id: &Option<String>| RecordId::from_hex(id.as_ref()?);
         let state = match &*excluded.reason {
-            // Its author has no say in that either.
+            // Like a curator's retraction, a quarantine cannot be overridden by the author.
             "retracted" | "quarantined" => by(&excluded.retracted_by).map(ClaimState::Retracted),
             "outdated" => by(&excluded.outdated_by).map(ClaimState::Outdated),
             _ => None,
@@ -154,8 +154,8 @@ fn claims_by_author(answer: &Answer) -> Vec<(AgentId, KnownClaim)> {
     claims
 }
 
-/// Asked for any time, a node lets a newer claim outdate those on other periods. At no single time
-/// it does.
+/// Recomputes which claims are outdated within each period. With `valid_at=any`, the node lets a
+/// newer claim outdate claims on other periods, which it never does for a specific time.
 fn outdate_within_periods(claims: &mut [(AgentId, KnownClaim)]) {
     let mut periods = BTreeMap::<_, Vec<_>>::new();
     for (agent, claim) in claims {
@@ -174,7 +174,7 @@ fn outdate_within_periods(claims: &mut [(AgentId, KnownClaim)]) {
     }
 }
 
-/// Nothing for a claim of several authors.
+/// Converts an API claim and returns it with its author; `None` if it has several authors.
 fn known_claim(claim: &Claim, state: ClaimState) -> Option<(AgentId, KnownClaim)> {
     let [author] = claim.authors.as_slice() else {
         return None;

@@ -1,9 +1,9 @@
-//! When a claim without a date was first imported, so that importing it again creates nothing.
+//! Remembers when each undated claim was first imported, so that a re-import creates no records.
 //!
-//! An append-only file of `<BLAKE3 of what is said> <ms>` lines, the last of which counts. Older
-//! ledgers hash the agent and the bytes of a line; such entries are found, too. An entry that was
-//! not synced counts as never written: entries are synced before the claims they date are sent, so
-//! a claim that a node has is always in the ledger.
+//! An append-only file of `<BLAKE3 of the claim's content> <ms>` lines; the last line for a hash
+//! wins. Older ledgers hash the agent and the bytes of a line; such entries are found, too. An
+//! entry that was not synced counts as never written: entries are synced before the claims they
+//! date are sent, so a claim that a node has is always in the ledger.
 
 use super::ledger_index::{LedgerIndex, parse_line};
 use model::{AgentId, Timestamp, hex};
@@ -16,22 +16,22 @@ use terminal::failure::CommandFailure;
 
 const FILE: &str = "timestamps.ledger";
 const INDEX_FILE: &str = "timestamps.index";
-/// How many times are remembered that were taken over from an older ledger.
+/// Maximum cached timestamps carried over from entries in the older format.
 const CARRIED_MAX: usize = 20_000;
 
-/// The times that imports gave to lines.
+/// The persistent map from claim content to the timestamp that an import assigned it.
 #[derive(Debug)]
 pub struct ImportLedger {
     path: PathBuf,
-    /// What the ledger had when it was loaded.
+    /// Index of the entries that existed when `load` ran.
     index: Option<LedgerIndex>,
-    /// The times of older entries, by what their lines say.
+    /// Timestamps carried over from entries in the older format, keyed by content hash.
     carried: BTreeMap<[u8; 32], Timestamp>,
-    /// What it had of some entries, which were looked up without the index.
+    /// Results of the last `look_up`; `None` for a key that is not in the ledger.
     looked_up: BTreeMap<[u8; 32], Option<Timestamp>>,
     is_loaded: bool,
     unsynced: Vec<u8>,
-    /// Nothing in a dry run.
+    /// The locked ledger file; `None` in a dry run or a read-only folder.
     file: Option<File>,
 }
 
@@ -41,8 +41,8 @@ impl ImportLedger {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if it cannot be read or written, or if another import has it
-    /// open.
+    /// [`CommandFailure::Failed`] if the ledger cannot be read or written, or if another import has
+    /// it open.
     pub fn open(folder: &Path, dry_run: bool) -> Result<Self, CommandFailure> {
         let path = folder.join(FILE);
         let failed =
@@ -65,16 +65,18 @@ impl ImportLedger {
         })
     }
 
-    /// Whether new times are kept. If not, an import leaves no other notes in the folder either.
+    /// Whether new timestamps are persisted. If not, the import writes no journal or resume marker
+    /// either.
     pub fn is_kept(&self) -> bool {
         self.file.is_some()
     }
 
-    /// Brings the index up to date, once. No time is known before that; new sources need none.
+    /// Opens and updates the index on the first call. Until then, only entries from `look_up` are
+    /// found. Imports from new sources can skip this.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if it cannot be read.
+    /// [`CommandFailure::Failed`] if the ledger or its index cannot be read.
     pub fn load(&mut self) -> Result<(), CommandFailure> {
         if std::mem::replace(&mut self.is_loaded, true) {
             return Ok(());
@@ -83,11 +85,11 @@ impl ImportLedger {
         Ok(())
     }
 
-    /// Finds some entries in one pass, which is much faster than bringing the index up to date.
+    /// Looks up `keys` in one scan of the ledger, which is much faster than updating the index.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if it cannot be read.
+    /// [`CommandFailure::Failed`] if the ledger cannot be read.
     pub fn look_up(&mut self, keys: Vec<[u8; 32]>) -> Result<(), CommandFailure> {
         self.looked_up = self
             .scanned(keys)
@@ -95,13 +97,13 @@ impl ImportLedger {
         Ok(())
     }
 
-    /// Whether the last [`ImportLedger::look_up`] was asked for this.
+    /// Whether the last [`ImportLedger::look_up`] included `key`.
     pub fn has_looked_up(&self, key: &[u8; 32]) -> bool {
         self.looked_up.contains_key(key)
     }
 
     fn scanned(&self, keys: Vec<[u8; 32]>) -> io::Result<BTreeMap<[u8; 32], Option<Timestamp>>> {
-        // Most lines are passed over by their first digits.
+        // A filter on the first four hex digits skips most lines without parsing them.
         let mut is_sought = vec![false; 1 << 16];
         for [high, low, ..] in &keys {
             let beginning = usize::from(u16::from_be_bytes([*high, *low]));
@@ -130,7 +132,8 @@ impl ImportLedger {
         Ok(found)
     }
 
-    /// Nothing if there is no ledger. A dry run makes an index of its own if it needs a newer one.
+    /// Opens an up-to-date index; `None` if there is no ledger. A dry run builds a temporary index
+    /// if the stored one is stale.
     fn indexed(&self) -> io::Result<Option<LedgerIndex>> {
         let ledger = match File::open(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -144,7 +147,7 @@ impl ImportLedger {
             table.lock()?;
             table
         } else {
-            // An import that begins meanwhile waits with changes of the index.
+            // The shared lock keeps a concurrent import from changing the index.
             if let Ok(table) = File::open(path)
                 && table.try_lock_shared().is_ok()
             {
@@ -167,7 +170,7 @@ impl ImportLedger {
         CommandFailure::of(what, error)
     }
 
-    /// When that was said, if an import gave it a time.
+    /// Returns the timestamp that an import assigned to this content hash, if any.
     ///
     /// # Errors
     ///
@@ -180,12 +183,13 @@ impl ImportLedger {
         }
     }
 
-    /// When that was first said, in a line of this [`line_key`]: what the ledger says, or `now`,
-    /// which is the same for all of an import and is kept from then on.
+    /// Returns the timestamp for an undated claim: the one stored under `saying` or its older
+    /// [`line_key`], or else `now`, which is then stored. `now` must be the same throughout an
+    /// import.
     ///
     /// # Errors
     ///
-    /// As [`ImportLedger::known_time`].
+    /// Fails if [`ImportLedger::known_time`] does.
     pub fn time_of(
         &mut self,
         saying: [u8; 32],
@@ -213,18 +217,19 @@ impl ImportLedger {
         }
     }
 
-    /// Keeps the time at which that was said last, for later imports.
+    /// Records the timestamp for a content hash, for use by later imports.
     pub fn set_time(&mut self, saying: &[u8; 32], time: Timestamp) {
         hex::push(saying, &mut self.unsynced);
         self.unsynced
             .extend_from_slice(format!(" {}\n", time.ms()).as_bytes());
     }
 
-    /// Makes every time given so far durable. Cost: one `fdatasync`, or nothing if no time is new.
+    /// Makes all recorded timestamps durable. Costs one `fdatasync`, or nothing if none is new.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if it cannot be written; then nothing that it dates may be sent.
+    /// [`CommandFailure::Failed`] if the ledger cannot be written. Claims with the new timestamps
+    /// must then not be sent.
     pub fn sync(&mut self) -> Result<(), CommandFailure> {
         let unsynced = std::mem::take(&mut self.unsynced);
         let Some(file) = self.file.as_mut().filter(|_| !unsynced.is_empty()) else {
@@ -238,7 +243,7 @@ impl ImportLedger {
     }
 }
 
-/// What an older ledger calls a line of an agent.
+/// Computes the ledger key of the older format: a hash of the agent and the raw input line.
 pub fn line_key(agent: AgentId, line: &[u8]) -> [u8; 32] {
     let mut hasher = blake3::Hasher::new();
     *hasher
@@ -279,7 +284,7 @@ fn open_locked(folder: &Path, path: &Path) -> io::Result<File> {
     Ok(file)
 }
 
-/// Forgets what stands behind the last whole line.
+/// Truncates the file after its last complete line.
 fn cut_torn_tail(file: &File) -> io::Result<()> {
     let mut whole = file.metadata()?.len();
     while let Some(before) = whole.checked_sub(1) {

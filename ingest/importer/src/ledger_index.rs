@@ -6,8 +6,8 @@
 //! ```
 //!
 //! Numbers are big-endian. Keys are hashes already, and collisions go to the next slot. The ledger
-//! alone is authoritative: each hit is read there, and an index that does not fit it is made anew.
-//! Slots are synced before the header that covers them, so a crash only repeats work.
+//! alone is authoritative: each hit is verified there, and an index that does not match it is
+//! rebuilt. Slots are synced before the header that covers them, so a crash only repeats work.
 
 use model::{Timestamp, hex};
 use std::fs::File;
@@ -19,11 +19,11 @@ const SLOT_BYTES: u64 = 8;
 const SLOTS_MIN: u64 = 1024;
 /// The bits of a slot that hold the offset.
 const OFFSET_BITS: u64 = (1 << 40) - 1;
-/// The shortest and the longest line: 64 hex digits, a blank, a time and the end.
+/// Length of the shortest ledger line: 64 hex digits, a space, one digit and a newline.
 const LINE_BYTES_MIN: u64 = 67;
 const LINE_BYTES_MAX: usize = 86;
 
-/// What a line of the ledger is found by.
+/// The hash that identifies a ledger line.
 type LedgerKey = [u8; 32];
 
 /// A ledger and its index.
@@ -42,7 +42,7 @@ struct IndexHeader {
 }
 
 impl LedgerIndex {
-    /// Takes `table` as the index of `ledger`. It covers nothing if it was made for another one.
+    /// Opens `table` as the index of `ledger`. An index of a different ledger is treated as empty.
     pub(super) fn open(ledger: File, table: File) -> Self {
         let header = IndexHeader::read(&ledger, &table).unwrap_or_default();
         Self {
@@ -52,12 +52,13 @@ impl LedgerIndex {
         }
     }
 
-    /// Whether it covers all lines of the ledger.
+    /// Whether the index covers all lines of the ledger.
     pub(super) fn is_current(&self) -> io::Result<bool> {
         Ok(self.header.covered == self.ledger.metadata()?.len())
     }
 
-    /// Adds the lines that it lacks. If they might fill two thirds of the slots, it begins anew.
+    /// Indexes new ledger lines. Rebuilds a larger table if they could fill two thirds of the
+    /// slots.
     pub(super) fn catch_up(&mut self) -> io::Result<()> {
         if self.is_current()? {
             return Ok(());
@@ -104,7 +105,8 @@ impl LedgerIndex {
         self.table.set_len(HEADER_BYTES + slots * SLOT_BYTES)
     }
 
-    /// Where the slot of a key is, with its time; or where the free slot for it is.
+    /// Returns the file offset of the key's slot and its timestamp, or the offset of a free slot
+    /// and `None`.
     fn probe(&self, key: &LedgerKey) -> io::Result<(u64, Option<Timestamp>)> {
         let slots = self.header.slots;
         let first = u64::from_be_bytes(key.first_chunk().copied().unwrap_or_default()) % slots;
@@ -127,7 +129,7 @@ impl LedgerIndex {
 }
 
 impl IndexHeader {
-    /// Nothing unless the table is whole, and the ledger still has what it covers.
+    /// Reads the header; `None` unless the table is intact and still matches the ledger.
     fn read(ledger: &File, table: &File) -> Option<Self> {
         let [slots, lines, covered] = [0, 8, 16].map(|at| read_number(table, at).ok());
         let header = Self {
@@ -158,7 +160,7 @@ impl IndexHeader {
     }
 }
 
-/// The part of a key that its slot holds. It spares most reads of the ledger.
+/// The part of a key that is stored in its slot. Comparing it avoids most reads of the ledger.
 fn tag(key: &LedgerKey) -> u64 {
     u64::from_be_bytes(key.last_chunk().copied().unwrap_or_default()) & !OFFSET_BITS
 }
@@ -169,7 +171,7 @@ fn read_number(file: &File, position: u64) -> io::Result<u64> {
     Ok(u64::from_be_bytes(bytes))
 }
 
-/// Reads the line at the beginning of `bytes`, if it has an end.
+/// Parses the first line of `bytes`; `None` if it is malformed or lacks a newline.
 pub(super) fn parse_line(bytes: &[u8]) -> Option<(LedgerKey, Timestamp)> {
     let end = bytes.iter().position(|byte| *byte == b'\n')?;
     let (key, ms) = str::from_utf8(bytes.get(..end)?).ok()?.split_once(' ')?;

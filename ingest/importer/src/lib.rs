@@ -1,8 +1,8 @@
 //! `stemedb import`: claims from a file, signed and sent in batches.
 //!
-//! It can be stopped and repeated without harm: keys are made once, times are recorded before the
-//! claims they date are sent, and the same claim is the same record. Lines that carry signatures
-//! already are sent as they stand.
+//! An import can safely be stopped and repeated: keys are created once, timestamps are recorded
+//! before the claims they date are sent, and the same claim yields the same record. Lines that are
+//! already signed are sent unchanged.
 
 mod action;
 pub mod bulk;
@@ -84,7 +84,7 @@ pub struct ImportCommand {
     /// The time of claims that have no date
     #[arg(long, value_name = "TIME", value_parser = terminal::text::parse_moment)]
     pub timestamp: Option<Timestamp>,
-    /// The class of claims whose line and source name none.
+    /// The default tier, for claims whose line and source specify none.
     #[command(flatten)]
     pub schemes: SchemeChoice,
     /// Keeps the sources' earlier claims instead of replacing them
@@ -105,11 +105,11 @@ pub struct ImportCommand {
     /// Shows what would change; stores nothing and creates no key
     #[arg(long)]
     pub dry_run: bool,
-    /// Whether the caller knows that the dated claims are newer than all that their authors said.
-    /// The node then outdates the earlier ones by itself, which saves a query for each question.
+    /// Whether the dated claims are known to be newer than all earlier claims of their authors. The
+    /// node then outdates the earlier ones by itself, which saves a query for each question.
     #[arg(skip)]
     pub is_newest: bool,
-    /// The merge that it is a part of.
+    /// The merge that this import is part of, if any.
     #[arg(skip)]
     pub merge: Option<MergeScope>,
     /// The meaning of a table's columns.
@@ -125,7 +125,7 @@ struct ImportInputs<'a> {
     stop: Arc<StopRequest>,
 }
 
-/// What an import tells at its end.
+/// The results that an import prints when it ends.
 struct ImportOutcome {
     summary: ImportSummary,
     dropped: DroppedSummary,
@@ -148,7 +148,7 @@ impl ImportCommand {
     ) -> Result<ImportSummary, CommandFailure> {
         let stop = Arc::new(StopRequest::default());
         let mut found = ImportFiles::of(&self.file, &stop)?;
-        // Tables without a given mapping are only shown, which takes neither a node nor keys.
+        // A table without a mapping is only previewed, which needs neither a node nor keys.
         let mut files = found.files.iter();
         while let Some(file) = files.next() {
             if let Some(input) = self.open(file, found.stream.take(), client, console)? {
@@ -164,7 +164,7 @@ impl ImportCommand {
         Ok(ImportSummary::default())
     }
 
-    /// The lines of a file, or of the stream that stands for it, unless it is only shown.
+    /// Opens `stream` if given, or else `file`. Returns `None` for a table that was only previewed.
     fn open(
         &self,
         file: &ImportFile,
@@ -189,7 +189,7 @@ impl ImportCommand {
             .as_deref()
             .map(KnownSources::read)
             .transpose()?;
-        // The ledger's lock keeps other imports from the note, too.
+        // The ledger's lock also protects the resume marker from other imports.
         let ledger = ImportLedger::open(keys, self.dry_run)?;
         if !ledger.is_kept() && !self.dry_run {
             terminal::console::warn(&format!(
@@ -223,7 +223,7 @@ impl ImportCommand {
         })
     }
 
-    /// Imports all files as one: none replaces what another says.
+    /// Imports all files as one unit, so that no file replaces the claims of another.
     fn import(
         &self,
         inputs: ImportInputs<'_>,
@@ -326,7 +326,8 @@ impl ImportCommand {
             self.print_summary(&outcome, &units, console)?;
         }
         if let Some(name) = lock(&journal).name().filter(|_| has_notes) {
-            // Scripts take the name from behind the former words, so only a terminal gets the new.
+            // Scripts parse the name after `imports undo`, so only a terminal gets the newer
+            // spelling.
             let command = match console.progress {
                 true => "import --undo",
                 false => "imports undo",

@@ -1,5 +1,5 @@
-//! What `stemedb merge` needs of an import: a look at a file's claims before any is signed, and a
-//! file that replaces all that its source said.
+//! Import support for `stemedb merge`: reading a file's claims before any is signed, and replacing
+//! all earlier claims of a source with a file.
 
 use crate::input::ImportInput;
 use crate::places::{ImportFile, ImportFiles};
@@ -17,28 +17,28 @@ use terminal::failure::CommandFailure;
 /// The merge that an import is a part of. Such an import prints only what needs attention.
 #[derive(Clone, Debug)]
 pub struct MergeScope {
-    /// `--prune` reaches all subjects with this prefix, whichever the file has.
+    /// `--prune` covers all subjects with this prefix, not only those in the file.
     pub prefix: String,
-    /// The sources that have left the merge. All their claims there are pruned.
+    /// Sources that were removed from the merge. All their claims under `prefix` are pruned.
     pub former_sources: Vec<String>,
 }
 
-/// A table with its mapping. It takes neither a node nor keys.
+/// A table's mapping and columns, read without a node or keys.
 #[derive(Debug)]
 pub struct TableDraft {
-    /// The given one, or else a guess.
+    /// The mapping from the merge plan, or else a guessed one.
     pub mapping: Mapping,
-    /// The predicates that its header, its rows or its mapping name.
+    /// The predicates named by the table's header, rows or mapping.
     pub columns: Vec<ClaimedColumn>,
-    /// The columns that it keeps only in the `meta` of claims.
+    /// The columns that are stored only in the `meta` of claims.
     pub note_columns: Vec<String>,
     /// Whether the file names its columns.
     pub has_header: bool,
 }
 
 impl TableDraft {
-    /// Reads a file, or all of a folder or an archive, and passes on its claims for as long as
-    /// `take` returns true. Rows that cannot be read are left for the import to name.
+    /// Reads a file, folder or archive, and passes its claims to `take` until that returns false.
+    /// Unreadable rows are skipped; the import reports them later.
     ///
     /// # Errors
     ///
@@ -118,7 +118,7 @@ impl TableDraft {
     }
 }
 
-/// A mapper that reads as text what the table alone shows to be so.
+/// Builds a mapper that types a column as text where the table's own values make that evident.
 fn typed_mapper(mapping: &Mapping, table: &Table) -> Result<RowMapper, MappingFault> {
     let mut mapper = RowMapper::new(mapping, table, is_unit)?;
     for proposal in mapper.text_proposals() {
@@ -129,7 +129,7 @@ fn typed_mapper(mapping: &Mapping, table: &Table) -> Result<RowMapper, MappingFa
     Ok(mapper)
 }
 
-/// Reads one at a time.
+/// Lazily reads the tables among `files`, one at a time.
 fn tables<'a>(
     files: impl Iterator<Item = &'a ImportFile>,
     options: &TableOptions,
@@ -137,7 +137,7 @@ fn tables<'a>(
     files.filter_map(|file| Some((file, read_table(file, options).transpose()?)))
 }
 
-/// `None` if it is empty, or has claims or a graph.
+/// Reads a file as a table; `None` if it is empty, or holds claims or an RDF graph.
 fn read_table(file: &ImportFile, options: &TableOptions) -> Result<Option<Table>, CommandFailure> {
     let name = file.name.display();
     let refused = |error: TableError| CommandFailure::Refused(format!("{name}: {error}"));

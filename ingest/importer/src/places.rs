@@ -1,6 +1,6 @@
-//! Where an import comes from: a file, a folder, a zip archive, an address, or the standard input.
+//! Finds the files of an import in a file, folder, zip archive, URL or standard input.
 //!
-//! Fetched or unpacked files stay in a folder of their own until the import is done.
+//! Downloaded and unpacked files stay in temporary folders until the import is done.
 
 use super::download::DownloadStream;
 use super::input::ImportInput;
@@ -15,33 +15,33 @@ use terminal::failure::CommandFailure;
 use terminal::text::{grouped, harmless};
 use url::Url;
 
-/// The most bytes that are fetched, and that an archive unpacks to.
+/// Maximum size of a download, and of all unpacked archives together.
 const BYTES_MAX: u64 = 4 << 30;
-/// The most files of a folder or an archive.
+/// Maximum files in a folder or an archive.
 const FILES_MAX: usize = 10_000;
-/// How deep a folder is gone into.
+/// Maximum nesting depth of folders and archives.
 const DEPTH_MAX: usize = 16;
-/// How the names of files end that are taken from a folder or an archive, `.gz` aside.
+/// File extensions that are imported from a folder or an archive, optionally followed by `.gz`.
 const ENDINGS: [&str; 22] = [
     "csv", "tsv", "xlsx", "xlsm", "xlsb", "xls", "ods", "json", "jsonl", "ndjson", "parquet", "md",
     "nt", "nq", "ttl", "trig", "rdf", "owl", "jsonld", "sqlite", "sqlite3", "zip",
 ];
-/// The endings of files that are taken only if there are no others: beside tables they mostly hold
-/// metadata or settings.
+/// File extensions that are imported only if there are no other data files: beside tables, such
+/// files mostly hold metadata or settings.
 const LAST_ENDINGS: [&str; 4] = ["xml", "yaml", "yml", "db"];
-/// Pages that come with data, and are none.
+/// Documentation files that often accompany data, and are skipped.
 const PAGES: [&str; 3] = ["readme.md", "license.md", "changelog.md"];
-/// Stands for the standard input.
+/// The file name that selects standard input.
 const STANDARD_INPUT: &str = "-";
-/// What a zip archive begins with.
+/// The magic bytes of a zip archive.
 const ZIP: &[u8] = b"PK\x03\x04";
 
 /// A file to import.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ImportFile {
-    /// Where its bytes are.
+    /// The local path to read, which may be a temporary copy.
     pub(super) path: PathBuf,
-    /// What it is called: in messages, and where a source has no other name.
+    /// The name shown in messages, and from which the default source name is derived.
     pub(super) name: PathBuf,
 }
 
@@ -54,24 +54,24 @@ impl ImportFile {
     }
 }
 
-/// The files that an argument stands for.
+/// The files that an import's `FILE` argument resolves to.
 #[derive(Debug)]
 pub(super) struct ImportFiles {
     pub(super) files: Vec<ImportFile>,
-    /// The standard input, if that is the one file, until it is read.
+    /// The open standard input, if that is the only input and has not been taken yet.
     pub(super) stream: Option<ImportInput>,
-    /// Kept while they are read.
+    /// Keeps the temporary folders alive while their files are read.
     _unpacked: Vec<TempDir>,
     /// How many more bytes all archives may unpack to.
     bytes_left: u64,
 }
 
 impl ImportFiles {
-    /// Finds them; fetches and unpacks what has to be.
+    /// Resolves `argument` to a list of files, downloading and unpacking as needed.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if there are none, if they are too large, or if something cannot be read.
+    /// [`CommandFailure`] if there are no data files, or they are too large or unreadable.
     pub(super) fn of(argument: &Path, stop: &Arc<StopRequest>) -> Result<Self, CommandFailure> {
         let mut found = Self {
             files: Vec::new(),
@@ -161,7 +161,7 @@ impl ImportFiles {
         Ok(())
     }
 
-    /// Opens the standard input. An archive is read from its end, so it becomes a file first.
+    /// Opens standard input. A zip archive needs seeking, so it is copied to a file first.
     fn open_standard_input(
         &mut self,
         stop: &Arc<StopRequest>,
@@ -178,7 +178,7 @@ impl ImportFiles {
         Ok(file)
     }
 
-    /// Copies a stream into a file; nothing if it has more than [`BYTES_MAX`].
+    /// Copies a stream to a temporary file; `None` if it exceeds [`BYTES_MAX`].
     fn keep(&mut self, stream: impl Read) -> io::Result<Option<PathBuf>> {
         let folder = TempDir::new()?;
         let path = folder.path().join("kept");
@@ -187,7 +187,7 @@ impl ImportFiles {
         Ok((written <= BYTES_MAX).then_some(path))
     }
 
-    /// Fetches what is at an address.
+    /// Downloads a URL to a temporary file.
     fn fetch(&mut self, address: &str) -> Result<ImportFile, CommandFailure> {
         let body = DownloadStream::open(address)?;
         let failed = |error| CommandFailure::of(format!("cannot fetch {address}"), &error);
@@ -200,7 +200,7 @@ impl ImportFiles {
     }
 }
 
-/// The name of a file, unless it stands for the standard input.
+/// Returns `name`, or `None` if it is `-` (standard input).
 pub(super) fn named(name: &Path) -> Option<&Path> {
     (name != Path::new(STANDARD_INPUT)).then_some(name)
 }
@@ -218,7 +218,7 @@ pub(super) fn url_of(name: &Path) -> Option<String> {
     url.set_username("")
         .and_then(|()| url.set_password(None))
         .ok();
-    // A URL's path may have these, and an IRI's may not.
+    // These characters may occur in a URL's path, but not in an IRI's.
     let path = ['[', ']', '|', '^']
         .iter()
         .fold(url.path().to_owned(), |path, letter| {
@@ -228,7 +228,7 @@ pub(super) fn url_of(name: &Path) -> Option<String> {
     Some(url.into())
 }
 
-/// Whether an input is downloaded.
+/// Whether `text` is an HTTP or HTTPS URL.
 pub fn is_address(text: &str) -> bool {
     text.starts_with("http://") || text.starts_with("https://")
 }
@@ -247,7 +247,7 @@ fn too_large(name: &str) -> CommandFailure {
     ))
 }
 
-/// Whether the name of a file is that of data, and not hidden.
+/// Whether the file has a data extension and is not hidden.
 fn is_data(name: &Path) -> bool {
     has_ending(name, &ENDINGS) || has_ending(name, &LAST_ENDINGS)
 }
@@ -261,7 +261,7 @@ fn has_ending(name: &Path, endings: &[&str]) -> bool {
     !is_aside && ending.is_some_and(|ending| endings.contains(&ending))
 }
 
-/// Whether this is a zip archive, and no workbook, which is one, too.
+/// Whether the file is a zip archive other than a spreadsheet (XLSX and ODS are zip files too).
 fn is_archive(path: &Path) -> io::Result<bool> {
     let mut begin = [0; ZIP.len()];
     if File::open(path)?.read(&mut begin)? < ZIP.len() || begin != ZIP {
@@ -275,7 +275,7 @@ fn is_archive(path: &Path) -> io::Result<bool> {
     Ok(!is_workbook)
 }
 
-/// Unpacks the data of an archive.
+/// Extracts an archive's data files to a temporary folder, and subtracts their size from `left`.
 fn unpack(file: &ImportFile, left: &mut u64) -> Result<TempDir, CommandFailure> {
     let name = file.name.display();
     let failed =
@@ -288,7 +288,7 @@ fn unpack(file: &ImportFile, left: &mut u64) -> Result<TempDir, CommandFailure> 
     }
     for number in 0..archive.len() {
         let mut packed = archive.by_index(number).map_err(|error| failed(&error))?;
-        // Nothing is written outside of the folder.
+        // Skip paths that would escape the folder.
         let Some(inside) = packed.enclosed_name().filter(|name| is_data(name)) else {
             continue;
         };

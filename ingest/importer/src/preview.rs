@@ -8,19 +8,19 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
-/// How many claims are shown.
+/// Maximum claims shown in a preview.
 const SHOWN: usize = 8;
-/// How many values of a column are, and how many refusals.
+/// Maximum example values shown per column, and maximum refusals shown.
 const EXAMPLES: usize = 3;
-/// The most characters of a value in a table.
+/// Maximum characters shown of a value.
 const VALUE_CHARS_MAX: usize = 40;
-/// How many chosen rows are read,
+/// Maximum rows previewed, counting only those that pass the filters.
 const ROWS_MAX: usize = 100;
-/// and among how many they are looked for.
+/// Maximum rows scanned to find rows that pass the filters.
 const ROWS_SEARCHED_MAX: usize = 100_000;
 
-/// The fields of a claim that are shown: the heading, where it is, and whether it is shown even if
-/// no claim has it.
+/// The preview's claim columns: heading, JSON pointer, and whether to show the column even if it is
+/// empty.
 const FIELDS: [(&str, &str, bool); 8] = [
     ("subject", "/subject", true),
     ("predicate", "/predicate", true),
@@ -32,7 +32,7 @@ const FIELDS: [(&str, &str, bool); 8] = [
     ("date", "/published", true),
 ];
 
-/// What the first chosen rows of a table become.
+/// The claims and refusals from the first rows that pass the filters.
 #[derive(Default)]
 pub(super) struct FirstRows {
     chosen: usize,
@@ -41,7 +41,7 @@ pub(super) struct FirstRows {
 }
 
 impl FirstRows {
-    /// Reads rows until enough of them are chosen.
+    /// Maps rows until `ROWS_MAX` of them have passed the filters.
     pub(super) fn read(rows: impl Iterator<Item = Row>, mapper: &mut RowMapper) -> Self {
         let mut first = Self::default();
         for row in rows.take(ROWS_SEARCHED_MAX) {
@@ -58,7 +58,8 @@ impl FirstRows {
         first
     }
 
-    /// Why they make no claim, if some are chosen, and none of these is refused.
+    /// Explains why rows passed the filters but yielded neither claims nor refusals; otherwise
+    /// `None`.
     pub(super) fn why_silent(&self, mapping: &Mapping) -> Option<String> {
         let why = match &mapping.value {
             Some(column) => format!(
@@ -84,7 +85,7 @@ pub(super) fn show(
     let examples: Vec<_> = names.iter().map(|name| examples(&table, name)).collect();
     let types = table.columns.iter().map(|name| mapper.type_name(name));
     let types: Vec<_> = types.collect();
-    // A fault further down is reported by the import.
+    // Read errors in later rows are left for the import to report.
     let first = FirstRows::read(table.rows().map_while(Result::ok), &mut mapper);
     let counts = mapper.counts();
     if console.is_json {
@@ -166,7 +167,7 @@ fn examples(table: &Table, name: &str) -> String {
     examples.join(", ")
 }
 
-/// A value, short enough for a table.
+/// Formats a value, truncated to fit a table cell.
 fn text(value: &Value) -> String {
     let text = value
         .as_str()

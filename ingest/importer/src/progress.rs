@@ -10,7 +10,7 @@ use terminal::text::{counted, grouped};
 pub(super) struct ImportProgress(ProgressBar);
 
 impl ImportProgress {
-    /// A bar, or nothing at all unless `draw`.
+    /// Creates a progress bar, which is hidden unless `draw` is set.
     pub(super) fn new(draw: bool) -> Self {
         let target = if draw {
             ProgressDrawTarget::stderr_with_hz(8)
@@ -25,7 +25,7 @@ impl ImportProgress {
         self.0.elapsed()
     }
 
-    /// Begins the bar anew, for the next file.
+    /// Resets the bar for the next file.
     pub(super) fn begin(&self, bytes_total: Option<u64>) {
         let template = match bytes_total {
             Some(_) => "{bar:32.cyan/dim} {percent:>3} %  {msg}  {eta} left",
@@ -38,13 +38,13 @@ impl ImportProgress {
         self.0.set_position(0);
     }
 
-    /// Draws how far the import is.
+    /// Updates the bar's position and rate.
     pub(super) fn show(&self, bytes: u64, summary: ImportSummary) {
         self.0.set_position(bytes);
         self.0.set_message(self.rate(summary));
     }
 
-    /// Lines so far, and how many a second.
+    /// Formats the number of claims so far and the rate per second.
     pub(super) fn rate(&self, summary: ImportSummary) -> String {
         let ms = self.0.elapsed().as_millis().max(1);
         let rate = u128::from(summary.lines()) * 1000 / ms;
@@ -52,7 +52,7 @@ impl ImportProgress {
         format!("{}, {rate}/s", counted(summary.lines(), "claim"))
     }
 
-    /// Runs `print` with the bar out of its way.
+    /// Hides the bar while `print` runs.
     pub(super) fn aside<T>(&self, print: impl FnOnce() -> T) -> T {
         self.0.suspend(print)
     }

@@ -1,14 +1,14 @@
-//! Tells of claims that are stored under the former names of an RDF file's predicates.
+//! Reports claims that are stored under the former names of an RDF file's predicates.
 
 use intake::RenamedPredicate;
 use stemedb_client::NodeClient;
 use terminal::console::tell;
 use terminal::text::harmless;
 
-/// How many names of one file are looked up.
+/// Maximum former names looked up per file.
 const LOOKUPS_MAX: usize = 1000;
 
-/// Prints the command that joins each former name in use with the current one.
+/// Prints an `alias add` command for each former predicate name that is in use.
 pub(super) fn tell_of_former_names(client: &NodeClient, renamed: &[RenamedPredicate]) {
     let in_use = renamed.iter().take(LOOKUPS_MAX);
     let mut in_use = in_use
@@ -28,7 +28,7 @@ pub(super) fn tell_of_former_names(client: &NodeClient, renamed: &[RenamedPredic
     }
 }
 
-/// Whether a predicate has claims, or may have some because the node does not say.
+/// Whether a predicate has claims. Assumes that it does if the query fails.
 fn is_in_use(client: &NodeClient, predicate: &str) -> bool {
     let parameters = [
         ("predicate", predicate.to_owned()),

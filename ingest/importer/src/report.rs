@@ -10,27 +10,27 @@ use terminal::text::harmless;
 /// How many replaced claims a dry run shows.
 pub const SHOWN_MAX: usize = 1000;
 
-/// How much of a wrong value is shown.
+/// Maximum characters shown of a refused value.
 const FOUND_CHARS_MAX: usize = 60;
 
 /// A line that was refused.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RefusedLine {
-    /// Its number, from 1.
+    /// The 1-based line number.
     pub line: u64,
-    /// Which rule.
+    /// The refusal code.
     pub code: String,
-    /// Which field.
+    /// The field that caused the refusal.
     pub field: String,
-    /// What would be accepted.
+    /// A description of the acceptable values.
     pub expected: String,
-    /// What is there in its place, if anything is; a long text is cut.
+    /// The field's actual value, truncated if long; `None` if it is absent or unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub found: Option<String>,
 }
 
 impl RefusedLine {
-    /// A row of a table.
+    /// Converts the refusal of a table row.
     pub fn of_row(line: u64, refusal: RowRefusal) -> Self {
         let code = match refusal.found {
             Some(_) => RefusalCode::UnknownValue,
@@ -45,7 +45,7 @@ impl RefusedLine {
         }
     }
 
-    /// For a person.
+    /// Formats the refusal as a line of text.
     pub fn text(&self) -> String {
         let Self {
             line,
@@ -62,12 +62,12 @@ impl RefusedLine {
         }
     }
 
-    /// For a program.
+    /// Formats the refusal for JSON output.
     pub fn json(&self) -> Value {
         json!(self)
     }
 
-    /// With what the line has in that field.
+    /// Fills `found` with the refused field's value in `line`.
     pub fn found_in(mut self, line: &[u8]) -> Self {
         let fields: Option<Value> = serde_json::from_slice(line).ok();
         let value = fields.as_ref().and_then(|fields| {
@@ -85,23 +85,23 @@ impl RefusedLine {
     }
 }
 
-/// A claim that counted until this import, or would be replaced by it.
+/// An earlier claim that this import replaces, or in a dry run would replace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplacedClaim {
-    /// Its id.
+    /// The replaced claim's id.
     pub id: RecordId,
-    /// What it is about.
+    /// The claim's subject.
     pub subject: String,
-    /// Which question it answers there.
+    /// The claim's predicate.
     pub predicate: String,
-    /// Its value.
+    /// The old value.
     pub value: String,
-    /// What the file says there.
+    /// The new values from the file, comma-separated.
     pub by: String,
 }
 
 impl ReplacedClaim {
-    /// For a person.
+    /// Formats the replacement as a line of text.
     pub fn text(&self) -> String {
         let Self {
             subject,
@@ -115,7 +115,7 @@ impl ReplacedClaim {
         ))
     }
 
-    /// For a program.
+    /// Formats the replacement for JSON output.
     pub fn json(&self) -> Value {
         let Self {
             id,
@@ -134,34 +134,34 @@ impl ReplacedClaim {
     }
 }
 
-/// How many lines ended how.
+/// Counts of an import's outcomes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ImportSummary {
-    /// New to the node.
+    /// Records that were new to the node.
     pub created: u64,
-    /// Known to the node before.
+    /// Records that the node already had.
     pub existing: u64,
-    /// Those of the existing ones to which an edition gave a new date.
+    /// Existing claims to which an edition gave a new date.
     pub confirmed: u64,
-    /// Refused, here or by the node.
+    /// Lines refused by the importer or by the node.
     pub refused: u64,
     /// Earlier claims of the same sources that no longer count.
     pub replaced: u64,
-    /// Those that the file no longer has, whether or not they were pruned.
+    /// Earlier claims that the file no longer has, whether or not they were pruned.
     pub dropped: u64,
-    /// Claims of the file that do not count, since a curator took them back.
+    /// Claims of the file that do not count because a curator retracted them.
     pub overruled: u64,
     /// Lines whose value is an empty text: nothing is stored for them.
     pub without_value: u64,
 }
 
 impl ImportSummary {
-    /// Lines that have an outcome.
+    /// Total number of created, existing and refused lines.
     pub fn lines(self) -> u64 {
         self.created + self.existing + self.refused
     }
 
-    /// For a program.
+    /// Formats the counts for JSON output.
     pub fn json(self) -> Value {
         let mut counts = json!({
             "created": self.created,
@@ -178,7 +178,7 @@ impl ImportSummary {
     }
 }
 
-/// Counts outcomes; refusals wait in it to be printed.
+/// Counts an import's outcomes, and queues its refusals for printing.
 #[derive(Debug, Default)]
 pub struct ImportReport {
     /// The counts so far.
@@ -198,12 +198,12 @@ impl ImportReport {
         self.unprinted.push(refused);
     }
 
-    /// Forgets which claims were counted: those of other questions follow.
+    /// Clears the set of already counted claims before the next batch of questions.
     pub fn begin_questions(&mut self) {
         self.counted.clear();
     }
 
-    /// Notes a claim that no longer counts, once; some are kept to be shown.
+    /// Counts a replaced claim, ignoring duplicates. The first `SHOWN_MAX` are kept for display.
     pub fn replace(&mut self, replaced: ReplacedClaim) {
         if self.counted.insert(replaced.id) {
             self.summary.replaced += 1;
@@ -213,7 +213,7 @@ impl ImportReport {
         }
     }
 
-    /// Notes that a line whose claim existed was signed anew, since that claim no longer counted.
+    /// Moves one line from `existing` to `created`: its claim no longer counted, and was re-signed.
     pub fn recount_as_created(&mut self) {
         if let Some(others) = self.summary.existing.checked_sub(1) {
             self.summary.existing = others;
@@ -221,7 +221,7 @@ impl ImportReport {
         }
     }
 
-    /// Counts a claim of the file that a curator took back, once.
+    /// Counts a claim of the file that a curator retracted, ignoring duplicates.
     pub fn overrule(&mut self, claim: RecordId) {
         self.summary.overruled += u64::from(self.counted.insert(claim));
     }
@@ -231,7 +231,7 @@ impl ImportReport {
         &self.replaced
     }
 
-    /// The refusals since the last time.
+    /// Takes the refusals queued since the last call, sorted by line.
     pub fn take_refused(&mut self) -> Vec<RefusedLine> {
         let mut refused = std::mem::take(&mut self.unprinted);
         refused.sort_by_key(|refused| refused.line);

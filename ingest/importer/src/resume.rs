@@ -1,7 +1,8 @@
-//! The note of an import that has not ended, so that the same command goes on cheaply.
+//! The marker of an unfinished import, which lets the same command resume cheaply.
 //!
-//! Sources that were new to it are still new then: they have said nothing but a part of these
-//! files. So nothing is compared, however long the files are. Any other import voids the note.
+//! Sources that were new to the import still count as new when it resumes, since all their claims
+//! come from these files. So no comparison is needed, however long the files are. Any other import
+//! invalidates the marker.
 
 use super::ImportCommand;
 use super::places::ImportFile;
@@ -11,16 +12,17 @@ use std::io;
 use std::path::Path;
 use terminal::failure::CommandFailure;
 
-/// In the key folder: a fingerprint, a blank, and when the import began.
+/// The marker file in the key folder. It holds a fingerprint, a space and the import's start time.
 const FILE: &str = "unfinished.import";
 
-/// Tells a command on the same files and node from all others. A stream has none.
+/// Hashes the command, the node's URL and the files' metadata to recognise a repeated import.
+/// `None` for a stream.
 pub(super) fn fingerprint(
     command: &ImportCommand,
     files: &[ImportFile],
     url: &str,
 ) -> Option<String> {
-    // An archive is unpacked to other files each time.
+    // Use the archive's own path: it is unpacked to different paths each time.
     let mut paths = vec![&command.file];
     if command.file.is_dir() {
         paths = files.iter().map(|file| &file.path).collect();
@@ -39,7 +41,7 @@ pub(super) fn fingerprint(
     Some(hash.finalize().to_string())
 }
 
-/// Notes that an import begins. Returns when it first began, if it is the unfinished one.
+/// Writes the resume marker. If it already matches `fingerprint`, returns the original start time.
 pub(super) fn begin(
     keys: &Path,
     fingerprint: Option<String>,
@@ -58,7 +60,7 @@ pub(super) fn begin(
     Ok(began)
 }
 
-/// Voids the note.
+/// Deletes the resume marker.
 pub(super) fn forget(keys: &Path) -> Result<(), CommandFailure> {
     match fs::remove_file(keys.join(FILE)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(failed(keys, &error)),

@@ -25,26 +25,27 @@ use terminal::text::{grouped, harmless};
 const BATCH_BYTES_MAX: usize = 1024 * 1024;
 /// How many batches are signed and sent at a time.
 const SENDERS: usize = 2;
-/// Up to so many held claims are looked up in one pass over the ledger, and more in its index.
+/// Maximum held claims looked up by scanning the ledger. Larger sets use its index.
 const LOOKED_UP_MAX: u64 = 100_000;
-/// The most signed editions that wait for the end of the input.
+/// Maximum signed editions deferred until the end of the input.
 const EDITIONS_MAX: usize = 10_000;
 
-/// What all files of an import share.
+/// The state shared by all files of an import.
 pub(super) struct ImportRun<'a, 'c> {
     /// The file that is being read, if there are several.
     pub(super) file: Option<String>,
     pub(super) signer: LineSigner,
     pub(super) progress: &'a ImportProgress,
     pub(super) sender: &'a BatchSender<'a>,
-    /// How many lines there were.
+    /// Number of lines read so far.
     pub(super) lines: u64,
     pub(super) kinds: RefusalKinds,
-    /// What the file no longer has, if it is a new edition.
+    /// Earlier claims that the file no longer has, if it is a new edition.
     pub(super) dropped: DroppedSummary,
-    /// The signed editions of an export. They confirm only claims that came before them.
+    /// Signed editions from an export. They are sent last, since they confirm only claims stored
+    /// before them.
     pub(super) signed_editions: Vec<SendItem>,
-    /// Whether the sources' earlier claims stay beside the file.
+    /// Whether to keep the sources' earlier claims instead of replacing them (`--add`).
     pub(super) add: bool,
     /// The time of the cluster before anything was sent.
     pub(super) began: Option<&'a str>,
@@ -86,7 +87,8 @@ impl ImportRun<'_, '_> {
         self.print_refused()
     }
 
-    /// Sends what differs from what the file's sources said before, and has its word count.
+    /// Sends the held claims that changed, confirms the unchanged ones, and retracts replaced or
+    /// pruned claims.
     pub(super) fn finish(&mut self, prune: Option<PruneScope>) -> Result<(), CommandFailure> {
         let BatchSender { client, stop, .. } = *self.sender;
         for edition in self
@@ -135,7 +137,8 @@ impl ImportRun<'_, '_> {
         Ok(())
     }
 
-    /// Sends each source's edition; where there can be none, the claims that it would confirm.
+    /// Sends an edition for each source. If that is not possible, sends its confirmable claims
+    /// instead.
     fn confirm(
         &mut self,
         compared: &mut ComparedFile,
@@ -162,7 +165,7 @@ impl ImportRun<'_, '_> {
         Ok(())
     }
 
-    /// Sends the held claims of some sources that have a fate.
+    /// Sends the held claims that have this `fate` and whose author passes `is_meant`.
     fn send_held(
         &mut self,
         held: &mut HeldClaims,
@@ -213,10 +216,10 @@ impl ImportRun<'_, '_> {
         })
     }
 
-    /// Has the claims that were sent count against what their sources said before.
+    /// Reconciles the sent claims with their sources' earlier claims.
     fn settle(&mut self) -> Result<(), CommandFailure> {
-        // The node would take the retractions of earlier claims, and not the claims that replace
-        // them. The same import settles them once there is room.
+        // At the storage limit, the node would accept the retractions but not the claims that
+        // replace them. Repeating the import reconciles them once there is room.
         if lock(self.sender.report).is_out_of_storage {
             return Ok(());
         }
@@ -264,7 +267,7 @@ impl ImportRun<'_, '_> {
         Ok(())
     }
 
-    /// Puts what is sent for a line into `batch`; returns how many bytes the line has.
+    /// Adds a line's records to `batch`, and returns the line's size in bytes (0 if refused).
     fn take(
         &mut self,
         line: u64,
@@ -319,7 +322,8 @@ impl ImportRun<'_, '_> {
         }
     }
 
-    /// Times are durable before the claims they date are sent.
+    /// Syncs the ledger, then queues the batch: timestamps must be durable before their claims are
+    /// sent.
     fn hand_over(
         &mut self,
         queue: &SyncSender<Vec<SendItem>>,
@@ -327,14 +331,14 @@ impl ImportRun<'_, '_> {
     ) -> Result<(), CommandFailure> {
         self.signer.ledger.sync()?;
         self.print_refused()?;
-        // The other end only goes away after a failure, which is reported in place of this.
+        // The receiver only goes away after a failure, which is reported instead of this error.
         queue.send(batch).or(Err(CommandFailure::Failed(
             "the import ended early".to_owned(),
         )))
     }
 
-    /// Tells what is not in the summary: refusals that were not printed, fields that are not read,
-    /// and whose claims they were.
+    /// Prints the details that the summary omits: suppressed refusals, unknown fields, unit
+    /// conversions and claims per source.
     pub(super) fn print_notes(&self) {
         let unread: Vec<_> = self
             .signer

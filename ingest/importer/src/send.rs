@@ -1,8 +1,7 @@
 //! Sending a batch of an import until every line of it has an outcome.
 //!
-//! Lines that a node could not take yet are sent again, after a longer wait each time; that is
-//! always safe, since the same claim is the same record. The import fails once [`RETRIES`] allows
-//! no further attempt.
+//! Lines that fail temporarily are retried with backoff. That is always safe, since the same claim
+//! is the same record. The import fails once [`RETRIES`] allows no further attempt.
 
 use super::journal::{ImportJournal, OwnRecord};
 use super::lock;
@@ -26,28 +25,28 @@ const RETRIES: RetryPolicy = RetryPolicy {
     wait_min: Duration::from_millis(200),
     wait_max: Duration::from_secs(15),
 };
-/// The codes of what is no fault of the line: the rest of the request did not arrive.
+/// Error codes for a truncated request. The line itself is not at fault, so it is retried.
 const BROKEN_OFF: &[&str] = &["broken_body", "request_timeout"];
 
-/// A line on its way.
+/// A record queued for sending, with the line it came from.
 #[derive(Debug)]
 pub(super) struct SendItem {
-    /// Its number, from 1.
+    /// The 1-based line number.
     pub line: u64,
-    /// What to send for it.
+    /// The record to send.
     pub payload: SendPayload,
 }
 
-/// What is sent for a line.
+/// A record to send, either signed or still to be signed.
 #[derive(Debug)]
 pub(super) enum SendPayload {
-    /// The line itself: an envelope.
+    /// A signed envelope from the input, sent unchanged.
     Envelope(Vec<u8>),
-    /// An envelope that the import made beside the lines.
+    /// An envelope that the import generated itself, such as a retraction or an edition.
     Own(OwnRecord, Vec<u8>),
     /// The envelope of the source that the line names; it is not counted.
     Source(Vec<u8>),
-    /// A claim that is signed first.
+    /// A claim that must be signed before it is sent.
     Claim(Box<ImportedClaim>),
 }
 
@@ -56,24 +55,24 @@ pub(super) enum SendPayload {
 pub(super) struct ImportedClaim {
     pub claim: Box<Assertion>,
     pub key: Arc<NamedKey>,
-    /// What the file says by it, if its source may have said other things before.
+    /// The data for reconciling this claim with its source's earlier ones; `None` for a new source.
     pub stated: Option<(SourceQuestion, StatedClaim)>,
 }
 
 /// Sends batches; shared by the threads of an import.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BatchSender<'a> {
-    /// The node.
+    /// The client of the target node.
     pub client: &'a NodeClient,
     /// Whether the node is to store nothing.
     pub dry_run: bool,
-    /// Where outcomes go.
+    /// Collects the outcome of each line.
     pub report: &'a Mutex<ImportReport>,
-    /// What the file says, as far as the node took it.
+    /// Collects the accepted claims, for reconciliation with earlier ones.
     pub stated: &'a Mutex<StatedQuestions>,
-    /// Where it is noted what is new, unless nothing is stored.
+    /// Logs newly created records; `None` if the import keeps no journal.
     pub journal: Option<&'a Mutex<ImportJournal>>,
-    /// Ends waiting.
+    /// Interrupts the wait between retries.
     pub stop: &'a StopRequest,
 }
 
@@ -81,15 +80,15 @@ struct SignedLine {
     line: u64,
     bytes: Vec<u8>,
     is_counted: bool,
-    /// What it is, if the import signed it.
+    /// The record's journal entry, if the import signed it.
     own: Option<OwnRecord>,
     stated: Option<(SourceQuestion, StatedClaim)>,
 }
 
-/// What is noted of the lines that a node took.
+/// Bookkeeping for the lines that the node accepted.
 #[derive(Default)]
 struct TakenLines {
-    /// What the import signed and the node did not have.
+    /// Records that the import signed and that were new to the node.
     created: Vec<OwnRecord>,
     stated: Vec<(SourceQuestion, StatedClaim)>,
 }
@@ -104,7 +103,7 @@ impl TakenLines {
     }
 }
 
-/// What an answer says of one line.
+/// The node's response for one line.
 enum LineOutcome {
     Created,
     Exists,
@@ -217,8 +216,8 @@ impl BatchSender<'_> {
             .post("/v1/records", parameters, "application/x-ndjson", &body)?)
     }
 
-    /// Counts the lines that have an outcome and leaves the others in `pending`; why they were
-    /// left.
+    /// Counts the lines with a final outcome, and leaves the others in `pending`. Returns the
+    /// reason for retrying those.
     fn sort_out(
         &self,
         reply: &NodeReply,
@@ -280,7 +279,7 @@ impl BatchSender<'_> {
     }
 }
 
-/// A refusal as a report keeps it.
+/// Converts an input refusal into a report entry.
 pub(super) fn refused(line: u64, refusal: &InputRefusal) -> RefusedLine {
     RefusedLine {
         line,
@@ -291,7 +290,7 @@ pub(super) fn refused(line: u64, refusal: &InputRefusal) -> RefusedLine {
     }
 }
 
-/// A line of the node's answer: a receipt, or a problem that is final (`refused`) or passes
+/// Parses a line of the node's response: a receipt, a final error (`refused`) or a temporary one
 /// (`failed`).
 fn read_outcome(line: &[u8]) -> LineOutcome {
     #[derive(Deserialize)]

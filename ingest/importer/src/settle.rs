@@ -1,5 +1,5 @@
-//! Makes a file's claims count once all are sent. Asks the node for its claims on each question,
-//! and sends the corrections that [`StatedAnswer`] computes.
+//! Reconciles a file's claims with earlier ones once all are sent. Fetches the node's claims on
+//! each question, and sends the corrections that [`StatedAnswer`] computes.
 
 use super::BATCH_LINES_MAX;
 use super::edition::DroppedCells;
@@ -20,24 +20,24 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 
-/// Why an import takes a claim back.
+/// The reason stored in an import's retractions.
 const REASON: &str = "its source no longer lists it";
-/// How many questions are asked between two requests that write.
+/// Number of questions queried before their corrections are sent.
 const QUESTIONS_AT_ONCE: usize = 512;
-/// How often a question is looked at; two times are enough unless others write with the same key.
+/// Maximum reconciliation rounds per question. Two suffice unless others write with the same key.
 const ROUNDS_MAX: usize = 5;
 
-/// Compares what a file says with what its sources said before.
+/// Reconciles a file's claims with the earlier claims of its sources.
 pub(super) struct FileSettler<'a> {
     pub sender: &'a BatchSender<'a>,
     pub ledger: &'a mut ImportLedger,
     pub keys: BTreeMap<AgentId, Arc<NamedKey>>,
-    /// Whether the sources' earlier claims stay beside the file.
+    /// Whether to keep the sources' earlier claims instead of replacing them (`--add`).
     pub add: bool,
     pub now: Timestamp,
 }
 
-/// A question of the file with what the node knows.
+/// A question being reconciled, with the file's claims and the node's.
 struct OpenQuestion {
     question: SourceQuestion,
     stated: StatedAnswer,
@@ -45,12 +45,12 @@ struct OpenQuestion {
 }
 
 impl FileSettler<'_> {
-    /// Settles all questions; in a dry run says what would be replaced. Returns whether a question
-    /// lost a claim and got none.
+    /// Reconciles all questions; a dry run only reports what would be replaced. Returns whether any
+    /// question lost a claim without getting a new one.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses, keeps failing or does not answer.
+    /// [`CommandFailure`] if the node refuses, keeps failing or does not respond.
     pub(super) fn settle(&mut self, questions: StatedQuestions) -> Result<bool, CommandFailure> {
         let mut has_only_retracted = false;
         let mut questions = questions.sorted()?;
@@ -127,10 +127,10 @@ impl FileSettler<'_> {
         Ok(())
     }
 
-    /// Signs and sends an edition. Returns whether the node took it.
+    /// Signs and sends an edition. Returns whether the node accepted it.
     pub(super) fn confirm(&self, agent: AgentId, edition: Edition) -> Result<bool, CommandFailure> {
         let body = RecordBody::Opaque(Box::new(edition.into_opaque()));
-        // It is too large to be signed, if it has very many names.
+        // An edition with very many predicates or periods is too large to sign.
         let Some(Ok((id, line))) = self.keys.get(&agent).map(|key| signed_line(body, key)) else {
             return Ok(false);
         };
@@ -154,7 +154,7 @@ impl FileSettler<'_> {
             .map(|claim| claim.value.as_str())
             .collect();
         let mut report = self.report();
-        // A value that only gets another date, class or confidence does not count as replaced.
+        // A value that only gets another date, tier or confidence does not count as replaced.
         let replaced = replaced.into_iter();
         for claim in replaced.filter(|claim| !by.contains(&claim.value.as_str())) {
             report.replace(ReplacedClaim {
@@ -172,8 +172,8 @@ impl FileSettler<'_> {
         report.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Does what is to be done on these questions, and leaves those that are to be looked at again.
-    /// Returns whether one lost a claim and got none.
+    /// Sends the corrections for these questions, and leaves in `open` those that need another
+    /// round. Returns whether any question lost a claim without getting a new one.
     fn change_all(&mut self, open: &mut Vec<OpenQuestion>) -> Result<bool, CommandFailure> {
         let mut has_only_retracted = false;
         let mut lines = Vec::new();
@@ -216,8 +216,8 @@ impl FileSettler<'_> {
         Ok(has_only_retracted)
     }
 
-    /// The claims of the file that their own source took back: the file says them again. A claim
-    /// that a curator retracted stays retracted.
+    /// Finds the file's claims that their own source had retracted, so that they can be re-signed.
+    /// A claim that a curator retracted stays retracted.
     fn taken_back_by_source(
         &self,
         question: &OpenQuestion,
@@ -286,7 +286,7 @@ impl FileSettler<'_> {
         ))
     }
 
-    /// The claim of that id with another time; nothing if it is gone.
+    /// Re-signs the claim `id` with the timestamp `at`; `None` if the node no longer has it.
     fn say_anew(
         &mut self,
         question: &mut OpenQuestion,
@@ -318,7 +318,8 @@ impl FileSettler<'_> {
         Ok(Some(SendPayload::Own(own, line)))
     }
 
-    /// Sends records beside the file: its lines are not counted again.
+    /// Sends generated records with a separate report, so that they do not count as lines of the
+    /// file.
     fn deliver(&self, payloads: Vec<SendPayload>) -> Result<ImportReport, CommandFailure> {
         let report = Mutex::new(ImportReport::default());
         let sender = BatchSender {
@@ -332,7 +333,7 @@ impl FileSettler<'_> {
         Ok(report.into_inner().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// The same, where a refusal ends the import.
+    /// Sends generated records, and fails if the node refuses any.
     fn send(&self, payloads: Vec<SendPayload>) -> Result<(), CommandFailure> {
         let refusals = self.deliver(payloads)?.take_refused();
         match refusals.first() {
@@ -345,7 +346,7 @@ impl FileSettler<'_> {
     }
 }
 
-/// Asks the node what it knows on each question.
+/// Fetches the source's stored claims on each question into `known`.
 fn ask_all(client: &NodeClient, open: &mut [OpenQuestion]) -> Result<(), CommandFailure> {
     let known = ask_each(open, |OpenQuestion { question, .. }| {
         let question = AgentQuestion {

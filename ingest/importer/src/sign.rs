@@ -1,4 +1,4 @@
-//! Turns a line into the claim to send, and fills in the time, class and key that the line leaves
+//! Turns a line into the claim to send, and fills in the time, tier and key that the line leaves
 //! open.
 
 use super::changed_answers::ImportedSubjects;
@@ -22,16 +22,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use terminal::failure::CommandFailure;
 
-/// How much of a text is kept to tell what replaces it.
+/// Maximum characters of a value kept for reporting replacements.
 const VALUE_LETTERS: usize = 60;
-/// How many names of fields are remembered that say nothing to the database.
+/// Maximum unknown field names remembered for the summary.
 const UNREAD_MAX: usize = 20;
-/// Room for the canonical bytes of an ordinary claim.
+/// Initial buffer capacity, enough for the canonical bytes of a typical claim.
 const SAID_BYTES: usize = 512;
-/// The time of a claim without a date while it is looked up in the ledger.
+/// Placeholder timestamp of an undated claim until the ledger assigns one.
 const UNDATED: Timestamp = Timestamp::EPOCH;
 
-/// Turns lines into what is sent for them.
+/// Turns input lines into records to send.
 pub(super) struct LineSigner {
     pub(super) sources: KnownSources,
     pub(super) keys: KeyFolder,
@@ -42,31 +42,31 @@ pub(super) struct LineSigner {
     pub(super) now: Timestamp,
     /// The format version that is active in the cluster.
     pub(super) format: u16,
-    /// Whether dated claims are known to be newer than all that their authors said before.
+    /// Whether dated claims are known to be newer than all earlier claims of their authors.
     pub(super) is_newest: bool,
     /// When this import first began, if it was interrupted.
     pub(super) resumed: Option<Timestamp>,
     /// How many lines were left out because they have no value.
     pub(super) without_value: u64,
-    /// Names of fields that say nothing to the database, as far as they were met.
+    /// Names of the unknown fields seen so far.
     pub(super) unread: BTreeSet<String>,
-    /// Whose claims the file has.
+    /// Number of claims from each source.
     pub(super) source_counts: SourceCounts,
     pub(super) shared_questions: SharedQuestions,
     pub(super) subjects: ImportedSubjects,
-    /// The claims of known sources, unless they are only added to what these said before.
+    /// Collects the claims of known sources for comparison; `None` with `--add`.
     pub(super) edition: Option<FileEdition>,
-    /// What the claims of each agent rest on, by the title and the class of that source.
+    /// Cache of source record ids, keyed by agent, source title and tier.
     pub(super) sources_met: BTreeMap<(AgentId, String, SourceClass), Option<RecordId>>,
 }
 
 /// The claim of a line, before the ledger has dated it.
 #[derive(Debug)]
 pub(super) struct ReadClaim {
-    /// Its timestamp is the file's date, if there is one.
+    /// The claim. Its timestamp is the date from the input, or else `UNDATED`.
     pub assertion: Assertion,
     pub is_dated: bool,
-    /// What an older ledger calls its line.
+    /// The line's ledger key in the older format.
     pub line_key: Saying,
 }
 
@@ -77,8 +77,8 @@ pub(super) enum UnsentReason {
 }
 
 impl LineSigner {
-    /// What is sent for a line, the claim last unless it is held back. A line that is sent as it
-    /// stands is taken out.
+    /// Returns the records to send for a line: its source record if new, then the claim unless it
+    /// is held back. An already signed line is moved out of `line`.
     pub(super) fn prepare(
         &mut self,
         number: u64,
@@ -123,7 +123,8 @@ impl LineSigner {
         let mut assertion = claim
             .into_assertion(agent, &defaults, date.unwrap_or(UNDATED))
             .map_err(UnsentReason::Refused)?;
-        // No claim weighs more than its source, and the table never overrides a line.
+        // A claim weighs no more than its source, so give the source the stronger of the two tiers:
+        // the sources table must not override a line.
         let class = assertion.source_class;
         let class = listed_class.map_or(class, |listed| listed.min(class));
         let (rests_on, source) = self
@@ -154,7 +155,7 @@ impl LineSigner {
         Ok(source.into_iter().chain([claim]).collect())
     }
 
-    /// What is sent for a claim of this key.
+    /// Assigns a claim its timestamp using the ledger, and prepares it for signing with `key`.
     pub(super) fn dated(
         &mut self,
         read: ReadClaim,
@@ -184,13 +185,14 @@ impl LineSigner {
         vec![SendPayload::Envelope(envelope)]
     }
 
-    /// Whether the source of a claim has said nothing that it would have to be compared with.
+    /// Whether the claim's source has no earlier claims that it must be compared with.
     fn is_new(&self, key: &NamedKey, read: &ReadClaim) -> bool {
         let is_resumed = self.resumed.is_some() && key.source_since == self.resumed;
         is_resumed || (self.is_newest && read.is_dated) || self.keys.is_new(key.agent_id())
     }
 
-    /// The source of that title on which claims of a key rest, and its record when it is first met.
+    /// Returns the id of the source record for this key, title and tier. On first use, also returns
+    /// the record to send.
     fn source_of(
         &mut self,
         key: &NamedKey,
@@ -201,7 +203,7 @@ impl LineSigner {
         if let Some(known) = self.sources_met.get(&met) {
             return Ok((*known, None));
         }
-        // An edition is younger or older than the key of its author, so it has its own date.
+        // An edition has its own date, independent of when its author's key was created.
         let is_edition = self.sources.edition(title).is_some();
         let date = self.sources.defaults(title).timestamp;
         let titled = NamedKey {
@@ -217,7 +219,7 @@ impl LineSigner {
     }
 }
 
-/// What the file says by a claim, to be compared with what its source said before.
+/// Extracts the data needed to reconcile a claim with its source's earlier claims.
 fn stated(
     claim: &Assertion,
     (agent, date, saying): (AgentId, Option<Timestamp>, Saying),
@@ -247,7 +249,7 @@ fn stated(
 }
 
 impl ReadClaim {
-    /// What it says, whenever it is said; its date is part of it where the file gives one.
+    /// Hashes the claim's content. The hash covers the date only if the input gives one.
     pub(super) fn saying(&self) -> Saying {
         let mut said = Vec::with_capacity(SAID_BYTES);
         said.push(u8::from(self.is_dated));

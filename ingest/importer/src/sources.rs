@@ -1,6 +1,6 @@
 //! The sources table: where each source is found, how it is ranked, and when it was published.
 //!
-//! It fills in what a line leaves out; it never overrides a line.
+//! The table supplies defaults for omitted fields; it never overrides a line.
 
 use host::text_input::{self, composed};
 use model::Timestamp;
@@ -12,20 +12,20 @@ use std::path::Path;
 use terminal::failure::CommandFailure;
 use terminal::text::{iso_moment, words};
 
-/// What stands in for what a line leaves out.
+/// Defaults for the fields that a line omits.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct LineDefaults {
-    /// What the source rests on; if it is not given, the scheme of the subject decides.
+    /// The source's tier; if `None`, the scheme of the subject decides.
     pub source_class: Option<SourceClass>,
-    /// How sure it is.
+    /// The default confidence of the source's claims.
     pub confidence: Confidence,
-    /// Where its claims stand in their life.
+    /// The default lifecycle stage of the source's claims.
     pub lifecycle: Lifecycle,
-    /// When it was published, if known.
+    /// When the source was published, if known.
     pub timestamp: Option<Timestamp>,
 }
 
-/// A source of which nothing is known: 0.5, proposed.
+/// The row for an unlisted source. It yields confidence 0.5 and lifecycle `proposed`.
 const UNKNOWN: SourceRow = SourceRow {
     url: None,
     author: None,
@@ -35,7 +35,7 @@ const UNKNOWN: SourceRow = SourceRow {
     timestamp: None,
 };
 
-/// Every known source by its name, and by its name as people read it.
+/// The listed sources, keyed by both their exact and their normalised names.
 #[derive(Clone, Debug, Default)]
 pub struct KnownSources(BTreeMap<String, ListedSource>);
 
@@ -106,7 +106,7 @@ impl KnownSources {
         self.0.keys().map(String::as_str)
     }
 
-    /// What stands in for what the lines of `source` leave out.
+    /// Returns the defaults for the lines of `source`.
     pub fn defaults(&self, source: &str) -> LineDefaults {
         let unknown = || {
             UNKNOWN
@@ -117,12 +117,12 @@ impl KnownSources {
             .map_or_else(unknown, |listed| listed.defaults)
     }
 
-    /// Where `source` is found, if the table says.
+    /// The URL of `source`, if the table lists one.
     pub fn url(&self, source: &str) -> Option<&Brief> {
         self.find(source)?.url.as_ref()
     }
 
-    /// Whose edition `source` is, if the table gives it an author.
+    /// The author and title of `source`, if the table lists it as an edition by an author.
     pub fn edition(&self, source: &str) -> Option<&SourceEdition> {
         self.find(source)?.edition.as_ref()
     }

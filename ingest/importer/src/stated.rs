@@ -2,17 +2,17 @@
 //!
 //! After an import, a source's claims on a question of the file count only if the file has them.
 //! Mostly the node ensures this, since an author's newer claim replaces its older ones. This module
-//! computes the rest from the node's claims: it retracts claims of the same date, and signs anew
-//! those that the file repeats.
+//! computes the remaining corrections: it retracts other claims of the same date, and re-signs
+//! those that the file repeats but that no longer count.
 
 use crate::known_claims::{ClaimState, KnownClaim};
 use model::{AgentId, RecordId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Claims of one date that were said anew have times up to that much after it.
+/// A re-signed claim still counts as having a date if its timestamp is less than this much later.
 pub(super) const SAME_DATE_MS: u64 = 1000;
 
-/// What a claim says, whenever it is said.
+/// The hash of a claim's content, independent of when it is imported.
 pub(super) type Saying = [u8; 32];
 
 /// A question, and which source answers it.
@@ -28,46 +28,45 @@ pub(super) struct SourceQuestion {
 pub(super) struct StatedClaim {
     pub id: RecordId,
     pub timestamp: Timestamp,
-    /// The date that the file gives it, if it gives one.
+    /// The claim's date in the file, if any.
     pub date: Option<Timestamp>,
     pub saying: Saying,
-    /// Whether the node did not have it.
+    /// Whether the claim was new to the node.
     pub is_new: bool,
-    /// The beginning of its value, for people.
+    /// The claim's value, truncated for display.
     pub value: String,
-    /// The [`value_key`] of its value, if it has a place in a list.
+    /// The [`value_key`] of the value, if the claim has a position in a list.
     pub listed_value: Option<[u8; 16]>,
-    /// The period of a table that it is about.
+    /// The named period that the claim is about, like `2019`.
     pub period: Option<String>,
 }
 
-/// All that a file says on one question by one source.
+/// All of a file's claims by one source on one question.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StatedAnswer {
     pub claims: Vec<StatedClaim>,
-    /// Earlier records of the same claims, which were said anew.
+    /// The previous record ids of claims that were re-signed.
     former: BTreeSet<RecordId>,
 }
 
-/// What is to be done so that the file's word counts.
+/// The corrections needed to make the file's claims count.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Settlement {
-    /// Claims to be said anew, each with its time. Once that is done, the question is looked at
-    /// again.
+    /// Claims to re-sign, each with its new timestamp. Afterwards the question is checked again.
     pub said_anew: Vec<(RecordId, Timestamp)>,
-    /// Claims to be taken back.
+    /// Claims to retract.
     pub taken_back: Vec<RecordId>,
 }
 
-/// What stands for a value as people read it.
+/// Hashes the display text of a value.
 pub(super) fn value_key(value: &str) -> [u8; 16] {
     let hash = blake3::hash(value.as_bytes());
     hash.as_bytes().first_chunk().copied().unwrap_or_default()
 }
 
 impl StatedAnswer {
-    /// What there is to do, given what the node knows; `retracted` are the claims that their own
-    /// source took back.
+    /// Computes the corrections that make the file's claims replace the `known` ones. `retracted`
+    /// lists the claims that their own source retracted.
     pub(super) fn settle(
         &self,
         known: &[KnownClaim],
@@ -89,14 +88,15 @@ impl StatedAnswer {
         }
     }
 
-    /// What there is to do so that the file's claims stand beside what its source said last.
+    /// Computes the corrections that make the file's claims count alongside the source's latest
+    /// statement (`--add`).
     pub(super) fn settle_beside(
         &self,
         known: &[KnownClaim],
         retracted: &BTreeSet<RecordId>,
         now: Timestamp,
     ) -> Settlement {
-        // A value that was imported without its place in a list is not repeated beside that list.
+        // If a value was imported without a list position and now has one, drop the old claim.
         let listed = (self.claims.iter()).filter_map(|it| Some((it.listed_value?, &it.period)));
         let listed = BTreeSet::from_iter(listed);
         let has_got_a_place = |claim: &&KnownClaim| {
@@ -124,7 +124,7 @@ impl StatedAnswer {
         }
     }
 
-    /// What the source said last before the file, and the file's claims replace.
+    /// Returns the claims of the source's previous statement that the file's claims have outdated.
     pub(super) fn replaced<'k>(&self, known: &'k [KnownClaim]) -> Vec<&'k KnownClaim> {
         let ids = self.ids();
         let others = || {
@@ -138,8 +138,8 @@ impl StatedAnswer {
             .collect()
     }
 
-    /// What would stand against the file: what counts, and what might count again, at another time
-    /// or once a newer claim is gone.
+    /// Returns the stored claims that compete with the file: those that count, and those that could
+    /// count again, at another valid time or once a newer claim is gone.
     pub(super) fn would_replace<'k>(&self, known: &'k [KnownClaim]) -> Vec<&'k KnownClaim> {
         let oldest = self.claims.iter().map(|claim| claim.timestamp).min();
         let stands = |claim: &&KnownClaim| match claim.state {
@@ -152,7 +152,8 @@ impl StatedAnswer {
         self.others(known).filter(stands).collect()
     }
 
-    /// Notes that a claim was said anew.
+    /// Records that claim `old` was re-signed as `new`. Returns its content hash if it is in the
+    /// file.
     pub(super) fn replace(
         &mut self,
         old: RecordId,
@@ -165,7 +166,6 @@ impl StatedAnswer {
         Some(claim.saying)
     }
 
-    /// The periods of its claims.
     fn periods(&self) -> BTreeSet<&Option<String>> {
         self.claims.iter().map(|claim| &claim.period).collect()
     }
@@ -174,7 +174,8 @@ impl StatedAnswer {
         self.claims.iter().map(|claim| claim.id).collect()
     }
 
-    /// The claims that the file does not have, except on periods of which it says nothing.
+    /// Returns the stored claims that are not in the file, except those on periods that it does not
+    /// cover.
     fn others<'k>(&self, known: &'k [KnownClaim]) -> impl Iterator<Item = &'k KnownClaim> {
         let mut all_but = self.ids();
         all_but.extend(&self.former);
@@ -185,8 +186,8 @@ impl StatedAnswer {
             .filter(move |claim| claim.period.is_none() || periods.contains(&claim.period))
     }
 
-    /// The claims of the file that do not count, though nothing in it is newer, with those of the
-    /// same date.
+    /// Selects the claims to re-sign, with their new timestamps: claims of the file that do not
+    /// count although nothing in it is newer, and all its other claims of the same date.
     fn said_anew(
         &self,
         known: &[KnownClaim],
@@ -253,7 +254,7 @@ mod tests {
         RecordId([name; 32])
     }
 
-    /// A file with these claims: name, time and whether that is its date.
+    /// Builds a file's claims from `(id, timestamp, is_dated)` tuples.
     fn file(claims: &[(u8, u64, bool)]) -> StatedAnswer {
         let claim = |(name, time, is_dated): &(u8, u64, bool)| StatedClaim {
             id: id(*name),

@@ -6,7 +6,7 @@ use std::io;
 use terminal::failure::CommandFailure;
 use terminal::sorter::{EntrySorter, SortedEntries};
 
-/// The fields of a [`StatedClaim`], as they are kept.
+/// The serialised form of a [`StatedClaim`].
 type PackedClaim = (
     [u8; 32],
     u64,
@@ -18,15 +18,15 @@ type PackedClaim = (
     Option<String>,
 );
 
-/// The claims of a file. An entry has the agent; the subject and the predicate, each ended by a
-/// zero, which neither may hold; the number of the claim; and the claim.
+/// Collects a file's claims for sorting by question. Each entry holds the agent, the
+/// zero-terminated subject and predicate, a sequence number and the claim.
 #[derive(Debug, Default)]
 pub(super) struct StatedQuestions {
     claims: EntrySorter,
     count: u64,
 }
 
-/// The same in the order of the questions.
+/// A file's claims, sorted by question.
 #[derive(Debug)]
 pub(super) struct SortedQuestions(SortedEntries);
 
@@ -58,7 +58,7 @@ impl StatedQuestions {
 }
 
 impl SortedQuestions {
-    /// The next questions, `max` of them, each with all of its claims; none at the end.
+    /// Takes up to `max` questions, each with all of its claims; empty at the end.
     pub(super) fn take(
         &mut self,
         max: usize,
@@ -82,7 +82,7 @@ impl SortedQuestions {
     }
 }
 
-/// The failure of a sorter.
+/// Converts an I/O error on a temporary file into a failure that mentions `TMPDIR`.
 #[expect(clippy::needless_pass_by_value, reason = "for `map_err`")]
 pub(super) fn no_temporary_file(error: io::Error) -> CommandFailure {
     let folder = std::env::temp_dir();

@@ -20,7 +20,7 @@ use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
 use terminal::text::harmless;
 
-/// How many rows of a stream are looked at before the first is sent: it may have no end.
+/// Rows of a stream inspected before the first is sent. A stream may never end.
 const STREAM_ROWS_AHEAD: u64 = 10_000;
 
 /// How a table is read: CSV, a workbook, JSON with fields of its own, Markdown. Texts may name
@@ -40,7 +40,7 @@ pub struct TableOptions {
     /// The source, like 'Handbook' or '{Source}' [default: the file name]
     #[arg(long, value_name = "TEXT", value_parser = template)]
     pub source: Option<Template>,
-    /// When it was published, like '{Updated}' or 2026-12-22
+    /// The publication date, like '{Updated}' or 2026-12-22
     #[arg(long, value_name = "TEXT", value_parser = template)]
     pub date: Option<Template>,
     /// When values hold: '{Year}', 2019, columns or none [default: guessed]
@@ -85,10 +85,10 @@ pub struct TableOptions {
     /// The rows to read, like 'Type=Country*' or 'Year>=2000'; repeatable
     #[arg(long = "where", value_name = "CONDITION")]
     pub conditions: Vec<String>,
-    /// A further mark for a missing value, like -999; repeatable
+    /// An extra marker for a missing value, like -999; repeatable
     #[arg(long, value_name = "TEXT", allow_negative_numbers = true)]
     pub missing: Vec<String>,
-    /// A text that is a value and no such mark, like -; repeatable
+    /// A missing-value marker to keep as a value, like -; repeatable
     #[arg(long, value_name = "TEXT")]
     pub keep: Vec<String>,
     /// The sheet, table or JSON list; `.` is the root
@@ -100,7 +100,8 @@ pub struct TableOptions {
     /// Reads these options from a file written by --save-mapping
     #[arg(long, value_name = "FILE")]
     pub mapping: Option<PathBuf>,
-    /// A mapping in place of such a file. Its rows are meant to have different subjects.
+    /// A mapping from a merge plan, used instead of `--mapping`. Rows should have distinct
+    /// subjects.
     #[arg(skip)]
     pub planned: Option<Mapping>,
     /// Saves the column mapping for the next import
@@ -109,11 +110,11 @@ pub struct TableOptions {
     /// Accepts the guessed column mapping
     #[arg(long)]
     pub yes: bool,
-    /// Whether the table holds known truth. If it has a row for each value, it then needs no
-    /// mapping, its subjects are taken as they stand, and its sources and dates are not read.
+    /// Whether the table holds gold standards. If it has a row for each value, it then needs no
+    /// mapping, its subjects are used verbatim, and its sources and dates are ignored.
     #[arg(skip)]
     pub is_gold: bool,
-    /// What became of the cells that were read. Clones share the counts.
+    /// Counts of how the cells read so far were used. Clones share the counts.
     #[arg(skip)]
     pub cells: Arc<Mutex<CellCounts>>,
 }
@@ -188,8 +189,8 @@ fn pair(text: &str) -> Result<(String, String), String> {
 }
 
 impl TableOptions {
-    /// The claims of an input, if it is to be imported. A table without a given mapping is shown,
-    /// with what would become of it, and nothing comes back.
+    /// Returns the claims of an input, converting it if it is a table. A table whose mapping is an
+    /// unconfirmed guess is only previewed, and yields `None`.
     ///
     /// # Errors
     ///
@@ -247,7 +248,7 @@ impl TableOptions {
         if table.has_claims() {
             self.refuse_shaping(path, false)?;
         }
-        // A preview takes no node.
+        // A preview must work without a node.
         let mut guesses = TableGuesses::new(node.filter(|_| self.yes || self.is_mapped()));
         let mut mapping = self.mapping(saved, &table, path, name, &mut guesses)?;
         let mapper = RowMapper::new(&mapping, &table, is_unit);
@@ -283,7 +284,8 @@ impl TableOptions {
             tell(path, &why);
         }
         let path = path.to_owned();
-        // The file is read already as far as rows are held, so these tell the progress.
+        // Rows that were read ahead have already consumed their bytes, so interpolate their
+        // progress.
         let bytes_ahead = consumed.load(Relaxed);
         let done = Arc::new(AtomicU64::new(0));
         let progress = (Arc::clone(&done), bytes_total);
@@ -314,13 +316,13 @@ impl TableOptions {
         }
     }
 
-    /// What became of the cells of the tables that were read to their end, or given up.
+    /// Returns the cell counts of all tables that were finished or abandoned.
     pub fn cell_counts(&self) -> CellCounts {
         lock(&self.cells).clone()
     }
 
     /// Refuses flags that would have no effect on a file of claims. RDF and documents are read as
-    /// rows, which can be chosen and given a period; lines of claims are not.
+    /// rows, so `--where` and `--period` apply to them, but not to JSON lines of claims.
     fn refuse_shaping(&self, file: &Path, is_by_line: bool) -> Result<(), CommandFailure> {
         let given = [
             ("--only", !self.only.is_empty()),
@@ -341,7 +343,7 @@ impl TableOptions {
         }
     }
 
-    /// Whether the user said what the table means.
+    /// Whether the user supplied a mapping, by flags, a file or a merge plan.
     fn is_mapped(&self) -> bool {
         self.subject.is_some() || self.predicate.is_some() || self.has_saved_mapping()
     }
@@ -374,7 +376,7 @@ impl TableOptions {
         names.chain(ruled.cloned()).collect()
     }
 
-    /// What was kept or seems so, corrected by what is said now.
+    /// Builds the mapping: the saved or guessed one, overridden by the flags.
     fn mapping(
         &self,
         saved: Option<Mapping>,
@@ -443,13 +445,13 @@ impl TableOptions {
         Ok(mapping)
     }
 
-    /// Sets what the flags say of periods, units, columns and rows. A flag that chooses columns or
-    /// rows replaces the saved choice.
+    /// Applies the flags for periods, units, columns and rows to `mapping`. `--only` and `--where`
+    /// replace the saved selection.
     fn shape(&self, mapping: &mut Mapping, table: &Table) {
         let columns = &table.columns;
         mapping.period = self.period.clone().or(mapping.period.take());
         mapping.respell(columns);
-        // A column that is named as the period was taken for the date by mistake.
+        // If `--period` names the column that was guessed to be the date, that guess was wrong.
         let is_dated_by_period = mapping.date.as_ref() == mapping.row_period();
         if self.date.is_none() && self.period.is_some() && is_dated_by_period {
             mapping.date = None;
@@ -519,8 +521,8 @@ impl TableOptions {
     }
 }
 
-/// What a table of known truth seems to mean. Its subjects are those of claims from other files, so
-/// the name of this file is no part of them.
+/// Guesses the mapping for a table of gold standards. Its subjects must match claims from other
+/// files, so they are not prefixed with this file's name.
 fn guess_gold(table: &Table, name: &str) -> Mapping {
     let mut mapping = Mapping::guess(table, name);
     if mapping.value.is_some() {
@@ -538,7 +540,7 @@ fn tell(file: &Path, note: &str) {
     terminal::console::tell(format_args!("{}: {}", file.display(), harmless(note)));
 }
 
-/// Says why a mapping does not fit a table.
+/// Converts a mismatch between a mapping and a table into a command failure.
 pub(super) fn unfit(fault: MappingFault, table: &Table, file: &Path) -> CommandFailure {
     let file = file.display();
     match fault {
@@ -549,7 +551,7 @@ pub(super) fn unfit(fault: MappingFault, table: &Table, file: &Path) -> CommandF
     }
 }
 
-/// Names the columns that there are, and the one that may be meant.
+/// Builds the message for an unknown column: the closest match and all available columns.
 fn no_column(unknown: &str, table: &Table) -> String {
     let near = table
         .columns
@@ -580,7 +582,7 @@ struct TableClaims {
 }
 
 impl TableClaims {
-    /// What the import takes for a row.
+    /// Converts a row to input lines: one per claim, or a refusal.
     fn lines(&mut self, row: Result<intake::Row, TableError>) -> Vec<io::Result<(u64, InputLine)>> {
         let row = match row {
             Ok(row) => row,

@@ -1,4 +1,5 @@
-//! Imports into a fake node, which names lines by their bytes, and refuses or fails on request.
+//! Tests imports against a fake node, which identifies lines by their bytes and can be made to
+//! refuse or fail.
 
 use super::*;
 use axum::Router;
@@ -9,13 +10,13 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-/// What the played node has seen and is yet to do.
+/// The fake node's state: the lines received and the failures still to inject.
 #[derive(Default)]
 struct PlayedNode {
     lines: BTreeSet<String>,
-    /// How many requests are still answered with 503.
+    /// Number of upcoming requests that get a 503.
     unavailable: u32,
-    /// How many answers still break off after their first line.
+    /// Number of upcoming responses that are cut off after their first line.
     broken: u32,
 }
 

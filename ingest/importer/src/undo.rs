@@ -1,7 +1,7 @@
 //! `stemedb imports`: lists and undoes the imports made with the keys of this machine.
 //!
-//! A claim that a later edition confirms belongs to that import too, which did not sign it again.
-//! It is retracted when the last of these imports is undone.
+//! A claim that a later edition confirms belongs to both imports, since the later one did not sign
+//! it again. It is retracted when the last of these imports is undone.
 
 use super::journal::{OwnRecord, PastImport};
 use super::known_claims::{ask_each, confirmed_claims};
@@ -26,7 +26,7 @@ use terminal::failure::CommandFailure;
 use terminal::sorter::EntrySorter;
 use terminal::text::{ago, grouped, harmless};
 
-/// Commands for imports that ended.
+/// Commands for past imports.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum ImportsCommand {
     /// Shows the imports that created anything, the latest first
@@ -39,7 +39,7 @@ pub enum ImportsCommand {
 }
 
 impl ImportsCommand {
-    /// Shows the imports whose keys lie in the folder `keys`, or undoes one.
+    /// Lists the imports recorded in the key folder `keys`, or undoes one.
     ///
     /// # Errors
     ///
@@ -63,7 +63,8 @@ impl ImportsCommand {
             )));
         };
         let readable = &readable_subjects(client)?;
-        // Another cluster would take the retractions, and the claims would stand.
+        // A different cluster would accept the retractions, while the claims stayed in force in
+        // their own.
         if !is_known(&import, client)? {
             let or_hidden = readable
                 .prefixes()
@@ -119,7 +120,7 @@ impl ImportsCommand {
     }
 }
 
-/// Whether a node is of the cluster that an import went to.
+/// Whether `client` is connected to the cluster that received the import.
 fn is_known(import: &PastImport, client: &NodeClient) -> Result<bool, CommandFailure> {
     let first = import
         .own_records()
@@ -134,7 +135,7 @@ fn is_known(import: &PastImport, client: &NodeClient) -> Result<bool, CommandFai
     }
 }
 
-/// The undone imports whose claims may have been kept for the editions of this one.
+/// Finds the undone imports that may have kept claims because this import's editions confirm them.
 fn kept_for(import: &PastImport, keys: &Path) -> io::Result<Vec<PastImport>> {
     if import.edition_authors.is_empty() {
         return Ok(Vec::new());
@@ -146,7 +147,8 @@ fn kept_for(import: &PastImport, keys: &Path) -> io::Result<Vec<PastImport>> {
     Ok(others)
 }
 
-/// What the access key may read. A node that is too old to say so has no editions to ask about.
+/// Fetches the subjects that the access key may read. A node too old to report them has no editions
+/// either.
 fn readable_subjects(client: &NodeClient) -> Result<SubjectScope, CommandFailure> {
     let reply = client.get("/v1/access", &[])?;
     if matches!(reply.status, 403 | 404) {
@@ -251,16 +253,17 @@ struct Undoing<'a> {
     keys: BTreeMap<AgentId, Arc<NamedKey>>,
     reason: String,
     at: Timestamp,
-    /// Claims on other subjects count as unconfirmed.
+    /// The subjects that the access key may read. Claims on others count as unconfirmed.
     readable: &'a SubjectScope,
     /// The confirmed claims on the subjects of the last batch, by subject and author.
     confirmed: BTreeMap<(Subject, AgentId), BTreeSet<RecordId>>,
 }
 
 impl Undoing<'_> {
-    /// It can be stopped and repeated: the same retractions are the same records.
+    /// Retracts the import's records. Safe to stop and repeat, since it signs identical
+    /// retractions.
     fn run(mut self, import: &mut PastImport) -> Result<(), CommandFailure> {
-        // Its own editions go first: they confirm its claims too.
+        // Retract the import's own editions first, or they would keep its claims confirmed.
         let mut sorter = EntrySorter::default();
         for record in import.own_records().map_err(|error| unreadable(&error))? {
             let record = record.map_err(|error| unreadable(&error))?;
@@ -281,7 +284,7 @@ impl Undoing<'_> {
         import.end_undo(kept).map_err(|error| unreadable(&error))
     }
 
-    /// Returns how many of these sorted records it keeps.
+    /// Retracts the records of a sorted batch that no edition confirms. Returns how many were kept.
     fn retract_unconfirmed(&mut self, batch: Vec<OwnRecord>) -> Result<u64, CommandFailure> {
         let place = |it: &OwnRecord| Some((it.subject.clone()?, it.agent));
         let mut unknown = BTreeSet::from_iter(batch.iter().filter_map(place));

@@ -1,18 +1,18 @@
-//! What reading one file may cost. A few bytes can stand for any amount of data or of work, so the
-//! budget grows with the size of the file.
+//! Limits the memory and time for reading one file. A few bytes can expand to any amount of data or
+//! work, so the budget depends on the file's size.
 
 use crate::table::TableError;
 use std::time::Duration;
 
-/// The most memory that the values of any file may take.
+/// Maximum memory for the values of one file, whatever its size.
 pub(crate) const MEMORY_BYTES_MAX: usize = 2 << 30;
-/// What even the smallest file may expand to,
+/// The byte budget that every file gets, however small.
 const BASE_BYTES: usize = 128 << 20;
-/// and how much more for each of its bytes. `{},` in JSON is the densest ordinary text, at 235.
+/// Extra budget per byte of the file. `{},` in JSON is the densest ordinary text, at 235.
 const BYTES_PER_BYTE: usize = 256;
-/// How long a file may take to compute its rows,
+/// The time that every file gets for computing its rows.
 const BASE_TIME: Duration = Duration::from_secs(20);
-/// and for how many of its bytes it gets another second.
+/// A file gets one extra second for this many bytes of its size.
 const BYTES_PER_SECOND: usize = 1 << 20;
 
 /// Counts the estimated size of a file's values, before they are allocated.
@@ -23,26 +23,26 @@ pub(crate) struct ReadBudget {
 }
 
 impl Default for ReadBudget {
-    /// The largest budget, for a format in which nothing stands for more than itself.
+    /// The largest budget, for formats that have no compression or references to expand.
     fn default() -> Self {
         Self::of_file(usize::MAX)
     }
 }
 
 impl ReadBudget {
-    /// What a value takes beside its text, with room for its list to grow.
+    /// Estimated memory per value, excluding its text and including spare list capacity.
     pub(crate) const VALUE_BYTES: usize = 64;
     pub(crate) const LIST_BYTES: usize = 192;
     pub(crate) const OBJECT_BYTES: usize = 640;
 
-    /// For a file of this size whose values are all held in memory.
+    /// Creates the budget for a file whose values are all held in memory.
     pub(crate) fn of_file(file_bytes: usize) -> Self {
         let mut budget = Self::of_streamed_file(file_bytes);
         budget.bytes_max = budget.bytes_max.min(MEMORY_BYTES_MAX);
         budget
     }
 
-    /// For a file of this size whose rows are passed on one by one.
+    /// Creates the budget for a file whose rows are streamed, so the memory cap does not apply.
     pub(crate) fn of_streamed_file(file_bytes: usize) -> Self {
         let grown = file_bytes.saturating_mul(BYTES_PER_BYTE);
         Self {
@@ -51,8 +51,8 @@ impl ReadBudget {
         }
     }
 
-    /// How long a file of this size may compute. All formats but SQLite only take time to produce
-    /// values, so the bytes limit their time.
+    /// Returns the time limit for a file of this size. Only SQLite needs one: in other formats all
+    /// work produces values, so the byte budget bounds the time.
     pub(crate) fn time(file_bytes: usize) -> Duration {
         BASE_TIME + Duration::from_secs((file_bytes / BYTES_PER_SECOND) as u64)
     }
@@ -63,7 +63,7 @@ impl ReadBudget {
         Ok(())
     }
 
-    /// Fails if so many more bytes are too many.
+    /// Fails if spending `bytes` more would exceed the budget.
     pub(crate) fn check(&self, bytes: usize) -> Result<(), TableError> {
         if bytes <= self.bytes_max - self.spent_bytes {
             return Ok(());

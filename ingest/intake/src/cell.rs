@@ -1,4 +1,5 @@
-//! Reads one cell in the light of its column: as a value, a number with a flag, or a missing value.
+//! Parses one cell in the context of its column: as a value, a number with a flag, or a missing
+//! value.
 
 use crate::mapping::{ColumnType, Mapping};
 use crate::marks::{ValueKinds, may_be_missing, split_flag};
@@ -12,36 +13,36 @@ use crate::value::{
 use serde_json::Value;
 use std::borrow::Cow;
 
-/// What a cell, or one part of a list in it, says.
+/// The parsed content of a cell, or of one list item in it.
 #[derive(Debug, PartialEq)]
 pub(crate) enum CellReading {
-    /// Nothing.
+    /// The cell is empty.
     Empty,
-    /// That there is no value, by this mark.
+    /// The cell holds this missing-value marker.
     Missing(String),
-    /// A number, Boolean or text, and the flag behind a number.
+    /// A number, boolean or text, and the flag that follows a number, if any.
     Value(Value, Option<String>),
     /// A number, and the unit beside it.
     Quantity(Value, String),
 }
 
-/// What is known of a cell before it is read.
+/// The column settings that determine how a cell is parsed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CellContext<'a> {
     pub(crate) mapping: &'a Mapping,
     pub(crate) style: CellStyle,
-    /// What a person, or a look at the whole column, has decided.
+    /// The column's type, if set by the user or inferred from the whole column.
     pub(crate) column_type: Option<ColumnType>,
-    /// Whether its file says that a text is a text.
+    /// Whether the file format has types, so that strings are not parsed as numbers.
     pub(crate) is_typed: bool,
-    /// Whether a period, a unit or a factor shows that it is meant to be a number.
+    /// Whether the column has a period, unit or scale factor, which suggests that it holds numbers.
     pub(crate) is_measured: bool,
-    /// What tells a unit in a cell; nothing if the column says what its unit is.
+    /// Recognises a unit inside a cell; `None` if the column already specifies its unit.
     pub(crate) is_unit: Option<UnitTest>,
 }
 
 impl CellContext<'_> {
-    /// Reads a cell among values of these kinds.
+    /// Parses a cell, given the `kinds` of value seen in its column.
     pub(crate) fn read(
         self,
         cell: &Value,
@@ -89,7 +90,7 @@ impl CellContext<'_> {
         Ok(CellReading::Value(number.into(), None))
     }
 
-    /// Reads a cell as what it looks like.
+    /// Parses a cell, inferring the type from its content.
     fn read_any(self, cell: &Value, kinds: &ValueKinds) -> Result<CellReading, AmbiguousCell> {
         let text = match cell {
             Value::String(text) => text.trim(),
@@ -141,7 +142,7 @@ impl CellContext<'_> {
         parts.filter(|(digits, _)| any_number(digits, self.style).is_some())
     }
 
-    /// Notes what a cell shows of its column.
+    /// Counts a cell in `kinds`, the statistics from which its column's type is inferred.
     pub(crate) fn survey(self, cell: &Value, kinds: &mut ValueKinds) {
         if is_empty(cell) || self.named_mark(cell).is_some() {
             return;
@@ -172,12 +173,13 @@ impl CellContext<'_> {
         }
     }
 
-    /// Whether a person said that this text is a value.
+    /// Whether the user declared this text to be a value, with `--keep`.
     pub(crate) fn is_kept(self, text: &str) -> bool {
         self.mapping.keep.iter().any(|kept| kept.trim() == text)
     }
 
-    /// The mark that a person named, if the cell is one. -999 is also -999.0.
+    /// Returns the `--missing` marker that the cell matches. Numbers match by value: -999 is also
+    /// -999.0.
     pub(crate) fn named_mark(&self, cell: &Value) -> Option<&str> {
         if self.mapping.missing.is_empty() {
             return None;

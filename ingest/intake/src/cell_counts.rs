@@ -1,54 +1,54 @@
-//! What became of the cells of a table. Each cell is counted exactly once.
+//! Counts how the cells of a table were used. Each cell is counted exactly once.
 
 use crate::marks::ValueKinds;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// How many marks, flags or properties are told apart.
+/// Maximum distinct markers, flags or predicates counted by name.
 const NAMES_MAX: usize = 100;
-/// What stands for all further marks or flags.
+/// The key under which names beyond `NAMES_MAX` are counted.
 const OTHERS: &str = "(others)";
 
-/// The cells below the header, by what became of them.
+/// Counts of the cells below the header, by how they were used.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct CellCounts {
-    /// All of them: the sum of the counts from `values` to `refused`.
+    /// All cells: the sum of the counts from `values` to `refused`.
     pub total: u64,
-    /// Those that became a claim, or a list of them.
+    /// Cells that became one or more claims.
     pub values: u64,
-    /// Those that gave claims a subject, predicate, source, date, period or unit.
+    /// Cells that gave claims a subject, predicate, source, date, period or unit.
     pub used: u64,
-    /// Those that are kept in the `meta` of claims.
+    /// Cells that are kept in the `meta` of claims.
     pub notes: u64,
-    /// Those with nothing in them.
+    /// Empty cells.
     pub empty: u64,
-    /// Those that say that there is no value, by their mark.
+    /// Cells with a missing-value marker, counted per marker.
     pub missing: BTreeMap<String, u64>,
-    /// Those that would be used or kept, but whose row has no value.
+    /// Cells that would count as `used` or `notes`, but whose row has no value.
     pub unused: u64,
-    /// Those in columns that are not chosen.
+    /// Cells in skipped columns.
     pub skipped: u64,
-    /// Those in rows that are not chosen.
+    /// Cells in rows that were filtered out.
     pub filtered: u64,
-    /// Those in refused rows.
+    /// Cells in refused rows.
     pub refused: u64,
-    /// How many chosen rows have no value.
+    /// Number of rows that passed the filters but have no value.
     pub rows_without_value: u64,
     /// How many values have each flag.
     pub flags: BTreeMap<String, u64>,
     /// The earliest and the latest period of the values, if they have any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub periods: Option<PeriodSpan>,
-    /// The properties of numbers for which texts were claimed, too.
+    /// The numeric predicates that also received text values.
     pub texts_among_numbers: BTreeMap<String, ValueKinds>,
 }
 
 /// The earliest and the latest of some periods, as they are written.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct PeriodSpan {
-    /// The earliest.
+    /// The name of the earliest period.
     pub first: String,
-    /// The latest.
+    /// The name of the latest period.
     pub last: String,
     #[serde(skip)]
     first_ms: i64,
@@ -57,7 +57,7 @@ pub struct PeriodSpan {
 }
 
 impl CellCounts {
-    /// Adds those of another row or table.
+    /// Adds the counts of another row or table.
     pub fn add(&mut self, other: Self) {
         self.total += other.total;
         self.values += other.values;
@@ -91,7 +91,7 @@ impl CellCounts {
         }
     }
 
-    /// Notes the period of a value, which begins at that time.
+    /// Widens `periods` to include the period `text`, which begins at `start_ms`.
     pub(crate) fn note_period(&mut self, start_ms: i64, text: &str) {
         let span = self.periods.get_or_insert_with(|| PeriodSpan {
             first: text.to_owned(),
@@ -110,7 +110,7 @@ impl CellCounts {
     }
 }
 
-/// Adds to the count of a mark or a flag.
+/// Adds to the count of a missing-value marker or a flag.
 pub(crate) fn count(counts: &mut BTreeMap<String, u64>, name: String, more: u64) {
     let has_room = counts.len() < NAMES_MAX || counts.contains_key(&name);
     let name = if has_room { name } else { OTHERS.to_owned() };

@@ -1,5 +1,5 @@
-//! Finds the predicates that a mapping makes of the tables of one source, and keeps those that it
-//! does not name yet apart from all others.
+//! Lists the predicates that a mapping yields for one source's tables, and gives unplanned columns
+//! distinct predicates.
 
 use crate::guess::constant;
 use crate::mapping::{ColumnRule, Mapping, MappingFault};
@@ -7,30 +7,31 @@ use crate::plan::{ColumnRole, TablePlan};
 use crate::table::{Table, is_same_name, spelled};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most predicates of one source that are looked at.
+/// Maximum predicates surveyed per source.
 pub const PREDICATES_SURVEYED_MAX: usize = 10_000;
 
 /// One predicate of a source.
 #[derive(Clone, Debug)]
 pub struct ClaimedColumn {
-    /// What its values are claimed as.
+    /// The predicate under which the values are claimed.
     pub predicate: String,
-    /// What names it.
+    /// Where the predicate's name comes from.
     pub origin: PredicateOrigin,
-    /// The keys of its rules: a column for each period, or what the rows call it.
+    /// The keys of the predicate's mapping rules: its column names (one per period), or its name in
+    /// the rows.
     pub names: Vec<String>,
-    /// What the mapping says of the first of them, by its name or by patterns.
+    /// The mapping rule for the first of `names`, matched exactly or by pattern.
     pub rule: ColumnRule,
-    /// Whether the mapping states its predicate.
+    /// Whether the mapping names this predicate explicitly.
     pub is_planned: bool,
-    /// The predicate that its name gives, if another column of its table has that.
+    /// The predicate derived from the column's name, if that was already taken by another column.
     pub displaced_from: Option<String>,
 }
 
-/// What names a predicate.
+/// Where a predicate's name comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PredicateOrigin {
-    /// The header.
+    /// A column name in the header.
     Columns,
     /// The mapping's own `predicate`.
     Measure,
@@ -38,23 +39,24 @@ pub enum PredicateOrigin {
     Rows,
 }
 
-/// Takes all tables of a source twice: for [`Self::separate`], and then for [`Self::add`].
+/// Surveys a source's columns in two passes: call [`Self::separate`] on every table, then
+/// [`Self::add`].
 #[derive(Debug)]
 pub struct ColumnSurvey {
     planned: Mapping,
-    /// With provisional predicates for the columns that would share one by accident.
+    /// `planned`, plus provisional predicates for columns whose predicates would collide.
     followed: Mapping,
-    /// By provisional predicate: the one that was taken.
+    /// Maps each provisional predicate to the one that was already taken.
     displaced: BTreeMap<String, String>,
-    /// The columns with rules that no table has had yet.
+    /// Columns that have a rule but have not appeared in any table yet.
     absent: BTreeSet<String>,
     columns: Vec<ClaimedColumn>,
-    /// Their places, by predicate.
+    /// Maps each predicate to its index in `columns`.
     places: BTreeMap<String, usize>,
 }
 
 impl ColumnSurvey {
-    /// Before the first table.
+    /// Starts an empty survey for the `planned` mapping.
     pub fn new(planned: &Mapping) -> Self {
         Self {
             planned: planned.clone(),
@@ -70,14 +72,14 @@ impl ColumnSurvey {
     ///
     /// # Errors
     ///
-    /// Why the mapping does not fit the table.
+    /// Fails if the mapping does not fit the table.
     pub fn separate(&mut self, table: &Table) -> Result<(), MappingFault> {
         self.absent.retain(|name| !table.has_column(name));
         let mut columns = self.single_columns(table)?;
         self.planned.fitted_to(table).must_know_periods(table)?;
         columns.sort_by_key(|it| !it.is_planned);
         let source = self.planned.source.as_str().replace('-', "_");
-        // By predicate: the name without a period that has it.
+        // Maps each predicate to the column name, without its period, that uses it.
         let mut owners = BTreeMap::new();
         for column in &columns {
             let name = column.names.concat();
@@ -94,7 +96,8 @@ impl ColumnSurvey {
                 predicate = format!("{source}_{predicate}");
             }
             let is_displaced = predicate != column.predicate;
-            // A name like `price_usd` beside `price_eur` must hold in the other tables, too.
+            // A disambiguated name, like `price_usd` beside `price_eur`, must apply to the other
+            // tables too.
             if is_displaced || !column.is_planned && column.rule.predicate.is_some() {
                 self.followed.rename_claimed(column, &predicate);
             }
@@ -110,11 +113,11 @@ impl ColumnSurvey {
         self.absent.first().map(String::as_str)
     }
 
-    /// Notes the predicates of a table, and returns the mapping that makes them.
+    /// Records the predicates of a table, and returns the mapping to read it with.
     ///
     /// # Errors
     ///
-    /// Why the mapping does not fit the table.
+    /// Fails if the mapping does not fit the table.
     pub fn add(&mut self, table: &Table) -> Result<Mapping, MappingFault> {
         for mut column in self.single_columns(table)? {
             let place = self.places.get(&column.predicate);
@@ -137,7 +140,7 @@ impl ColumnSurvey {
         Ok(self.mapping_of(table).without_empty_separators())
     }
 
-    /// In the order of the tables.
+    /// Returns the surveyed predicates, in order of first appearance.
     pub fn into_columns(self) -> Vec<ClaimedColumn> {
         self.columns
     }
@@ -148,7 +151,7 @@ impl ColumnSurvey {
         mapping
     }
 
-    /// Each with one name.
+    /// Lists a table's predicates before grouping, so that each entry has exactly one name.
     fn single_columns(&self, table: &Table) -> Result<Vec<ClaimedColumn>, MappingFault> {
         let planned = self.planned.fitted_to(table);
         let mut plan = TablePlan::new(self.mapping_of(table), &table.columns)?;
@@ -219,7 +222,7 @@ impl ColumnSurvey {
         columns.collect()
     }
 
-    /// A column as the mapping spells it.
+    /// Returns the column's name as the mapping's rules spell it.
     fn rule_key<'a>(&'a self, column: &'a str, table: &Table) -> &'a str {
         let rules = &self.followed.columns;
         if rules.contains_key(column) {

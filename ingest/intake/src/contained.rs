@@ -9,9 +9,9 @@ thread_local! {
     static IS_CONTAINED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs `read`. Its panic becomes an error and is not printed; all other panics are.
+/// Runs `read`, and turns a panic into an error without printing it. Other panics still print.
 ///
-/// What `read` was reading from must not be used after an error.
+/// After an error, the reader that `read` used may be inconsistent and must not be used again.
 pub(crate) fn contained<T>(read: impl FnOnce() -> Result<T, TableError>) -> Result<T, TableError> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {

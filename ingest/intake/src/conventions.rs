@@ -1,7 +1,8 @@
-//! How a table writes numbers and days, as far as it shows that beyond doubt.
+//! Detects a table's decimal mark and date order, where its cells leave no doubt.
 //!
-//! The first rows decide, and where they have a cell with two readings, all that were read ahead.
-//! If doubt is left, such a cell is refused: 1,250 may be a thousand times off.
+//! The first rows decide. If they have an ambiguous cell, all rows that were read ahead are
+//! checked. If that does not settle it, the cell is refused: 1,250 could be off by a factor
+//! of 1000.
 
 use crate::heading::snake_case;
 use crate::mapping::Mapping;
@@ -35,10 +36,11 @@ impl Mapping {
             .or_else(|| first().any(has_two_days).then(|| date_order(all()))?);
     }
 
-    /// Names the columns that would else be one property, like `Weight (kg)` and `Weight (lb)`.
+    /// Gives distinct predicates to columns that would otherwise share one, like `Weight (kg)` and
+    /// `Weight (lb)`.
     pub fn name_columns(&mut self, table: &Table) {
         let mut by_predicate = BTreeMap::<_, BTreeMap<_, Vec<_>>>::new();
-        // A rule would make a property of the column that names the subject.
+        // Adding a rule for the subject's column would turn it into a predicate.
         let is_free = |column: &&Arc<str>| {
             let is_taken = self.uses(column) || self.value.as_deref() == Some(&***column);
             self.columns.contains_key(&***column) || !is_taken
@@ -51,7 +53,8 @@ impl Mapping {
             }
         }
         for alike in by_predicate.into_values().filter(|alike| alike.len() > 1) {
-            // `Price ($)` and `Price (€)` have the same words, too.
+            // `Price ($)` and `Price (€)` collide even in snake case, so they keep their full
+            // names.
             let words: BTreeSet<_> = alike.keys().map(|name| snake_case(name)).collect();
             let has_words = words.len() == alike.len();
             for (name, columns) in alike {
@@ -67,7 +70,7 @@ impl Mapping {
     }
 }
 
-/// The texts of a row, but for versions and the like.
+/// The text cells of a row, except in columns of identifiers such as versions.
 fn texts(row: &Row) -> impl Iterator<Item = &str> {
     let cells = row.cells.iter();
     let cells = cells.filter(|(column, _)| !holds_names(column));
@@ -93,12 +96,12 @@ fn decimal_comma(
     }
     match (has_point, has_comma, separator) {
         (true, false, _) => Some(false),
-        // Spreadsheets part cells by semicolons where the comma is taken. Elsewhere 1,2 may be a
-        // list.
+        // Spreadsheets separate cells by semicolons if the comma is the decimal mark. Otherwise 1,2
+        // may be a list.
         (false, true, Some(b';')) => Some(true),
         (_, true, _) | (_, _, Some(b';')) => None,
-        // Where commas part the cells, the point is left for numbers. Elsewhere whole numbers show
-        // nothing, and neither does 12.000.
+        // A comma-separated file implies a decimal point. With other separators, neither whole
+        // numbers nor 12.000 reveal the mark.
         (false, false, separator) => (separator == Some(b',') && !has_open_comma).then_some(false),
     }
 }

@@ -1,4 +1,4 @@
-//! Tables whose cells are parted by commas, semicolons, tabs or bars.
+//! Tables whose cells are separated by commas, semicolons, tabs or bars.
 
 use crate::header::{CellLine, headed};
 use crate::lines::{CountedLines, LINE_BYTES_MAX};
@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::io::{Read, Take};
 
 const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
-/// How many lines tell what parts the cells.
+/// Number of lines sampled to detect the separator.
 const LINES_LOOKED_AT: usize = 50;
-/// A line that is put behind the text. The library lets an open quotation run to the end without a
-/// word; then this line is in a cell.
+/// A sentinel line appended to the input. The `csv` crate silently accepts an unclosed quote, which
+/// shows as this sentinel ending up inside a cell.
 const END: &str = "\u{ffff}";
 
 /// Reads a table that begins with `head`.
@@ -68,7 +68,7 @@ fn next_line(
     let mut line = csv::StringRecord::new();
     reader.get_mut().set_limit(LINE_BYTES_MAX);
     let read = reader.read_record(&mut line);
-    // The library's own count is behind after a blank line, and in all of a file with CRLF.
+    // The `csv` crate's line number lags after a blank line, and throughout a CRLF file.
     let place = reader.get_mut().get_mut().take_first_line();
     if reader.get_ref().limit() == 0 {
         return Err(TableError::LongLine(place));
@@ -98,8 +98,8 @@ fn reader(separator: u8) -> csv::ReaderBuilder {
     reader
 }
 
-/// What parts the cells: that with which most lines have the same number of them, and then that
-/// with which they have the most.
+/// Detects the separator: the one that gives the most lines an equal number of cells. Ties go to
+/// the one that gives more cells.
 fn separator(head: &[u8]) -> Option<u8> {
     let score = |separator: &u8| {
         let lines = reader(*separator).from_reader(head).into_records();

@@ -1,4 +1,4 @@
-//! JSON: one document with records somewhere in it, or a record a line.
+//! Reads JSON: either one document that contains records, or one record per line.
 
 use crate::json_fault::json_fault;
 use crate::lines::numbered;
@@ -11,11 +11,11 @@ use serde::de::IgnoredAny;
 use serde_json::{Map, Value, json};
 use std::io::{Cursor, Read};
 
-/// The path of a document itself.
+/// The path that selects a document's root.
 pub(crate) const WHOLE: &str = ".";
 /// An object with a longer path is not split into columns, each of which would repeat the path.
 pub(crate) const PATH_BYTES_MAX: usize = 256;
-/// From here on, a claim's number cannot hold every whole number.
+/// The smallest magnitude at which an `f64` may be a rounded integer.
 const INEXACT_FROM: u64 = 1 << 53;
 
 /// Reads records from a text that begins with `head`.
@@ -37,7 +37,7 @@ pub(crate) fn table(
         Ok(Err(error)) => TableError::Malformed(json_fault(&text, &error)),
         Err(error) => error,
     };
-    // Its first line may be longer than `head`.
+    // Check again for JSON Lines: the first line may be longer than `head`.
     match is_by_line(&text) {
         true => lines(Cursor::new(text), layout.is_mapped),
         false => Err(error),
@@ -138,8 +138,8 @@ fn fits_into_memory(text: &[u8]) -> Result<(), TableError> {
     ReadBudget::of_file(text.len()).spend(bytes.sum())
 }
 
-/// Removes every `@context`, which describes the data and is none. With `keeps_columns` only its
-/// values go, since a saved mapping may name its columns to skip them.
+/// Removes every `@context`, which is metadata. With `keeps_columns`, only sets its values to null,
+/// since a saved mapping may name its columns to skip them.
 fn clear_contexts(value: &mut Value, keeps_columns: bool) {
     fn blank(value: &mut Value) {
         match value.as_object_mut() {
@@ -160,7 +160,7 @@ fn clear_contexts(value: &mut Value, keeps_columns: bool) {
     }
 }
 
-/// Whether a text has a record on its first line, and more lines: a document may stand on one, too.
+/// Whether the text is JSON Lines. That takes a second line, since a document may also be one line.
 fn is_by_line(text: &[u8]) -> bool {
     let lines = text.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
     let mut lines = lines.filter(|line| !line.is_empty());
@@ -168,13 +168,13 @@ fn is_by_line(text: &[u8]) -> bool {
     let is_record =
         |line: &[u8]| is_braced(line) && serde_json::from_slice::<IgnoredAny>(line).is_ok();
     match (lines.next(), lines.next()) {
-        // A broken first record is refused by itself.
+        // Allow a malformed first record, so that only that line is refused.
         (Some(first), Some(second)) => is_record(first) || is_braced(first) && is_braced(second),
         _ => false,
     }
 }
 
-/// The claims of the entities of Wikidata that a document holds, if it does.
+/// Extracts the claims of a document's Wikidata entities; `None` if it is not such a document.
 fn entities(document: &Value) -> Option<Vec<EntityClaims>> {
     let all: Vec<_> = match (
         document.get("entities").and_then(Value::as_object),
@@ -188,7 +188,7 @@ fn entities(document: &Value) -> Option<Vec<EntityClaims>> {
     claims.filter(|claims| !claims.is_empty())
 }
 
-/// Reads a record a line.
+/// Reads JSON Lines: one record per line.
 fn lines(text: impl Read + 'static, is_mapped: bool) -> Result<Table, TableError> {
     let rows = numbered(text).flat_map(move |line| match line {
         Ok((_, line)) if line.trim().is_empty() => Vec::new(),
@@ -219,9 +219,9 @@ fn lines(text: impl Read + 'static, is_mapped: bool) -> Result<Table, TableError
     Table::of(Box::new(rows))
 }
 
-/// The records in the list at the path `wanted`, or else in the longest one; an object
-/// of like members counts as a list. Without any, the document is the one record. A note says what
-/// is left out.
+/// Returns the records in the list at the path `layout.sheet`, or else in the longest list, and a
+/// note on what is left out. An object with similar members counts as a list. If there is no list,
+/// the document is the only record.
 fn records(
     document: Value,
     layout: &TableLayout,
@@ -229,7 +229,7 @@ fn records(
     let wanted = layout.sheet.as_deref();
     let mut fields = match document {
         Value::Array(mut all) => {
-            // Some services answer with the numbers of the page, and then its records.
+            // Some APIs respond with paging metadata followed by the records.
             if let [Value::Object(_), Value::Array(records)] = all.as_mut_slice()
                 && records.iter().any(Value::is_object)
             {
@@ -286,7 +286,7 @@ fn records(
     Ok((records, note))
 }
 
-/// What is no object in an object or in those below it, each with its path.
+/// Flattens nested objects into their non-object values, each with its dotted path.
 fn leaves<'a>(
     path: &str,
     fields: &'a mut Map<String, Value>,
@@ -302,8 +302,8 @@ fn leaves<'a>(
     }
 }
 
-/// What the reference server for the memory of agents keeps on a line: an entity with observations,
-/// or a relation.
+/// Converts a line of the MCP reference memory server (an entity with observations, or a relation)
+/// to records; `None` for other lines.
 fn remembered(line: &Value) -> Option<Vec<Value>> {
     let text = |name: &str| line.get(name)?.as_str();
     let said = |subject: &str, predicate: &str, value: &Value| {
@@ -331,7 +331,7 @@ fn remembered(line: &Value) -> Option<Vec<Value>> {
     }
 }
 
-/// What every claim has.
+/// The fields that identify a JSON record as a claim.
 const OF_CLAIMS: [&str; 3] = ["subject", "predicate", "object"];
 
 pub(crate) fn row(place: u64, mut record: Value) -> Row {

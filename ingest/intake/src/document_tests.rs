@@ -228,7 +228,8 @@ fn documents_that_expand_or_nest_without_bounds_are_refused() {
     }
 }
 
-/// Validity and lifecycle of quantities, each with a rank and perhaps a year.
+/// Imports Wikidata quantities, each with a rank and an optional year, and returns their validity
+/// and lifecycle.
 fn ranked(statements: &[(&str, Option<u32>)]) -> Vec<String> {
     let snak = |kind, value| json!({"datavalue": {"type": kind, "value": value}});
     let statements = statements.iter().map(|(rank, year)| {

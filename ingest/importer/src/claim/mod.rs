@@ -1,8 +1,8 @@
-//! One line of an import: a claim without a signature, or an envelope that is sent as it stands.
+//! Parses one line of an import: an unsigned claim, or a signed envelope that is sent unchanged.
 //!
 //! Fields are checked by the constructors of `model`, so the import refuses the same fields as a
-//! node. Numbers are read from their literals, never through a lossy type; text is signed with its
-//! letters composed.
+//! node. Numbers are read from their literals, never through a lossy type. Text is normalised to
+//! composed Unicode before it is signed.
 
 mod validity;
 
@@ -22,16 +22,16 @@ use std::borrow::Cow;
 use terminal::text::{moment, words};
 use validity::LineValidity;
 
-/// What a line of an import is.
+/// A parsed line of an import.
 #[derive(Debug)]
 pub enum ImportLine {
-    /// It has signatures already.
+    /// A record that is already signed.
     Envelope,
-    /// The same, as `feed` writes it, with what the node says of it around it.
+    /// A signed record, extracted from the wrapper in which `feed` prints it.
     Fed(Vec<u8>),
-    /// What `feed` says between records.
+    /// A line of `feed` that holds no record, such as a cursor or a notice.
     Nothing,
-    /// It is to be signed.
+    /// A claim that the import has to sign.
     Unsigned(Box<UnsignedClaim>),
 }
 
@@ -40,13 +40,13 @@ pub enum ImportLine {
 pub struct UnsignedClaim {
     /// The name of the source, which selects the signing key.
     pub source: String,
-    /// When, if the line says.
+    /// The claim's date, from the line's `timestamp` or `published`; `None` if it has neither.
     pub timestamp: Option<Timestamp>,
-    /// What it is about.
+    /// The entity that the claim is about.
     pub subject: Subject,
-    /// Which property.
+    /// The predicate to which the claim gives a value.
     pub predicate: Predicate,
-    /// What it says.
+    /// The claimed value.
     pub object: Object,
     confidence: Option<Confidence>,
     source_class: Option<SourceClass>,
@@ -57,20 +57,20 @@ pub struct UnsignedClaim {
     visual_hash: Option<VisualHash>,
     vector: Vector,
     validity: LineValidity,
-    /// Its notes, among them the unit of its number.
+    /// The claim's metadata, including the unit of a numeric value.
     pub meta: Meta,
-    /// The names of fields that no body has: they are kept in `meta`.
+    /// Names of the line's unknown fields. Their values are kept in `meta`.
     pub unread: Vec<String>,
 }
 
 impl UnsignedClaim {
-    /// Whether its value is an empty text, as tables have it where the answer is unknown. It would
-    /// win as any other value.
+    /// Whether the value is blank text, which tables use for "unknown". If imported, it could win
+    /// like any other value.
     pub fn has_no_value(&self) -> bool {
         matches!(&self.object, Object::Text(text) if text.as_str().trim().is_empty())
     }
 
-    /// The assertion of `agent`, with `defaults` for what the line leaves out.
+    /// Builds the assertion for `agent` to sign, filling omitted fields from `defaults`.
     ///
     /// # Errors
     ///
@@ -104,11 +104,11 @@ impl UnsignedClaim {
     }
 }
 
-/// Reads a line.
+/// Parses one line of JSON input.
 ///
 /// # Errors
 ///
-/// [`InputRefusal`] with the field and what would be accepted.
+/// [`InputRefusal`] if the line is invalid; it names the field and the expected value.
 pub fn parse(line: &[u8]) -> Result<ImportLine, InputRefusal> {
     let malformed = |error: serde_json::Error| {
         // The import numbers the lines: the JSON parser always reports line 1.
@@ -133,7 +133,7 @@ pub fn parse(line: &[u8]) -> Result<ImportLine, InputRefusal> {
     }
 }
 
-/// What a line of `feed` holds, if it is one.
+/// Recognises a line of `feed` output; `None` for any other line.
 fn fed(fields: &JsonFields<'_>) -> Option<ImportLine> {
     let names = fields.0.iter().map(|(name, _)| name.as_ref());
     let mut names: Vec<&str> = (names.len() <= 3).then(|| names.collect())?;
@@ -161,7 +161,7 @@ fn unsigned(mut fields: JsonFields<'_>) -> Result<UnsignedClaim, InputRefusal> {
     }
     fields.no_misspelt()?;
     let stated = fields.optional("timestamp", |raw| timestamp("timestamp", raw))?;
-    // An early day is not taken out of the fields, so `meta` keeps it.
+    // A date before 1970 stays in `fields`, so that `meta` keeps it.
     let published = match fields.early_day("published") {
         None => fields.optional("published", published)?.flatten(),
         early => early,
@@ -264,8 +264,8 @@ fn object(raw: &RawValue) -> Result<Object, InputRefusal> {
 fn vector(raw: &RawValue) -> Result<Vector, InputRefusal> {
     let wrong = |_| InputRefusal::new(RefusalCode::WrongType, "vector", "an array of numbers");
     let elements: Vec<&RawValue> = serde_json::from_str(raw.get()).map_err(wrong)?;
-    // Services print 32-bit floats in the shortest way, and so as other numbers: the nearest one is
-    // meant.
+    // Embedding services print the shortest decimal for a 32-bit float, which is a different number
+    // as `f64`. Round to the nearest `f32` to recover the value.
     let element = |(position, raw): (usize, &&RawValue)| match raw.get().parse::<f32>() {
         Ok(nearest) => Ok(f64::from(nearest)),
         Err(_) => Err(InputRefusal::new(
@@ -283,8 +283,8 @@ fn vector(raw: &RawValue) -> Result<Vector, InputRefusal> {
     )
 }
 
-/// What `meta` says, and every field that no body has: texts as they are, other values as their
-/// JSON text.
+/// Builds the metadata from `meta` and all unknown fields. Unknown fields that are not strings are
+/// stored as JSON text.
 fn meta(mut fields: JsonFields<'_>) -> Result<Meta, InputRefusal> {
     let given = fields.optional("meta", |raw| nested("meta", raw, "an object of strings"))?;
     let mut pairs = Vec::new();
@@ -335,7 +335,7 @@ fn source(raw: &RawValue) -> Result<String, InputRefusal> {
     Ok(name.into_owned())
 }
 
-/// Without an escape, a string is what stands between its quotes.
+/// Parses a JSON string, borrowing it if it has no escapes.
 fn string<'a>(field: &str, raw: &'a RawValue) -> Result<Cow<'a, str>, InputRefusal> {
     let quoted = raw
         .get()
@@ -367,7 +367,7 @@ fn number(field: &str, raw: &RawValue) -> Result<FiniteNumber, InputRefusal> {
 }
 
 fn timestamp(field: &str, raw: &RawValue) -> Result<Timestamp, InputRefusal> {
-    // Programs may count their claims from 1, so this number is never taken for a year.
+    // Programs may use a counter from 1 as `timestamp`, so a number there is never read as a year.
     let counted = raw.get().parse().ok().filter(|_| field == "timestamp");
     if let Some(Ok(time)) = counted.map(Timestamp::meant_by) {
         return Ok(time);
@@ -392,7 +392,7 @@ fn word<T>(
         .ok_or_else(|| InputRefusal::new(RefusalCode::UnknownValue, field, expected()))
 }
 
-/// What a line may leave out.
+/// The optional fields of a line.
 const FIELDS: [&str; 12] = [
     "confidence",
     "lifecycle",
@@ -407,9 +407,10 @@ const FIELDS: [&str; 12] = [
     "epoch",
     "vector",
 ];
-/// The other fields of a line. None of them is a misspelling.
+/// Known fields that are not in `FIELDS`. They are never treated as misspellings.
 const USUAL: [&str; 5] = ["subject", "predicate", "object", "source", "meta"];
-/// Of shorter names a neighbour may be a word of its own, like `sector`.
+/// Minimum length of a field name for typo detection. Shorter names are often one letter from a
+/// real word: `vector` and `sector`.
 const LONG_NAME: usize = 9;
 
 /// Whether `name` is `field` in another spelling, as in `validFrom`, or with one wrong letter.
@@ -427,7 +428,7 @@ fn is_meant(name: &str, field: &str) -> bool {
     letters(name).eq(letters(field)) || is_near()
 }
 
-/// The fields of a JSON object in the order of the text, values unread.
+/// The fields of a JSON object in their original order, with unparsed values.
 struct JsonFields<'a>(Vec<(Cow<'a, str>, &'a RawValue)>);
 
 impl<'a> JsonFields<'a> {
@@ -440,8 +441,8 @@ impl<'a> JsonFields<'a> {
             .map(|[twice, _]| (*twice).to_owned())
     }
 
-    /// The stand-in for a day before 1970, which no timestamp holds: a time on 1 January 1970, in
-    /// the order of such days.
+    /// Maps a date before 1970, which a timestamp cannot hold, to a time on 1 January 1970,
+    /// preserving order. `None` if the field is not such a date.
     fn early_day(&self, name: &str) -> Option<Timestamp> {
         const MS_FOR_A_DAY: u64 = 100;
         let day = self.day(name)?;
@@ -456,7 +457,7 @@ impl<'a> JsonFields<'a> {
         Some(raw.get())
     }
 
-    /// The day of a field that is a day or a time.
+    /// Parses the date part of a field; `None` if it is absent, ambiguous or not a date.
     fn day(&self, name: &str) -> Option<jiff::civil::Date> {
         let text = self
             .raw(name)?
@@ -477,8 +478,8 @@ impl<'a> JsonFields<'a> {
             .collect()
     }
 
-    /// Refuses a field that can only be meant for one that the line does not have. Others, which no
-    /// body has, are kept in `meta`.
+    /// Refuses a field whose name is a misspelling of an optional field that the line lacks. Other
+    /// unknown fields are kept in `meta`.
     fn no_misspelt(&self) -> Result<(), InputRefusal> {
         let has = |name: &str| self.0.iter().any(|(known, _)| known == name);
         for (name, _) in self
@@ -500,7 +501,7 @@ impl<'a> JsonFields<'a> {
         Ok(())
     }
 
-    /// Removes a field. Those of the object have its name before theirs.
+    /// Removes a field and returns its value. An `object.` prefix in `path` is ignored.
     fn take(&mut self, path: &str) -> Option<&'a RawValue> {
         let name = path.strip_prefix("object.").unwrap_or(path);
         let position = self.0.iter().position(|(known, _)| known == name)?;
@@ -570,7 +571,7 @@ impl<'de: 'a, 'a> Deserialize<'de> for JsonFields<'a> {
     }
 }
 
-/// A key, borrowed where it has no escapes.
+/// A JSON key, borrowed if it has no escapes.
 #[derive(serde::Deserialize)]
 struct FieldName<'a>(#[serde(borrow)] Cow<'a, str>);
 

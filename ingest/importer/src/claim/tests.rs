@@ -1,4 +1,4 @@
-//! Lines that are read, and lines that are refused.
+//! Tests of which input lines are accepted and which are refused.
 
 use super::*;
 use crate::sources::KnownSources;
@@ -22,7 +22,7 @@ fn canonical_of(line: &str) -> Result<String, InputRefusal> {
     Ok(text.replace(&AGENT.to_string(), "AGENT"))
 }
 
-/// A line with the least that a claim needs, and `more` fields.
+/// Builds a line with the required fields of a claim, followed by `more`.
 fn line(more: &str) -> String {
     format!(
         "{{\"subject\":\"s\",\"predicate\":\"p\",\"object\":{{\"type\":\"Number\",\"value\":1e3}},\

@@ -1,4 +1,4 @@
-//! The validity that a line states, as each format version signs it.
+//! Parses the validity period of a line, and encodes it for each format version.
 
 use super::{JsonFields, UnsignedClaim, timestamp};
 use api_types::time::valid_time;
@@ -12,21 +12,21 @@ const BOUNDS: [&str; 2] = ["valid_from", "valid_to"];
 const DAY_MS: i64 = 86_400_000;
 const YEAR_MS: i64 = 365 * DAY_MS;
 
-/// When the claim of a line holds.
+/// The period in which a line's claim is valid.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LineValidity {
     stated: Validity,
-    /// What is signed. Before format 3 it lacks an early first day unless the last is early too:
-    /// a line must give the record that it gave in earlier releases.
+    /// The validity to sign. Before format 3, it omits a start before 1970 unless the period also
+    /// ends by 1970: a line must yield the same record as in earlier releases.
     pub(super) spelt: Validity,
 }
 
 impl UnsignedClaim {
-    /// Spells its validity as a format version does.
+    /// Encodes the claim's validity for the given format version.
     ///
     /// # Errors
     ///
-    /// [`InputRefusal`] if that version cannot hold it.
+    /// [`InputRefusal`] if that version cannot represent the validity.
     pub fn spell_for(&mut self, format: u16) -> Result<(), InputRefusal> {
         let LineValidity { stated, spelt } = self.validity;
         let meant = if format < TYPED_SINCE { spelt } else { stated };
@@ -36,13 +36,15 @@ impl UnsignedClaim {
 }
 
 impl LineValidity {
-    /// Takes the bounds out of a line, but for early days, which `meta` keeps. With `is_exact` no
-    /// number is a day code.
+    /// Parses `valid_from` and `valid_to` and removes them from `fields`. Dates before 1970 stay,
+    /// so that `meta` keeps them. With `is_exact`, numbers are never read as day codes (the older
+    /// encoding of such dates).
     pub(super) fn take(fields: &mut JsonFields<'_>, is_exact: bool) -> Result<Self, InputRefusal> {
         let [first_day, last_day] = BOUNDS.map(|name| early_day(fields, name));
         let [from_epoch, to_epoch] = BOUNDS.map(|name| epoch(fields, name));
         let first_day = first_day.filter(|day| *day < ValidTime::EPOCH || last_day.is_some());
-        // The first months of 1970 look like seconds, but those are hardly both whole days.
+        // Milliseconds in early 1970 look like a mistaken time in seconds. Accept them if both
+        // bounds are whole days, which is unlikely for seconds.
         let [from_ms, to_ms] = BOUNDS.map(|name| day_near_epoch(fields, name));
         let (from_ms, to_ms) = from_ms.zip(to_ms).unzip();
         let mut take = |name, day: Option<ValidTime>, ms: Option<ValidTime>| match day {
@@ -64,20 +66,21 @@ impl LineValidity {
     }
 }
 
-/// The day of a bound that is written as a time before 1970, or as the first day of that year.
+/// Returns the start of a bound's day, if it is written as a date before 1970 or as `1970-01-01`.
 fn early_day(fields: &JsonFields<'_>, name: &str) -> Option<ValidTime> {
     let day = fields.day(name)?;
     let is_early = day.year() < 1970 || fields.raw(name) == Some("\"1970-01-01\"");
     ValidTime::from_ms(intake::day_start_ms(day)).filter(|_| is_early)
 }
 
-/// The beginning of 1970, if a bound is written as that time. Its number is also a day code.
+/// Returns the Unix epoch if a bound is that time in ISO format. As the number 0, it would be
+/// mistaken for a day code.
 fn epoch(fields: &JsonFields<'_>, name: &str) -> Option<ValidTime> {
     let text = fields.raw(name)?.strip_prefix('"')?.strip_suffix('"')?;
     (iso_moment(text)?.ms() == 0).then_some(ValidTime::EPOCH)
 }
 
-/// A bound that is a whole day in milliseconds, within a year of the beginning of 1970.
+/// Parses a bound in milliseconds, if it is a whole day within a year of the Unix epoch.
 fn day_near_epoch(fields: &JsonFields<'_>, name: &str) -> Option<ValidTime> {
     let ms: i64 = fields.raw(name)?.parse().ok()?;
     ValidTime::from_ms(ms).filter(|_| ms % DAY_MS == 0 && (-YEAR_MS..=YEAR_MS).contains(&ms))

@@ -1,4 +1,4 @@
-//! Walks the sorted claims of a file beside the statements that a node lists, subject by subject.
+//! Compares the sorted claims of a file with the statements that a node lists, subject by subject.
 
 use super::dropped::{DroppedCells, DroppedSummary};
 use super::early_pages::{FetchedPages, ListTerms};
@@ -21,25 +21,26 @@ use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 use terminal::sorter::SortedEntries;
 
-/// Without `--prune`, it reads so many pages beyond those that cost as much as the file.
+/// Without `--prune`, the listing stops this many pages after it has cost as much as sending the
+/// file.
 const SPARE_PAGES: u64 = 5;
 
-/// A file, after its comparison.
+/// The result of comparing a file with the node's stored claims.
 #[derive(Debug)]
 pub(crate) struct ComparedFile {
     pub(crate) held: HeldClaims,
     pub(crate) end: ListingEnd,
     pub(crate) dropped: DroppedCells,
     pub(crate) summary: DroppedSummary,
-    /// How many of the existing claims a curator has taken back.
+    /// Number of the existing claims that a curator has retracted.
     pub(crate) overruled: u64,
     prune: Option<PruneScope>,
     prefix: Option<Subject>,
     sources: BTreeMap<AgentId, ComparedSource>,
     takes_editions: bool,
-    /// Whether the last page of the list had all that the cluster has.
+    /// Whether the most recent page of the node's list was complete and up to date.
     is_current: bool,
-    /// The cells of the file on questions that their source had answered before.
+    /// Number of the file's cells on questions that their source had answered before.
     repeated_cells: u64,
     dropped_cells: u64,
 }
@@ -48,21 +49,21 @@ pub(crate) struct ComparedFile {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ListingEnd {
     Whole,
-    /// The node has too much else under the file's prefix.
+    /// Stopped at the page limit: the node has too many other claims under the file's prefix.
     TooLong,
-    /// The rest does not matter, or the node does not list it.
+    /// Stopped early: the remaining pages are not needed, or the node does not provide them.
     Left,
 }
 
 #[derive(Debug)]
 struct ComparedSource {
     extent: SourceExtent,
-    /// How many of its claims are [`ClaimFate::Confirmable`].
+    /// Number of this source's claims that are [`ClaimFate::Confirmable`].
     confirmable: u64,
-    /// Whether one of these names another source than the file gives it.
+    /// Whether a stored, unchanged claim cites a different source record than the file does.
     changes_source: bool,
-    /// The cells of its extent that the file lacks, and those that it changes. Each list ends one
-    /// beyond what an edition can except.
+    /// Stored cells within `extent` that the file lacks. This list and `changed` stop at one more
+    /// than the maximum exceptions of an edition.
     lacking: Vec<CellKey>,
     changed: Vec<CellKey>,
 }
@@ -81,16 +82,16 @@ struct KnownCell<'a> {
     source: Option<RecordId>,
 }
 
-/// The cells of a subject that the file has not met yet, by author, predicate and period.
+/// A subject's stored cells not yet matched in the file, keyed by author, predicate and period.
 type KnownCells<'a> = BTreeMap<(AgentId, &'a str, &'a str), KnownCell<'a>>;
 
 impl FileEdition {
-    /// Compares the file with what the node lists under its prefix. Claims that were not held back
-    /// are stored by now, so those are compared as of `began`.
+    /// Compares the file with the statements that the node lists under its prefix. If the claims
+    /// were not held back they are stored by now, so the list is read as of `began`.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses or does not answer.
+    /// [`CommandFailure`] if the node refuses or does not respond.
     pub(crate) fn compare(
         self,
         client: &NodeClient,
@@ -135,7 +136,8 @@ impl FileEdition {
     }
 }
 
-/// Passes on the early pages and fetches the rest, until nobody takes them.
+/// Sends the prefetched pages to `queue`, then fetches and sends the rest until the receiver is
+/// dropped.
 fn list_pages(
     client: &NodeClient,
     mut terms: ListTerms,
@@ -159,14 +161,15 @@ fn list_pages(
 }
 
 impl ComparedFile {
-    /// Whether the file repeats enough of what its sources said to be a new edition of that.
+    /// Whether the file overlaps its sources' earlier claims enough to count as a new edition of
+    /// them.
     pub(crate) fn is_new_edition(&self) -> bool {
         self.prune.is_some()
             || (self.repeated_cells > 0 && self.dropped_cells <= self.repeated_cells)
     }
 
-    /// Each source with confirmable claims, their number, and the edition that confirms them if
-    /// there can be one. `were_all_taken`: whether the node took the changed claims.
+    /// Yields each source that has confirmable claims, their count, and an edition that confirms
+    /// them if one is possible. `were_all_taken` is true if the node accepted all changed claims.
     pub(crate) fn editions(
         &self,
         now: Timestamp,
@@ -200,7 +203,7 @@ impl ComparedFile {
     ) -> Result<ListingEnd, CommandFailure> {
         for (page, count) in pages.zip(1..) {
             let StatementList { result, meta } = match page {
-                // A key that only writes, or a node of an earlier release.
+                // The access key is write-only, or the node runs an older release.
                 Err(ListingFailure::Node(ClientError::Problem {
                     status: 403 | 404, ..
                 })) if self.prune.is_none() => break,
@@ -228,7 +231,8 @@ impl ComparedFile {
         Ok(ListingEnd::Left)
     }
 
-    /// Passes the file's claims up to the subject of these statements, and compares those on it.
+    /// Advances `entries` to the subject of `listed`, and compares the file's claims on that
+    /// subject.
     fn compare_subject(
         &mut self,
         entries: &mut SortedEntries,
@@ -252,7 +256,7 @@ impl ComparedFile {
         for question in claims.chunk_by(is_one_question) {
             self.compare_question(question, &mut known);
         }
-        // Those whose loss of the whole subject is counted.
+        // Agents for which this subject was already counted as dropped.
         let mut counted = BTreeSet::new();
         for ((agent, predicate, period), known) in known {
             let cell = ClaimCell {
@@ -299,7 +303,8 @@ impl ComparedFile {
         known
     }
 
-    /// Settles the fates of one source's claims on a question, and takes its cells out of `known`.
+    /// Assigns a `ClaimFate` to one source's claims on a question, and removes their cells from
+    /// `known`.
     fn compare_question<'a>(&mut self, claims: &[FileEntry<'a>], known: &mut KnownCells<'a>) {
         let Some(&FileEntry {
             subject,
@@ -403,7 +408,7 @@ fn push_key(keys: &mut Vec<CellKey>, cell: ClaimCell<'_>) {
     }
 }
 
-/// The fate of the claims of one cell, by themselves.
+/// Classifies the claims of one cell against the stored cell, ignoring the question's other cells.
 fn fate_of(claims: &[FileEntry<'_>], known: KnownCell<'_>) -> ClaimFate {
     let origin = claims.first().map(|it| it.origin);
     let origin = origin.filter(|first| claims.iter().all(|it| it.origin == *first));
@@ -418,7 +423,8 @@ fn fate_of(claims: &[FileEntry<'_>], known: KnownCell<'_>) -> ClaimFate {
     };
     let date = date.map(Timestamp::ms);
     let has_date = date.is_none_or(|ms| (ms..ms + SAME_DATE_MS).contains(&known.statement.date));
-    // An edition cannot take a source away. What a curator took back counts again at a new date.
+    // An edition cannot remove a source reference. A claim that a curator retracted is sent again,
+    // since it counts again with a new date.
     let can_follow = (source.is_some() || known.source.is_none()) && known.cell.overruled == 0;
     if has_date && source == known.source {
         ClaimFate::Existing

@@ -1,4 +1,4 @@
-//! The cells on which the sources of a file have earlier claims, and that it no longer has.
+//! Tracks dropped cells: a source has earlier claims on them, but its new file does not.
 
 use super::until_zero;
 use crate::stated::SourceQuestion;
@@ -11,26 +11,26 @@ use terminal::failure::CommandFailure;
 use terminal::sorter::EntrySorter;
 use terminal::text::{counted, grouped, harmless};
 
-/// How many subjects, cells and predicates a note names.
+/// Maximum subjects, cells or predicates listed in a message.
 const EXAMPLES_MAX: usize = 5;
 
 /// The cells to prune.
 #[derive(Debug, Default)]
 pub(crate) struct DroppedCells(EntrySorter);
 
-/// What a file no longer has.
+/// Summary of the stored claims that are missing from the new file.
 #[derive(Debug, Default)]
 pub(crate) struct DroppedSummary {
-    /// Subjects of which nothing is left.
+    /// Subjects that the file no longer mentions.
     pub(crate) subjects: Examples,
-    /// Cells of other subjects.
+    /// Dropped cells of subjects that are still in the file.
     pub(crate) cells: Examples,
     pub(crate) claims: u64,
     /// Predicates and periods that the file lacks altogether, and whose claims stay.
     pub(crate) untouched: BTreeSet<String>,
 }
 
-/// A count, with the first names.
+/// A count of items, with the first few names as examples.
 #[derive(Debug, Default)]
 pub(crate) struct Examples {
     pub(crate) count: u64,
@@ -48,7 +48,7 @@ impl DroppedCells {
         self.0.push(entry).map_err(no_temporary_file)
     }
 
-    /// Each question, with the name of the period.
+    /// Yields the question and period name of each dropped cell, in sorted order.
     pub(crate) fn sorted(
         self,
     ) -> Result<
@@ -102,7 +102,7 @@ impl DroppedSummary {
         }
     }
 
-    /// For a program.
+    /// Formats the summary for JSON output.
     pub(crate) fn json(&self, is_retracted: bool) -> serde_json::Value {
         serde_json::json!({
             "subjects": self.subjects.count,
@@ -112,7 +112,7 @@ impl DroppedSummary {
         })
     }
 
-    /// Lines for a person.
+    /// Formats the summary as lines of text.
     pub(crate) fn notes(&self, is_pruned: bool) -> Vec<String> {
         let stay = (self.claims > 0 && !is_pruned).then(|| {
             let claims = counted(self.claims, "earlier claim");

@@ -1,7 +1,7 @@
-//! The first pages of the node's list, fetched while the file is still being read.
+//! Prefetches the node's statement list while the file is still being read.
 //!
-//! The list depends on the prefix and the sources of the whole file. Its first claims mostly show
-//! these already. If they do not, or if anything fails, the pages are dropped and fetched anew.
+//! The list depends on the subject prefix and the sources of the whole file, which the first claims
+//! usually reveal. If they do not, or if anything fails, the pages are discarded and fetched again.
 
 use api_types::answer::StatementList;
 use std::fs::File;
@@ -21,12 +21,12 @@ pub(super) struct EarlyPages {
     fetching: JoinHandle<Option<FetchedPages>>,
 }
 
-/// Consecutive pages from the first on.
+/// The prefetched pages, in order from the start of the list.
 #[derive(Debug)]
 pub(super) struct FetchedPages {
-    /// Each ends with a zero byte, which no JSON has.
+    /// The page bodies, each terminated by a zero byte, which cannot occur in JSON.
     file: File,
-    /// Where the list goes on, if it does.
+    /// The cursor of the next page; `None` if the list is complete.
     pub(super) cursor: Option<String>,
 }
 
@@ -42,12 +42,12 @@ impl EarlyPages {
         })
     }
 
-    /// Lets it fetch another page. So a short file does not have a long list read.
+    /// Lets the thread fetch one more page. Permits keep a short file from fetching a long list.
     pub(super) fn permit_page(&self) {
         self.permits.try_send(()).ok(); // it is busy, or has all
     }
 
-    /// The pages so far, if they are of this list.
+    /// Stops prefetching and returns the pages; `None` if it failed or used other `terms`.
     pub(super) fn end(self, terms: &ListTerms) -> Option<FetchedPages> {
         drop(self.permits);
         (self.terms == *terms).then(|| self.fetching.join().ok()?)?

@@ -1,35 +1,35 @@
-//! The claims of a file that wait for the comparison, in a temporary file.
+//! Buffers claims in a temporary file until they have been compared with the node's.
 
 use crate::sign::ReadClaim;
 use model::editions::ClaimArchive;
 use std::io::{self, BufReader, BufWriter, Read, Seek as _, Write as _};
 use tempfile::SpooledTempFile;
 
-/// How many bytes stay in memory. Most imports have fewer, and need no file.
+/// Bytes buffered in memory before spilling to a file. Most imports stay below this.
 const MEMORY_BYTES_MAX: usize = 4 << 20;
 const BUFFER_BYTES: usize = 256 << 10;
 
-/// What the comparison found of a claim. The greater one asks for more.
+/// The result of comparing a claim with the node's. Ordered by the work that remains to be done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ClaimFate {
-    /// The node has it, with this date and source.
+    /// The node has the claim, with the same date and source.
     Existing,
-    /// The node has it, and an edition can give it this date and source.
+    /// The node has the claim, and an edition record can update its date and source.
     Confirmable,
-    /// It has to be sent.
+    /// The claim is new or changed, and must be sent.
     Changed,
 }
 
-/// A claim that was held back.
+/// A claim that was buffered until the comparison with the node.
 pub(crate) struct HeldClaim {
-    /// The number of its line.
+    /// The claim's line number in the input.
     pub line: u64,
     pub read: ReadClaim,
-    /// About its length.
+    /// Approximate size of the claim.
     pub bytes: usize,
 }
 
-/// The claims, in the order of the file.
+/// The buffered claims, in input order.
 #[derive(Debug)]
 pub(crate) struct HeldClaims {
     file: BufWriter<SpooledTempFile>,
@@ -50,7 +50,7 @@ impl HeldClaims {
         self.fates.len()
     }
 
-    /// Adds a claim, as changed.
+    /// Buffers a claim, initially marked as changed.
     pub(super) fn push(
         &mut self,
         line: u64,
@@ -71,12 +71,12 @@ impl HeldClaims {
         }
     }
 
-    /// How many claims have a fate.
+    /// Counts the buffered claims with the given `fate`.
     pub(crate) fn count(&self, fate: ClaimFate) -> u64 {
         self.fates.iter().filter(|it| **it == fate).count() as u64
     }
 
-    /// Those claims.
+    /// Reads back the buffered claims with the given `fate`.
     pub(crate) fn read(
         &mut self,
         fate: ClaimFate,

@@ -1,8 +1,8 @@
-//! A file by sources that are known: what it repeats, what it changes, and what it no longer has.
+//! Finds the claims that a new file from known sources repeats, changes and drops.
 //!
-//! A **cell** is what a source says on a question for one named period, or for none. The file's
-//! claims are held back and go through a sorter, so memory stays flat. `comparison` then walks them
-//! beside the node's digests, and only the cells that differ are signed.
+//! A **cell** holds a source's claims on a question for one named period, or for none. The file's
+//! claims are held back and sorted on disk, so memory use stays flat. `comparison` then checks them
+//! against the node's digests, and only the cells that differ are signed.
 
 mod comparison;
 mod dropped;
@@ -26,42 +26,43 @@ use terminal::sorter::EntrySorter;
 
 /// How many predicates and periods of a source are remembered. Further ones are never pruned.
 const NAMES_MAX: usize = 100_000;
-/// A page of the node's list costs about as much as sending so many claims.
+/// Fetching one page of the node's list costs about as much as sending this many claims.
 const CLAIMS_FOR_A_PAGE: u64 = 1_000;
 
 /// Which earlier claims `--prune` retracts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum PruneScope {
-    // Those on predicates and periods that the file has: a source may publish several tables.
+    // Only claims on predicates and periods in the file: a source may publish several tables.
     #[expect(missing_docs, reason = "clap would list it in the help")]
     Cells,
-    // Those on other predicates and periods too.
+    // Claims on other predicates and periods too.
     #[expect(missing_docs, reason = "clap would list it in the help")]
     All,
 }
 
-/// The claims of a file, as far as their sources were known before.
+/// Collects a file's claims from previously known sources, for comparison with the node.
 #[derive(Debug, Default)]
 pub(super) struct FileEdition {
     /// Whether claims wait for the comparison. If not, they are sent as they come.
     pub(super) holds_back: bool,
-    /// Whom to ask for early pages, until that is done.
+    /// The client for prefetching the statement list; `None` once that has started or is ruled out.
     client: Option<NodeClient>,
     early: Option<EarlyPages>,
     entries: EntrySorter,
     held: HeldClaims,
     sources: BTreeMap<AgentId, SourceExtent>,
-    /// What all subjects begin with.
+    /// The common prefix of all subjects.
     prefix: Option<String>,
     claims: u64,
 }
 
-/// What a source has in the file.
+/// The predicates and periods that one source covers in the file.
 #[derive(Debug, Default)]
 struct SourceExtent {
     predicates: BTreeSet<Predicate>,
     periods: BTreeSet<String>,
-    /// That of all its claims, if they have one and the same and all names are remembered.
+    /// The origin shared by all of the source's claims; `None` if they differ or `NAMES_MAX` was
+    /// reached.
     origin: Option<ClaimOrigin>,
 }
 
@@ -72,33 +73,34 @@ struct ClaimOrigin {
     source: Option<RecordId>,
 }
 
-/// A claim of the file, as it is sorted: by its first four fields.
+/// The sort entry for one claim of the file. The first four fields are the sort key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct FileEntry<'a> {
     subject: &'a str,
     agent: AgentId,
     predicate: &'a str,
     period: &'a str,
-    /// Its place among the noted claims.
+    /// The claim's index in `HeldClaims`.
     number: usize,
     digest: ContentDigest,
-    /// The ends of its validity, in milliseconds.
+    /// Start of the claim's validity, in milliseconds; `to_ms` is the end.
     from_ms: i64,
     to_ms: i64,
     origin: ClaimOrigin,
 }
 
-/// The fields of a [`FileEntry`] that do not sort it.
+/// The fields of a [`FileEntry`] that are not part of its sort key.
 type PackedEntry = (usize, [u8; 16], i64, i64, Option<u64>, Option<[u8; 32]>);
 
 impl FileEdition {
-    /// Has claims wait for the comparison with this node.
+    /// Buffers all further claims until they are compared with the node behind `client`.
     pub(super) fn hold_back(&mut self, client: &NodeClient) {
         self.holds_back = true;
         self.client = Some(client.clone());
     }
 
-    /// Compares all subjects with a prefix, and also the claims of sources that now say nothing.
+    /// Extends the comparison to all subjects under `prefix`, and to `silent_sources`, which have
+    /// no claims in this file.
     pub(super) fn widen(&mut self, prefix: &str, silent_sources: Vec<AgentId>) {
         self.prefix = Some(prefix.to_owned());
         let silent = silent_sources
@@ -107,12 +109,13 @@ impl FileEdition {
         self.sources.extend(silent);
     }
 
-    /// Notes a signed record, which is sent at once: the list must be read after it.
+    /// Cancels prefetching because of a signed record: it is sent at once, and the list must
+    /// include it.
     pub(super) fn note_envelope(&mut self) {
         (self.client, self.early) = (None, None);
     }
 
-    /// Notes the claim of a line, and keeps it if claims are held back.
+    /// Records a line's claim for the comparison, and buffers it if `holds_back` is set.
     pub(super) fn note(
         &mut self,
         line: u64,
@@ -172,7 +175,7 @@ impl FileEdition {
         Subject::new(self.prefix.as_ref()?).ok()
     }
 
-    /// What the node is to list for the claims so far.
+    /// Builds the parameters of the statement list that covers the claims read so far.
     fn list_terms(&self) -> ListTerms {
         let only = (self.sources.keys().next()).filter(|_| self.sources.len() == 1);
         let prefix = self.subject_prefix().map(|it| ("prefix", it.to_string()));
@@ -186,7 +189,7 @@ impl FileEdition {
 
 impl<'a> FileEntry<'a> {
     fn packed(&self) -> Vec<u8> {
-        // No subject or predicate holds a zero; the length ends the period.
+        // Subjects and predicates cannot contain a zero byte; the period is length-prefixed.
         let mut entry = Vec::with_capacity(128 + self.subject.len() + self.predicate.len());
         for part in [
             self.subject.as_bytes(),
@@ -236,13 +239,14 @@ impl<'a> FileEntry<'a> {
     }
 }
 
-/// The text before the first zero, and the bytes behind it.
+/// Splits `bytes` at the first zero byte into the text before it and the remainder.
 fn until_zero(bytes: &[u8]) -> Option<(&str, &[u8])> {
     let mut parts = bytes.splitn(2, |byte| *byte == 0);
     Some((str::from_utf8(parts.next()?).ok()?, parts.next()?))
 }
 
-/// Cuts a prefix to what a subject shares with it, up to a separator. The first subject begins it.
+/// Shortens `prefix` to the part it shares with `subject`, ending at a separator. If `prefix` is
+/// `None`, starts from `subject`.
 pub(super) fn narrow_prefix(prefix: &mut Option<String>, subject: &str) {
     if prefix.as_ref().is_some_and(|it| subject.starts_with(it)) {
         return;

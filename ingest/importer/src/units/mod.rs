@@ -20,36 +20,36 @@ use stored::StoredUnits;
 pub(crate) use stored::ask;
 use terminal::failure::CommandFailure;
 
-/// The most pairs of a predicate and a unit that are remembered. Further ones are converted only to
-/// the unit of a definition, or by their scale.
+/// Maximum (predicate, unit) pairs cached. Further pairs are converted only to the unit of a
+/// predicate definition, or by their scale.
 const PAIRS_MAX: usize = 10_000;
 
-/// Converts claims one by one, and counts what it did.
+/// Converts claims to their predicates' units, and counts the conversions.
 #[expect(missing_debug_implementations, reason = "nothing prints it")]
 pub struct UnitConverter {
     stored: StoredUnits,
     predicates: BTreeMap<String, MetPredicate>,
     pairs: usize,
-    /// The numbers of the pairs beyond the limit.
+    /// Number of values whose (predicate, unit) pair was beyond `PAIRS_MAX`.
     unlisted: u64,
 }
 
-/// A predicate of the input, and its units as they are written.
+/// A predicate seen in the input, with each unit written for it.
 struct MetPredicate {
     unit: PredicateUnit,
     written: BTreeMap<String, MetUnit>,
 }
 
-/// What became of the numbers of one predicate in one unit.
+/// The conversion plan and counts for one predicate and one written unit.
 struct MetUnit {
     plan: UnitPlan,
     values: u64,
-    /// Those of them that the plan failed on.
+    /// Number of values whose conversion failed.
     failed: u64,
 }
 
 impl UnitConverter {
-    /// Asks nothing of the node yet.
+    /// Creates a converter. The node is not contacted until a unit is needed.
     pub fn new(client: &NodeClient) -> Self {
         Self {
             stored: StoredUnits::new(client.clone()),
@@ -59,12 +59,12 @@ impl UnitConverter {
         }
     }
 
-    /// Converts a claim, if it states a number with a unit. Returns false if that unit is known,
-    /// and the number cannot be given in the unit of its predicate.
+    /// Converts a claim, if it states a number with a unit. Returns false if that unit is known but
+    /// the number cannot be converted to the predicate's unit.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node keeps failing to tell the unit of the predicate.
+    /// [`CommandFailure`] if fetching the predicate's unit from the node keeps failing.
     pub fn convert(&mut self, claim: &mut UnsignedClaim) -> Result<bool, CommandFailure> {
         let Object::Number(number) = claim.object else {
             return Ok(true);
@@ -101,7 +101,7 @@ impl UnitConverter {
         Ok(!has_failed && !is_unlike)
     }
 
-    /// The entry of a pair, unless there is no room for it.
+    /// Gets or creates the entry for a predicate and a unit; `None` if the cache is full.
     fn met(&mut self, predicate: &str, unit: &str) -> Result<Option<&mut MetUnit>, CommandFailure> {
         let has_room = self.pairs < PAIRS_MAX;
         if has_room && !self.predicates.contains_key(predicate) {
@@ -133,8 +133,8 @@ pub fn is_unit(text: &str) -> bool {
     WrittenUnit::read(text).is_bare()
 }
 
-/// A number and its `meta` in another unit; nothing if the number is out of range there, or `meta`
-/// has no room. What a claim says of an earlier conversion stays.
+/// Converts a number, and records the original in `meta` unless an earlier conversion already did.
+/// `None` if the result is out of range or `meta` is full.
 fn converted(
     (number, written): (FiniteNumber, &str),
     meta: &Meta,

@@ -1,4 +1,4 @@
-//! Tells what an import did with units.
+//! Reports an import's unit conversions.
 
 use super::plan::{PredicateUnit, UnitDoubt};
 use super::{MetPredicate, MetUnit, PAIRS_MAX, UnitConverter};
@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use terminal::text::{counted, grouped, harmless};
 
-/// The most lines of each kind that are printed.
+/// Maximum lines printed of each kind.
 const LINES_SHOWN: usize = 10;
 
-/// The numbers of one predicate in one unit.
+/// The report entry for one predicate and one written unit.
 struct UnitNote<'a> {
     predicate: &'a str,
     is_defined: bool,
@@ -19,7 +19,7 @@ struct UnitNote<'a> {
 }
 
 impl UnitConverter {
-    /// Lines for a person: what was converted, and what was kept and why.
+    /// Returns lines of text on which units were converted, and which were kept and why.
     pub fn notes(&self) -> Vec<String> {
         let converted = self.listed().filter_map(|note| note.converted());
         let kept = self.listed().flat_map(|note| [note.kept(), note.failed()]);
@@ -43,7 +43,7 @@ impl UnitConverter {
         lines
     }
 
-    /// Adds the same for a program to a summary, as `units`, if there is anything to tell.
+    /// Adds any conversions and warnings to a JSON summary, as `units`.
     pub fn add_to(&self, mut summary: Value) -> Value {
         let notes = self.listed().filter_map(|note| {
             let MetUnit { plan, failed, .. } = note.met;
@@ -66,7 +66,8 @@ impl UnitConverter {
         summary
     }
 
-    /// Lines for a person who stores the numbers without their units, as gold standards are.
+    /// Warns of predicates that have no defined unit. Gold standards need one, since they store
+    /// bare numbers.
     pub fn undefined_notes(&self) -> Vec<String> {
         let undefined = self.listed().filter(|note| !note.is_defined);
         let measured = undefined.filter(|note| !unit_key(note.unit()).is_empty());
@@ -158,7 +159,7 @@ impl UnitNote<'_> {
     }
 }
 
-/// The first lines, and how many more of that kind there are.
+/// Keeps the first `LINES_SHOWN` lines, and appends a count of the rest.
 fn first(mut lines: impl Iterator<Item = String>, kind: &str) -> Vec<String> {
     let mut shown: Vec<_> = lines.by_ref().take(LINES_SHOWN).collect();
     let more = lines.count() as u64;

@@ -1,52 +1,54 @@
-//! Decides what becomes of the numbers of one predicate that are written in one unit.
+//! Plans how to convert a predicate's numbers from one written unit.
 //!
-//! The predicate's unit is that of its definition. Without one it is the unit of its stored claims,
-//! else the first in the input, less any scale. An import adds claims only in the unit that it
-//! chose, so the same import chooses it again.
+//! The target unit comes from the predicate's definition, else from its stored claims, else from
+//! its first value in the input, without any scale. An import stores claims only in the unit that
+//! it chose, so repeating it chooses the same unit.
 
 use model::comparison::unit_key;
 use model::units::{UnitConversion, WrittenUnit};
 
-/// The most units of one predicate that others are converted to.
+/// Maximum candidate target units per predicate.
 pub(super) const UNITS_MAX: usize = 16;
 
-/// What is known of a predicate's unit.
+/// The target unit of a predicate, or the candidates for it.
 #[derive(Debug)]
 pub(super) enum PredicateUnit {
-    /// A curator defined it.
+    /// The unit from a curator's predicate definition.
     Defined(String),
-    /// The units of its numbers, the most used first; an empty one stands for none.
+    /// The units of the predicate's numbers, most common first. An empty string means no unit.
     InUse(Vec<String>),
 }
 
-/// What becomes of a number.
+/// How to convert numbers that are written in one unit.
 #[derive(Debug)]
 pub(super) struct UnitPlan {
-    /// The arithmetic, and the unit of its result; nothing if the claim stays as it is.
+    /// The conversion and the resulting unit; `None` if the claim stays unchanged.
     pub change: Option<(UnitConversion, String)>,
     /// Why the number may not be comparable with others.
     pub doubt: Option<UnitDoubt>,
-    /// Whether it is a known unit that does not convert to the one that the predicate has.
+    /// Whether the written unit is known but cannot be converted to the predicate's unit.
     pub is_unlike: bool,
-    /// Whether the unit is that of other claims, and not the written one less its scale.
+    /// Whether the target unit was adopted from elsewhere, rather than being the written unit
+    /// without its scale.
     pub is_adopted: bool,
 }
 
-/// Why a unit is kept.
+/// Why a unit is left unconverted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum UnitDoubt {
-    /// It has several meanings.
+    /// The unit has several meanings.
     Ambiguous,
-    /// Nothing is known of it.
+    /// The unit is not recognised.
     Unknown,
-    /// It does not convert to this unit of the definition.
+    /// The unit cannot be converted to the given unit from the predicate's definition.
     UnlikeDefined(String),
-    /// It does not convert to this unit of other claims.
+    /// The unit cannot be converted to the given unit, which other claims use.
     UnlikeOthers(String),
 }
 
 impl PredicateUnit {
-    /// The plan for a unit as it is written. One that converts to none in use is in use after that.
+    /// Plans the conversion from the written unit `text`. If it converts to none of the units in
+    /// use, it is added to them.
     pub(super) fn plan(&mut self, predicate: &str, text: &str) -> UnitPlan {
         let written = WrittenUnit::read(text);
         let conversion = |to: &WrittenUnit| UnitConversion::between(&written, to, predicate);

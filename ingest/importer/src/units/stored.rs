@@ -12,7 +12,7 @@ use stemedb_client::retry::{self, Attempt, RetryPolicy};
 use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 
-/// How many questions on a predicate tell which units are in use.
+/// Number of stored questions sampled to find a predicate's units.
 const QUESTIONS_ASKED: usize = 20;
 const RETRIES: RetryPolicy = RetryPolicy {
     attempts_max: 6,
@@ -20,11 +20,11 @@ const RETRIES: RetryPolicy = RetryPolicy {
     wait_max: Duration::from_secs(5),
 };
 
-/// What a node knows of units. It is asked nothing until a number has one.
+/// Fetches predicates' units from a node, lazily: only once a number has a unit.
 pub(super) struct StoredUnits {
     client: NodeClient,
     defined: Option<BTreeMap<String, String>>,
-    /// Whether the node refused to tell, as it does to a key that may only write.
+    /// Whether the node refused a lookup, as it does for a write-only access key.
     pub was_refused: bool,
 }
 
@@ -57,12 +57,12 @@ impl StoredUnits {
         Ok(unit.cloned().map(PredicateUnit::Defined))
     }
 
-    /// The units of the numbers that count on the first questions of a predicate.
+    /// Samples the units of a predicate's stored numbers, most common first.
     pub(super) fn in_use(&mut self, predicate: &str) -> Result<PredicateUnit, CommandFailure> {
         let terms = [
             ("predicate", predicate.to_owned()),
             ("lens", "none".to_owned()),
-            // Yearly figures are not valid now.
+            // Include figures for past years, which are not valid now.
             ("valid_at", "any".to_owned()),
             ("limit", QUESTIONS_ASKED.to_string()),
         ];
@@ -97,8 +97,8 @@ impl StoredUnits {
     }
 }
 
-/// The answer, unless it is refused. A node that keeps failing ends the import, which would
-/// otherwise store other values than the next one.
+/// Sends a GET request with retries; `None` if the node refuses it. Persistent failure is an error,
+/// since going on could store different values than a repeated import would.
 pub(crate) fn ask(
     client: &NodeClient,
     path: &str,

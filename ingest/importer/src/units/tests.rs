@@ -1,8 +1,8 @@
-//! What becomes of numbers in units as publishers write them.
+//! Tests the conversion of units as publishers write them.
 
 use super::plan::{PredicateUnit, UnitDoubt};
 
-/// The number and its unit after an import, and `!` if that reports a doubt.
+/// Formats a number and its unit after conversion, followed by `!` if there is a warning.
 fn imported(known: &mut PredicateUnit, predicate: &str, number: f64, unit: &str) -> String {
     let plan = known.plan(predicate, unit);
     let (number, unit) = match &plan.change {

@@ -1,17 +1,18 @@
 //! The columns that Arrow, and so pandas and Polars, wrote as durations.
 //!
-//! Parquet has no such type: they are plain integers, and only the Arrow schema in the footer has
-//! their unit. That is a FlatBuffer, of which `Message.fbs` and `Schema.fbs` number the fields.
+//! Parquet has no duration type: the values are plain integers, and only the Arrow schema in the
+//! footer has their unit. That schema is a FlatBuffer; the field numbers are from `Message.fbs` and
+//! `Schema.fbs`.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use parquet::file::metadata::FileMetaData;
 use std::collections::BTreeMap;
 
-/// The number of `Duration` in the union of types.
+/// The tag of `Duration` in Arrow's `Type` union.
 const DURATION: u8 = 18;
 
-/// The nanoseconds in a tick, by the name of the column.
+/// Maps the name of each duration column to its nanoseconds per tick.
 pub(super) fn durations(file: &FileMetaData) -> BTreeMap<String, i128> {
     let mut pairs = file.key_value_metadata().into_iter().flatten();
     let schema = pairs.find(|pair| pair.key == "ARROW:schema");
@@ -21,7 +22,7 @@ pub(super) fn durations(file: &FileMetaData) -> BTreeMap<String, i128> {
 }
 
 fn durations_in(message: &[u8], columns: usize) -> Option<BTreeMap<String, i128>> {
-    // Its length comes first, since Arrow 0.15 behind a mark.
+    // Skip the continuation marker (Arrow 0.15 and later) and the length prefix.
     let message = message.strip_prefix(&[0xff; 4]).unwrap_or(message);
     let buffer = FlatBuffer(message.get(4..)?);
     let schema = buffer.follow(buffer.field(buffer.follow(0)?, 2)?)?;
@@ -44,7 +45,8 @@ fn durations_in(message: &[u8], columns: usize) -> Option<BTreeMap<String, i128>
 struct FlatBuffer<'a>(&'a [u8]);
 
 impl FlatBuffer<'_> {
-    /// Where a field of the table at `table` is, unless it has its default.
+    /// Returns the position of field `number` in the table at `table`; `None` if it has its
+    /// default.
     fn field(&self, table: usize, number: usize) -> Option<usize> {
         let back = isize::try_from(i32::from_le_bytes(self.bytes(table)?)).ok()?;
         let offsets = table.checked_add_signed(-back)?;
@@ -53,7 +55,7 @@ impl FlatBuffer<'_> {
         (offset > 0).then_some(table + offset)
     }
 
-    /// Where the offset at `at` points to.
+    /// Resolves the relative offset stored at `at`.
     fn follow(&self, at: usize) -> Option<usize> {
         Some(at + self.long(at)?)
     }

@@ -1,4 +1,4 @@
-//! One column of primitive values: the entries that it has for a row, with their levels.
+//! Reads one primitive Parquet column row by row, with its definition and repetition levels.
 
 use super::types::StoredAs;
 use crate::table::TableError;
@@ -24,12 +24,12 @@ pub(super) struct LeafColumn {
     descriptor: ColumnDescPtr,
     read: ReadRecord,
     entries: RowEntries,
-    /// How many of the row's entries were taken.
+    /// Number of the current row's entries consumed so far.
     taken: usize,
 }
 
-/// An entry has both levels, unless the column has none of that kind. Only an entry with the
-/// highest definition level has a value.
+/// A column's entries for one row. Each has a definition and a repetition level, if the column uses
+/// them. Only entries at the highest definition level have a value.
 #[derive(Default)]
 struct RowEntries {
     count: usize,
@@ -76,19 +76,21 @@ impl LeafColumn {
         Ok(self.entries.count > 0)
     }
 
-    /// How many optional or repeated fields on the path of the next entry are present.
+    /// The next entry's definition level: how many optional or repeated fields on its path are
+    /// present.
     pub(super) fn definition(&self) -> i16 {
         let level = self.entries.definitions.get(self.taken);
         level.copied().unwrap_or(0)
     }
 
-    /// Which list on its path the next entry continues; 0 at the end of the row.
+    /// The next entry's repetition level: which enclosing list it continues; 0 at the end of the
+    /// row.
     pub(super) fn repetition(&self) -> i16 {
         let level = self.entries.repetitions.get(self.taken);
         level.copied().unwrap_or(0)
     }
 
-    /// Passes an entry without a value.
+    /// Skips an entry that has no value.
     pub(super) fn skip(&mut self) {
         self.taken += 1;
     }
@@ -99,7 +101,7 @@ impl LeafColumn {
         value.ok_or_else(|| self.damaged("lacks a value"))
     }
 
-    /// Whether exactly the entries of the row were taken.
+    /// Whether all entries of the current row were consumed, and no more.
     pub(super) fn is_used_up(&self) -> bool {
         self.taken == self.entries.count && self.entries.values.is_empty()
     }
@@ -113,7 +115,7 @@ impl LeafColumn {
     }
 }
 
-/// Reads one row a call, so that large values cost the memory of one row.
+/// Builds a reader that decodes one row per call, so that only one row's values are in memory.
 fn records<T: DataType>(
     mut reader: ColumnReaderImpl<T>,
     primitive: fn(T::T) -> Primitive,

@@ -1,6 +1,7 @@
 //! Parquet files of any size, read a row at a time.
 //!
-//! The library decodes pages. Its rows are not used: they panic on some types and round others.
+//! The `parquet` crate decodes pages. Its row API is not used: it panics on some types and rounds
+//! others.
 
 mod arrow_schema;
 mod column;
@@ -24,14 +25,14 @@ use std::sync::Arc;
 
 /// How much of a stream is kept in memory before it moves to a temporary file.
 const SPOOL_MEMORY_BYTES: usize = 4 << 20;
-/// The longest stream that is copied.
+/// Maximum size of a stream that is copied to a temporary file.
 const SPOOL_BYTES_MAX: u64 = 4 << 30;
-/// How many remarks on the values of columns are reported.
+/// Limit on the warnings about values that had to be converted.
 const REMARKS_MAX: usize = 10;
 
 /// Whether a file begins like Parquet.
 pub fn is_parquet(head: &[u8]) -> bool {
-    // A text may begin with PARENT.
+    // `PARE` marks encrypted Parquet, but a text file may begin with `PARENT`.
     head.starts_with(b"PAR1") || head.starts_with(b"PARE") && head.contains(&0)
 }
 
@@ -103,13 +104,13 @@ struct ParquetRows {
     metadata: ParquetMetaData,
     shape: RecordShape,
     next_group: usize,
-    /// The columns of the present row group, and how many more rows it has.
+    /// The column readers of the current row group.
     columns: Vec<LeafColumn>,
     rows_left: usize,
-    /// The number of the last row.
+    /// The 1-based number of the row read last.
     place: u64,
     remarked: BTreeSet<(usize, &'static str)>,
-    /// What is to be said before the next row.
+    /// Warnings to emit before the next row.
     notes: VecDeque<String>,
 }
 
@@ -144,7 +145,7 @@ impl ParquetRows {
         }))
     }
 
-    /// Whether there is another row group.
+    /// Opens the next row group. Returns false if there is none.
     fn open_next_group(&mut self) -> Result<bool, TableError> {
         for mut column in self.columns.drain(..) {
             if column.read_record()? {
@@ -178,7 +179,7 @@ impl ParquetRows {
         Ok(true)
     }
 
-    /// Says once for each column what became of values that no claim can hold as they are.
+    /// Warns, once per column, that values were converted because a claim cannot hold them exactly.
     fn remark(&mut self, column: usize, remark: &'static str) {
         if self.remarked.len() > REMARKS_MAX || !self.remarked.insert((column, remark)) {
             return;

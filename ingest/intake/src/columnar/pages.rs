@@ -13,12 +13,12 @@ use std::io::{self, BufRead as _, BufReader, Read, Seek, SeekFrom};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The most that the largest pages of all columns of a row group may unpack to, together. Their
-/// decoded values take the other half of the budget.
+/// Maximum total uncompressed size of each column's largest page in a row group. Decoded values get
+/// the other half of the memory budget.
 const PAGES_BYTES_MAX: u64 = MEMORY_BYTES_MAX as u64 / 2;
-/// The most values in a dictionary, or in a page of lists, which may all belong to one row.
+/// Maximum values in a dictionary, or in a page of lists, which may all belong to one row.
 const PAGE_VALUES_MAX: u32 = 1 << 24;
-/// The most that the header of a dictionary takes.
+/// Maximum size of a dictionary page header.
 const DICTIONARY_HEADER_BYTES_MAX: i64 = 100;
 
 trait SeekableFile: Read + Seek + Send {}
@@ -142,7 +142,8 @@ pub(super) fn column_pages(
     }))
 }
 
-/// The bytes of one column. It looks at the header of each page before the library does.
+/// Reads one column's bytes, and checks the size in each page header before the library allocates
+/// it.
 struct ColumnBytes {
     file: ParquetBytes,
     name: String,
@@ -169,8 +170,8 @@ impl ColumnBytes {
     }
 }
 
-/// The size of a page, packed or unpacked, whichever is larger. Its header begins with its type and
-/// these sizes, as integers in Thrift's compact protocol.
+/// The size of a page, compressed or uncompressed, whichever is larger. A page header begins with
+/// the type and these sizes, as integers in Thrift's compact protocol.
 fn page_bytes(header: &[u8]) -> Option<u64> {
     const NEXT_FIELD_IS_INTEGER: u8 = 0x15;
     let mut bytes = header.iter();
@@ -213,12 +214,12 @@ impl ChunkReader for ColumnBytes {
     }
 }
 
-/// Refuses pages of a few bytes that stand for billions of values in memory.
+/// A page reader that refuses small pages which would expand to billions of values.
 struct CountedPages {
     pages: SerializedPageReader<ColumnBytes>,
     name: String,
     has_lists: bool,
-    /// Tells where the column ends, if its size does not.
+    /// Values left in the column; set only if the writer understated the column's size.
     values_left: Option<i64>,
 }
 

@@ -20,12 +20,12 @@ const DEPTH_MAX: usize = 100;
 /// The fields of a file that are read.
 pub(super) struct RecordShape {
     fields: Vec<(String, FieldShape)>,
-    /// Their primitive columns: the number in the file, and the meaning.
+    /// The index in the file and the logical type of each primitive column that is read.
     pub(super) leaves: Vec<(usize, StoredAs)>,
 }
 
 enum FieldShape {
-    /// Its place among the leaves.
+    /// A primitive field, by its index in `leaves`.
     Leaf(usize),
     Struct(Vec<(String, Self)>),
     Optional(Nesting),
@@ -36,7 +36,8 @@ enum FieldShape {
 
 /// A field that may be absent, or repeated.
 struct Nesting {
-    /// Those of an entry in which it is present, or goes on.
+    /// The definition level at which the field is present, and the repetition level at which it
+    /// repeats.
     levels: FieldLevels,
     leaves: Range<usize>,
     inner: Box<FieldShape>,
@@ -118,7 +119,7 @@ impl SchemaWalk {
         })
     }
 
-    /// The shape of a field where it is present.
+    /// Builds the shape of a field's content, ignoring whether the field is optional or repeated.
     fn content(&mut self, field: &Type, mut levels: FieldLevels) -> Result<FieldShape, TableError> {
         levels.depth += 1;
         if levels.depth > DEPTH_MAX {
@@ -168,7 +169,7 @@ fn repetition(field: &Type) -> Repetition {
     }
 }
 
-/// A field whose name is taken gets its number, too.
+/// Makes field names unique by appending the field's position to a duplicate.
 fn named_apart(mut fields: Vec<(String, FieldShape)>) -> Vec<(String, FieldShape)> {
     let mut known = BTreeSet::new();
     for (number, (name, _)) in (1_usize..).zip(&mut fields) {
@@ -179,11 +180,11 @@ fn named_apart(mut fields: Vec<(String, FieldShape)>) -> Vec<(String, FieldShape
     fields
 }
 
-/// One row on its way from columns to a JSON object.
+/// Assembles one row from its columns into a JSON object.
 pub(super) struct RowAssembly<'a> {
     columns: &'a mut [LeafColumn],
     bytes: usize,
-    /// What is to be said of values, by the place of their column.
+    /// Warnings about converted values, each with the index of its column.
     pub(super) remarks: BTreeSet<(usize, &'static str)>,
 }
 
@@ -196,7 +197,7 @@ impl<'a> RowAssembly<'a> {
         }
     }
 
-    /// The row at which the columns stand; nothing if it is too large.
+    /// Assembles the columns' current row; `None` if it is too large.
     pub(super) fn record(&mut self, shape: &RecordShape) -> Result<Option<Value>, TableError> {
         let record = self.object(&shape.fields)?;
         if self.is_full() {
@@ -287,7 +288,7 @@ impl<'a> RowAssembly<'a> {
         Ok(())
     }
 
-    /// Whether a field is present. If not, each of its columns has one entry that says so.
+    /// Returns whether a field is present. If not, skips the null entry in each of its columns.
     fn enter(&mut self, field: &Nesting) -> bool {
         let columns = self.columns.get_mut(field.leaves.clone());
         let columns = columns.unwrap_or_default();

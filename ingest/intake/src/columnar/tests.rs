@@ -1,4 +1,4 @@
-//! Parquet files, most of them written here.
+//! Tests of the Parquet reader, mostly on files that the tests generate.
 
 use crate::{Table, TableError, TableLayout};
 use parquet::basic::Compression;
@@ -49,7 +49,8 @@ fn records(table: Table) -> Value {
     table.rows().map(Result::unwrap).map(record).collect()
 }
 
-/// The cell that a value becomes in a field like `int32 v (DATE)`, and whether it is noted.
+/// Reads a value from a field like `int32 v (DATE)`. Returns the cell, and whether it caused a
+/// warning.
 fn cell<T: DataType>(field: &str, value: impl Into<T::T>) -> (Value, bool) {
     let fields = format!("required {field};");
     let table = read(file::<T>(&fields, &[(&[value.into()], &[], &[])], 1)).unwrap();
@@ -227,7 +228,7 @@ fn no_damaged_byte_makes_the_reader_panic() {
     assert!((4..file.len()).filter(is_refused).count() > 100);
 }
 
-/// A file with the numbers 7 and 8, whose footer describes them as `change` has it.
+/// Builds a file with the numbers 7 and 8, whose column metadata is altered by `change`.
 fn misdescribed(writer: &str, change: fn(ColumnChunkMetaData) -> ColumnChunkMetaData) -> Vec<u8> {
     let schema = parse_message_type("message m { required int32 v; }").unwrap();
     let settings = WriterProperties::builder().set_created_by(writer.to_owned());

@@ -1,4 +1,4 @@
-//! What the primitive values of Parquet mean, as cells.
+//! Converts primitive Parquet values to cells.
 
 use super::column::Primitive;
 use crate::moment::{DAY_NS, clock, duration, timestamp};
@@ -7,9 +7,9 @@ use parquet::data_type::Int96;
 use parquet::schema::types::Type;
 use serde_json::Value;
 
-/// Up to it every whole number has a double of its own.
+/// The largest integer up to which `f64` represents every integer unambiguously.
 const EXACT_MAX: u128 = (1 << 53) - 1;
-/// The longest decimal, and its largest scale. Arrow's longest has 32 bytes and 76 digits.
+/// Maximum length of a decimal. Arrow's longest has 32 bytes and 76 digits.
 const DECIMAL_BYTES_MAX: usize = 128;
 const SCALE_MAX: usize = 300;
 
@@ -17,7 +17,7 @@ const LONG: &str = "numbers beyond 2^53, which are kept as text with all their d
 const ROUNDED: &str = "decimals with more digits than a number holds, which are rounded";
 const BINARY: &str = "binary values, which are kept as hexadecimal text";
 
-/// The meaning of a column's values. Times are counted in ticks of so many nanoseconds.
+/// The logical type of a column. The time variants hold the nanoseconds per tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StoredAs {
     /// Signed numbers, Booleans, and bytes that may be text.
@@ -25,7 +25,7 @@ pub(super) enum StoredAs {
     Text,
     Binary,
     Unsigned,
-    /// With this many digits behind the point.
+    /// A decimal with this many fractional digits.
     Decimal(usize),
     Float16,
     Uuid,
@@ -35,11 +35,12 @@ pub(super) enum StoredAs {
     Duration(i128),
 }
 
-/// A cell, and what is to be said if it is not quite what the file has.
+/// A cell, with a warning if it differs from the value in the file.
 type RemarkedCell = (Value, Option<&'static str>);
 
 impl StoredAs {
-    /// Of a primitive field. The library derives the converted type from the logical one.
+    /// Determines the type of a primitive field. The library derives the converted type from the
+    /// logical one.
     pub(super) fn of(field: &Type) -> Self {
         let info = field.get_basic_info();
         let tick_ns = |unit: &TimeUnit| match unit {
@@ -78,14 +79,15 @@ pub(super) fn cell(value: Primitive, kind: StoredAs) -> RemarkedCell {
         (Primitive::Int32(number), _) => integer(number.into(), i32::MAX.into(), kind),
         (Primitive::Int64(number), _) => integer(number.into(), i64::MAX.into(), kind),
         (Primitive::Int96(time), _) => (timestamp(int96_ns(&time)).into(), None),
-        // The shortest digits of a 32-bit float are what was meant: 2.4, not 2.4000000953674316.
+        // Use the shortest decimal form of a 32-bit float: 2.4, not 2.4000000953674316.
         (Primitive::Float(number), _) => float(number.to_string().parse().unwrap_or(f64::NAN)),
         (Primitive::Double(number), _) => float(number),
         (Primitive::Bytes(array), _) => bytes(array.data(), kind),
     }
 }
 
-/// `max` is the largest number of its type, by which DuckDB and PostgreSQL mean infinity.
+/// Converts an integer to a cell. `max` is its type's maximum, which DuckDB and PostgreSQL use for
+/// an infinite timestamp.
 fn integer(number: i128, max: i128, kind: StoredAs) -> RemarkedCell {
     let text = match kind {
         StoredAs::Decimal(_) => return bytes(&number.to_be_bytes(), kind),
@@ -112,7 +114,7 @@ fn whole(number: i128) -> RemarkedCell {
     }
 }
 
-/// `NaN` and `inf` are the texts that CSV has for them.
+/// Converts a float to a cell. Non-finite values become the texts `NaN` and `inf`, as in CSV.
 fn float(number: f64) -> RemarkedCell {
     match number.is_finite() {
         true => (number.into(), None),
@@ -120,8 +122,8 @@ fn float(number: f64) -> RemarkedCell {
     }
 }
 
-/// Spark counts microseconds, and lets them wrap on the way to a Julian day, as the library does on
-/// the way back.
+/// Converts an INT96 timestamp to nanoseconds. Spark's microseconds may wrap when converted to a
+/// Julian day; the library's `to_micros` wraps them back.
 fn int96_ns(time: &Int96) -> i128 {
     let micros = time.to_micros();
     let rest_ns = time.to_nanos().wrapping_sub(micros.wrapping_mul(1_000));
@@ -164,7 +166,7 @@ fn interval(bytes: &[u8]) -> Option<String> {
     Some(duration(months, days, i128::from(millis) * 1_000_000))
 }
 
-/// A float of 16 bits: a sign, five bits of exponent and ten of fraction.
+/// Decodes a 16-bit float: a sign, five bits of exponent and ten of fraction.
 fn half(bits: u16) -> f64 {
     let fraction = f64::from(bits & 0x3ff);
     let size = match (bits >> 10) & 0x1f {
@@ -176,13 +178,14 @@ fn half(bits: u16) -> f64 {
     if bits >> 15 == 1 { -size } else { size }
 }
 
-/// A decimal from its digits in two's complement, most significant byte first.
+/// Decodes a decimal from its unscaled value in big-endian two's complement.
 fn decimal(bytes: &[u8], scale: usize) -> Option<RemarkedCell> {
     if bytes.len() > DECIMAL_BYTES_MAX || scale > SCALE_MAX {
         return None;
     }
     let is_negative = *bytes.first()? >= 0x80;
-    // Least significant first. The size of a negative number is its complement, and one.
+    // Decimal digits, least significant first. A negative number's magnitude is its complement plus
+    // one.
     let mut digits = vec![0_u8];
     let mut multiply_and_add = |factor: u32, mut carry: u32| {
         for digit in &mut digits {
