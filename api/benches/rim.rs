@@ -1,10 +1,11 @@
-//! How fast envelopes are read and printed: one core, no signature checked.
+//! Measures how fast envelopes are parsed and serialised, on one core and without checking
+//! signatures.
 
 use api_types::json::{envelope_json, parse_envelope};
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use std::hint::black_box;
 
-/// A claim as `stemedb import` makes them, 600 bytes.
+/// A typical claim from `stemedb import`: 600 bytes of JSON.
 fn claim() -> String {
     let agent = "8a".repeat(32);
     let signature = "74".repeat(64);

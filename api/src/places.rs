@@ -1,27 +1,27 @@
-//! Places: a limited resource, such as requests in flight, shared out among clients.
+//! Slots of a limited resource, such as requests in flight, shared fairly among clients.
 //!
-//! A lone client may hold all places. While other clients come too and only a quarter is free, a
-//! client that holds a quarter gets no more. So a slow or runaway client leaves room for the
-//! others.
+//! A lone client may hold all slots. While other clients are active and at most a quarter of the
+//! slots is free, a client that holds a quarter gets no more. So a slow or runaway client leaves
+//! room for the others.
 
 use api_types::access::ClientNetwork;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// Requests are stuck if for so long one was refused and none got a place.
+/// Requests count as stuck if no slot has been granted for this long after a refusal.
 const STUCK_AFTER: Duration = Duration::from_secs(5);
-/// For so long after its last request a client counts as one that may want a place.
+/// How long after its last request a client still counts as competing for slots.
 const PRESENT_FOR: Duration = Duration::from_secs(60);
 
-/// Whether a client among others that holds `held` of `max` places may take one more, while all
-/// clients together hold `taken`.
+/// Whether a competing client that holds `held` of `max` slots may take one more, while all clients
+/// together hold `taken`.
 fn may_take(max: usize, taken: usize, held: usize) -> bool {
     let quarter = max / 4;
     taken < max && (max - taken > quarter || held < quarter.max(1))
 }
 
-/// A number of places.
+/// A pool of slots, shared fairly among clients.
 #[derive(Debug)]
 pub(crate) struct SharedPlaces {
     max: usize,
@@ -32,13 +32,13 @@ pub(crate) struct SharedPlaces {
 struct TakenPlaces {
     count: usize,
     by_client: BTreeMap<ClientNetwork, usize>,
-    /// The last two clients that came, and when.
+    /// The two most recent distinct clients, with the times of their last requests.
     last: [Option<(ClientNetwork, Duration)>; 2],
-    /// Since when requests were refused and none got a place.
+    /// When a request first found the pool full since a slot was last granted.
     refused_since: Option<Duration>,
 }
 
-/// A place; dropping it frees it.
+/// A slot, which is released when dropped.
 #[derive(Debug)]
 pub(crate) struct HeldPlace {
     places: Arc<SharedPlaces>,
@@ -57,7 +57,7 @@ impl SharedPlaces {
         self.taken.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// A free place, if this client may have one more.
+    /// Takes a slot. Returns `None` if none is free, or the client already has its share.
     pub(crate) fn take(
         self: &Arc<Self>,
         client: Option<ClientNetwork>,
@@ -85,12 +85,13 @@ impl SharedPlaces {
         })
     }
 
-    /// Whether so few are free that clients get no more than their share.
+    /// Whether so few slots are free that clients get no more than their share.
     pub(crate) fn are_scarce(&self) -> bool {
         !may_take(self.max, self.taken().count, usize::MAX)
     }
 
-    /// For how long all have been taken while others wanted one, if that is long.
+    /// How long the pool has been full and refusing requests; `None` if for less than
+    /// `STUCK_AFTER`.
     pub(crate) fn stuck_for(&self, now: Duration) -> Option<Duration> {
         let taken = self.taken();
         let since = taken
@@ -102,7 +103,7 @@ impl SharedPlaces {
 }
 
 impl TakenPlaces {
-    /// Notes that a client has come. Returns whether another one came lately.
+    /// Records a client's request. Returns whether another client was active recently.
     fn has_company(&mut self, client: ClientNetwork, now: Duration) -> bool {
         let [last, before] = self.last;
         self.last = match last {

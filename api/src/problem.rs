@@ -1,7 +1,7 @@
 //! Everything that can go wrong with a request, as RFC 9457 problem details.
 //!
-//! A [`RequestFault`] names the error; its status and code are fixed here and nowhere else. Details
-//! of a node's own faults go to its log, never into an answer.
+//! A [`RequestFault`] names the error; its status and code are defined here and nowhere else.
+//! Details of a node's internal errors go to its log, never into a response.
 
 use crate::access::{AccessDenied, QuotaExceeded, QuotaLimit, QuotaStanding};
 use crate::database::{
@@ -18,65 +18,65 @@ use serde::Serialize;
 use std::borrow::Cow;
 use utoipa::ToSchema;
 
-/// The media type of every answer with a status of 400 or more.
+/// The media type of every response with a status of 400 or more.
 pub(crate) const PROBLEM_JSON: &str = "application/problem+json";
-/// How the body of a request may be packed.
+/// The supported compression of request bodies.
 const ENCODING: &str = "gzip";
-/// After how many seconds to try again where the database did not say.
+/// The `Retry-After` in seconds, unless the database gives one.
 const RETRY_AFTER_S: u32 = 1;
 /// The most periods that the `detail` of a problem names.
 const PERIODS_NAMED_MAX: usize = 12;
 
-/// Why a request was not answered.
+/// Why a request failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum RequestFault {
-    /// The body of the request breaks a rule.
+    /// The request body is invalid.
     Body(InputRefusal),
-    /// The path or the query string breaks a rule.
+    /// The path or the query string is invalid.
     Parameter(InputRefusal),
-    /// The cursor is none of ours, or belongs to another query.
+    /// The cursor is malformed, or belongs to another query.
     Cursor,
     /// There is no such path or record.
     NotFound(&'static str),
-    /// The path has other methods.
+    /// The path does not support the HTTP method.
     Method,
-    /// A web page asks what is for operators.
+    /// A web page sent a request to the operators' listener.
     Page,
-    /// A web page of another origin asks a cluster without keys.
+    /// A web page of an unlisted origin sent a request to a cluster without keys.
     Origin,
-    /// The request is for a name that the node does not have.
+    /// The `Host` header is not one of the node's names.
     Host,
-    /// The request has no key, or none that counts.
+    /// The request has no valid key.
     Unauthorized(AccessDenied),
-    /// The key does not allow it.
+    /// The key does not allow the request.
     Forbidden(String),
-    /// The client used more than it may.
+    /// The client exceeded a rate limit.
     Quota(QuotaExceeded),
-    /// The body is of another media type.
+    /// The body has the wrong media type. Holds the expected one.
     MediaType(&'static str),
-    /// The body is packed in a way that is not known here.
+    /// The body has an unsupported content encoding.
     Encoding,
-    /// The body cannot be unpacked.
+    /// The body cannot be decompressed.
     Unpackable,
-    /// The framework could not make sense of the request.
+    /// The HTTP framework could not parse the request.
     Unreadable,
     /// The client paused too long in the middle of its body.
     SlowBody,
-    /// The client's body broke off.
+    /// The request body ended prematurely.
     BrokenBody,
-    /// The answer took too long.
+    /// Handling the request timed out.
     Late,
-    /// The database did not take a record.
+    /// The database did not accept a record.
     Submit(SubmitError),
-    /// The database did not answer.
+    /// A database read failed.
     Read(ReadError),
     /// An act cannot be carried out as it is.
     Act(ActRefusal),
-    /// The cluster as it is does not allow a change.
+    /// The cluster's state does not allow the change.
     Conflict(String),
-    /// Parts of the node that must hold do not; what is not well, with what helps.
+    /// The node is not ready. Holds its readiness checks, and its findings with their remedies.
     Unready(Vec<ReadinessPart>, Vec<ReportedFinding>),
-    /// A fault of our own.
+    /// An internal error.
     Internal,
 }
 
@@ -188,10 +188,10 @@ pub(crate) struct Problem {
     #[serde(rename = "type")]
     #[schema(examples("urn:stemedb:problem:bad_hex"))]
     kind: String,
-    /// What happened, in a few words; the same for every problem of the code.
+    /// A short summary, the same for every problem with this code.
     #[schema(examples("Not lower-case hex of the right length"))]
     title: &'static str,
-    /// The status of the answer.
+    /// The HTTP status of the response.
     #[schema(value_type = i32, minimum = 400, maximum = 599, examples(422))]
     status: u16,
     /// The error code for programs; its meaning never changes.
@@ -200,11 +200,11 @@ pub(crate) struct Problem {
     /// A human-readable description of this occurrence.
     #[schema(examples("signatures[0].agent_id: 64 lower-case hex digits"))]
     detail: String,
-    /// The field or parameter at fault, as a path in what was sent; `body` for the whole.
+    /// The path of the invalid field or parameter; `body` for the whole body.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("signatures[0].agent_id"))]
     field: Option<Cow<'static, str>>,
-    /// What would have been accepted.
+    /// A description of the input that would have been accepted.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("64 lower-case hex digits"))]
     expected: Option<Cow<'static, str>>,
@@ -216,19 +216,19 @@ pub(crate) struct Problem {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     findings: Vec<ReportedFinding>,
-    /// For an act that is ambiguous: the last 100 periods that it could name, beside `all`.
+    /// For an ambiguous act: the last 100 periods that it could name, besides `all`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     periods: Option<Vec<ShownPeriod>>,
     #[serde(skip)]
     retry_after_s: Option<u32>,
-    /// Whether the answer names the encodings that are taken (RFC 9110, section 12.5.3).
+    /// Whether the response has an `Accept-Encoding` header (RFC 9110, section 12.5.3).
     #[serde(skip)]
     accept_encoding: bool,
-    /// Whether the answer says how to send a key (RFC 9110, section 11.6.1).
+    /// Whether the response has a `WWW-Authenticate` header (RFC 9110, section 11.6.1).
     #[serde(skip)]
     wants_key: bool,
-    /// What the answer says about the client's limit.
+    /// The client's quota, for the rate limit headers.
     #[serde(skip)]
     quota: Option<QuotaStanding>,
 }
@@ -363,7 +363,7 @@ impl Problem {
         )
     }
 
-    /// The parts that a line of results shows: code, detail, field, expected.
+    /// Returns the fields for a result line of a bulk write: code, detail, field, expected.
     pub(crate) fn parts(&self) -> (&'static str, &str, Option<&str>, Option<&str>) {
         (
             self.code,
@@ -660,8 +660,8 @@ impl IntoResponse for RequestFault {
     }
 }
 
-/// The status for a body that breaks a rule: 400 what is not JSON, 413 what is too long, 422 what
-/// says something wrong.
+/// The status for an invalid body: 400 for malformed JSON, 413 if it is too long, and 422 for
+/// invalid content.
 fn status_of(refusal: &InputRefusal) -> StatusCode {
     match refusal.code {
         RefusalCode::MalformedJson | RefusalCode::TooDeep | RefusalCode::DuplicateKey => {

@@ -4,9 +4,9 @@ use axum::http::HeaderMap;
 use ipnet::IpNet;
 use std::net::IpAddr;
 
-/// Where proxies name the clients that they speak for, each adding one at the end.
+/// The header to which each proxy appends the address of its client.
 const FORWARDED: &str = "x-forwarded-for";
-/// The headers by which proxies make themselves known.
+/// The headers that show that a request passed through a proxy.
 const FORWARDING: [&str; 3] = ["forwarded", FORWARDED, "x-forwarded-proto"];
 
 /// The networks of known proxies.
@@ -32,8 +32,8 @@ impl ProxyNetworks {
         self.0.iter().any(|network| network.contains(&address))
     }
 
-    /// Where a request comes from that `peer` sent: the last address in its headers that is not
-    /// that of a known proxy. The addresses before it may be forged.
+    /// Returns the client address of a request received from `peer`: the last address in the
+    /// forwarding chain that is not a known proxy. Earlier addresses may be forged.
     pub(crate) fn client(&self, peer: IpAddr, headers: &HeaderMap) -> IpAddr {
         let mut client = peer;
         let lines = headers.get_all(FORWARDED).iter().rev();

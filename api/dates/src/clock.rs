@@ -1,11 +1,11 @@
-//! Times of day as people write them behind a day.
+//! Parses the time of day that follows a date.
 
 use jiff::civil::Time;
 
 const FORMS: [&str; 4] = ["%H:%M", "%H:%M:%S%.f", "%I:%M %p", "%I:%M:%S %p"];
 
-/// Splits `22.12.2026 14:30` or `12/22/2026 2:30 PM` into the text of the day and the time. Only
-/// `UTC` may follow: nothing comes back for another zone.
+/// Splits `22.12.2026 14:30` or `12/22/2026 2:30 PM` into the date's text and the time. Returns
+/// `None` if there is no time, or if a zone other than `UTC` follows it.
 pub fn split_time(text: &str) -> Option<(&str, Time)> {
     let text = text.trim();
     let text = text.strip_suffix(" UTC").unwrap_or(text);

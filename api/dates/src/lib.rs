@@ -1,4 +1,4 @@
-//! Days, times and periods as people write them, in files, commands and requests.
+//! Parses dates, times and periods as people write them in files, commands and requests.
 
 mod clock;
 mod period;
@@ -9,13 +9,13 @@ pub use period::{Period, PeriodStyle, period};
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 
-/// Which comes first where a day and a month could be either.
+/// The order of day and month in an ambiguous date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum DateOrder {
-    /// 3/4/2026 is in April.
+    /// Day first: 3/4/2026 is in April.
     Dmy,
-    /// It is in March.
+    /// Month first: 3/4/2026 is in March.
     Mdy,
 }
 
@@ -30,17 +30,17 @@ impl DateOrder {
     }
 }
 
-/// What a text says of a day.
+/// The result of parsing a date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReadDay {
-    /// This one.
+    /// An unambiguous date.
     Day(Date),
-    /// One of these: the day first, and the month first.
+    /// An ambiguous date: its day-first reading, then its month-first reading.
     Either(Date, Date),
 }
 
-/// Reads a day: `2026-12-22`, `22.12.2026`, `22/12/2026`, `12/22/2026`, `22 Dec 2026`. `order`
-/// settles what could be two days.
+/// Parses a date: `2026-12-22`, `22.12.2026`, `22/12/2026`, `12/22/2026`, `22 Dec 2026`. `order`
+/// settles ambiguous dates.
 pub fn day(text: &str, order: Option<DateOrder>) -> Option<ReadDay> {
     let text = text.trim();
     if let Some(day) = plain_day(text) {
@@ -84,7 +84,7 @@ pub fn day_start_ms(day: Date) -> i64 {
     day.duration_since(jiff::civil::date(1970, 1, 1)).as_secs() * 1000
 }
 
-/// A day that has one reading: with the English name of its month, or with its year first.
+/// Parses an unambiguous date: one with an English month name, or with the year first.
 fn plain_day(text: &str) -> Option<Date> {
     const FORMS: [&str; 8] = [
         "%Y/%m/%d",
@@ -96,7 +96,7 @@ fn plain_day(text: &str) -> Option<Date> {
         "%b %d %Y",
         "%B %d %Y",
     ];
-    // Every cell of a table comes here, and few look like this.
+    // A cheap check first: this runs for every cell of a table, and few cells look like a date.
     let is_like_one = (8..=18).contains(&text.len())
         && text.ends_with(|last: char| last.is_ascii_digit())
         && text.matches([' ', '-', '/']).count() == 2;
@@ -105,7 +105,7 @@ fn plain_day(text: &str) -> Option<Date> {
     days.find(|day| day.year() > 999)
 }
 
-/// Whether a text is a day and no more: a library takes more forms.
+/// Whether a text has the shape `YYYY-MM-DD`. The parser of `jiff` accepts other forms too.
 fn is_day(text: &str) -> bool {
     text.len() == 10 && text.bytes().filter(|byte| *byte == b'-').count() == 2
 }

@@ -6,9 +6,9 @@ use jiff::ToSpan as _;
 use jiff::civil::{Date, ISOWeekDate, Weekday};
 use std::collections::BTreeSet;
 
-/// No period has a longer name.
+/// The maximum length of a text that is parsed as a period.
 const TEXT_BYTES_MAX: usize = 48;
-/// What stands between the ends of a range.
+/// The separators between the two ends of a range.
 const RANGE_MARKS: [&str; 6] = ["-", "–", "—", "/", "..", " to "];
 const MONTHS: [&str; 12] = [
     "january",
@@ -25,33 +25,34 @@ const MONTHS: [&str; 12] = [
     "december",
 ];
 
-/// A stretch of whole days.
+/// A range of whole days.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Period {
-    /// Its first day.
+    /// The first day of the period.
     pub start: Date,
-    /// The first day after it.
+    /// The first day after the period.
     pub end: Date,
 }
 
-/// How a table writes the periods that have two readings.
+/// How to interpret the ambiguous periods of a table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PeriodStyle {
     /// Whether the day or the month comes first in 3/4/2026.
     pub order: Option<DateOrder>,
-    /// Whether 2011-12 is two years, and not a December.
+    /// Whether 2011-12 means the years 2011 and 2012, rather than December 2011.
     pub has_split_years: bool,
     /// Whether 2015-2020 ends where 2020 begins, as it must if 2020-2025 follows it.
     pub shares_ends: bool,
-    /// Whether 800 and 1 are years, as in a series that reaches from such years to later ones.
+    /// Whether numbers below 1000, such as 800 and 1, are years, as in a long historical series.
     pub has_early_years: bool,
 }
 
 impl PeriodStyle {
-    /// The style that these periods of one table show.
+    /// Infers the style from the period texts of one table.
     pub fn of(texts: &[&str], order: Option<DateOrder>) -> Self {
         let is_no_month = |text: &&str| split_years(text).is_some() && single(text, None).is_none();
-        // Only whole centuries show it: 201 may be a slip for 2019, and 19 may stand for it.
+        // Only whole centuries are evidence of early years: 201 may be a typo for 2019, and 19 may
+        // be short for it.
         let centuries = texts.iter().filter_map(|text| early_year(text));
         let centuries: BTreeSet<_> = centuries
             .filter(|year| year % 100 == 0 && *year > 0)
@@ -92,7 +93,7 @@ pub fn period(text: &str, style: PeriodStyle) -> Option<Period> {
     (start < end).then_some(Period { start, end })
 }
 
-/// The first and the last part of a range; the same twice for any other period.
+/// Parses the first and last period of a range. A single period is returned as both.
 fn ends(text: &str, style: PeriodStyle) -> Option<(Period, Period)> {
     let single = |text| single(text, style.order);
     let range = || {
@@ -111,7 +112,7 @@ fn ends(text: &str, style: PeriodStyle) -> Option<(Period, Period)> {
         .or_else(range)
 }
 
-/// Two years of which the second has two digits: `2019/20`, `2015-19`, `1999-00`.
+/// Parses a range of years whose second year has two digits: `2019/20`, `2015-19`, `1999-00`.
 fn split_years(text: &str) -> Option<(Period, Period)> {
     let (first, last) = text.trim().split_once(['-', '–', '/'])?;
     let first = year(first)?;
@@ -121,7 +122,7 @@ fn split_years(text: &str) -> Option<(Period, Period)> {
     is_near.then_some((months(first, 1, 12)?, months(first + later, 1, 12)?))
 }
 
-/// A period that is no range.
+/// Parses a period that is not a range.
 fn single(text: &str, order: Option<DateOrder>) -> Option<Period> {
     let text = text.trim();
     // Data frames write the years of a column with gaps as 2019.0.
@@ -145,7 +146,7 @@ fn single(text: &str, order: Option<DateOrder>) -> Option<Period> {
         ["h" | "s", part] | [part, "h"] => months(year, number(part)?, 6),
         ["m", part] => months(year, number(part)?, 1),
         ["w", part] => week(year, number(part)?),
-        // 2019.5 and 2019 5 are no months.
+        // `2019.5` and `2019 5` are not months.
         [part] if number(part).is_some() => {
             months(year, number(part)?, 1).filter(|_| text.contains(['-', '/']))
         }
@@ -158,7 +159,8 @@ fn single(text: &str, order: Option<DateOrder>) -> Option<Period> {
     }
 }
 
-/// The runs of digits and of letters in a text that has only separators between them.
+/// Splits a text into runs of digits and runs of letters. Returns `None` unless all other
+/// characters are separators between the runs.
 fn words(text: &str) -> Option<Vec<&str>> {
     let mut words = Vec::new();
     for mut rest in text.split([' ', '-', '/', '_', '.', ',']) {
@@ -189,7 +191,7 @@ fn early_year(digits: &str) -> Option<i16> {
     number(digits).filter(|_| digits.len() < 4)
 }
 
-/// That part of a year, from 1, where each part has `length` months.
+/// Divides a year into parts of `length` months, and returns the given part, counting from 1.
 fn months(year: i16, part: i16, length: i16) -> Option<Period> {
     let month = part.checked_sub(1)?.checked_mul(length)?.checked_add(1)?;
     let start = Date::new(year, i8::try_from(month).ok()?, 1).ok()?;
@@ -208,7 +210,7 @@ fn week(year: i16, week: i16) -> Option<Period> {
 mod tests {
     use super::*;
 
-    /// The first text, as a table with all of them means it.
+    /// Parses the first text in the style inferred from all the texts.
     fn read(texts: &[&str]) -> Option<String> {
         let read = period(texts[0], PeriodStyle::of(texts, None))?;
         Some(format!("{} {}", read.start, read.end))

@@ -1,4 +1,5 @@
-//! The acts that a key may have drafted: on subjects that it writes, from claims that it reads.
+//! Access control for acts: a key may draft acts on subjects that it can write, based on claims
+//! that it can read.
 
 use super::guard::GuardedDatabase;
 use crate::database::{ActError, ActPlan, ActRound, EffectPlan, ReadError};
@@ -9,8 +10,8 @@ use model::record::Subject;
 use model::{Question, RecordId};
 
 impl GuardedDatabase<'_> {
-    /// As [`crate::database::DatabaseReads::draft`]. An agent can `say` something wherever it can
-    /// write: also with a key that may not read, and while no owner answers.
+    /// Calls [`crate::database::DatabaseReads::draft`] with the key's rights. A `say` act needs
+    /// only write access: it works with a key that may not read, and while no owner responds.
     pub(crate) async fn draft(self, order: ActOrder) -> Result<ActRound, RequestFault> {
         let act = &order.act;
         self.must_write_on(&act.subject)?;
@@ -42,14 +43,15 @@ impl GuardedDatabase<'_> {
             Err(ActError::Read(error)) => return Err(error.into()),
             Err(ActError::Refused(refusal)) => return Err(refusal.into()),
         };
-        // Half an act could restore a claim under an alias.
+        // The key must be able to send every retraction: a partly applied act could restore a claim
+        // under an alias.
         for drafted in &round.draft.retractions {
             self.must_write_on(&drafted.target.subject)?;
         }
         Ok(round)
     }
 
-    /// As [`crate::database::DatabaseReads::claim_effect`], for a key that may read the question.
+    /// Calls [`crate::database::DatabaseReads::claim_effect`] if the key may read the question.
     pub(crate) async fn claim_effect(
         self,
         claim: RecordId,

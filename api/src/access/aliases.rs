@@ -1,4 +1,5 @@
-//! The aliases that a key with prefixes may list: those that bear on answers which it may read.
+//! Access control for aliases: a key restricted to prefixes lists only the aliases that affect
+//! answers it may read.
 
 use super::guard::GuardedDatabase;
 use crate::database::{AliasPlan, AliasedNames, CountingAlias, QueryPlan, ValidAt};
@@ -8,8 +9,8 @@ use model::lens::Rule;
 use model::record::Predicate;
 
 impl GuardedDatabase<'_> {
-    /// As [`crate::database::DatabaseReads::aliases`]. Cost, for a key with prefixes: a query for
-    /// each alias of predicates.
+    /// Calls [`crate::database::DatabaseReads::aliases`] with the key's rights. For a key
+    /// restricted to prefixes, this costs one query per predicate alias.
     pub(crate) async fn aliases(
         self,
         mut plan: AliasPlan,
@@ -19,7 +20,7 @@ impl GuardedDatabase<'_> {
         if plan.within == SubjectScope::Every {
             return Ok(self.database.aliases(plan).await?);
         }
-        // A page is filled, since the cursor of a short one would be the id of a hidden alias.
+        // Fill the page, because the cursor of a short page would reveal the id of a hidden alias.
         let mut shown = Vec::new();
         loop {
             let listed = self.database.aliases(plan.clone()).await?;

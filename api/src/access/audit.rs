@@ -1,12 +1,12 @@
-//! What a key with prefixes sees of the audit log: every question that names its subjects, but no
-//! answer that may be about others.
+//! Access control for the audit log: a key restricted to prefixes sees every query that names its
+//! subjects, but no answer that may involve other subjects.
 
 use crate::database::AuditPlan;
 use crate::query::{named_prefix, without_cursor};
 use api_types::access::SubjectScope;
 use api_types::admin::{AuditedAnswer, HIDDEN, PrintedIds};
 
-/// How much of an entry a key sees.
+/// How much of an audit entry a key may see.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum VisiblePart {
     Nothing,
@@ -15,8 +15,8 @@ enum VisiblePart {
 }
 
 impl AuditPlan {
-    /// Whether an entry may be found. The search itself asks this, since the cursor of a page would
-    /// tell of an entry that was taken out afterwards.
+    /// Whether the reader may see an audit entry. The search itself must check this: if entries
+    /// were filtered afterwards, a page's cursor could reveal a hidden one.
     pub fn shows(&self, entry: &AuditedAnswer) -> bool {
         match visible(entry, &self.within) {
             VisiblePart::Nothing => false,
@@ -26,7 +26,7 @@ impl AuditPlan {
     }
 }
 
-/// Cuts an entry for a reader of these subjects. Returns whether anything is left.
+/// Redacts an audit entry for a reader restricted to `scope`. Returns whether any of it is visible.
 pub(super) fn cut(entry: &mut AuditedAnswer, scope: &SubjectScope) -> bool {
     let part = visible(entry, scope);
     if part == VisiblePart::Question {
@@ -46,9 +46,9 @@ fn visible(entry: &AuditedAnswer, scope: &SubjectScope) -> VisiblePart {
     let covers = |name: &str| prefixes.iter().any(|own| own.covers(name));
     let question = &entry.question;
     let reaches_out = match (&entry.subject, named_prefix(question)) {
-        // Rules on the subjects above a context apply to it.
+        // A constraints answer includes the rules on the context's parent subjects.
         (Some(subject), _) if covers(subject) => question.starts_with("/v1/constraints"),
-        // A list of `hr://a` has `hr://ab`, too.
+        // A query for the prefix `hr://a` also lists `hr://ab`.
         (None, Some(prefix)) if covers(&prefix) => !covers(&format!("{prefix}b")),
         _ => return VisiblePart::Nothing,
     };

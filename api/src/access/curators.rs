@@ -1,7 +1,8 @@
-//! Keeps what a key does through a curator's signature within the key's prefixes.
+//! Stops a key from using a curator's signature to act outside the key's prefixes.
 //!
-//! A record about no subject counts wherever its signer is a curator. So a key may send one only if
-//! it may write on all of those subjects, or if the record would do the same without a curator.
+//! A record without a subject takes effect wherever its signer is a curator. So a key may send one
+//! only if it may write on all those subjects, or if the record would have the same effect without
+//! curator rights.
 
 use super::guard::GuardedDatabase;
 use crate::database::{DefinedPredicate, GoldPage, ListedRule, RecordError, RulePlan, SubmitError};
@@ -12,12 +13,12 @@ use model::record::Subject;
 use model::{AgentId, Envelope, Question, RecordBody, RecordId, Stamp, SubjectPrefix};
 use std::collections::BTreeMap;
 
-/// The subjects of each curator.
+/// The subjects that each curator may curate.
 #[derive(Debug)]
 pub(crate) struct CuratorReaches(BTreeMap<AgentId, SubjectScope>);
 
 impl CuratorReaches {
-    /// The subjects of each of these agents that is a curator.
+    /// Returns the scope of each curator among `agents`.
     pub(crate) fn of<'a>(
         &'a self,
         agents: &'a [AgentId],
@@ -50,8 +51,8 @@ impl GuardedDatabase<'_> {
         grant.map_or(&SubjectScope::Every, |grant| &grant.write)
     }
 
-    /// As [`crate::database::DatabaseReads::predicates`]: on the subjects `asked` for, if
-    /// the key may read them; else on those that it writes, or reads.
+    /// Calls [`crate::database::DatabaseReads::predicates`] for the first of these scopes that the
+    /// key may read: `asked`, its write scope, its read scope.
     pub(crate) async fn predicates(
         self,
         asked: Option<SubjectScope>,
@@ -63,8 +64,7 @@ impl GuardedDatabase<'_> {
         Ok(self.database.predicates(on).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::rules`]: those that apply to a subject that the key may
-    /// read.
+    /// Calls [`crate::database::DatabaseReads::rules`] for the subjects that the key may read.
     pub(crate) async fn rules(
         self,
         question: Option<Question>,
@@ -76,8 +76,9 @@ impl GuardedDatabase<'_> {
         Ok(self.database.rules(RulePlan { question, within }).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::gold_standards`]. For a `judge` only those
-    /// whose signers are curators wherever the judge is: its outcomes count on all of its subjects.
+    /// Calls [`crate::database::DatabaseReads::gold_standards`] with the key's rights. With a
+    /// `judge`, keeps only gold standards whose signer curates all the judge's subjects, because
+    /// the judge's outcomes count on all of them.
     pub(crate) async fn gold_standards(
         self,
         (after, limit): (Stamp, usize),
@@ -95,7 +96,7 @@ impl GuardedDatabase<'_> {
         Ok(page)
     }
 
-    /// Cuts an order to learn to the key's prefixes, if it has any.
+    /// Restricts a learning run to the key's prefixes, if the key has any.
     pub(crate) fn confine(self, order: LearningOrder) -> Result<LearningOrder, RequestFault> {
         let Some(grant) = self.access.grant() else {
             return Ok(order);
@@ -108,7 +109,8 @@ impl GuardedDatabase<'_> {
             return Ok(order);
         }
         let own = order.prefix.filter(|prefix| scope.contains(prefix));
-        // A run covers all that begins with its prefix: `hr://team-a` would cover `hr://team-ab`.
+        // Add a slash, because a run covers every subject that begins with its prefix:
+        // `hr://team-a` would cover `hr://team-ab`.
         let below = own.and_then(|own| match own.as_str().ends_with('/') {
             true => Some(own),
             false => Subject::new(format!("{own}/")).ok(),
@@ -121,8 +123,8 @@ impl GuardedDatabase<'_> {
         })
     }
 
-    /// Refuses the records of a batch that would count beyond the subjects that the key may write
-    /// on, unless they are refused already.
+    /// Refuses the records of a batch that would take effect outside the key's write scope.
+    /// Existing refusals are kept.
     pub(super) async fn refuse_overreach(
         self,
         batch: &[Envelope],
@@ -153,8 +155,8 @@ impl GuardedDatabase<'_> {
         }
     }
 
-    /// Whether a record about no subject concerns only what is its signers' own, or what is about
-    /// the key's subjects. The answer tells nothing of a record that the key may not read.
+    /// Whether a record without a subject affects only its signers' own records, or records about
+    /// the key's subjects. The result reveals nothing about a record that the key may not read.
     async fn stays_within(self, body: &RecordBody) -> Result<bool, RecordError> {
         let signers = body.authors().as_slice();
         let is_own = |other: &RecordBody| {

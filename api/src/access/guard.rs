@@ -25,25 +25,25 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a stream looks whether its key still holds.
+/// How often a stream checks that its access key is still valid.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// "No such record" is told at multiples of this, so that the time does not tell whether there is
-/// one that the key may not see.
+/// "No such record" responses are delayed to a multiple of this duration, so that timing does not
+/// reveal whether a hidden record exists.
 const ABSENCE_EVERY: Duration = Duration::from_millis(50);
-/// Why a node that may have missed the first key serves nothing.
+/// The error message of a node that may have missed the creation of the cluster's first key.
 const MAY_BE_CLOSED: &str = "this node refuses requests without a key until it knows that the \
     cluster is still open: ask another node, or send the request from the node's machine";
-/// A subject that no claim is about: a character that text never has.
+/// A placeholder subject without claims: a Unicode noncharacter, which real text never contains.
 pub(super) const NOBODY: &str = "\u{10ffff}";
 
-/// The database, as one request may use it.
+/// The database, restricted to the rights of one request.
 #[derive(Clone, Copy)]
 pub(crate) struct GuardedDatabase<'a> {
     pub(super) database: &'a Arc<dyn Database>,
     pub(super) access: &'a Access,
 }
 
-/// A feed that ends with the right to follow it.
+/// A feed that ends when its subscriber loses access.
 struct GuardedFeed {
     feed: Box<dyn Feed>,
     database: Arc<dyn Database>,
@@ -58,14 +58,15 @@ impl<'a> GuardedDatabase<'a> {
     ) -> Result<Self, RequestFault> {
         if access.is_anybody() {
             if database.may_miss_keys() {
-                // What keeps it from hearing the others is no secret: `/v1/ready` tells it.
+                // It is safe to say why the node cannot reach the others: `/v1/ready` shows that
+                // too.
                 let failing = database.readiness().into_iter().filter(|part| !part.ok);
                 let mut what: Vec<_> = failing.map(|part| part.detail).collect();
                 what.push(MAY_BE_CLOSED.to_owned());
                 let what = what.join("; ");
                 return Err(RequestFault::Read(ReadError::NotReady { what }));
             }
-            // The node may have heard of the first key since the request came.
+            // The node may have learned of the first key since the request arrived.
             if !database.key_ring().is_open() {
                 return Err(AccessDenied::Missing.into());
             }
@@ -73,27 +74,28 @@ impl<'a> GuardedDatabase<'a> {
         Ok(Self { database, access })
     }
 
-    /// The whole database, for operators who only look.
+    /// Returns the unrestricted database for an operator's read. Requires the scope `operate`.
     pub(crate) fn observe(self) -> Result<&'a dyn Database, RequestFault> {
         self.must_have(&KeyScope::Operate)?;
         Ok(self.database.as_ref())
     }
 
-    /// The whole database, for operators who change something.
+    /// Returns the unrestricted database for an operator's change. Requires the scope `operate`,
+    /// and that this node's keys are up to date.
     pub(crate) fn operate(self) -> Result<&'a dyn Database, RequestFault> {
         self.must_have(&KeyScope::Operate)?;
         self.must_be_current()?;
         Ok(self.database.as_ref())
     }
 
-    /// The whole database, for those who make keys.
+    /// Returns the interface that manages access keys. Requires the scope `root`.
     pub(crate) fn keys(self) -> Result<&'a dyn DatabaseKeys, RequestFault> {
         self.must_have(&KeyScope::Root)?;
         Ok(self.database.as_ref())
     }
 
-    /// The whole database, for a key that has `right` and may read every subject: no answer needs
-    /// to be cut for it.
+    /// Returns the unrestricted database if the key has `right` and may read every subject, so that
+    /// no response needs filtering.
     pub(crate) fn uncut(self, right: &KeyScope) -> Result<&'a dyn Database, RequestFault> {
         self.must_have(right)?;
         self.must_be_current()?;
@@ -103,7 +105,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(self.database.as_ref())
     }
 
-    /// Ends the key of the request, if somebody logged in with it.
+    /// Revokes the request's key, which must come from a login.
     pub(crate) async fn log_out(self) -> Result<(), RequestFault> {
         let own = self.access.grant().map(|grant| grant.id);
         let name = own.map(|id| id.to_string());
@@ -117,7 +119,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(())
     }
 
-    /// All metrics.
+    /// Returns all metrics. Requires the scope `metrics`.
     pub(crate) fn metrics(self) -> Result<String, RequestFault> {
         self.must_have(&KeyScope::Metrics)?;
         Ok(self.database.metrics())
@@ -128,19 +130,19 @@ impl<'a> GuardedDatabase<'a> {
         self.access.key_name()
     }
 
-    /// As [`crate::database::DatabaseWrites::proofs`], for a record that was taken just now.
+    /// Calls [`crate::database::DatabaseWrites::proofs`] for a record that was just accepted.
     pub(crate) async fn proofs(self, id: RecordId, home: Home) -> Vec<StorageProof> {
         self.database.proofs(id, home).await
     }
 
-    /// As [`crate::database::DatabaseWrites::submit`]. Records on subjects on which the key may not
-    /// write are refused.
+    /// Calls [`crate::database::DatabaseWrites::submit`], refusing records on subjects that the key
+    /// may not write on.
     pub(crate) async fn submit(
         self,
         batch: Vec<Envelope>,
         terms: SubmitTerms,
     ) -> Vec<Result<WriteReceipt, SubmitError>> {
-        // An upload may last for longer than its key.
+        // The key may expire or be revoked during a long upload.
         if !self.still_holds() {
             let ended = SubmitError::Forbidden(
                 "the key has expired, was revoked, or lost rights".to_owned(),
@@ -187,8 +189,8 @@ impl<'a> GuardedDatabase<'a> {
         )
     }
 
-    /// Of the authors of a batch those whose records the key may not send. New ones are enrolled,
-    /// as long as it may, once they send something that is taken.
+    /// Returns the authors in a batch whose records the key may not send. A new author is enrolled
+    /// on its first valid, permitted record, while the key may enrol more.
     async fn strangers(
         self,
         grant: &KeyGrant,
@@ -229,7 +231,7 @@ impl<'a> GuardedDatabase<'a> {
         strangers
     }
 
-    /// As [`crate::database::DatabaseReads::query`].
+    /// Calls [`crate::database::DatabaseReads::query`] for the subjects that the key may read.
     pub(crate) async fn query(self, mut plan: QueryPlan) -> Result<AnswerPage, RequestFault> {
         let scope = self.reads()?;
         if *scope == SubjectScope::Every {
@@ -249,14 +251,15 @@ impl<'a> GuardedDatabase<'a> {
         if !scope.contains(subject) {
             return Box::pin(self.query_nobody(plan)).await;
         }
-        // Without other names, the answer is that of everybody, and may be kept for all.
+        // If the subject has no other names, all keys get the same answer and can share it in the
+        // cache.
         if selection.follow_aliases || !subject.as_str().is_ascii() {
             selection.within = scope.clone();
         }
         Ok(self.database.query(plan).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::search`].
+    /// Calls [`crate::database::DatabaseReads::search`] for the subjects that the key may read.
     pub(crate) async fn search(
         self,
         mut plan: SearchPlan,
@@ -270,7 +273,8 @@ impl<'a> GuardedDatabase<'a> {
         Ok(self.database.search(plan, terms).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::count_claims`].
+    /// Calls [`crate::database::DatabaseReads::count_claims`] for the subjects that the key may
+    /// read.
     pub(crate) async fn count_claims(self, mut plan: CountPlan) -> Result<CountPage, RequestFault> {
         if self.narrows_to_nothing(&mut plan.search)? {
             return Ok(CountPage::default());
@@ -278,7 +282,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(self.database.count_claims(plan).await?)
     }
 
-    /// Cuts a search to what the key may read. Returns whether nothing is left.
+    /// Restricts a search to the subjects that the key may read. Returns `true` if none is left.
     pub(super) fn narrows_to_nothing(self, search: &mut ClaimSearch) -> Result<bool, RequestFault> {
         let scope = self.reads()?;
         search.is_confined = *scope != SubjectScope::Every;
@@ -294,7 +298,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(search.subjects.is_empty())
     }
 
-    /// The answer to the same question about a subject that has no claims.
+    /// Answers a query as if its subject had no claims.
     async fn query_nobody(self, mut plan: QueryPlan) -> Result<AnswerPage, RequestFault> {
         let nobody = Subject::new(NOBODY).or(Err(RequestFault::Internal))?;
         let asked = plan.selection.subject.replace(nobody);
@@ -308,7 +312,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(AnswerPage { names, ..page })
     }
 
-    /// As [`crate::database::DatabaseReads::record`].
+    /// Calls [`crate::database::DatabaseReads::record`], hiding a record that the key may not read.
     pub(crate) async fn record(
         self,
         id: RecordId,
@@ -325,8 +329,8 @@ impl<'a> GuardedDatabase<'a> {
         Ok(stored)
     }
 
-    /// As [`crate::database::DatabaseReads::trace`]. Of the claims that it follows, those behind
-    /// one that the key may not see are left out with it.
+    /// Calls [`crate::database::DatabaseReads::trace`] with the key's rights. The chain of
+    /// ancestors ends before the first claim that the key may not see.
     pub(crate) async fn trace(
         self,
         id: RecordId,
@@ -379,8 +383,8 @@ impl<'a> GuardedDatabase<'a> {
         Ok(trace)
     }
 
-    /// What was found, if the key may see it. Else it is not there, and that takes as long as if it
-    /// was not.
+    /// Returns the result of a lookup if the key may see it. Otherwise reports "not found", with
+    /// the same timing as for a record that does not exist.
     async fn seen<T>(
         self,
         id: RecordId,
@@ -411,12 +415,13 @@ impl<'a> GuardedDatabase<'a> {
         Err(RequestFault::NotFound("no record with that id is known"))
     }
 
-    /// Whether the key may read what a record is about.
+    /// Whether the key may read the subjects of a record.
     pub(crate) fn may_read(self, body: &RecordBody) -> bool {
         self.reads().is_ok_and(|scope| scope.takes(body))
     }
 
-    /// Why nothing counts that these agents sign together now, if that is so.
+    /// Returns why records that these agents sign together now would not count, or `None` if they
+    /// would.
     pub(crate) fn why_barred(self, agents: &[AgentId]) -> Option<&'static str> {
         let authorities = self.database.authorities();
         let is_ruled = |agent: &AgentId, word: &str| {
@@ -432,15 +437,16 @@ impl<'a> GuardedDatabase<'a> {
         (!may_speak).then_some("no operator has admitted you")
     }
 
-    /// As [`crate::database::DatabaseReads::feed`]; it ends with the key. The ids of erased records
-    /// are told whatever they were about: an id tells nothing else.
+    /// Calls [`crate::database::DatabaseReads::feed`] with the key's rights; the feed ends when the
+    /// key does. Ids of erased records are sent whatever their subject, since an id reveals nothing
+    /// else.
     pub(crate) async fn feed(self, mut plan: FeedPlan) -> Result<Box<dyn Feed>, RequestFault> {
         self.must_have(&KeyScope::Feed)?;
         plan.selection.within = self.reads()?.clone();
         Ok(self.while_admitted(self.database.feed(plan).await?))
     }
 
-    /// Ends a feed once its key is no longer what it was.
+    /// Wraps a feed so that it ends when its key expires, is revoked or loses rights.
     pub(super) fn while_admitted(self, feed: Box<dyn Feed>) -> Box<dyn Feed> {
         Box::new(GuardedFeed {
             feed,
@@ -449,7 +455,8 @@ impl<'a> GuardedDatabase<'a> {
         })
     }
 
-    /// As [`crate::database::DatabaseReads::export`].
+    /// Calls [`crate::database::DatabaseReads::export`], omitting records that the key may not
+    /// read.
     pub(crate) async fn export(
         self,
         after: Option<ExportPosition>,
@@ -469,7 +476,8 @@ impl<'a> GuardedDatabase<'a> {
         Ok(page)
     }
 
-    /// As [`crate::database::DatabaseAudit::audit`].
+    /// Calls [`crate::database::DatabaseAudit::audit`], and redacts the entries to the key's
+    /// subjects.
     pub(crate) async fn audit(self, mut plan: AuditPlan) -> Result<AuditPage, RequestFault> {
         self.must_have(&KeyScope::Audit)?;
         self.must_be_current()?;
@@ -480,7 +488,7 @@ impl<'a> GuardedDatabase<'a> {
         Ok(page)
     }
 
-    /// Which subjects it may read about.
+    /// Returns the subjects that the key may read. Fails if there are none.
     pub(crate) fn reads(self) -> Result<&'a SubjectScope, RequestFault> {
         match self.access.grant() {
             None => Ok(&SubjectScope::Every),
@@ -489,7 +497,7 @@ impl<'a> GuardedDatabase<'a> {
         }
     }
 
-    /// Refuses those who may write nothing, before they send it.
+    /// Refuses a key without any write access, before the client sends its records.
     pub(crate) fn must_write(self) -> Result<(), RequestFault> {
         match self.access.grant() {
             Some(grant) if grant.write.is_empty() => Err(self.lacks("write PREFIX")),

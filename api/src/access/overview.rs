@@ -1,4 +1,4 @@
-//! What a request may know of the database as a whole: its own rights, and when things changed.
+//! General information for a client: its own rights, and the database's current time and lenses.
 
 use super::guard::{GuardedDatabase, NOBODY};
 use crate::database::{AnswerPage, QueryPlan};
@@ -11,25 +11,25 @@ use serde::Serialize;
 
 use utoipa::ToSchema;
 
-/// What the sender of a request may do. In a list of prefixes, `*` stands for all subjects.
+/// The rights of the requesting client. In a list of prefixes, `*` stands for all subjects.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct OwnRights {
     /// Whether the cluster has no keys.
     open: bool,
     /// The name of the key; null without one.
     key: Option<String>,
-    /// The prefixes that it may read.
+    /// The subject prefixes that the client may read.
     read: Vec<String>,
-    /// The prefixes on which it may write.
+    /// The subject prefixes on which the client may write.
     write: Vec<String>,
-    /// Those it has of `feed`, `export`, `audit`, `metrics`, `operate` and `root`.
+    /// The client's other scopes, among `feed`, `export`, `audit`, `metrics`, `operate` and `root`.
     rights: Vec<String>,
     /// The prefixes of which `agent` is a curator, among those that the key may read or write.
     curates: Vec<String>,
 }
 
 impl GuardedDatabase<'_> {
-    /// The rights of the request, and those of an agent.
+    /// Returns the rights of the request, and the prefixes that `agent` curates.
     pub(crate) fn rights(self, agent: Option<AgentId>) -> OwnRights {
         let nothing = SubjectScope::of([]);
         let reads = self.reads().unwrap_or(&nothing);
@@ -73,7 +73,7 @@ impl GuardedDatabase<'_> {
         self.access.is_anybody()
     }
 
-    /// An empty page, for its time and its lenses.
+    /// Runs an empty query, to learn the current `as_of` time and lens settings.
     pub(crate) async fn present(self) -> Result<AnswerPage, RequestFault> {
         let question = Question {
             subject: Subject::new(NOBODY).or(Err(RequestFault::Internal))?,

@@ -3,12 +3,13 @@
 use api_types::access::{KeyLimits, KeyScope, LimitKind};
 use serde_json::{Map, Value};
 
-/// What an issuer says of a person.
+/// The claims about a person in a login issuer's token.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PersonClaims(pub Map<String, Value>);
 
 impl PersonClaims {
-    /// What people call them: an address that was verified, or a name, or what the issuer does.
+    /// The person's display name: the verified email address, else the user name, else the issuer's
+    /// `sub`.
     pub fn name(&self) -> Option<&str> {
         let text = |claim: &str| self.0.get(claim)?.as_str().filter(|text| !text.is_empty());
         let is_verified = self.is_verified();
@@ -18,8 +19,8 @@ impl PersonClaims {
             .or_else(|| text("sub"))
     }
 
-    /// Adds the claims of `other` that these lack. An address and the word that it was verified
-    /// always come from the same answer.
+    /// Adds missing claims from `other`. Never combines `email` with the `email_verified` of a
+    /// different address.
     pub fn complete(&mut self, mut other: Self) {
         if !self.0.contains_key("email") {
             self.0.remove("email_verified");
@@ -35,7 +36,7 @@ impl PersonClaims {
         self.0.get("email_verified") == Some(&Value::Bool(true))
     }
 
-    /// Whether a claim has a value, or has it among others.
+    /// Whether a token claim equals `wanted`, or is a list that contains it.
     fn has(&self, claim: &str, wanted: &str) -> bool {
         let is_wanted = |value: &Value| value.as_str() == Some(wanted);
         match find(&self.0, claim) {
@@ -58,11 +59,12 @@ fn find<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
     })
 }
 
-/// What people may do: `groups=dba: root; email=ann@example.com: read geo://, feed, rate 200`.
+/// The rights granted to people who log in: `groups=dba: root; email=ann@example.com: read geo://,
+/// feed, rate 200`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PersonGrants(Vec<PersonGrant>);
 
-/// What those may do of whom the issuer says something.
+/// The rights granted to people whose token has a given claim and value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct PersonGrant {
     claim: String,
@@ -72,7 +74,7 @@ struct PersonGrant {
 }
 
 impl PersonGrants {
-    /// Reads grants as settings have them. `size` reads a number of bytes, like `10GiB`.
+    /// Parses grants in the syntax of the settings. `size` parses a number of bytes, like `10GiB`.
     pub fn parse(text: &str, size: fn(&str) -> Option<u64>) -> Option<Self> {
         let grants = text.split(';').map(str::trim);
         let grants = grants.filter(|grant| !grant.is_empty());
@@ -82,7 +84,7 @@ impl PersonGrants {
             .map(Self)
     }
 
-    /// All that a person may do.
+    /// Returns the scopes of all grants that match a person.
     pub fn scopes(&self, person: &PersonClaims) -> Vec<KeyScope> {
         let theirs = self.of(person);
         let mut scopes: Vec<_> = theirs.flat_map(|grant| grant.scopes.clone()).collect();
@@ -91,14 +93,14 @@ impl PersonGrants {
         scopes
     }
 
-    /// Of each limit the highest value that a grant of the person sets. A grant that sets none
-    /// lifts none.
+    /// Returns the highest value that the person's grants set for each limit. A grant that omits a
+    /// limit does not lift it.
     pub fn limits(&self, person: &PersonClaims) -> KeyLimits {
         let theirs = self.of(person).map(|grant| grant.limits);
         theirs.fold(KeyLimits::default(), KeyLimits::highest)
     }
 
-    /// Whether a grant is about a claim that is missing among these.
+    /// Whether any grant depends on a token claim that `person` lacks.
     pub fn need_more_than(&self, person: &PersonClaims) -> bool {
         let lacks = |claim: &str| find(&person.0, claim).is_none();
         let mut claims = self.0.iter().map(|grant| grant.claim.as_str());
@@ -132,7 +134,8 @@ impl PersonGrant {
         Some(Self {
             claim: Some(claim.trim().to_owned()).filter(|claim| !claim.is_empty())?,
             value: Some(value.trim().to_owned()).filter(|value| !value.is_empty())?,
-            // Limits come with rights: a client chooses which claims it has the node look up.
+            // A grant with only limits is invalid: a client could evade it, since the client
+            // chooses which claims the node looks up.
             scopes: Some(scopes).filter(|scopes| !scopes.is_empty())?,
             limits,
         })

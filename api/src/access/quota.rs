@@ -15,45 +15,47 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// How long another node's usage report is valid.
 const REPORT_TTL: Duration = Duration::from_secs(5);
-/// The most clients that are counted apart. Beyond that, those of one network share a count.
+/// The maximum number of clients that are metered separately. Further networks share one account,
+/// as do further agents of a key.
 const ACCOUNTS_MAX: usize = 10_000;
-/// A client that sent nothing for so long may be forgotten.
+/// The idle time after which a client's account may be dropped.
 const IDLE_AFTER: Duration = Duration::from_secs(60);
-/// So many refused requests in a row are a program that has gone wrong.
+/// The number of consecutive invalid requests after which a client is blocked as faulty.
 const REFUSED_MAX: u32 = 100;
-/// It is answered with 429 for so long. If the next request is refused, too, it goes on.
+/// How long a faulty client gets 429. The block is renewed if its next request is invalid too.
 const CLOSED_FOR: Duration = Duration::from_secs(10);
 
-/// What was used: in a second, or in all.
+/// A client's usage, either in one second or in total.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuotaUse {
-    /// Requests.
+    /// The number of requests.
     pub requests: u64,
     /// Bytes, sent and received.
     pub bytes: u64,
-    /// Microseconds until requests were answered.
+    /// The time spent serving requests, in microseconds.
     pub time_us: u64,
 }
 
-/// What a node has counted for a key since it started.
+/// A key's usage on this node since the node started.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyTotals {
-    /// What people call the key.
+    /// The name of the key.
     pub name: String,
-    /// What it used.
+    /// The key's total usage.
     pub used: QuotaUse,
     /// How many requests were over a limit.
     pub refused: u64,
 }
 
-/// Whose requests are counted together.
+/// The client that a quota account belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum QuotaHolder {
     Key(KeyId),
-    /// An agent under a family of keys, which nodes tell each other of as of a key; see
-    /// [`Self::agent`].
+    /// An agent under a key family. The second id stands for the agent in usage reports between
+    /// nodes; see [`Self::agent`].
     Agent(KeyId, KeyId),
-    /// In a cluster without keys; none stands for all that are too many to count apart.
+    /// A client network, in a cluster without keys. `None` is the shared account for networks
+    /// beyond `ACCOUNTS_MAX`.
     Network(Option<ClientNetwork>),
 }
 
@@ -66,17 +68,17 @@ pub(crate) enum QuotaLimit {
     Parallel,
     /// Too many requests in a row were refused.
     Refused,
-    /// Of an agent.
+    /// The records per second of one agent.
     Records,
     AgentBytes,
 }
 
-/// Where a client stands with a limit.
+/// A rate limit, and how much of it a client has left.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct QuotaStanding {
     pub(crate) limit: u64,
     pub(crate) left: u64,
-    /// In how many seconds all of it is there again; after a refusal, some of it.
+    /// Seconds until the full quota is available again; after a refusal, until some of it is.
     pub(crate) reset_s: u32,
 }
 
@@ -87,11 +89,11 @@ pub struct QuotaExceeded {
     pub(crate) standing: QuotaStanding,
 }
 
-/// Counts what clients use.
+/// Meters the usage of clients, and enforces their limits.
 #[derive(Debug, Default)]
 pub struct QuotaMeter {
     state: Mutex<MeterState>,
-    /// What they have stored in all.
+    /// The total bytes that each client has stored.
     pub storage: StorageMeter,
 }
 
@@ -100,9 +102,9 @@ struct MeterState {
     accounts: BTreeMap<QuotaHolder, QuotaAccount>,
     /// The last usage report of each other node, and when it arrived.
     reports: BTreeMap<u64, (Duration, Vec<(KeyId, QuotaUse)>)>,
-    /// The sum of that.
+    /// Each key's usage on other nodes: the sum of `reports`.
     elsewhere: BTreeMap<KeyId, QuotaUse>,
-    /// How many nodes the cluster has, this one among them.
+    /// The number of nodes in the cluster, including this one.
     nodes: usize,
 }
 
@@ -112,24 +114,24 @@ type Amounts = [f64; 3];
 #[derive(Debug, Default)]
 struct QuotaAccount {
     name: String,
-    /// What may be used at once. Below zero: more was used than there was.
+    /// The remaining allowance; negative if the client has overdrawn it.
     left: Amounts,
     at: Duration,
-    /// What was used in the second that lasts, and in the one before.
+    /// The usage in the current second and in the previous one.
     seconds: [Amounts; 2],
     total: Amounts,
     over_limit: u64,
     under_way: u64,
     refused_in_row: u32,
     closed_until: Duration,
-    /// Of a client with a limit for time: how many of its reads are answered at once. Unbounded
-    /// concurrent reads would take far more than its time before the first answer is counted.
+    /// Bounds the concurrent reads of a client with a processing time limit. Without a bound, the
+    /// client could far exceed its limit before the first read is charged.
     turns: Option<Arc<Semaphore>>,
-    /// The limit for time that `turns` was made for.
+    /// The processing time limit that `turns` was sized for.
     time_ms: Option<u64>,
 }
 
-/// A request that is under way; dropping it ends that.
+/// Counts a request as in flight until dropped.
 #[derive(Debug)]
 pub(crate) struct QuotaPass {
     meter: Arc<QuotaMeter>,
@@ -139,7 +141,8 @@ pub(crate) struct QuotaPass {
 }
 
 impl QuotaHolder {
-    /// An agent under a family of keys; none stands for all that are too many to count apart.
+    /// The holder for an agent under a key family. `None` selects the family's shared account for
+    /// agents beyond `ACCOUNTS_MAX`.
     fn agent(family: KeyId, agent: Option<&AgentId>) -> Self {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&family.0);
@@ -149,7 +152,7 @@ impl QuotaHolder {
         Self::Agent(family, id)
     }
 
-    /// As what the nodes of a cluster tell each other of it.
+    /// The holder's id in usage reports between nodes; `None` for a network, which is not reported.
     fn id(&self) -> Option<KeyId> {
         match self {
             Self::Key(id) | Self::Agent(_, id) => Some(*id),
@@ -221,7 +224,7 @@ impl QuotaMeter {
         })
     }
 
-    /// Lets a record of so many bytes through, if its agent is within the limits of the key.
+    /// Admits a record of the given size if its agent is within the key's per-agent limits.
     pub(crate) fn admit_record(
         self: &Arc<Self>,
         family: KeyId,
@@ -252,7 +255,7 @@ impl QuotaMeter {
         Ok(())
     }
 
-    /// What keys and their agents used here in the last second, for the other nodes.
+    /// Returns the last second's usage of keys and agents on this node, to report to other nodes.
     pub fn last_second(&self, now: Duration) -> Vec<(KeyId, QuotaUse)> {
         let state = self.state();
         let used = |(holder, account): (&QuotaHolder, &QuotaAccount)| {
@@ -263,19 +266,19 @@ impl QuotaMeter {
         state.accounts.iter().filter_map(used).collect()
     }
 
-    /// Hears what keys used at another node in its last second.
+    /// Records another node's report of its last second's usage.
     pub fn hear(&self, node: u64, used: Vec<(KeyId, QuotaUse)>, now: Duration) {
         let mut state = self.state();
         state.reports.insert(node, (now, used));
         state.sum_up(now);
     }
 
-    /// Learns how many nodes the cluster has.
+    /// Sets the number of nodes in the cluster.
     pub fn set_nodes(&self, nodes: usize) {
         self.state().nodes = nodes;
     }
 
-    /// What keys used here since the node started.
+    /// Returns each key's usage on this node since the node started.
     pub fn totals(&self) -> Vec<KeyTotals> {
         let state = self.state();
         let totals = |(holder, account): (&QuotaHolder, &QuotaAccount)| match holder {
@@ -291,12 +294,13 @@ impl QuotaMeter {
 }
 
 impl MeterState {
-    /// The account for a client; that of all others once there are too many.
+    /// Chooses the account to charge: the client's own, or a shared one once there are too many
+    /// accounts.
     fn holder(&mut self, holder: QuotaHolder, now: Duration) -> QuotaHolder {
         if self.accounts.len() < ACCOUNTS_MAX || self.accounts.contains_key(&holder) {
             return holder;
         }
-        // The control plane has room for few keys, and metrics show them.
+        // Never evict a key: the control plane bounds their number, and metrics show their totals.
         self.accounts.retain(|holder, account| {
             let is_key = matches!(holder, QuotaHolder::Key(_));
             is_key || account.under_way > 0 || now < account.at + IDLE_AFTER
@@ -344,7 +348,7 @@ impl MeterState {
 }
 
 impl QuotaAccount {
-    /// Adds what has become free since the last time: a second's worth at most.
+    /// Refills the allowance for the elapsed time, up to one second's worth.
     fn refill(&mut self, grants: &[Option<f64>; 3], now: Duration) {
         self.seconds = self.seconds_at(now);
         let passed = now.saturating_sub(self.at).as_secs_f64();
@@ -354,7 +358,7 @@ impl QuotaAccount {
         }
     }
 
-    /// What was used in the second in which `now` lies, and in the one before.
+    /// Returns the usage in the second that contains `now`, and in the previous one.
     fn seconds_at(&self, now: Duration) -> [Amounts; 2] {
         let [current, _] = self.seconds;
         match now.as_secs().saturating_sub(self.at.as_secs()) {
@@ -364,7 +368,7 @@ impl QuotaAccount {
         }
     }
 
-    /// About what was used in the second that ends now.
+    /// Estimates the usage in the second that ends at `now`.
     fn last_second(&self, now: Duration) -> Amounts {
         let [current, before] = self.seconds_at(now);
         let rest = 1.0 - f64::from(now.subsec_micros()) / 1e6;
@@ -418,14 +422,14 @@ impl QuotaAccount {
 }
 
 impl QuotaPass {
-    /// Waits until it is the request's turn, if its client has a limit for time; until this is
-    /// dropped it is.
+    /// Waits for a concurrency permit. Returns `None` at once if the client has no processing time
+    /// limit.
     pub(crate) async fn turn(&self) -> Option<OwnedSemaphorePermit> {
         let turns = Arc::clone(self.turns.as_ref()?);
         turns.acquire_owned().await.ok()
     }
 
-    /// Refuses a request whose client has used up its time since it was let through.
+    /// Refuses an admitted request if its client has since used up its processing time.
     pub(crate) fn check_time(&self, now: Duration) -> Result<(), QuotaExceeded> {
         let mut state = self.meter.state();
         let grants = state.grants(&self.holder, &self.limits, now);
@@ -444,8 +448,8 @@ impl QuotaPass {
         Err(exceeded)
     }
 
-    /// Counts what the request used. Returns after how long the client is within its limits again,
-    /// for streams, which go on more slowly then.
+    /// Charges usage to the client. Returns the time until it is within its limits again, which is
+    /// used to throttle streams.
     pub(crate) fn charge(&self, used: QuotaUse, now: Duration) -> Duration {
         let mut state = self.meter.state();
         let grants = state.grants(&self.holder, &self.limits, now);
@@ -459,8 +463,8 @@ impl QuotaPass {
         Duration::try_from_secs_f64(waits.fold(0.0, f64::max)).unwrap_or(Duration::MAX)
     }
 
-    /// Counts what the request used at its end, and whether it was refused because of what it said.
-    /// Returns where the client stands with its requests, if they have a limit.
+    /// Charges the final usage of a request, and records whether it was refused as invalid. Returns
+    /// the client's remaining request quota, if it has a request limit.
     pub(crate) fn end(
         &self,
         used: QuotaUse,
@@ -497,12 +501,12 @@ impl Drop for QuotaPass {
     }
 }
 
-/// How much may be saved up: that of a second, and one request in any case.
+/// The burst size for a rate: one second's worth, and at least one request.
 fn room(grant: f64) -> f64 {
     grant.max(1.0)
 }
 
-/// An amount without its fraction; none below zero.
+/// Rounds an amount down; negative amounts become zero.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
@@ -512,7 +516,7 @@ fn whole(amount: f64) -> u64 {
     amount as u64
 }
 
-/// As many turns as fill the time.
+/// Creates a semaphore with one permit per second of the processing time limit, rounded up.
 fn turns(limits: &KeyLimits) -> Option<Arc<Semaphore>> {
     let seconds = limits.time_ms?.div_ceil(1_000).max(1);
     let turns = usize::try_from(seconds).unwrap_or(Semaphore::MAX_PERMITS);
@@ -555,7 +559,7 @@ mod tests {
         meter.admit(QuotaHolder::Key(KEY), "a", limits, at(ms))
     }
 
-    /// How many of these requests a second are let through, over ten seconds.
+    /// Sends `each` requests a second to every meter for ten seconds, and counts those admitted.
     fn flood(meters: &[Arc<QuotaMeter>], each: u64, are_in_touch: bool) -> usize {
         let mut through = 0;
         for ms in (0..10_000).step_by(usize::try_from(1000 / each).unwrap()) {
@@ -682,7 +686,7 @@ mod tests {
         );
         drop(turn);
         assert!(waits.await.is_some());
-        // It waited for longer than there was time for both.
+        // The first request used up the time limit while the second was waiting.
         assert_eq!(
             second.check_time(at(500)).unwrap_err().limit,
             QuotaLimit::TimeMs

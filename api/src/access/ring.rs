@@ -7,14 +7,14 @@ use model::AgentId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What the key of an operator on the machine of the node is called.
+/// The key name shown for an operator on the node's own machine.
 const MACHINE: &str = "(this machine)";
 
-/// All keys, those that have ended too.
+/// All access keys of the cluster, including expired and revoked ones.
 #[derive(Clone, Debug, Default)]
 pub struct KeyRing {
     keys: BTreeMap<KeyId, HeldKey>,
-    /// Agents that belong to a key.
+    /// The key family that each enrolled agent belongs to.
     enrolled: BTreeMap<AgentId, KeyId>,
     machine: Option<MachineToken>,
 }
@@ -22,36 +22,36 @@ pub struct KeyRing {
 #[derive(Clone, Debug)]
 struct HeldKey {
     hash: blake3::Hash,
-    /// Whether somebody logged in with it, and will again.
+    /// Whether the key was issued by a login, whose holder can log in again.
     is_persons: bool,
     ends_at: Option<u64>,
     grant: Arc<KeyGrant>,
 }
 
-/// What a key allows.
+/// The rights and limits of a key.
 #[derive(Debug)]
 pub(super) struct KeyGrant {
     pub(super) id: KeyId,
-    /// Agents belong to all keys of a family, and these share their limits.
+    /// The id shared by a key and its rotated successors, which share enrolled agents and limits.
     pub(super) family: KeyId,
     pub(super) name: String,
     pub(super) read: SubjectScope,
     pub(super) write: SubjectScope,
-    /// Whose records it may send; none: everybody's.
+    /// The agents whose records the key may send; `None` allows all agents.
     pub(super) signers: Option<KeySigners>,
     scopes: BTreeSet<KeyScope>,
     pub(super) limits: KeyLimits,
 }
 
-/// Whose records a key may send.
+/// The agents whose records a key may send.
 #[derive(Debug, Default)]
 pub(super) struct KeySigners {
     pub(super) named: BTreeSet<AgentId>,
-    /// How many agents may join them.
+    /// How many agents the key may enrol, besides the named ones.
     pub(super) enrols: u32,
 }
 
-/// What a request may do.
+/// The rights of a request.
 #[derive(Clone, Debug)]
 pub struct Access(Holder);
 
@@ -65,31 +65,31 @@ enum Holder {
     Key(Arc<KeyGrant>),
 }
 
-/// Why a request may do nothing.
+/// Why a request failed authentication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AccessDenied {
-    /// Send a key.
+    /// The request has no access key.
     #[error("this cluster requires an access key: send `Authorization: Bearer …`")]
     Missing,
-    /// Ask an operator for another one.
+    /// The key is not known. Ask an operator for another one.
     #[error("there is no such key")]
     Unknown,
-    /// Ask an operator for another one.
+    /// The key has expired or was revoked. Ask an operator for another one.
     #[error("the key has expired, or was revoked")]
     Ended,
-    /// Try again, or ask another node.
+    /// The node has not received the cluster's keys yet. Retry, or ask another node.
     #[error(
         "keys: this node does not have those of a cluster yet; ask another node, or send the \
          request from the node's machine"
     )]
     Unconfirmed,
-    /// Get another token from the issuer.
+    /// The login token was refused. Get another one from the issuer.
     #[error("the token is not accepted: {0}")]
     NotVouched(&'static str),
 }
 
 impl KeyRing {
-    /// These keys, and the secret of this machine.
+    /// Builds a ring from the cluster's keys and this machine's token.
     pub fn new<'a>(
         keys: impl IntoIterator<Item = &'a ClientKey>,
         machine: Option<MachineToken>,
@@ -104,7 +104,7 @@ impl KeyRing {
             let hash = blake3::Hash::from_hex(&key.hash).ok()?;
             let ids = (id, key.family()?);
             let grant = KeyGrant::new(ids, key.name.clone(), scopes, key.limits).into();
-            // Whatever the clock here says.
+            // A revoked key is invalid regardless of this node's clock.
             let ends_at = key.revoked_at.map(|_| 0).or(key.expires_at);
             Some((
                 id,
@@ -123,35 +123,35 @@ impl KeyRing {
         }
     }
 
-    /// The same with these agents, each with its key.
+    /// Sets the enrolled agents, each with its key family.
     #[must_use]
     pub fn with_enrolled(self, enrolled: BTreeMap<AgentId, KeyId>) -> Self {
         Self { enrolled, ..self }
     }
 
-    /// To which family of keys an agent belongs, if one of them has not ended.
+    /// Returns the key family that an agent is enrolled in, if that family is still active.
     pub fn key_of(&self, agent: &AgentId, now_ms: u64) -> Option<KeyId> {
         let family = self.enrolled.get(agent)?;
         self.has(*family, now_ms).then_some(*family)
     }
 
-    /// Whether a key of a family has not ended. Agents of people stay theirs until they log in
-    /// again.
+    /// Whether a family has a valid key. Expired login keys count too, so that people keep their
+    /// agents between logins.
     pub fn has(&self, family: KeyId, now_ms: u64) -> bool {
         let mut keys = self.keys.values();
         keys.any(|key| key.grant.family == family && (key.is_persons || key.lasts(now_ms)))
     }
 
-    /// Whether requests need no key. Keys that have ended still close a cluster.
+    /// Whether requests need no key. Even an expired or revoked key keeps the cluster closed.
     pub fn is_open(&self) -> bool {
         self.keys.is_empty()
     }
 
-    /// What a request with this token may do at a time.
+    /// Authenticates a request's token at `now_ms`, and returns its rights.
     ///
     /// # Errors
     ///
-    /// [`AccessDenied`].
+    /// [`AccessDenied`] if a key is required and the token is missing, unknown, expired or revoked.
     pub fn admit(&self, token: Option<&str>, now_ms: u64) -> Result<Access, AccessDenied> {
         let token = token.map(|text| AccessToken::parse(text).ok_or(AccessDenied::Unknown));
         let holder = match token {
@@ -160,14 +160,14 @@ impl KeyRing {
             {
                 Holder::Machine
             }
-            // Other services may be behind the same proxy, with credentials of their own.
+            // Ignore the token: it may be meant for another service behind the same proxy.
             _ if self.is_open() => Holder::Anybody,
             None => return Err(AccessDenied::Missing),
             Some(Err(denied)) => return Err(denied),
             Some(Ok(AccessToken::Machine(_))) => return Err(AccessDenied::Unknown),
             Some(Ok(AccessToken::Key(id, secret))) => {
                 let known = self.keys.get(&id);
-                // The comparison takes as long for any wrong secret.
+                // Hashes are compared in constant time.
                 let key = known
                     .filter(|key| key.hash == blake3::hash(&secret))
                     .ok_or(AccessDenied::Unknown)?;
@@ -180,8 +180,8 @@ impl KeyRing {
         Ok(Access(holder))
     }
 
-    /// Whether an access that was admitted earlier still would be, with no fewer rights and no
-    /// lower limits.
+    /// Whether access that was granted earlier is still valid, with no fewer rights and no lower
+    /// limits.
     pub fn still_admits(&self, access: &Access, now_ms: u64) -> bool {
         match &access.0 {
             Holder::Anybody => self.is_open(),
@@ -253,7 +253,7 @@ impl KeyGrant {
         }
     }
 
-    /// Whether it allows all that an earlier grant of the same key did.
+    /// Whether this grant allows everything that an earlier grant of the same key did.
     fn covers(&self, earlier: &Self) -> bool {
         if std::ptr::eq(self, earlier) {
             return true;
@@ -281,7 +281,7 @@ impl KeyGrant {
 }
 
 impl Access {
-    /// The key, if there is one.
+    /// The rights and limits of the request's key, if it has one.
     pub(super) fn grant(&self) -> Option<&KeyGrant> {
         match &self.0 {
             Holder::Anybody | Holder::Machine => None,
@@ -298,21 +298,21 @@ impl Access {
         }
     }
 
-    /// Whose use is counted, and what it may use.
+    /// The key's family, name and limits, for metering; `None` without a key.
     pub(crate) fn quota(&self) -> Option<(KeyId, &str, &KeyLimits)> {
         let grant = self.grant()?;
         Some((grant.family, &grant.name, &grant.limits))
     }
 
-    /// Whether it is that of everybody, in a cluster without keys.
+    /// Whether this is anonymous access to a cluster without keys.
     pub(crate) fn is_anybody(&self) -> bool {
         matches!(self.0, Holder::Anybody)
     }
 
-    /// Whether it has a right that is not about subjects.
+    /// Whether the request has a right that does not depend on subjects, such as `export`.
     pub(super) fn has(&self, right: &KeyScope) -> bool {
         match &self.0 {
-            // The first key is made on the machine itself.
+            // The first key must be created on the node's own machine.
             Holder::Anybody => *right != KeyScope::Root,
             Holder::Machine => true,
             Holder::Key(grant) => {

@@ -1,7 +1,7 @@
-//! Decides which sources a key with prefixes may read.
+//! Decides which sources a key restricted to prefixes may read.
 //!
-//! A source has no subject, and anybody can name any id as the source of a claim. So a claim that
-//! the key may read shows a source only if the key's holder cannot have made it up:
+//! A source has no subject, and anybody can name any id as the source of a claim. So a readable
+//! claim gives access to its source only if the key's holder cannot have fabricated the citation:
 //!
 //! - an author of the source signed the claim, or
 //! - the key may not write on the claim's subject, and the source's authors cite it nowhere.
@@ -19,21 +19,21 @@ use model::search::{ClaimSearch, CountedField};
 use model::{AgentId, RecordId};
 use std::num::NonZeroUsize;
 
-/// How many pages of claims on a source are gone through, and their length.
+/// The maximum number of pages that are scanned for claims citing a source.
 const PAGES_MAX: usize = 16;
 const QUESTIONS_A_PAGE: NonZeroUsize = NonZeroUsize::new(100).expect("it is not zero");
-/// Of how many authors of a source the claims are looked for.
+/// The maximum number of a source's authors whose claims are searched for citations.
 const AUTHORS_MAX: usize = 8;
 
 impl GuardedDatabase<'_> {
-    /// The key, if some sources are hidden from it.
+    /// The key's id if it is restricted to prefixes, so that some sources are hidden from it.
     pub(crate) fn confined_key(self) -> Option<KeyId> {
         let grant = self.access.grant()?;
         (grant.read != SubjectScope::Every).then_some(grant.id)
     }
 
-    /// Whether the key may read a source with these authors. `citing` are authors of claims that
-    /// rest on it and that the request was shown; they may save a search.
+    /// Whether the key may read a source with these authors. `citing` lists the authors of citing
+    /// claims that the request was already shown, which can save a search.
     pub(crate) async fn may_read_source(
         self,
         (source, authors): (RecordId, &[AgentId]),
@@ -77,8 +77,8 @@ impl GuardedDatabase<'_> {
         })
     }
 
-    /// Whether the text index has a claim that the key may read, by this agent, on this source. It
-    /// is quick however many others there are, but may be behind or switched off.
+    /// Whether the text index has a readable claim by this agent that cites this source. The index
+    /// is fast however many claims there are, but may lag or be disabled.
     async fn index_has_citation(self, (source, agent): (RecordId, Option<AgentId>)) -> bool {
         let plan = CountPlan {
             search: ClaimSearch {
@@ -95,8 +95,8 @@ impl GuardedDatabase<'_> {
         counted.is_ok_and(|counted| !counted.names.is_empty())
     }
 
-    /// Whether a claim rests on a source, by this agent and on a subject of `within` that `counts`.
-    /// `None` if there are too many claims to tell.
+    /// Whether the agent cites the source in a claim whose subject is in `within` and passes
+    /// `counts`. `None` if there are too many claims to tell.
     async fn is_cited(
         self,
         (source, agent): (RecordId, Option<AgentId>),

@@ -7,13 +7,14 @@ use api_types::access::KeyId;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Bytes by the family of keys that stored them.
+/// The stored bytes of each key family.
 pub type StoredBytes = BTreeMap<KeyId, u64>;
 
-/// The least room for retractions beyond a limit, so that one with the longest reason fits.
+/// The minimum allowance for retractions beyond a storage limit: enough for one with the longest
+/// reason.
 const RETRACTION_BYTES_MIN: u64 = 8 * 1024;
 
-/// Counts what clients store.
+/// Counts the bytes that clients store.
 #[derive(Debug, Default)]
 pub struct StorageMeter(Mutex<StorageState>);
 
@@ -30,7 +31,7 @@ impl StorageMeter {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What a family of keys has stored.
+    /// Returns the bytes that a key family has stored.
     pub(crate) fn stored(&self, family: KeyId) -> u64 {
         let state = self.state();
         let sums = [&state.reported, &state.unreported].map(|sums| sums.get(&family).copied());
@@ -47,7 +48,7 @@ impl StorageMeter {
         room.saturating_sub(retractions)
     }
 
-    /// Counts what a family of keys stored here.
+    /// Adds bytes that a key family stored through this node.
     pub(crate) fn add(&self, family: KeyId, bytes: u64) {
         if bytes > 0 {
             add(&mut self.state().unreported, family, bytes);
@@ -59,8 +60,8 @@ impl StorageMeter {
         self.state().unreported.clone()
     }
 
-    /// Takes the cluster's totals. They include `own`, which this node counted as unreported so
-    /// far.
+    /// Updates the cluster's totals. They now include `own`, which is subtracted from this node's
+    /// unreported bytes.
     pub fn hear(&self, reported: StoredBytes, own: &StoredBytes) {
         let mut state = self.state();
         state.reported = reported;
@@ -71,8 +72,8 @@ impl StorageMeter {
     }
 }
 
-/// The id under which the retractions are counted that a family stored beyond its limit. They are
-/// part of the family's own sum as well.
+/// The account id for the retractions that a key family stored beyond its limit. Those bytes count
+/// towards the family's own total too.
 pub fn retraction_account(KeyId(family): KeyId) -> KeyId {
     KeyId(family.map(|byte| !byte))
 }

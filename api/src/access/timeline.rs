@@ -1,4 +1,4 @@
-//! The views of timelines, cut to the subjects of a key.
+//! Tables, histories and other views, restricted to the subjects that a key may read.
 
 use super::guard::GuardedDatabase;
 use crate::database::{
@@ -13,7 +13,7 @@ use model::{Question, RecordId, Stamp};
 use std::ops::RangeInclusive;
 
 impl GuardedDatabase<'_> {
-    /// As [`crate::database::DatabaseReads::history`].
+    /// Calls [`crate::database::DatabaseReads::history`] within the key's read scope.
     pub(crate) async fn history(
         self,
         question: Question,
@@ -26,13 +26,13 @@ impl GuardedDatabase<'_> {
         Ok(self.database.history(question, plan).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::table`].
+    /// Calls [`crate::database::DatabaseReads::table`] within the key's read scope.
     pub(crate) async fn table(self, mut plan: TablePlan) -> Result<TablePage, RequestFault> {
         plan.terms.selection.within = self.reads()?.clone();
         Ok(self.database.table(plan).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::count_rows`].
+    /// Calls [`crate::database::DatabaseReads::count_rows`] within the key's read scope.
     pub(crate) async fn count_rows(
         self,
         mut plan: TablePlan,
@@ -41,19 +41,19 @@ impl GuardedDatabase<'_> {
         Ok(self.database.count_rows(plan).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::review`].
+    /// Calls [`crate::database::DatabaseReads::review`] within the key's read scope.
     pub(crate) async fn review(self, mut plan: ReviewPlan) -> Result<ReviewState, RequestFault> {
         plan.table.terms.selection.within = self.reads()?.clone();
         Ok(self.database.review(plan).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::decisions`].
+    /// Calls [`crate::database::DatabaseReads::decisions`] within the key's read scope.
     pub(crate) async fn decisions(self, mut plan: TablePlan) -> Result<DecisionPage, RequestFault> {
         plan.terms.selection.within = self.reads()?.clone();
         Ok(self.database.decisions(plan).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::follow_table`].
+    /// Calls [`crate::database::DatabaseReads::follow_table`] within the key's read scope.
     pub(crate) async fn follow_table(
         self,
         mut plan: TableFeedPlan,
@@ -62,13 +62,13 @@ impl GuardedDatabase<'_> {
         Ok(self.while_admitted(self.database.follow_table(plan).await?))
     }
 
-    /// As [`crate::database::DatabaseReads::changes`].
+    /// Calls [`crate::database::DatabaseReads::changes`] within the key's read scope.
     pub(crate) async fn changes(self, mut plan: ChangesPlan) -> Result<ChangesPage, RequestFault> {
         plan.terms.selection.within = self.reads()?.clone();
         Ok(self.database.changes(plan).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::contested`].
+    /// Calls [`crate::database::DatabaseReads::contested`] within the key's read scope.
     pub(crate) async fn contested(
         self,
         plan: ContestedPlan,
@@ -76,12 +76,12 @@ impl GuardedDatabase<'_> {
         Ok(self.database.contested(self.reads()?.clone(), plan).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::authors`].
+    /// Calls [`crate::database::DatabaseReads::authors`] within the key's read scope.
     pub(crate) async fn authors(self, plan: AuthorsPlan) -> Result<SurveyedAuthors, RequestFault> {
         Ok(self.database.authors(self.reads()?.clone(), plan).await?)
     }
 
-    /// As [`crate::database::DatabaseReads::import_times`].
+    /// Calls [`crate::database::DatabaseReads::import_times`] within the key's read scope.
     pub(crate) async fn import_times(
         self,
         source: RecordId,

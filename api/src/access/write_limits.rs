@@ -9,11 +9,12 @@ use model::canonical::canonical_bytes;
 use model::{Envelope, RecordBody};
 use std::sync::Arc;
 
-/// What became of an envelope.
+/// The result of submitting one envelope.
 type SubmitResult = Result<WriteReceipt, SubmitError>;
 
 impl GuardedDatabase<'_> {
-    /// As [`crate::database::DatabaseWrites::submit`], as far as the limits of a key allow.
+    /// Calls [`crate::database::DatabaseWrites::submit`], refusing records that exceed the key's
+    /// limits.
     pub(super) async fn submit_within_limits(
         self,
         grant: &KeyGrant,
@@ -37,7 +38,7 @@ impl GuardedDatabase<'_> {
         in_order(refusals, self.submit_if_room(grant, batch, terms).await)
     }
 
-    /// The same as far as the key may store more. At its limit it may still retract.
+    /// Submits a batch subject to the key's storage limit. At its limit, a key may still retract.
     async fn submit_if_room(
         self,
         grant: &KeyGrant,
@@ -79,7 +80,7 @@ impl GuardedDatabase<'_> {
         self.database.meter().storage.stored(grant.family)
     }
 
-    /// Hands a batch over, and counts what of it is new if the key may store only so much.
+    /// Submits a batch. If the key has a storage limit, charges it for the new records.
     async fn store(
         self,
         grant: &KeyGrant,
@@ -97,7 +98,7 @@ impl GuardedDatabase<'_> {
         let family = grant.family;
         let sizes: Vec<_> = batch.iter().map(size).collect();
         let count = batch.len();
-        // The client may hang up, and its records stay all the same.
+        // Use a separate task, so that stored records are charged even if the client disconnects.
         let store = Box::pin(async move {
             let answers = database.submit(batch, terms).await;
             let new = answers.iter().zip(sizes);
@@ -115,13 +116,13 @@ impl GuardedDatabase<'_> {
     }
 }
 
-/// What a record counts for: its canonical bytes and its signatures, however many nodes keep it.
+/// The bytes charged for a record: its canonical form and signatures, regardless of replication.
 fn size(envelope: &Envelope) -> u64 {
     let signatures = size_of_val(envelope.signatures());
     (canonical_bytes(envelope.body()).len() + signatures) as u64
 }
 
-/// Whether a record is kept that was not there before.
+/// Whether a write stored a new record, even with too few copies.
 fn is_new(answer: &SubmitResult) -> bool {
     match answer {
         Ok(receipt) => matches!(receipt.outcome, SubmitOutcome::Created(_)),
@@ -129,14 +130,14 @@ fn is_new(answer: &SubmitResult) -> bool {
     }
 }
 
-/// What is left of a batch without what is refused.
+/// Removes the refused envelopes from a batch.
 pub(super) fn unrefused(batch: Vec<Envelope>, refusals: &[Option<SubmitError>]) -> Vec<Envelope> {
     let all = batch.into_iter().zip(refusals);
     let left = all.filter_map(|(envelope, refusal)| refusal.is_none().then_some(envelope));
     left.collect()
 }
 
-/// The answers to a whole batch, from the refusals and the answers to what was left.
+/// Merges the refusals with the results of the submitted envelopes, in the batch's original order.
 pub(super) fn in_order(
     refusals: Vec<Option<SubmitError>>,
     answers: Vec<SubmitResult>,

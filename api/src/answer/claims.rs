@@ -1,4 +1,4 @@
-//! Claims as readers see them, with the numbers behind the decision.
+//! Renders claims for clients, with the weights behind the lens's decision.
 
 use super::{explain, values};
 use crate::database::{AnswerDetail, ClaimView, ClaimWindow, ResolvedQuestion};
@@ -14,12 +14,13 @@ use model::timeline::PERIOD_META_KEY;
 use model::{AgentId, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most outdated claims that a brief answer lists, and the most that are not valid.
+/// The maximum number of excluded claims that a brief answer lists for each of the reasons
+/// `outdated` and `not_valid`.
 const BRIEF_EXCLUDED_MAX: usize = 10;
 /// The most values that a competing statement shows.
 const STATED_VALUES_MAX: usize = 1_000;
 
-/// The claims of one question, as a resolution numbers them.
+/// The claims of one question, addressed by the indexes that its resolution uses.
 #[derive(Clone, Copy)]
 pub(super) struct NumberedClaims<'a> {
     question: &'a model::Question,
@@ -31,9 +32,9 @@ pub(super) struct NumberedClaims<'a> {
     pub(super) rule: Rule,
     pub(super) version: LensVersion,
     tells_statements: bool,
-    /// Of claims that did not win.
+    /// How much detail is shown for claims that did not win.
     detail: AnswerDetail,
-    /// Of long lists.
+    /// The part of each list of claims that is shown.
     window: ClaimWindow,
 }
 
@@ -54,12 +55,12 @@ impl<'a> NumberedClaims<'a> {
         }
     }
 
-    /// The same, with a part of each list of claims.
+    /// Restricts each list of claims to `window`.
     pub(super) fn within(self, window: ClaimWindow) -> Self {
         Self { window, ..self }
     }
 
-    /// What the claim says, and what it counts for.
+    /// Returns the claim at an index, with the lens's appraisal of it.
     pub(super) fn get(&self, number: usize) -> Option<(&'a ClaimView, &'a ClaimAppraisal)> {
         self.views.get(number).zip(self.appraisals.get(number))
     }
@@ -80,7 +81,7 @@ impl<'a> NumberedClaims<'a> {
         self.summary?.kind.map(|kind| kind.as_str().into())
     }
 
-    /// The unit of a claim's number. Answers under version 4 name none.
+    /// The unit of a numeric claim. Answers under lens version 4 show no units.
     pub(super) fn unit(&self, view: &'a ClaimView) -> Option<&'a str> {
         let summary = self.summary?;
         let defined = summary.implied_units.get(&view.id).unwrap_or(&summary.unit);
@@ -108,7 +109,8 @@ impl<'a> NumberedClaims<'a> {
         self.others(&decision.beside)
     }
 
-    /// The claims that hold, unless the winner and those beside it already stand in their order.
+    /// Renders the list of claims that hold. They are omitted if the list is just the winner
+    /// followed by the `beside` claims.
     pub(super) fn list(&self, decision: &lens::WinningClaim) -> HeldList {
         let list = &decision.list;
         if !self.tells_statements || list.claims.is_empty() {
@@ -145,7 +147,7 @@ impl<'a> NumberedClaims<'a> {
             .collect()
     }
 
-    /// A claim that did not win, with as much detail as is asked for.
+    /// Reduces a claim that did not win to the requested level of detail.
     fn other(&self, claim: Option<Claim>) -> Option<Claim> {
         match self.detail {
             AnswerDetail::Full => claim,
@@ -169,8 +171,8 @@ impl<'a> NumberedClaims<'a> {
         })
     }
 
-    /// What the lens compared, in a unit for readers; nothing where it is a time that the claim
-    /// shows already.
+    /// The weight by which the lens ranked a claim, scaled for display. `None` under `recency`,
+    /// which ranks by a time that the claim already shows.
     pub(super) fn weight(&self, ranked: &lens::RankedClaim) -> Option<Decimal> {
         match self.rule {
             Rule::Recency => None,
@@ -201,7 +203,7 @@ impl<'a> NumberedClaims<'a> {
         })
     }
 
-    /// The conflict among all candidates, which has a kind.
+    /// Renders the conflict among all candidates, including its kind and severity.
     pub(super) fn whole_conflict(&self, conflict: &lens::LensConflict) -> Conflict {
         let shown = self.conflict(conflict);
         Conflict {
@@ -262,13 +264,13 @@ impl<'a> NumberedClaims<'a> {
         numbers.iter().filter_map(|number| self.views.get(*number))
     }
 
-    /// The values of the first of these claims, as many as a list shows.
+    /// Returns the values of the given claims, up to the list length limit.
     pub(super) fn objects(&self, numbers: &[usize]) -> Vec<ClaimObject> {
         let views = self.viewed(numbers).take(self.window.max);
         views.map(|view| object(&view.assertion.object)).collect()
     }
 
-    /// Their units, unless all have that of the claim `shown`.
+    /// Returns the units of the given claims, or an empty list if all have the unit of `shown`.
     pub(super) fn other_units(&self, shown: &'a ClaimView, numbers: &[usize]) -> Vec<String> {
         let units = || {
             self.viewed(numbers)
@@ -298,7 +300,7 @@ impl<'a> NumberedClaims<'a> {
         })
     }
 
-    /// One of these claims for each spelling other than that of the first.
+    /// Picks one claim for each spelling that differs from the first claim's.
     fn variants(&self, claims: &[usize]) -> Vec<usize> {
         let variant = |claim: usize| *self.summary?.variants.get(claim)?;
         let mut seen = BTreeSet::new();
@@ -306,7 +308,7 @@ impl<'a> NumberedClaims<'a> {
         distinct.skip(1).copied().collect()
     }
 
-    /// The first claim of a row.
+    /// The strongest claim that states a constraint.
     pub(super) fn strongest(
         &self,
         constraint: &lens::RuleValue,
@@ -326,8 +328,8 @@ impl<'a> NumberedClaims<'a> {
         })
     }
 
-    /// The excluded claims that are shown. A brief answer grows neither with its authors' past,
-    /// nor with other periods.
+    /// Renders the excluded claims. A brief answer caps outdated claims and those of other periods,
+    /// so that it does not grow with the question's history.
     pub(super) fn all_excluded(&self, all: &[lens::ExcludedClaim]) -> Vec<Excluded> {
         let is_cut = self.version >= LensVersion::V6
             && self.detail == AnswerDetail::Brief

@@ -1,4 +1,4 @@
-//! The rules for a context, from the answers to several questions.
+//! Renders the constraints on a context, by combining the answers to several questions.
 
 use super::claims::NumberedClaims;
 use crate::database::{AnswerDetail, AnswerPage, ResolvedQuestion};
@@ -7,7 +7,7 @@ use api_types::answer::{Binding, Constraints, ConstraintsAnswer, Unbinding};
 use model::lens::{ClaimValue, LensOutcome};
 use model::record::{SourceClass, Subject};
 
-/// A rule, with what it is ordered and compared by.
+/// A constraint with the keys for sorting it and for detecting conflicts.
 struct ComparedRule<'a> {
     binding: query::Binding,
     tier: SourceClass,
@@ -15,7 +15,7 @@ struct ComparedRule<'a> {
     shown: Binding,
 }
 
-/// Renders the answers about `context` and what stands above it, nearest first.
+/// Renders the answers about `context` and its parent subjects, nearest first.
 pub(crate) fn render(context: &Subject, page: AnswerPage) -> ConstraintsAnswer {
     let mut rules: Vec<_> = page
         .answers
@@ -53,7 +53,7 @@ pub(crate) fn render(context: &Subject, page: AnswerPage) -> ConstraintsAnswer {
     }
 }
 
-/// The values of the rules that bind so, ascending.
+/// Returns the sorted values of the rules with the given binding.
 fn values<'a>(rules: &[ComparedRule<'a>], binding: query::Binding) -> Vec<ClaimValue<'a>> {
     let mut values: Vec<_> = rules
         .iter()

@@ -10,11 +10,11 @@ use api_types::answer::{DecidingRecord, ListedDecision};
 use model::lens::DECISION_META_KEY;
 use model::lens::{LensConflict, LensOutcome};
 
-/// The most values whose support a contested question shows.
+/// The maximum number of values that a contested question lists with their support.
 const SUPPORTED_VALUES_MAX: usize = 100;
 
 impl ResolvedQuestion {
-    /// The skeptic's conflict as clients are told it.
+    /// Renders a conflict of the lens `skeptic` for clients.
     pub fn shown_conflict(&self, conflict: &LensConflict) -> Conflict {
         NumberedClaims::of(self, AnswerDetail::Brief).conflict(conflict)
     }
@@ -29,7 +29,7 @@ impl ResolvedQuestion {
     }
 }
 
-/// The values of an answer with their support, best first; none unless its lens picks a winner.
+/// The values of an answer with their support, best first; empty unless its lens picks a winner.
 pub(crate) fn supported_values(answer: &ResolvedQuestion) -> Vec<SupportedValue> {
     let LensOutcome::Decision(decision) = &answer.resolution.outcome else {
         return Vec::new();
@@ -46,7 +46,7 @@ pub(crate) fn values_left_out(answer: &ResolvedQuestion) -> Option<usize> {
     (left_out > 0).then_some(left_out)
 }
 
-/// A decided cell, with the records of the curators' statement that counts.
+/// Renders a decided cell, with the records that make up the decision in force.
 pub(crate) fn listed_decision(cell: &DecidedCell) -> Option<ListedDecision> {
     let answer = &cell.answer;
     let decision = values::decision(NumberedClaims::of(answer, AnswerDetail::Brief))?;

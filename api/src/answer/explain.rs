@@ -20,7 +20,7 @@ const QUOTED_CHARS_MAX: usize = 60;
 /// The most units or values that a sentence lists.
 const NAMED_MAX: usize = 5;
 
-/// Why this claim won.
+/// Explains why the winning claim won.
 pub(super) fn decision(decision: Option<&WinningClaim>, claims: NumberedClaims<'_>) -> String {
     let Some(decision) = decision else {
         return "Nothing won, because there was no candidate.".into();
@@ -30,7 +30,7 @@ pub(super) fn decision(decision: Option<&WinningClaim>, claims: NumberedClaims<'
     why_it_won(decision, claims) + &synonyms(claims) + &unlike_units(ranked, claims)
 }
 
-/// A further sentence, if values agree only by a rule.
+/// An extra sentence if values agree only because a rule makes them synonyms; otherwise empty.
 fn synonyms(claims: NumberedClaims<'_>) -> String {
     let rule = claims.support().and_then(|support| support.rule.as_ref());
     let rule = rule.filter(|rule| rule.joins_synonyms);
@@ -40,7 +40,8 @@ fn synonyms(claims: NumberedClaims<'_>) -> String {
     })
 }
 
-/// "5c1e0b7a takes the largest", if a rule has chosen the winner.
+/// Describes how a rule chose the winner, as in "5c1e0b7a takes the largest"; `None` if no rule
+/// did.
 fn rule_choice(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<String> {
     let KnownRule { id, rule, .. } = &*claims.support()?.rule.as_ref()?.known;
     let choice = if decision.reason == DecidingReason::RuleFallback {
@@ -63,7 +64,8 @@ fn rule_choice(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<St
     Some(format!("{:.8} {choice}", id.to_string()))
 }
 
-/// Why the winner won, if a rule has chosen it. `sources` tells who states it.
+/// Explains why the winner won, if a rule chose it. `sources` describes who states the winning
+/// value.
 fn ruled(decision: &WinningClaim, sources: &str, claims: NumberedClaims<'_>) -> Option<String> {
     let choice = rule_choice(decision, claims)?;
     let support = claims.support()?;
@@ -83,7 +85,7 @@ fn ruled(decision: &WinningClaim, sources: &str, claims: NumberedClaims<'_>) -> 
     Some(format!("{evidence}. Rule {choice}."))
 }
 
-/// A further sentence, if the numbers of these claims have different units.
+/// An extra sentence if the numbers of these claims have different units; otherwise empty.
 fn unlike_units(among: impl Iterator<Item = usize>, claims: NumberedClaims<'_>) -> String {
     if !claims.summary().is_some_and(|one| one.has_unlike_units) {
         return String::new();
@@ -101,7 +103,7 @@ fn unlike_units(among: impl Iterator<Item = usize>, claims: NumberedClaims<'_>) 
     });
     let more = (units.len() > NAMED_MAX).then(|| "…".to_owned());
     let named = named.chain(more).collect::<Vec<_>>().join(", ");
-    // Of two units, neither converts to the other. Of more, some may.
+    // If there are just two units, they are not convertible. Among more units, some may be.
     match claims.version >= LensVersion::V6 && units.len() > 2 {
         true => format!(" Not all of these units are compared: {named}."),
         false => format!(" Numbers in different units are not compared: {named}."),
@@ -118,7 +120,8 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
     }
     let winner = &decision.winner;
     let first = decision.runners_up.first();
-    // Where only the id parts the winner from a claim that agrees, the reason is about another.
+    // If the first runner-up has the winner's weight, it may state the same value: compare with an
+    // opposing claim instead.
     let is_level = |first: &&RankedClaim| first.weight == winner.weight;
     let second = match first.filter(is_level) {
         Some(_) => opponent(decision, claims).or(first),
@@ -161,7 +164,7 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
                 tier(winner, claims),
                 tier(second, claims)
             ),
-            // Answers under version 4, which tell no support, keep their bytes.
+            // Answers under lens version 4, which have no support data, must stay byte-identical.
             Some(second) => {
                 format!(
                     "it counts as {}, the best runner-up as {}",
@@ -198,7 +201,7 @@ fn why_it_won(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
     )
 }
 
-/// The sentence for a tie under a lens that counts authors; none under version 4.
+/// Explains a tie under a lens that counts authors; always `None` under lens version 4.
 fn tied_count(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<String> {
     let counts = matches!(claims.rule, Rule::Consensus | Rule::VoteAwareConsensus);
     claims.support().filter(|_| counts)?;
@@ -220,7 +223,7 @@ fn tied_count(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<Str
 fn beside(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
     match decision.beside.len() {
         0 => String::new(),
-        // Answers under version 4, which tell no support, keep their bytes.
+        // Answers under lens version 4, which have no support data, must stay byte-identical.
         1 if claims.support().is_some() || claims.version >= LensVersion::V6 => {
             " 1 more stands beside it.".into()
         }
@@ -228,8 +231,8 @@ fn beside(decision: &WinningClaim, claims: NumberedClaims<'_>) -> String {
     }
 }
 
-/// Why an ordered list holds under `evidence`, if something opposes it. Its rival may have the very
-/// same values, so to compare one of each would tell nothing.
+/// Explains why an opposed, ordered list won under `evidence`. The rival list may have the same
+/// values in another order, so comparing single values would explain nothing.
 fn opposed_list(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<String> {
     let list = &decision.list;
     if claims.version < LensVersion::V6 || !list.is_ordered {
@@ -270,7 +273,7 @@ fn opposed_list(decision: &WinningClaim, claims: NumberedClaims<'_>) -> Option<S
     Some(format!("{start} list [{values}] holds because {why}."))
 }
 
-/// Why a value won under `evidence`.
+/// Explains why a value won under the lens `evidence`.
 fn evidence(
     decision: &WinningClaim,
     support: &WinnerSupport,
@@ -331,7 +334,7 @@ fn evidence(
     [sentence.as_str(), end, beside(decision, claims).as_str()].concat()
 }
 
-/// Why the winner won where counting does not tell: an opposing value has as many voices, or more.
+/// Explains why the winner won although an opposing value has at least as many voices.
 fn outweighed(support: &WinnerSupport, claims: NumberedClaims<'_>) -> Option<String> {
     let winning = support.rows.first()?;
     let rival = (support.rows.iter()).find(|row| !row.stands && row.voices >= winning.voices)?;
@@ -348,7 +351,7 @@ fn outweighed(support: &WinnerSupport, claims: NumberedClaims<'_>) -> Option<Str
     })
 }
 
-/// How many opposing values behind the first weigh as much as the winner's.
+/// Counts the opposing values that tie with the winner, apart from the first.
 fn further_tied(support: &WinnerSupport, version: LensVersion) -> usize {
     if version >= LensVersion::V6 {
         return support.tied.saturating_sub(1);
@@ -359,7 +362,7 @@ fn further_tied(support: &WinnerSupport, version: LensVersion) -> usize {
     level.count().saturating_sub(1)
 }
 
-/// The source or the author of the winner.
+/// Names the winner's source, or else its first author.
 fn source_name(winner: &RankedClaim, claims: NumberedClaims<'_>) -> String {
     let author = || {
         let first = claims
@@ -374,7 +377,7 @@ fn source_name(winner: &RankedClaim, claims: NumberedClaims<'_>) -> String {
     (claims.winning_source.map(shortened).or_else(author)).unwrap_or_default()
 }
 
-/// The same, with its record if one was learned.
+/// Names the winner's source or author, with its track record if one was learned.
 fn source(winner: &RankedClaim, support: &WinnerSupport, claims: NumberedClaims<'_>) -> String {
     let name = source_name(winner, claims);
     let record = support.records.get(winner.claim).copied().flatten();
@@ -393,7 +396,7 @@ fn source(winner: &RankedClaim, support: &WinnerSupport, claims: NumberedClaims<
     }
 }
 
-/// The first runner-up that opposes the winner; under version 4 the first of all.
+/// The first runner-up that opposes the winner; under lens version 4, simply the first runner-up.
 fn opponent<'d>(decision: &'d WinningClaim, claims: NumberedClaims<'_>) -> Option<&'d RankedClaim> {
     let opposes = |other: &&RankedClaim| {
         (claims.support()).is_none_or(|support| !values::stands(support, other.claim))
@@ -401,7 +404,7 @@ fn opponent<'d>(decision: &'d WinningClaim, claims: NumberedClaims<'_>) -> Optio
     decision.runners_up.iter().find(opposes)
 }
 
-/// The best runner-up that says something else than the winner.
+/// The best runner-up whose value differs from the winner's.
 fn other_value<'d>(
     decision: &'d WinningClaim,
     claims: NumberedClaims<'_>,
@@ -420,7 +423,7 @@ fn other_value<'d>(
         .find(|other| value(other) != value(&decision.winner))
 }
 
-/// The tier that counts, and the one that is claimed if that is another.
+/// Names a claim's effective tier, and its declared tier if that differs.
 fn tier(ranked: &RankedClaim, claims: NumberedClaims<'_>) -> String {
     let Some((view, appraisal)) = claims.get(ranked.claim) else {
         return "unknown".into();
@@ -434,7 +437,7 @@ fn tier(ranked: &RankedClaim, claims: NumberedClaims<'_>) -> String {
     }
 }
 
-/// Who states a rule.
+/// Explains how many authors state a constraint, and its strongest tier.
 pub(super) fn constraint(constraint: &RuleValue, tier: SourceClass) -> String {
     let authors = match constraint.authors.len() {
         1 => "1 author states it".to_owned(),
@@ -446,7 +449,7 @@ pub(super) fn constraint(constraint: &RuleValue, tier: SourceClass) -> String {
     )
 }
 
-/// How contested it is.
+/// Explains how contested a question is.
 pub(super) fn conflict(conflict: &LensConflict, claims: NumberedClaims<'_>) -> String {
     let rows = conflict.values.iter();
     let firsts = rows.filter_map(|row| row.claims.first().copied());
@@ -482,7 +485,7 @@ fn verdict(conflict: &LensConflict, version: LensVersion) -> String {
     }
 }
 
-/// Why a claim was no candidate: the word, the sentence, and the records that made it so.
+/// Why a claim was excluded: the reason code, its explanation, and the records that caused it.
 pub(super) struct ExclusionExcuse {
     pub(super) reason: &'static str,
     pub(super) explanation: String,
@@ -491,7 +494,7 @@ pub(super) struct ExclusionExcuse {
     pub(super) outdated_by: Option<RecordId>,
 }
 
-/// Why a claim was no candidate. `said` has what retractions say, by their ids.
+/// Explains why a claim was excluded. `said` maps the ids of retractions to their reasons.
 pub(super) fn exclusion(
     exclusion: ExclusionReason,
     said: &BTreeMap<RecordId, String>,
@@ -600,8 +603,8 @@ fn quoted_claim(claim: usize, claims: NumberedClaims<'_>) -> String {
     ["“", shortened(text).as_str(), "”"].concat()
 }
 
-/// A unit is its author's text. From version 6 on it is quoted unless it is a symbol, so that it
-/// cannot pass for a part of the sentence.
+/// Formats a unit, which is untrusted text. From lens version 6 on it is quoted unless it is a
+/// symbol, so that it cannot pass for part of the sentence.
 fn unit_text(unit: &str, version: LensVersion) -> String {
     let is_of_a_symbol = |letter: char| letter.is_alphanumeric() || "%‰°/^$€£¥".contains(letter);
     match version < LensVersion::V6 || unit.chars().all(is_of_a_symbol) {
@@ -617,7 +620,7 @@ fn shortened(text: &str) -> String {
     }
 }
 
-/// A time as people write it; its milliseconds where the calendar ends.
+/// Formats a time as RFC 3339, or as milliseconds if it is outside the calendar's range.
 fn date(timestamp: model::Timestamp) -> String {
     let time = i64::try_from(timestamp.ms())
         .ok()

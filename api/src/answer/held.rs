@@ -1,4 +1,4 @@
-//! An answer in short.
+//! Summarises an answer as the values that hold.
 
 use super::claims::{NumberedClaims, object};
 use super::explain;
@@ -10,7 +10,8 @@ use model::lens::{LensOutcome, WinningClaim};
 /// The most values of a list that are shown.
 const VALUES_MAX: usize = 100;
 
-/// What holds in an answer by a lens that picks a winner; none if the question has no claim.
+/// Summarises an answer by a lens that picks a winner. `answer` is `None` if the question has no
+/// claim.
 pub(crate) fn held_answer(answer: Option<&ResolvedQuestion>) -> HeldAnswer {
     let claims = answer.map(|answer| NumberedClaims::of(answer, AnswerDetail::Brief));
     let held = answer.map(held).unwrap_or_default();

@@ -29,13 +29,14 @@ use serde_json::value::{RawValue, to_raw_value};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The most claims of which an answer lists all unless it is asked for a part.
+/// The maximum number of claims for which an answer shows complete lists by default.
 const LISTED_MAX: usize = 100_000;
-/// How many of a list it shows else; `meta.more_claims` says where it goes on.
+/// The default list length in an answer with more than `LISTED_MAX` claims. `meta.more_claims` says
+/// where to continue.
 const SHOWN_OF_LARGE: usize = 1_000;
 
-/// Renders a page. Claims that the database numbered wrongly are left out rather than failing the
-/// answer. An answer of more than `bytes_max` shows a shorter part of its lists.
+/// Renders a page. A claim index that is out of range is skipped rather than failing the answer. An
+/// answer larger than `bytes_max` has its lists shortened.
 pub(crate) fn render(
     plan: &QueryPlan,
     digest: impl FnOnce() -> QueryDigest,
@@ -68,7 +69,8 @@ pub(crate) fn render(
     }
 }
 
-/// The lens of a page: the one that was named, else that of its only answer, else the default.
+/// The lens to report for a page: the requested one, else that of its only answer, else the
+/// default.
 pub(crate) fn lens_of(plan: &QueryPlan, page: &AnswerPage) -> Lens {
     let own = || match (page.answers.as_slice(), &page.relayed) {
         ([alone], _) => Some(alone.resolution.lens),
@@ -77,15 +79,16 @@ pub(crate) fn lens_of(plan: &QueryPlan, page: &AnswerPage) -> Lens {
     plan.lens.or_else(own).unwrap_or(page.lenses.default_lens)
 }
 
-/// The lens that a printed answer names. Only subject and predicate stand before it, and in those
-/// each quotation mark has a backslash.
+/// Extracts the lens from a serialised answer. A text search is safe: only the subject and
+/// predicate precede the lens, and their quotation marks are escaped.
 fn named_in(answer: &str) -> Option<Lens> {
     let (head, _) = answer.split_once(",\"winner\":")?;
     let (_, word) = head.split_once(",\"lens\":\"")?;
     Lens::from_word(word.strip_suffix('"')?)
 }
 
-/// An answer as JSON, and the part of its lists that it shows: one claim of each at least.
+/// Serialises an answer, shortening its lists to fit `bytes_max`, but not below one claim each.
+/// Returns the JSON and the window used.
 fn fitted(
     question: &database::ResolvedQuestion,
     plan: &QueryPlan,
@@ -95,7 +98,7 @@ fn fitted(
     let mut window = question.shown(plan.claims);
     let mut text = match plan.claims {
         ClaimWindow::ALL => question.text(detail),
-        // Such a part is asked for once.
+        // A partial answer is requested only once, so it is not cached.
         _ => print(&answer(question, detail, window)),
     };
     while text.get().len() > bytes_max && window.max > 1 {
@@ -108,14 +111,14 @@ fn fitted(
 }
 
 impl database::ResolvedQuestion {
-    /// The answer as clients are told it, JSON. Cost: next to nothing after the first time.
+    /// Returns the answer as JSON for clients. The JSON is cached after the first call.
     pub fn text(&self, detail: AnswerDetail) -> Arc<RawValue> {
         self.printed
             .with(detail)
             .get_or_make(|| print(&answer(self, detail, self.shown(ClaimWindow::ALL))))
     }
 
-    /// Which part of its lists an answer shows to somebody who asks for this one.
+    /// Returns the window to show: `asked`, unless that is all of a very large answer.
     fn shown(&self, asked: ClaimWindow) -> ClaimWindow {
         if asked == ClaimWindow::ALL && self.claims.len() > LISTED_MAX {
             ClaimWindow {
@@ -128,7 +131,7 @@ impl database::ResolvedQuestion {
     }
 }
 
-/// An answer as JSON, with a part of its lists.
+/// Serialises an answer with its lists restricted to `window`.
 pub(crate) fn print_part(
     question: &database::ResolvedQuestion,
     window: ClaimWindow,
@@ -136,14 +139,14 @@ pub(crate) fn print_part(
     print(&answer(question, AnswerDetail::Full, window))
 }
 
-/// An answer as JSON. There is nothing in one that could not be printed.
+/// Serialises an answer as JSON, which cannot fail.
 fn print(answer: &Answer) -> Arc<RawValue> {
     to_raw_value(answer)
         .unwrap_or_else(|error| unreachable!("an answer is plain values: {error}"))
         .into()
 }
 
-/// How a page came about.
+/// Builds the `meta` object of a page.
 fn meta(lens: Lens, page: AnswerPage) -> Meta {
     let is_summed_up = page
         .answers
@@ -198,7 +201,7 @@ fn unanswered(damaged: database::DamagedQuestion) -> Unanswered {
     }
 }
 
-/// Where the lists of an answer go on, if they do.
+/// Returns where an answer's lists continue after `window`; `None` if no claims follow.
 fn more(answer: &database::ResolvedQuestion, window: ClaimWindow) -> Option<MoreClaims> {
     let resolution = &answer.resolution;
     let told = |length: usize| {

@@ -13,7 +13,7 @@ pub(crate) fn shown_period(answer: &ResolvedQuestion) -> Option<ShownPeriod> {
     named_period(answer.period?, answer.candidates())
 }
 
-/// A period under the name that one of these claims gives it.
+/// Renders a period, labelled with the name that one of these claims gives it.
 pub(crate) fn named_period<'a>(
     period: Validity,
     claims: impl Iterator<Item = &'a ClaimView>,

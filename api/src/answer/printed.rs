@@ -1,14 +1,14 @@
-//! Answers that a node prints once, and sends from where it keeps them.
+//! Answers that are serialised once, cached, and sent without copying.
 
 use api_types::answer::QueryResult;
 use axum::body::Bytes;
 use serde_json::value::RawValue;
 use std::sync::Arc;
 
-/// An [`Answer`] as JSON, which a node prints once and then keeps.
+/// An [`Answer`] as JSON, serialised once and then cached.
 pub(crate) type PrintedAnswer = Arc<RawValue>;
 
-/// An answer that is sent from where it is kept.
+/// Lets a cached answer back a `Bytes` without being copied.
 struct Kept(PrintedAnswer);
 
 impl AsRef<[u8]> for Kept {
@@ -17,7 +17,7 @@ impl AsRef<[u8]> for Kept {
     }
 }
 
-/// The result as JSON, in pieces: each answer stays where it is.
+/// Serialises the result as chunks of JSON, without copying the cached answers.
 pub(crate) fn into_pieces(result: QueryResult<PrintedAnswer>) -> Vec<Bytes> {
     let mut pieces = Vec::with_capacity(2 * result.answers.len() + 2);
     pieces.push(Bytes::from_static(b"{\"answers\":["));

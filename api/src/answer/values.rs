@@ -4,7 +4,7 @@ use super::claims::{NumberedClaims, object};
 use api_types::answer::{AnswerSupport, Decimal, ShownDecision, ShownSpread, SupportedValue};
 use model::lens::{CuratorDecision, DECISION_META_KEY, ValueRow, WinnerSupport, WinningClaim};
 
-/// The support of a winner; its rows go up to `last_row`.
+/// Renders the support for a winner, listing value rows up to and including `last_row`.
 pub(super) fn support(
     winning: Option<&WinningClaim>,
     last_row: usize,
@@ -29,7 +29,7 @@ pub(super) fn support(
     }
 }
 
-/// Whether a claim states the winner's value, or one beside it.
+/// Whether a claim states the winning value, or a value that holds alongside it.
 pub(super) fn stands(support: &WinnerSupport, claim: usize) -> bool {
     let row = support.row_of.get(claim).copied().flatten();
     (row.and_then(|row| support.rows.get(row))).is_some_and(|row| row.stands)

@@ -1,4 +1,4 @@
-//! Types of acts: what a database is asked to draft, and what it answers.
+//! Types for drafting acts: requests, drafts and errors.
 
 use super::ReadError;
 use api_types::access::SubjectScope;
@@ -6,44 +6,44 @@ use api_types::acts::ActOrder;
 use model::acts::{ActDraft, ActRefusal};
 use model::{Question, RecordId};
 
-/// One round of an act.
+/// A request to draft one round of an act's records.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ActPlan {
-    /// What the client asks for.
+    /// The act that the client requested.
     pub order: ActOrder,
     /// The subjects whose aliases are followed.
     pub within: SubjectScope,
-    /// The version of the formats that is active.
+    /// The cluster's active format version.
     pub format: u16,
 }
 
-/// A stored claim whose effect is wanted.
+/// A request for the effect of a stored claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EffectPlan {
-    /// Its id.
+    /// The id of the claim.
     pub claim: RecordId,
-    /// Its question.
+    /// The subject and predicate of the claim.
     pub question: Question,
     /// The subjects whose aliases are followed.
     pub within: SubjectScope,
 }
 
-/// The drafts of one round.
+/// The records drafted in one round of an act.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ActRound {
     /// The records, and their effect.
     pub draft: ActDraft,
-    /// That of the next round, if there is one.
+    /// The cursor for the next round, if there is one.
     pub cursor: Option<String>,
 }
 
-/// Why an act has no drafts.
+/// Why an act could not be drafted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ActError {
     /// The act cannot be carried out as it is.
     #[error(transparent)]
     Refused(#[from] ActRefusal),
-    /// As for any read.
+    /// Reading the existing claims failed.
     #[error(transparent)]
     Read(#[from] ReadError),
 }

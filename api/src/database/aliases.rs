@@ -4,39 +4,39 @@ use api_types::access::SubjectScope;
 use model::RecordId;
 use model::record::{Predicate, Subject};
 
-/// Which aliases are listed.
+/// A request for a page of aliases.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AliasPlan {
-    /// Only those with a greater id.
+    /// Lists only aliases with a greater id than this.
     pub after: Option<RecordId>,
-    /// The most that are listed.
+    /// The maximum number of aliases to list.
     pub limit: usize,
-    /// Of aliases of subjects only those between two such subjects.
+    /// A subject alias is listed only if both its subjects are in this scope.
     pub within: SubjectScope,
-    /// The pairs that curators have stated to be distinct, in place of the aliases.
+    /// Whether to list the pairs that curators have declared distinct, instead of the aliases.
     pub are_refused: bool,
 }
 
-/// An alias that counts.
+/// An alias that is in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountingAlias {
-    /// The record that states it.
+    /// The id of the alias record.
     pub id: RecordId,
-    /// What it states.
+    /// The two names that the alias links.
     pub names: AliasedNames,
 }
 
 /// Two names of one thing; the second is the preferred one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AliasedNames {
-    /// Of a subject.
+    /// Two names of one subject.
     Subjects(Subject, Subject),
-    /// Of a predicate.
+    /// Two names of one predicate.
     Predicates(Predicate, Predicate),
 }
 
 impl AliasPlan {
-    /// Whether these names are `within` it.
+    /// Whether an alias with these names is in the plan's scope.
     pub fn shows(&self, names: &AliasedNames) -> bool {
         match names {
             AliasedNames::Subjects(from, to) => {

@@ -1,5 +1,5 @@
-//! Types of the audit log: each question with its client and answer, and other requests with their
-//! clients.
+//! Types of the audit log, which records queries with their clients and answers, and other requests
+//! with their clients.
 
 use api_types::access::SubjectScope;
 use api_types::admin::{AuditedAnswer, PrintedIds};
@@ -8,34 +8,35 @@ use model::{RecordId, Stamp, Timestamp};
 use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
-/// A question that was answered just now.
+/// A query that was just answered, for the audit log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AskedQuestion {
-    /// Where it came from.
+    /// The client's IP address.
     pub address: Option<IpAddr>,
-    /// What the client calls itself.
+    /// The client's self-declared name.
     pub agent: Option<String>,
-    /// The name of the key that it has.
+    /// The name of the client's access key.
     pub key: Option<String>,
-    /// Path and parameters: repeating this request gives the same answer, as far as it was stable.
+    /// The path and parameters. Repeating this request gives the same answer, if its time was
+    /// stable.
     pub question: String,
     /// The subject of the query, if it named one.
     pub subject: Option<String>,
-    /// The lens.
+    /// The name of the lens that resolved the query.
     pub lens: &'static str,
-    /// The version of its rules; none for a search that found nothing.
+    /// The lens version; `None` for a search that found nothing.
     pub lens_version: Option<u32>,
-    /// Up to when accepted records were seen.
+    /// The answer covers records accepted up to this time.
     pub as_of: Stamp,
-    /// The claims in the answer, the first `AUDITED_IDS_MAX` of them.
+    /// The ids of the first `AUDITED_IDS_MAX` claims in the answer.
     pub ids: Vec<RecordId>,
-    /// How many claims there are in it.
+    /// The total number of claims in the answer.
     pub claims: u64,
-    /// Whether it drew on other names of its subjects.
+    /// Whether the answer drew on aliases of its subjects.
     pub is_aliased: bool,
-    /// `result` as it was sent, piece by piece.
+    /// The bytes of `result` as they were sent, in chunks.
     pub result: Vec<Bytes>,
-    /// What is kept of that.
+    /// The digest that the audit log stores in place of `result`.
     pub digest: ResultDigest,
 }
 
@@ -44,12 +45,12 @@ pub struct AskedQuestion {
 #[derive(Clone, Debug, Default)]
 pub struct ResultDigest(Arc<OnceLock<DigestedResult>>);
 
-/// A result in short.
+/// The hash and claim ids of a query result.
 #[derive(Clone, Debug)]
 pub struct DigestedResult {
-    /// The BLAKE3 of it, in hex.
+    /// The BLAKE3 hash of the result, in hex.
     pub hash: String,
-    /// The ids of the claims in it.
+    /// The ids of the claims in the result.
     pub ids: PrintedIds,
 }
 
@@ -60,7 +61,7 @@ impl ResultDigest {
     }
 }
 
-/// It follows from the result.
+/// All digests compare equal, because a digest is only a cache derived from its result.
 impl PartialEq for ResultDigest {
     fn eq(&self, _: &Self) -> bool {
         true
@@ -69,61 +70,60 @@ impl PartialEq for ResultDigest {
 
 impl Eq for ResultDigest {}
 
-/// A request that was answered and is no question: a write, an export, a feed, a record by its id,
-/// a change by an operator, or one that was refused for who sent it.
+/// A request other than a query, for the audit log: a write, an export, a feed, a lookup by id, an
+/// operator's change, or a request that was denied access.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ServedRequest {
-    /// Where it came from.
+    /// The client's IP address.
     pub address: Option<IpAddr>,
-    /// What the client calls itself.
+    /// The client's self-declared name.
     pub agent: Option<String>,
-    /// The name of the key that it has.
+    /// The name of the client's access key.
     pub key: Option<String>,
     /// Method, path and parameters.
     pub request: String,
-    /// Its body, if an operator sent it.
+    /// The request body, kept only for an operator's requests.
     pub body: Option<String>,
-    /// The status of the answer.
+    /// The HTTP status of the response.
     pub status: u16,
-    /// 1, or 0 where this only names more records of a request.
+    /// 1, or 0 if this entry only lists more records of a request that another entry counts.
     pub count: u64,
-    /// The records that it sent or erased.
+    /// The records that the request sent or erased.
     pub records: Vec<RecordId>,
 }
 
-/// Which questions or other requests somebody wants to see.
+/// A search of the audit log.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct AuditPlan {
-    /// Asked at that time or later.
+    /// Only requests made at or after this time.
     pub since: Option<Timestamp>,
-    /// Asked before.
+    /// Only requests made before this time.
     pub until: Option<Timestamp>,
-    /// About this subject.
+    /// Only queries about this subject.
     pub subject: Option<String>,
-    /// Asked by a client that gives this agent name.
+    /// Only requests from clients that give this agent name.
     pub agent: Option<String>,
-    /// With the key of this name.
+    /// Only requests made with the key of this name.
     pub key: Option<String>,
-    /// With this claim in the answer, or with this record in the request.
+    /// Only entries with this claim in the answer, or this record in the request.
     pub id: Option<RecordId>,
-    /// Only questions that a reader of these subjects [may see](AuditPlan::shows).
+    /// Only queries that a reader of these subjects [may see](AuditPlan::shows).
     pub within: SubjectScope,
-    /// The most to return.
+    /// The maximum number of entries to return.
     pub limit: usize,
-    /// Only what was asked before this place.
+    /// Only entries before this position in the audit log.
     pub before: Option<AuditPosition>,
 }
 
-/// A place in the order in which questions were asked. Opaque; only the node that gave it can read
-/// it.
+/// An opaque position in the audit log, valid only on the node that issued it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AuditPosition(pub u64);
 
-/// Some questions, or other requests; the last first.
+/// A page of audit entries.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuditPage<Entry = AuditedAnswer> {
-    /// They.
+    /// The entries, newest first.
     pub entries: Vec<Entry>,
-    /// Where to go on, if there may be more; there may be also where none was found.
+    /// Where to continue, if there may be more entries. It can be set even on an empty page.
     pub next: Option<AuditPosition>,
 }

@@ -1,32 +1,31 @@
-//! Why a change of the cluster, or a login, did not happen.
+//! Errors of cluster changes and logins.
 
 use super::ReadError;
 use api_types::admin::NodeName;
 
-/// Why a change is not made.
+/// Why a change to the cluster failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    /// The node that is to join has not been heard of. Start it with `seeds` in this cluster and
-    /// the cluster's key.
+    /// The joining node is unknown. Start it with `seeds` in this cluster and the cluster's key.
     #[error("node {:016x} is not known", .0.0)]
     UnknownNode(NodeName),
-    /// The cluster as it is does not allow it; the text says why and what to do.
+    /// The cluster's state does not allow the change; the text says why and what to do.
     #[error("{0}")]
     Refused(String),
-    /// It cannot be made now. It may still be made; asking again is harmless.
+    /// The change could not be completed now, but may still take effect. Retrying is safe.
     #[error(transparent)]
     Read(ReadError),
 }
 
-/// Why somebody did not get a key.
+/// Why a login failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LoginError {
-    /// The token is not one of the issuer for this cluster, or has expired.
+    /// The token has expired, or does not come from the issuer for this cluster.
     Refused(&'static str),
-    /// No grant is about this person.
+    /// No grant matches the named person.
     NothingGranted(String),
-    /// The issuer does not say which keys it signs with.
+    /// The issuer's signing keys could not be fetched.
     Unreachable(String),
-    /// The key was not made.
+    /// The access key could not be created.
     Change(ChangeError),
 }

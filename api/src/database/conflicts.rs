@@ -4,30 +4,31 @@ use super::ResolvedQuestion;
 use model::comparison::ConflictKind;
 use model::lens::{ConflictVerdict, LensOutcome, Resolution};
 
-/// The conflicts that are wanted: those that match all that is given.
+/// A filter on conflicts. A conflict must match every condition that is set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ConflictFilter {
-    /// The verdict.
+    /// Only conflicts with this verdict.
     pub verdict: Option<ConflictVerdict>,
-    /// The kind.
+    /// Only conflicts of this kind.
     pub kind: Option<ConflictKind>,
-    /// Whether every question on which a claim has a validity is wanted, too.
+    /// Whether to also match every question that has a claim with a validity period.
     pub or_dated: bool,
-    /// Whether only conflicts are wanted that wait for a curator, and in which periods.
+    /// If set, matches only conflicts that await a curator, and says which of their periods to
+    /// list.
     pub open: Option<OpenConflicts>,
 }
 
-/// Which periods of a question are listed, of those whose conflict waits for a curator.
+/// Which periods to list when a question has conflicts that await a curator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenConflicts {
-    /// Each.
+    /// Every period with an open conflict.
     Periods,
-    /// The most contested; of equal ones the latest.
+    /// Only the most contested period of each question; the latest wins a tie.
     Questions,
 }
 
 impl ConflictFilter {
-    /// Whether no question is wanted whose claims all state the same.
+    /// Whether the filter rejects every question whose claims all agree.
     pub fn needs_a_difference(self) -> bool {
         let is_divided = matches!(
             self.verdict,
@@ -36,7 +37,7 @@ impl ConflictFilter {
         (is_divided || self.kind.is_some() || self.open.is_some()) && !self.or_dated
     }
 
-    /// Whether an answer of the lens `skeptic` is wanted.
+    /// Whether an answer of the lens `skeptic` passes the filter.
     pub fn matches(self, answer: &ResolvedQuestion) -> bool {
         let kind = answer.resolution.summary.as_ref().and_then(|it| it.kind);
         self.or_dated && answer.is_dated()
@@ -53,8 +54,8 @@ impl ConflictFilter {
     }
 }
 
-/// Whether conflicts that are asked for by this kind wait for a curator whatever their verdict.
-/// Values that differ in less than substance may count as one.
+/// Whether conflicts requested by this kind await a curator regardless of their verdict. The
+/// verdict may treat values that do not differ in substance as one.
 pub fn needs_no_verdict(kind: Option<ConflictKind>) -> bool {
     kind.is_some_and(|kind| kind != ConflictKind::Substance)
 }
@@ -65,8 +66,8 @@ pub fn is_settled(resolution: &Resolution) -> bool {
     decisions.any(|decision| !decision.is_challenged)
 }
 
-/// Whether a conflict has this verdict. A decision takes a question off the contested ones, until
-/// a claim challenges it.
+/// Whether a conflict has this verdict. A decided question does not count as contested until a
+/// claim challenges the decision.
 pub fn has_verdict(resolution: &Resolution, verdict: ConflictVerdict) -> bool {
     matches!(&resolution.outcome, LensOutcome::Conflict(conflict) if conflict.verdict == verdict)
         && !(is_settled(resolution) && verdict == ConflictVerdict::Contested)

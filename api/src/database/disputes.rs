@@ -11,57 +11,57 @@ use model::{AgentId, Question, RecordId, ValidTime};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Which contested questions are listed.
+/// A request for a page of contested questions.
 #[derive(Clone, Debug)]
 pub struct ContestedPlan {
-    /// By their names.
+    /// The subjects and predicate to list.
     pub scope: QuestionScope,
     /// Only conflicts of this kind.
     pub kind: Option<ConflictKind>,
-    /// Only those in which an author has this role.
+    /// Only disputes in which the given author has the given role.
     pub author: Option<(AgentId, AuthorRole)>,
-    /// Only those behind the question of this [`WorstConflict::weight`].
+    /// Continues after this question, which has this [`WorstConflict::weight`].
     pub after: Option<(u64, Question)>,
-    /// The most questions.
+    /// The maximum number of questions to return.
     pub limit: usize,
-    /// For how long the survey is advanced first.
+    /// How long the node may update its survey of disputes before it responds.
     pub wait: Duration,
 }
 
-/// What an author is to a dispute.
+/// The role of an author in a dispute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AuthorRole {
-    /// It opposes the answer.
+    /// The author opposes the answer.
     Loses,
-    /// The answer would be another without it.
+    /// The answer would be different without the author.
     Decides,
 }
 
-/// Some contested questions.
+/// A page of contested questions.
 #[derive(Debug)]
 pub struct ContestedPage {
-    /// The worst first.
+    /// The disputes, most severe first.
     pub rows: Vec<AnsweredDispute>,
     /// Where the next page begins, if one follows.
     pub next: Option<(u64, Question)>,
-    /// How many there are on all pages.
+    /// The number of matching questions across all pages.
     pub total: u64,
-    /// How many there are of each kind.
+    /// The number of conflicts of each kind.
     pub counts: ConflictCounts,
     /// How complete the list is.
     pub survey: SurveyProgress,
 }
 
-/// A contested question in its worst period, as of the request.
+/// A contested question in its most contested period, answered at the time of the request.
 #[derive(Debug)]
 pub struct AnsweredDispute {
-    /// As the survey found it.
+    /// The conflict as the survey of disputes recorded it.
     pub conflict: WorstConflict,
     /// The skeptic's answer, unless the question has no claims any more.
     pub page: AnswerPage,
     /// The answer of the default lens.
     pub holds: Option<Arc<ResolvedQuestion>>,
-    /// With [`AuthorRole::Decides`], that answer without the author.
+    /// With [`AuthorRole::Decides`], the default lens's answer without that author's claims.
     pub without: Option<Arc<ResolvedQuestion>>,
 }
 
@@ -78,64 +78,65 @@ pub struct WorstConflict {
     pub score: f64,
     /// How far numbers lie apart, 0 to 1.
     pub spread: f64,
-    /// As [`api_types::answer::Conflict::weight`].
+    /// The severity of the conflict; see [`api_types::answer::Conflict::weight`].
     pub weight: u64,
-    /// None if the claims that differ have none.
+    /// The period of the conflict; `None` if the differing claims have no period.
     pub period: Option<Validity>,
-    /// A moment of the period; none if no claim has a period.
+    /// A moment within the period; `None` if no claim has a period.
     pub moment: Option<ValidTime>,
-    /// In how many other periods the question is contested.
+    /// The number of other periods in which the question is contested.
     pub other_periods: usize,
 }
 
-/// What is wanted of the authors.
+/// A request for statistics on authors.
 #[derive(Clone, Copy, Debug)]
 pub struct AuthorsPlan {
-    /// The one with whom the others are compared.
+    /// The author to compare the others with.
     pub compared_with: Option<AgentId>,
-    /// For how long the survey is advanced first.
+    /// How long the node may update its survey of disputes before it responds.
     pub wait: Duration,
 }
 
-/// All authors.
+/// Statistics on all authors, from the survey of disputes.
 #[derive(Debug)]
 pub struct SurveyedAuthors {
-    /// The most reliable first.
+    /// Each author's statistics, most reliable author first.
     pub tallies: Vec<AuthorTally>,
-    /// Those who side with [`AuthorsPlan::compared_with`], by the losing values that they share.
+    /// The authors who side with [`AuthorsPlan::compared_with`], ordered by how many losing values
+    /// they share.
     pub resembling: Vec<(AuthorTally, AuthorOverlap)>,
     /// How complete the figures are.
     pub survey: SurveyProgress,
 }
 
-/// What is known of an author.
+/// Statistics on one author.
 #[derive(Clone, Copy, Debug)]
 pub struct AuthorTally {
     /// The public key of the author.
     pub id: AgentId,
-    /// A source that it cites.
+    /// A source that the author cites.
     pub source: Option<RecordId>,
-    /// What was learned of it.
+    /// The author's learned track record.
     pub record: Option<AuthorRecord>,
-    /// In how many disputes it supports the answer.
+    /// The number of disputes in which the author supports the answer.
     pub wins: u64,
-    /// In how many its value ties with an opposing one.
+    /// The number of disputes in which the author's value ties with an opposing one.
     pub ties: u64,
-    /// In how many it opposes the answer.
+    /// The number of disputes in which the author opposes the answer.
     pub losses: u64,
-    /// How many answers would be another without it, of those on which authors differ.
+    /// The number of disputed answers that would be different without the author.
     pub decides: u64,
-    /// How many questions only it answers.
+    /// The number of questions that only this author answers.
     pub alone: u64,
 }
 
 /// How often two authors meet in disputes.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AuthorOverlap {
-    /// In how many both have a claim.
+    /// The number of disputes in which both authors have a claim.
     pub shared: u64,
-    /// In how many of these they agree.
+    /// The number of disputes in which the two authors agree.
     pub agreed: u64,
-    /// In how many they agree on a value that loses.
+    /// The number of disputes in which the two authors agree on a losing value.
     pub agreed_losing: u64,
 }

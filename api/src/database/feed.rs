@@ -9,88 +9,88 @@ use model::{Envelope, RecordBody, RecordId, Stamp};
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 
-/// What a subscriber wants to hear of.
+/// A request to subscribe to the feed of accepted records.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct FeedPlan {
-    /// Records about these subjects and properties; of all kinds that have any. Aliases are not
+    /// Only records about these subjects and predicates, of any kind that has them. Aliases are not
     /// followed.
     pub selection: QuestionSelection,
-    /// Records of which this holds; of all kinds of which it can.
+    /// Only records that match this filter, of any kind that has the filtered fields.
     pub filter: ClaimFilter,
-    /// Records of this kind, by the word in `kind`.
+    /// Only records whose `kind` field has this value.
     pub kind: Option<&'static str>,
-    /// Where to begin.
+    /// Where the feed begins.
     pub from: FeedStart,
-    /// Whether to go on when everything there is was told.
+    /// Whether to keep streaming after all existing records are sent.
     pub follow: bool,
-    /// Who asks, where that is known: subscribers share their places.
+    /// The client's network, if known, for sharing subscription slots fairly.
     pub client: Option<ClientNetwork>,
 }
 
 /// Where a subscriber begins.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub enum FeedStart {
-    /// With what is accepted from now on.
+    /// Starts with the records accepted from now on.
     #[default]
     Now,
-    /// With what was accepted after that.
+    /// Starts with the records accepted after this stamp.
     After(Stamp),
-    /// Where another subscription ended, by its last [`FeedItem::Cursor`].
+    /// Resumes an earlier subscription from its last [`FeedItem::Cursor`].
     Cursor(String),
 }
 
-/// Somebody who follows what is accepted.
+/// A subscription to accepted records, or to the changes of a table.
 pub trait Feed: fmt::Debug + Send {
-    /// What comes next. Waits for it; an empty list says only that the node is still there. `None`
-    /// at the end: a subscriber can resume at this node or another one, from the last cursor.
+    /// Waits for the next items; an empty list is a heartbeat. Returns `None` at the end, after
+    /// which the subscriber can resume from its last cursor on any node.
     fn next(&mut self) -> DatabaseFuture<'_, Option<Vec<FeedItem>>>;
 
-    /// Whether it ended because everything was told, and did not break off.
+    /// Whether the feed ended because everything was sent, rather than being interrupted.
     fn is_complete(&self) -> bool {
         false
     }
 }
 
-/// Something that a subscriber is told.
+/// An event sent to a subscriber.
 #[derive(Clone, Debug)]
 pub enum FeedItem {
     /// A record that was accepted. It may come twice.
     Record(Arc<FeedRecord>),
-    /// Everything up to here was told.
+    /// A cursor to resume from: everything before it has been sent.
     Cursor(String),
     /// The body of a record was erased; subscribers that hold a copy need to know.
     Erased(RecordId),
     /// A record that was accepted and that no node can read: a gap.
     Missing(RecordId),
-    /// Something that the subscriber is to know about its subscription.
+    /// A notice about the subscription itself.
     Notice(FeedNotice),
     /// Changed rows, with their cursor. The subscriber of a table gets nothing else.
     Changes(Arc<TableChanges>),
 }
 
-/// Something that a subscriber is to know about its subscription.
+/// A notice about the state of a subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FeedNotice {
-    /// The cursor was one of another cluster, from before a restore for one: everything is told
-    /// from the beginning.
+    /// The cursor came from another cluster, for example from before a restore, so the feed
+    /// restarts from the beginning.
     Restarted,
-    /// It took records more slowly than they came. It goes on from its cursor: some come again.
+    /// The subscriber fell behind. The feed resumes from its cursor, so some records are repeated.
     Behind,
-    /// For this many of the 257 homes no owner answers: records accepted there come later. 0: all
-    /// do again.
+    /// This many of the 257 partitions have no responding owner, so their records are delayed. 0
+    /// means that all have recovered.
     Waiting(u16),
 }
 
-/// A record as all subscribers are told of it.
+/// An accepted record, shared by all subscribers.
 #[derive(Debug)]
 pub struct FeedRecord {
     /// The id of the record.
     pub id: RecordId,
-    /// When it was accepted, as far as is known: provisional until a cursor comes.
+    /// When the record was accepted; provisional until a cursor follows.
     pub received_at: Stamp,
     /// Body and signatures.
     pub envelope: Envelope,
-    /// About how long it is.
+    /// The approximate size of the record.
     pub bytes: usize,
     line: OnceLock<Vec<u8>>,
 }
@@ -98,10 +98,10 @@ pub struct FeedRecord {
 /// Why a feed cannot be opened.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FeedError {
-    /// The cursor is none.
+    /// The cursor is not a valid feed cursor.
     #[error("not a cursor of a feed")]
     Cursor,
-    /// As for any read; [`ReadError::Overloaded`] where there are too many subscribers.
+    /// The read failed; [`ReadError::Overloaded`] if there are too many subscribers.
     #[error(transparent)]
     Read(#[from] ReadError),
 }
@@ -118,7 +118,7 @@ impl FeedRecord {
         }
     }
 
-    /// Its line, without the end; made once for all subscribers.
+    /// The record as a line of JSON without the newline, serialised once for all subscribers.
     pub(crate) fn line(&self) -> &[u8] {
         self.line.get_or_init(|| {
             let mut line = format!(
@@ -134,7 +134,7 @@ impl FeedRecord {
 }
 
 impl FeedPlan {
-    /// Whether a subscriber wants to hear of a record.
+    /// Whether a record matches the subscription.
     pub fn takes(&self, body: &RecordBody) -> bool {
         let ClaimFilter {
             agent,

@@ -54,8 +54,8 @@ pub use write::{
 use std::future::Future;
 use std::pin::Pin;
 
-/// A future that a [`Database`] returns; dropping it gives up on the answer, never on what was
-/// already begun.
+/// A future that a [`Database`] returns. Dropping it discards the result, but does not cancel work
+/// that has begun.
 pub type DatabaseFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// A node in all its roles, as the HTTP interface sees it.
@@ -63,8 +63,8 @@ pub type DatabaseFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 /// Every method may be called from many requests at once. A method that cannot do its work now
 /// returns an error that says when to try again; it never waits without bound.
 ///
-/// A method that a database may lack has a default that refuses. The node implements all methods,
-/// and a lint holds it to that.
+/// Optional methods have a default that refuses. A lint ensures that the node implements all
+/// methods.
 pub trait Database:
     DatabaseWrites
     + DatabaseReads

@@ -18,43 +18,43 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::sync::{Arc, OnceLock};
 
-/// Which questions a query is about: those that match all that is given, every question if nothing
-/// is.
+/// Selects the questions of a query. They must match every field that is set; the default selects
+/// all questions.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct QuestionSelection {
-    /// The subject itself. Never together with `prefix`.
+    /// The exact subject. Never set together with `prefix`.
     pub subject: Option<Subject>,
-    /// The bytes that the subject begins with.
+    /// A byte prefix of the subject.
     pub prefix: Option<Subject>,
     /// The predicate.
     pub predicate: Option<Predicate>,
-    /// Only claims that look like this: those that were found, which may not be all.
+    /// Only claims similar to this vector or image. The search may miss some matches.
     pub near: Option<SimilarityQuery>,
     /// Whether claims under other names of a subject or a predicate count as claims on it.
     pub follow_aliases: bool,
-    /// The list that these questions are a part of, where aliases are followed. A thing with names
-    /// in several parts is shown in one of them.
+    /// The whole list that this selection is one part of, if aliases are followed. An entity with
+    /// names in several parts is shown in only one.
     pub part_of: Option<WholeList>,
-    /// Only questions with a claim that a curator has set aside.
+    /// Only questions with a claim that a curator has quarantined.
     pub quarantined: bool,
-    /// Only questions with such a conflict.
+    /// Only questions whose conflict matches this filter.
     pub conflicts: Option<ConflictFilter>,
-    /// Of all these only what is about such subjects.
+    /// Further restricts the selection to the subjects in this scope.
     pub within: SubjectScope,
 }
 
 impl QuestionSelection {
-    /// Whether it names a subject and a predicate.
+    /// Whether the selection names both a subject and a predicate.
     pub fn is_one_question(&self) -> bool {
         self.subject.is_some() && self.predicate.is_some()
     }
 
-    /// Whether the nearest questions come first, whatever their names.
+    /// Whether questions are ordered by similarity rather than by name.
     pub fn is_ranked(&self) -> bool {
         self.near.is_some() && self.subject.is_none()
     }
 
-    /// Selects one part of the list.
+    /// Narrows the selection to one subject or prefix of the list.
     pub fn narrow(&mut self, part: SubjectPart) {
         let prefix = self.prefix.take();
         self.part_of = self.follow_aliases.then_some(WholeList { prefix });
@@ -68,128 +68,130 @@ impl QuestionSelection {
 /// A list of questions that is read in several parts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WholeList {
-    /// The bytes that its subjects begin with.
+    /// The byte prefix shared by the list's subjects.
     pub prefix: Option<Subject>,
 }
 
-/// Which claims may be candidates: those that match all that is given. Others are neither
-/// candidates nor excluded, though they supersede as ever; a question without any claim left is not
-/// answered at all.
+/// Selects the candidate claims, which must match every field that is set. Other claims are listed
+/// neither as candidates nor as excluded, but can still supersede claims. A question with no
+/// matching claim is omitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct ClaimFilter {
-    /// One of the authors.
+    /// Only claims with this author.
     pub agent: Option<AgentId>,
-    /// The class that the claim gives itself.
+    /// Only claims that declare this tier.
     pub source_class: Option<SourceClass>,
-    /// The lifecycle.
+    /// Only claims in this lifecycle state.
     pub lifecycle: Option<Lifecycle>,
-    /// The epoch.
+    /// Only claims of this epoch.
     pub epoch: Option<RecordId>,
-    /// The source that it rests on.
+    /// Only claims that cite this source.
     pub source: Option<RecordId>,
-    /// None of the authors: for what the answer would be without this one.
+    /// Omits this author's claims, to find what the answer would be without them.
     pub without: Option<AgentId>,
 }
 
-/// How many owners a read must hear.
+/// How many owners must respond to a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum Consistency {
-    /// One.
+    /// One owner.
     #[default]
     One,
-    /// All, and everybody who may hold a hint.
+    /// All owners, and every node that may hold a hint.
     All,
 }
 
-/// At which moment claims must hold to be candidates.
+/// The time at which claims must be valid to be candidates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum ValidAt {
-    /// At the time of the answer's `as_of`: now, for a question about now.
+    /// Valid at the answer's `as_of` time, which defaults to now.
     #[default]
     AsOf,
-    /// At any, or at none.
+    /// Validity periods are ignored.
     Any,
-    /// In each period of the question's timeline, with an answer for each.
+    /// One answer for each period of the question's timeline.
     Each,
-    /// As [`ValidAt::AsOf`]; if no claim counts then, in the latest period in which one does.
+    /// Like [`ValidAt::AsOf`], but if no claim counts then, uses the latest period in which one
+    /// does.
     Latest,
-    /// At this one.
+    /// Valid at the given moment.
     Moment(ValidTime),
 }
 
 impl ValidAt {
-    /// Whether the moments depend on the question.
+    /// Whether the time must be chosen from each question's timeline.
     pub fn needs_timeline(self) -> bool {
         matches!(self, Self::Each | Self::Latest)
     }
 }
 
-/// How much an answer says of each claim that did not win.
+/// How much detail an answer shows for claims that did not win.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum AnswerDetail {
-    /// All that an answer shows of the winner, too.
+    /// All fields, as for the winner.
     #[default]
     Full,
-    /// Who says what, when, how sure, and how much it counts for.
+    /// Only the main fields: value, authors, time, confidence, tier and weight.
     Brief,
 }
 
-/// A query, checked and complete but for the time, which the database fills in.
+/// A validated query. The database fills in `as_of` if it is unset.
 #[derive(Clone, Debug, PartialEq)]
 pub struct QueryPlan {
-    /// Which questions.
+    /// The questions to answer.
     pub selection: QuestionSelection,
-    /// Which claims.
+    /// The claims to consider.
     pub filter: ClaimFilter,
-    /// How they are resolved. Without a lens: by the default of each question as of its time.
+    /// The lens that resolves the claims. `None` uses each question's default lens at the time of
+    /// `as_of`.
     pub lens: Option<Lens>,
-    /// Whether votes are read although no lens is named, since a default may count them.
+    /// Whether to read votes although no lens is named, because a default lens may count them.
     pub reads_votes: bool,
-    /// How values are compared, where that is not left to the predicate.
+    /// Overrides the predicate's way of comparing values.
     pub comparison: RequestedComparison,
-    /// Records accepted later are not seen. Without it: everything accepted so far;
-    /// [`AnswerPage::as_of`] says until when.
+    /// Ignores records accepted after this time. `None` reads everything accepted so far, and
+    /// [`AnswerPage::as_of`] reports the time used.
     pub as_of: Option<Stamp>,
     /// Only claims that hold at that moment are candidates.
     pub valid_at: ValidAt,
     /// How fast weights decay.
     pub half_life: HalfLife,
-    /// How many owners must be heard.
+    /// How many owners must respond.
     pub consistency: Consistency,
-    /// The greatest [`AnswerPage::freshness_ms`] that the client takes.
+    /// The greatest [`AnswerPage::freshness_ms`] that the client accepts.
     pub max_staleness_ms: Option<u64>,
-    /// The most answers.
+    /// The maximum number of answers.
     pub limit: NonZeroUsize,
-    /// Only questions after this one: in ascending order of (subject, predicate), and where claims
-    /// are searched by likeness, the nearest first.
+    /// Continues after this question. Questions are in ascending order of (subject, predicate), or
+    /// nearest first in a similarity search.
     pub after: Option<Question>,
-    /// Of one question, only the periods from this one on: [`AnswerPage::next_period`].
+    /// Resumes a single question at this period, taken from [`AnswerPage::next_period`].
     pub first_period: Option<Validity>,
-    /// How much is said of claims that did not win.
+    /// How much detail is shown for claims that did not win.
     pub detail: AnswerDetail,
     /// Which part of long lists of claims is shown.
     pub claims: ClaimWindow,
-    /// Whether answers before lens version 6 tell of lists and citations too.
+    /// Whether answers before lens version 6 also include lists and citations.
     pub statements: bool,
 }
 
 /// The part of each list of claims that an answer shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClaimWindow {
-    /// How many are passed over.
+    /// The number of claims to skip.
     pub from: usize,
-    /// The most that are shown.
+    /// The maximum number of claims to show.
     pub max: usize,
 }
 
 impl ClaimWindow {
-    /// All of them.
+    /// The window that shows all claims.
     pub const ALL: Self = Self {
         from: 0,
         max: usize::MAX,
     };
 
-    /// What of a list is shown.
+    /// Returns the part of `list` inside the window.
     pub(crate) fn of<T>(self, list: &[T]) -> &[T] {
         let shown = list.get(self.from..).unwrap_or_default();
         shown.get(..self.max).unwrap_or(shown)
@@ -197,7 +199,7 @@ impl ClaimWindow {
 }
 
 impl QueryPlan {
-    /// One question and nothing else, as most are asked: of all claims, as of now.
+    /// Creates the most common plan: one question, with all its claims, as of now.
     pub fn about(Question { subject, predicate }: Question, lens: Lens) -> Self {
         Self {
             selection: QuestionSelection {
@@ -209,7 +211,7 @@ impl QueryPlan {
         }
     }
 
-    /// The same by the default lens, unless one is named.
+    /// Creates a plan for one question, using the default lens if `lens` is `None`.
     pub fn by_default(question: Question, lens: Option<Lens>) -> Self {
         Self {
             lens,
@@ -217,7 +219,7 @@ impl QueryPlan {
         }
     }
 
-    /// The same terms for one question.
+    /// Returns a copy of this plan that selects only `question`.
     #[must_use]
     pub fn on(&self, question: &Question) -> Self {
         let mut plan = Self {
@@ -231,12 +233,12 @@ impl QueryPlan {
         plan
     }
 
-    /// The rule of the lens that is named.
+    /// The rule of the requested lens; `None` if the default lens applies.
     pub fn rule(&self) -> Option<Rule> {
         self.lens.map(|lens| lens.rule)
     }
 
-    /// The first question of all, of all claims, as of now.
+    /// Creates a plan over all questions and claims as of now, with a limit of one answer.
     pub fn every(lens: Lens) -> Self {
         Self {
             selection: QuestionSelection::default(),
@@ -258,15 +260,15 @@ impl QueryPlan {
         }
     }
 
-    /// The same for a caller that looks into [`AnswerPage::answers`]. It asks to show no claims,
-    /// since only answers that show all are relayed as text.
+    /// Prevents relaying, for a caller that inspects [`AnswerPage::answers`]. It sets an empty
+    /// claim window, since only answers that show all claims are relayed as text.
     #[must_use]
     pub fn unrelayed(self) -> Self {
         let claims = ClaimWindow { from: 0, max: 0 };
         Self { claims, ..self }
     }
 
-    /// The terms for the lens, once the database has settled on a time.
+    /// Returns the parameters for the lens, once the database has chosen `as_of`.
     pub fn terms(&self, as_of: Stamp) -> LensTerms {
         LensTerms {
             as_of,
@@ -292,38 +294,37 @@ impl QueryPlan {
 /// The answers to a query.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AnswerPage {
-    /// In ascending order of the question. A function of the record set, the plan and `as_of`
-    /// alone.
+    /// The answers, sorted by question. They depend only on the record set, the plan and `as_of`.
     pub answers: Vec<Arc<ResolvedQuestion>>,
-    /// The one answer, where another node gave it: there are no `answers` then.
+    /// The single answer, if another node resolved it. `answers` is then empty.
     pub relayed: Option<RelayedAnswer>,
     /// The last question answered, if there may be more after it.
     pub next: Option<Question>,
-    /// The first period of that question for which the page had no room.
+    /// The first period of the question `next` that did not fit on this page.
     pub next_period: Option<Validity>,
-    /// Up to when accepted records were seen.
+    /// The answers cover records accepted up to this time.
     pub as_of: Stamp,
-    /// The rules in force at that time, and the default lens.
+    /// The lens version and default lens in force at `as_of`.
     pub lenses: LensSettings,
     /// The epoch of the placement table; 0 in a cluster of one.
     pub placement_epoch: u64,
     /// How many copies were consulted.
     pub copies_consulted: u16,
-    /// How stale the data read may be, in milliseconds; none if that is unknown.
+    /// How stale the data read may be, in milliseconds; `None` if that is unknown.
     pub freshness_ms: Option<u64>,
-    /// The answers to `as_of` at or before this never change again.
+    /// Answers as of this time or earlier never change again.
     pub stable_at: Option<Stamp>,
-    /// Questions of this page that are not answered, because a claim on them is damaged here: an
-    /// answer without it might be another one.
+    /// Questions left unanswered because one of their claims is damaged here, and omitting it might
+    /// change the answer.
     pub damaged: Vec<DamagedQuestion>,
-    /// Whether a node has lost records of the homes that were read, and has not got them back.
+    /// Whether a node has lost records of the partitions that were read, and has not recovered
+    /// them.
     pub may_be_incomplete: bool,
     /// Whether the answering node's zone is cut off from the others.
     pub is_stale: bool,
-    /// Questions of this page on which more is said than one answer takes, so that only the newest
-    /// claims on them count.
+    /// Questions with too many claims for one answer, so that only their newest claims count.
     pub abridged: Vec<AbridgedQuestion>,
-    /// Where aliases were followed: the subject and its other names.
+    /// The subject and its other names, if aliases were followed.
     pub names: Vec<Subject>,
     /// Subjects and predicates of this page with so many names that no alias of theirs was
     /// followed.
@@ -333,7 +334,7 @@ pub struct AnswerPage {
 impl AnswerPage {
     /// Whether a question of the page may have no claim that counts.
     pub fn may_lack_candidates(&self) -> bool {
-        // In a text of a claim, each quotation mark has a backslash.
+        // Claim text cannot fake these patterns, because its quotation marks are escaped.
         let lacks_a_claim =
             |text: &str| !text.contains("\"winner\":{") || text.contains("\"gold_standard\"");
         let is_gold = |answer: &ResolvedQuestion| {
@@ -345,7 +346,7 @@ impl AnswerPage {
                 .any(|it| it.claims.len() == it.resolution.excluded.len() || is_gold(it))
     }
 
-    /// Whether the value of a claim in it is a reference.
+    /// Whether any claim on the page has a reference as its value.
     pub fn has_references(&self) -> bool {
         let mut claims = self.answers.iter().flat_map(|it| &it.claims);
         self.relayed
@@ -354,7 +355,7 @@ impl AnswerPage {
             || claims.any(|it| matches!(it.assertion.object, model::record::Object::Reference(_)))
     }
 
-    /// Two pages of one moment as one: the answers of `other` follow, and the metadata holds for
+    /// Appends another page with the same `as_of`, and merges the metadata so that it holds for
     /// both.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
@@ -382,47 +383,48 @@ impl AnswerPage {
     }
 }
 
-/// A question on which more is said than one answer takes.
+/// A question with too many claims for one answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AbridgedQuestion {
     /// The question.
     pub question: Question,
-    /// How many claims on it do not count, all accepted before those that do.
+    /// The number of claims that were ignored, all accepted before those that count.
     pub claims_left_out: u64,
 }
 
-/// A question that cannot be answered here, and what is in the way.
+/// A question that this node cannot answer because a claim is damaged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DamagedQuestion {
     /// The question.
     pub question: Question,
-    /// Where the first damaged claim lies, for people.
+    /// The human-readable position of the first damaged claim.
     pub position: String,
 }
 
-/// What a lens made of one question. The numbers in `resolution` are positions in `claims`.
+/// A question as a lens resolved it. The numbers in `resolution` are indexes into `claims`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ResolvedQuestion {
-    /// What was asked.
+    /// The subject and predicate.
     pub question: Question,
-    /// The period of its timeline that it is about, if the plan left that to the question.
+    /// The period that this answer covers, if it was chosen from the question's timeline.
     pub period: Option<Validity>,
-    /// How many other periods it stands for, as the most contested one.
+    /// The number of other contested periods, if only the most contested one is listed.
     pub other_periods: usize,
     /// Every claim that the lens saw.
     pub claims: Vec<ClaimView>,
-    /// What it made of them.
+    /// The result of applying the lens to `claims`.
     pub resolution: Resolution,
-    /// What the retractions say that took claims back or set them aside, by their ids.
+    /// The reasons given for retracting or quarantining claims, by the id of the retraction.
     pub retraction_reasons: BTreeMap<RecordId, String>,
-    /// The title of the source that the winner rests on, if one of its authors signed that.
+    /// The title of the source that the winner cites, if one of the winner's authors signed that
+    /// source.
     pub winning_source: Option<String>,
-    /// The same as clients are told it.
+    /// The cached JSON of this answer.
     pub printed: PrintedAnswer,
 }
 
 impl ResolvedQuestion {
-    /// Whether one of its claims has a validity.
+    /// Whether any of the claims has a validity period.
     pub fn is_dated(&self) -> bool {
         self.claims
             .iter()
@@ -438,14 +440,14 @@ impl ResolvedQuestion {
     }
 }
 
-/// An answer as another node gives it to its clients, and what is to be known of it.
+/// An answer that another node resolved and serialised, with its claim ids for the audit log.
 #[derive(Clone, Debug)]
 pub struct RelayedAnswer {
-    /// As [`ResolvedQuestion::text`].
+    /// The answer as JSON, from [`ResolvedQuestion::text`].
     pub text: Arc<RawValue>,
-    /// The first claims that were looked at.
+    /// The ids of the first claims that were considered.
     pub ids: Vec<RecordId>,
-    /// How many there were.
+    /// The total number of claims that were considered.
     pub claims: u64,
 }
 
@@ -455,24 +457,24 @@ impl PartialEq for RelayedAnswer {
     }
 }
 
-/// An answer in the forms in which it is sent: each made once, however often the answer is given.
-/// They are functions of the answer, so any two are equal.
+/// Caches an answer's JSON for each level of detail. It is derived from the answer, so all values
+/// compare equal.
 #[derive(Clone, Debug, Default)]
 pub struct PrintedAnswer {
     full: PrintedForm,
     brief: PrintedForm,
 }
 
-/// One form.
+/// An answer's cached JSON at one level of detail.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PrintedForm {
     text: OnceLock<Arc<RawValue>>,
-    /// Of a result that holds this answer alone.
+    /// The digest of a result that contains only this answer.
     pub(crate) digest: ResultDigest,
 }
 
 impl PrintedAnswer {
-    /// The form with so much detail.
+    /// Returns the cache entry for a level of detail.
     pub(crate) fn with(&self, detail: AnswerDetail) -> &PrintedForm {
         match detail {
             AnswerDetail::Full => &self.full,
@@ -482,7 +484,7 @@ impl PrintedAnswer {
 }
 
 impl PrintedForm {
-    /// What it is, made now if it is not yet.
+    /// Returns the cached JSON, calling `make` on first use.
     pub(crate) fn get_or_make(&self, make: impl FnOnce() -> Arc<RawValue>) -> Arc<RawValue> {
         Arc::clone(self.text.get_or_init(make))
     }
@@ -499,40 +501,42 @@ impl PartialEq for PrintedAnswer {
 pub struct ClaimView {
     /// The id of the claim.
     pub id: RecordId,
-    /// When a node accepted it.
+    /// When a node accepted the claim.
     pub received_at: Stamp,
-    /// How like it is to what was searched for, in millionths.
+    /// The claim's similarity to the searched vector or image, in millionths.
     pub likeness: Option<Millionths>,
-    /// What it says, with the date and the source of the edition that confirms it.
+    /// The claim's content. If an edition confirms the claim, the date and source are the
+    /// edition's.
     pub assertion: Assertion,
-    /// That edition.
+    /// The edition that confirms the claim, if any.
     pub confirmed: Option<Box<ShownConfirmation>>,
 }
 
 /// A predicate as a curator defined it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DefinedPredicate {
-    /// The record that says so.
+    /// The id of the defining record.
     pub id: RecordId,
-    /// What it says.
+    /// The definition.
     pub definition: PredicateDefinition,
 }
 
-/// Which rules are listed.
+/// A request to list the rules for predicates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RulePlan {
-    /// Only the one that applies to this question.
+    /// Only the rule that applies to this question.
     pub question: Option<Question>,
-    /// Only those that apply to one of these subjects.
+    /// Only rules that apply to one of these subjects.
     pub within: SubjectScope,
 }
 
-/// A rule that counts.
+/// A predicate rule that is in force.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedRule {
     /// The rule.
     pub known: Arc<KnownRule>,
-    /// The one for the same prefix under a better name of its predicate.
+    /// The rule that overrides this one: it has the same prefix, under a more preferred name of the
+    /// predicate.
     pub shadowed_by: Option<RecordId>,
 }
 
@@ -541,27 +545,27 @@ pub struct ListedRule {
 pub struct StoredEnvelope {
     /// Body and signatures.
     pub envelope: Envelope,
-    /// When a node accepted it.
+    /// When a node accepted the record.
     pub received_at: Stamp,
-    /// Of a vote: what is known here of its target.
+    /// For a vote, the state of its target on this node.
     pub target: Option<VoteTarget>,
 }
 
-/// What is known of the target of a vote.
+/// The state of the claim that a vote refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VoteTarget {
-    /// It is here, under the vote's subject.
+    /// The target is stored here, under the vote's subject.
     Known,
-    /// It is not here; it may come later.
+    /// The target is not stored here, but may arrive later.
     Unknown,
-    /// It is under another subject than the vote, which therefore never counts.
+    /// The target has a different subject, so the vote never counts.
     Misrouted,
-    /// It was erased.
+    /// The target was erased.
     Erased,
 }
 
 impl VoteTarget {
-    /// The word that stands for it in a header.
+    /// The name of the state in an HTTP header.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Known => "known",
@@ -572,47 +576,46 @@ impl VoteTarget {
     }
 }
 
-/// A place in the order of an export. Opaque; only the database that gave it can read it.
+/// An opaque position in an export, valid only for the database that issued it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExportPosition(pub u64);
 
-/// A stretch of an export.
+/// A page of an export.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ExportPage {
-    /// In the order of the log.
+    /// The records, in log order.
     pub envelopes: Vec<Envelope>,
-    /// Where to go on; nothing at the end.
+    /// Where to continue; `None` at the end.
     pub next: Option<ExportPosition>,
-    /// How many stretches of the log that lie among these records are damaged and missing from
-    /// them.
+    /// The number of damaged log ranges that this page skipped.
     pub damaged: usize,
 }
 
 /// Why a read was not answered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// The part that is needed is not ready, for instance while the index is rebuilt. Retry, or ask
+    /// A required component is not ready, for instance while the index is rebuilt. Retry, or ask
     /// another node.
     #[error("not ready: {what}")]
     NotReady {
-        /// The part that is not ready, for people.
+        /// A human-readable description of the component that is not ready.
         what: String,
     },
-    /// Somebody who had to answer did not. Retry.
+    /// A required node did not respond. Retry.
     #[error("no answer from {who}")]
     Unavailable {
-        /// Who did not answer, for people.
+        /// A human-readable description of the nodes that did not respond.
         who: String,
-        /// After how many seconds to try again.
+        /// Seconds to wait before retrying.
         retry_after_s: u32,
     },
     /// One question has more claims than a read may take. Narrow the query.
     #[error("more than {max} claims on one question")]
     TooManyClaims {
-        /// The most that are read.
+        /// The maximum number of claims that are read.
         max: usize,
     },
-    /// The claims on one question are longer than a read may take. Narrow the query.
+    /// The claims on one question exceed the size limit of a read. Narrow the query.
     #[error("more than {bytes_max} bytes of claims on one question")]
     TooLarge {
         /// The most bytes that are read.
@@ -623,30 +626,30 @@ pub enum ReadError {
     VectorLength {
         /// The length of the vector that was given.
         asked: usize,
-        /// That of the longest stored one.
+        /// The length of the longest stored vector.
         stored: u64,
     },
-    /// What a parameter asks for takes more memory than a read may. Narrow it.
+    /// A parameter would make the read exceed its memory limit. Narrow the query.
     #[error(transparent)]
     TooBroad(model::InputRefusal),
-    /// Too much is in flight. Retry a little later.
+    /// Too many requests are in flight. Retry a little later.
     #[error("overloaded")]
     Overloaded,
-    /// A fault of the node itself, already logged by it. Retry on another node.
+    /// An internal error, which the node has already logged. Retry on another node.
     #[error("internal fault")]
     Fault,
 }
 
-/// Why a record was not handed out.
+/// Why looking up a record failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
-    /// No record of that name exists.
+    /// No record with that id exists.
     #[error("no such record")]
     NotFound,
-    /// It was erased; only its name remains.
+    /// The record was erased; only its id remains.
     #[error("the record was erased")]
     Erased,
-    /// As for any read.
+    /// The read itself failed.
     #[error(transparent)]
     Read(#[from] ReadError),
 }

@@ -6,14 +6,14 @@ use model::comparison::Tolerance;
 use model::record::{PredicateDefinition, PredicateRule};
 use model::review::{ProposedOrder, ReviewTally};
 
-/// What is wanted of a review.
+/// A request for the state of a review, and its next questions.
 #[derive(Clone, Debug)]
 pub struct ReviewPlan {
-    /// The cells that are reviewed, with their marks.
+    /// The table under review, with its contested and decided cells marked.
     pub table: TablePlan,
     /// Fixes the order in which questions are drawn.
     pub seed: u64,
-    /// How many are drawn.
+    /// The number of questions to draw.
     pub questions: usize,
     /// Whether rules and tolerances are proposed.
     pub proposes: bool,
@@ -22,65 +22,67 @@ pub struct ReviewPlan {
 /// The state of a review.
 #[derive(Debug)]
 pub struct ReviewState {
-    /// The next ones to judge.
+    /// The next questions to judge.
     pub questions: Vec<ReviewQuestion>,
-    /// How many more were drawn, and cannot be judged.
+    /// The number of drawn questions that were omitted because they cannot be judged.
     pub questions_left_out: u64,
-    /// The table, and the judgements that count for its estimate.
+    /// The table's cell counts, and the judgements used to estimate its accuracy.
     pub tally: ReviewTally,
     /// How many decided cells were not read.
     pub decided_left_out: u64,
     /// How many judgements came before the present rules or weights, or were drawn from other
     /// cells.
     pub earlier_judgements: u64,
-    /// By predicate.
+    /// The proposed rules, ordered by predicate.
     pub rules: Vec<ProposedRule>,
-    /// By predicate.
+    /// The proposed tolerances, ordered by predicate.
     pub tolerances: Vec<ProposedDefinition>,
-    /// How the table was read.
+    /// The time, freshness and gaps of the table read.
     pub reading: TableReading,
 }
 
-/// An order of sources for a predicate.
+/// A proposed order of preference among the sources of a predicate.
 #[derive(Debug)]
 pub struct ProposedRule {
-    /// The present rule with that order. Its authors and its time mean nothing.
+    /// The current rule with the proposed order applied. Its authors and timestamp are
+    /// placeholders.
     pub rule: PredicateRule,
-    /// The order, and how it does.
+    /// The proposed order, and how well it performs.
     pub order: ProposedOrder,
-    /// What its sources are called.
+    /// The names of the sources in the proposed order.
     pub names: Vec<String>,
 }
 
-/// A tolerance for a predicate.
+/// A proposed numeric tolerance for a predicate.
 #[derive(Debug)]
 pub struct ProposedDefinition {
-    /// The present definition with that tolerance. Its authors and its time mean nothing.
+    /// The current definition with the proposed tolerance applied. Its authors and timestamp are
+    /// placeholders.
     pub definition: PredicateDefinition,
     /// The tolerance.
     pub tolerance: Tolerance,
 }
 
-/// Some of the cells that curators have decided, the newest first.
+/// A page of the cells that curators have decided, newest first.
 #[derive(Debug)]
 pub struct DecisionPage {
     /// The cells.
     pub cells: Vec<DecidedCell>,
-    /// How many there are on all pages.
+    /// The number of decided cells across all pages.
     pub total: u64,
-    /// The place at which they end, if more follow. Only a node can read it.
+    /// The opaque position at which this page ends, if more follow.
     pub next: Option<Vec<u8>>,
-    /// How the table was read.
+    /// The time, freshness and gaps of the table read.
     pub reading: TableReading,
 }
 
 /// A question that is decided in one period.
 #[derive(Debug)]
 pub struct DecidedCell {
-    /// None for all time.
+    /// The period of the decision; `None` means all time.
     pub period: Option<ShownPeriod>,
-    /// The answer then.
+    /// The answer in that period.
     pub answer: ResolvedQuestion,
-    /// The decisions and gold standards on it that stand, by any curator.
+    /// The decisions and gold standards in force on this cell, by any curator.
     pub statements: Vec<ClaimView>,
 }

@@ -1,4 +1,4 @@
-//! Types of searches: by words, and by properties that claims share.
+//! Types for searching claims by words and fields, and for counting them.
 
 use super::AnswerPage;
 use api_types::access::SubjectScope;
@@ -8,36 +8,37 @@ use model::search::{ClaimSearch, CountedField, FoundClaim, SearchRank, SearchWei
 use model::{RecordId, Stamp};
 use std::num::NonZeroUsize;
 
-/// What is searched for.
+/// A request to search claims.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SearchPlan {
-    /// Which claims.
+    /// The conditions that claims must match.
     pub search: ClaimSearch,
-    /// Only claims of these amounts. An index knows no units, so hits are checked one by one.
+    /// Only claims with a quantity in this range. The index has no units, so hits are checked one
+    /// by one.
     pub amounts: Option<AmountRange>,
-    /// The most questions.
+    /// The maximum number of questions to return.
     pub limit: NonZeroUsize,
-    /// Those of an earlier page.
+    /// The scoring weights of an earlier page, so that all pages rank alike.
     pub weights: Option<SearchWeights>,
     /// Whether to wait a moment for an index that lacks the latest claims.
     pub waits: bool,
-    /// If aliases are followed: between which subjects. A question is then found under the name
-    /// that a list would show, whichever name the claim has.
+    /// The subjects among which aliases are followed; `None` ignores aliases. A question is then
+    /// reported under the name that a list would show, whichever name its claim has.
     pub aliases: Option<SubjectScope>,
 }
 
-/// Some of what was found.
+/// A page of search matches.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SearchPage {
-    /// Questions with the claims that fit best, the best first.
+    /// The best-matching claim of each question, best first.
     pub found: Vec<FoundClaim>,
-    /// Whether there are more.
+    /// Whether more matches follow.
     pub has_more: bool,
     /// Claims up to this time were searched.
     pub as_of: Stamp,
-    /// What the scores rest on, if the search has words.
+    /// The weights used for scoring, if the search has words.
     pub weights: Option<SearchWeights>,
-    /// The words that are matched by a guess.
+    /// The search words that were matched as prefixes or misspellings.
     pub guessed_words: Vec<String>,
     /// Whether the latest claims may be missing.
     pub is_behind: bool,
@@ -45,49 +46,49 @@ pub struct SearchPage {
     pub default_lens: Option<model::lens::Lens>,
 }
 
-/// Some of what was found, with the answers.
+/// A page of search matches, with their answers.
 #[derive(Debug, Default)]
 pub struct HitPage {
-    /// The best first.
+    /// The matches, best first.
     pub hits: Vec<AnsweredMatch>,
     /// The rank below which the next page begins, if more may follow.
     pub next: Option<SearchRank>,
-    /// The first batch of matches, without them. Its time and weights are those of all pages.
+    /// The metadata of the first batch of matches. Its time and weights apply to all pages.
     pub first: SearchPage,
 }
 
-/// A question that was found.
+/// A question that a search found, with its answer.
 #[derive(Debug)]
 pub struct AnsweredMatch {
-    /// Its best claim that counts.
+    /// The best-matching claim among those that count.
     pub best: FoundClaim,
-    /// That claim, or one of a later period that matches as well.
+    /// The claim to show: `best`, or an equally good match from a later period.
     pub shown: RecordId,
-    /// How like that is to the vector of the search.
+    /// The similarity of the shown claim to the search vector.
     pub likeness: Option<Millionths>,
-    /// Its one answer.
+    /// A page holding the question's single answer.
     pub page: AnswerPage,
 }
 
-/// By what claims are counted.
+/// A request to count claims, grouped by a field.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CountPlan {
-    /// Which claims.
+    /// The conditions that claims must match.
     pub search: ClaimSearch,
-    /// By what.
+    /// The field to group by.
     pub field: CountedField,
-    /// Only names after this one.
+    /// Only groups whose name sorts after this one.
     pub after: String,
-    /// The most names.
+    /// The maximum number of groups to return.
     pub limit: NonZeroUsize,
     /// Whether to wait a moment for an index that lacks the latest claims.
     pub waits: bool,
 }
 
-/// Some of the names in use.
+/// A page of claim counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CountPage {
-    /// Each with the number of its claims, in the order of their bytes.
+    /// Each group's name and number of claims, in byte order of the names.
     pub names: Vec<(String, u64)>,
     /// Whether the latest claims may be missing.
     pub is_behind: bool,

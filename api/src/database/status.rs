@@ -1,9 +1,9 @@
-//! What a node and its HTTP interface tell each other about themselves.
+//! A node's identity, and the events that its HTTP interface reports for metrics.
 
 use model::lens::Lens;
 use std::time::Duration;
 
-/// Who a node is.
+/// A node's id and program version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeIdentity {
     /// The version of the program, as in `0.1.0`.
@@ -12,7 +12,7 @@ pub struct NodeIdentity {
     pub node_id: String,
 }
 
-/// Something that the HTTP interface saw, for the metrics.
+/// An HTTP event to record in the metrics.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum HttpObservation<'a> {
     /// A request was answered.
@@ -20,19 +20,19 @@ pub enum HttpObservation<'a> {
         /// The route's pattern, `/v1/records/{id}`; `unmatched` where there is none. Never the path
         /// itself.
         route: &'a str,
-        /// The status of the answer.
+        /// The HTTP status of the response.
         status: u16,
-        /// How long it took to begin the answer, in seconds.
+        /// The time until the response began, in seconds.
         seconds: f64,
     },
-    /// All places for requests have been taken for so long while others wanted one; `None` if they
-    /// turn over.
+    /// How long all request slots have been occupied while other requests were refused; `None` if
+    /// slots are being freed.
     Stuck(Option<Duration>),
     /// A query was resolved.
     Query {
-        /// By which lens.
+        /// The lens that resolved the query.
         lens: Lens,
-        /// How long that took, in seconds.
+        /// The duration of the query, in seconds.
         seconds: f64,
     },
 }

@@ -10,97 +10,97 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use tabular::CellDetails;
 
-/// Which rows and cells are wanted.
+/// A request for rows of the resolved table.
 #[derive(Clone, Debug)]
 pub struct TablePlan {
-    /// The subjects, how their questions are resolved, and the most rows or groups.
+    /// The subjects, how their questions are resolved, and the maximum number of rows or groups.
     pub terms: QueryPlan,
-    /// What is made of their claims.
+    /// The output to compute from the claims.
     pub product: TableProduct,
     /// The columns that are shown; empty for all.
     pub columns: Vec<TableColumn>,
-    /// A row must meet all of these.
+    /// The conditions that every row must meet.
     pub conditions: Vec<ColumnCondition>,
-    /// Rows that these leave equal stand by subject and period.
+    /// The sort order. Ties are broken by subject and period.
     pub order: Vec<ColumnOrder>,
-    /// Whether all rows stand by subject. The order then only says which cells they have.
+    /// Whether to leave rows in subject order. `order` then only affects which cells they include.
     pub skips_sorting: bool,
     /// The column by whose values rows are counted.
     pub counted_by: Option<TableColumn>,
-    /// What a cell tells beside its value.
+    /// The details that each cell includes besides its value.
     pub details: CellDetails,
-    /// Only rows after this place: [`TablePage::next`].
+    /// Only rows after this position, taken from [`TablePage::next`].
     pub after: Option<Vec<u8>>,
-    /// The parameters that it was read from, for the owners.
+    /// The query string that this plan was parsed from, to forward to the owners.
     pub query: String,
 }
 
-/// What owners make of the claims that they scan.
+/// The output that owners compute from the claims that they scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TableProduct {
-    /// The values that hold.
+    /// Rows of resolved values.
     Rows,
-    /// What authors say last in each cell.
+    /// Each author's latest statement in each cell.
     Statements {
-        /// Only this one.
+        /// Only this author's statements.
         author: Option<AgentId>,
         /// Whether each claim that counts is a cell, with its value in place of a digest.
         has_values: bool,
     },
     /// How many answers differ from those of an earlier time.
     ChangeCounts {
-        /// That time.
+        /// The earlier time to compare with.
         from: Stamp,
-        /// Whether only the questions are compared that got a claim since.
+        /// Whether to compare only the questions that got a claim since `from`.
         only_claimed: bool,
     },
 }
 
-/// The table whose changes a subscriber wants.
+/// A request to subscribe to the changes of a table.
 #[derive(Debug)]
 pub struct TableFeedPlan {
-    /// Without a time or an order.
+    /// The table to follow, without `as_of` or a sort order.
     pub table: TablePlan,
-    /// The same for all requests for that table.
+    /// Identifies the table: equal for all requests with the same table parameters.
     pub identity: String,
-    /// What the subscriber has of it.
+    /// The point up to which the subscriber already has the table.
     pub from: FeedStart,
-    /// Whether to go on once its copy is current.
+    /// Whether to keep streaming once the subscriber has caught up.
     pub follow: bool,
-    /// Who asks, where that is known.
+    /// The client's network, if known.
     pub client: Option<ClientNetwork>,
 }
 
-/// The [`TableProduct`] of consecutive subjects.
+/// A page of the [`TableProduct`], covering consecutive subjects.
 #[derive(Debug)]
 pub struct TablePage {
-    /// In the order of the plan.
+    /// The rows, in the plan's sort order.
     pub rows: Vec<ResolvedRow>,
-    /// By subject.
+    /// The statements, sorted by subject.
     pub statements: Vec<ListedStatement>,
-    /// Of all these subjects.
+    /// The counts of changed answers across the page's subjects.
     pub changes: ChangeCounts,
-    /// The place at which they end, if more may follow. Only a node can read it.
+    /// The opaque position at which this page ends, if more may follow.
     pub next: Option<Vec<u8>>,
-    /// How they were read.
+    /// The time, freshness and gaps of the read.
     pub reading: TableReading,
 }
 
-/// How some rows were read, and what they lack.
+/// The metadata of a table read: its time, freshness and gaps.
 #[derive(Debug)]
 pub struct TableReading {
-    /// Without answers: for the time, and how fresh and whole the records were.
+    /// A page without answers, carrying the read's time, freshness and completeness.
     pub page: AnswerPage,
-    /// How often something was left out.
+    /// The number of omissions for each reason.
     pub gaps: BTreeMap<TableGap, u64>,
-    /// The predicates of the plan for which no value was met.
+    /// The predicates of the plan for which no value was found.
     pub absent: BTreeSet<String>,
 }
 
-/// Why a table lacks something.
+/// Why a table is incomplete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum TableGap {
-    /// It is unknown whether a row meets a condition.
+    /// A row's value cannot be compared with a condition, because its type or unit differs.
     Incomparable,
     /// The lens of a question picks no winner.
     Undecided,
@@ -113,7 +113,7 @@ pub enum TableGap {
 }
 
 impl TablePlan {
-    /// The predicates that it names, for any purpose.
+    /// The predicates that the plan shows, filters, sorts or groups by.
     pub fn predicates(&self) -> impl Iterator<Item = &Predicate> {
         let tested = self.conditions.iter().map(|it| &it.column);
         let sorted = self.order.iter().map(|it| &it.column);
@@ -128,7 +128,7 @@ impl TablePlan {
 }
 
 impl TableReading {
-    /// As a client is told.
+    /// Converts the metadata into the `meta` object of a response.
     pub fn into_meta(self, cursor: Option<String>) -> TableMeta {
         TableMeta {
             as_of: self.page.as_of.to_string(),

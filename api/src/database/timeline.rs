@@ -7,85 +7,87 @@ use model::timeline::{HeldValues, StepCause};
 use model::{Question, RecordId, Stamp};
 use std::sync::Arc;
 
-/// Some steps of the history of an answer.
+/// A page of the history of an answer.
 #[derive(Debug, Default)]
 pub struct HistoryPage {
-    /// The latest first.
+    /// The steps, latest first.
     pub steps: Vec<PastAnswer>,
-    /// Up to when accepted records were seen.
+    /// The history covers records accepted up to this time.
     pub as_of: Stamp,
     /// The `as_of` of the next page, if one may follow.
     pub next: Option<Stamp>,
-    /// Whether the question has more records than a read takes, so that steps may be missing.
+    /// Whether the question's records exceed the read limit, so that steps may be missing.
     pub is_abridged: bool,
 }
 
-/// A step of a history.
+/// One step in the history of an answer.
 #[derive(Debug)]
 pub struct PastAnswer {
-    /// From when the answer holds.
+    /// The time from which this answer holds.
     pub as_of: Stamp,
-    /// What happened then.
+    /// The event that caused this step.
     pub cause: StepCause,
-    /// The first claims that were made or retracted.
+    /// The claims made or retracted in this step, up to a limit.
     pub claims: Vec<ClaimView>,
-    /// How many more there were.
+    /// The number of claims omitted from `claims`.
     pub claims_left_out: usize,
-    /// Those of `claims` that cite a source which none of their authors signed.
+    /// The ids of the `claims` that cite a source which none of their authors signed.
     pub citing: Vec<RecordId>,
-    /// Nothing if the question had no claim.
+    /// The answer after this step; `None` if the question had no claim.
     pub answer: Option<ResolvedQuestion>,
-    /// Whether other values held just before.
+    /// Whether this step changed the values that hold.
     pub is_changed: bool,
 }
 
-/// Which answers are compared.
+/// A request for the answers that differ between two times.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChangesPlan {
-    /// The questions, how they are resolved, and the most changes. Its `as_of` does not count.
+    /// The questions, how they are resolved, and the maximum number of changes. Its `as_of` is
+    /// ignored.
     pub terms: QueryPlan,
     /// The earlier time.
     pub from: Stamp,
     /// The later time.
     pub to: Stamp,
-    /// Whether only subjects are compared that got a claim in between.
+    /// Whether to compare only subjects that got a claim between the two times.
     pub only_claimed: bool,
-    /// The source that such a claim must cite.
+    /// With `only_claimed`, the source that the new claim must cite.
     pub source: Option<RecordId>,
-    /// Rules that count at the later time, although nobody has signed them.
+    /// Unsigned rules to apply at the later time, to preview their effect.
     pub trial: Arc<[PredicateRule]>,
 }
 
-/// Some answers that changed.
+/// A page of changed answers.
 #[derive(Debug, Default)]
 pub struct ChangesPage {
-    /// By question; of each the present answer first, and then by period.
+    /// The changes, sorted by question. For each question the present answer comes first, then its
+    /// periods.
     pub changes: Vec<AnswerChange>,
     /// How many questions were compared.
     pub checked: u64,
     /// The last question that was compared, if more may follow.
     pub next: Option<Question>,
-    /// The first changed period of that question for which the page had no room.
+    /// The first changed period of the question `next` that did not fit on this page.
     pub next_period: Option<Validity>,
     /// Whether a question is damaged or abridged, or a search index lacks the latest claims.
     pub may_be_incomplete: bool,
 }
 
-/// An answer at two times. There is none while its question has no claim.
+/// The answers to one question at two times.
 #[derive(Debug)]
 pub struct AnswerChange {
-    /// What is asked.
+    /// The subject and predicate.
     pub question: Question,
-    /// Nothing for the answers at `valid_at`.
+    /// The period that changed; `None` for the answers at the plan's `valid_at`.
     pub period: Option<Validity>,
-    /// As of the earlier time.
+    /// The answer at the earlier time; `None` if the question had no claim.
     pub before: Option<ResolvedQuestion>,
-    /// As of the later one.
+    /// The answer at the later time; `None` if the question had no claim.
     pub after: Option<ResolvedQuestion>,
 }
 
 impl ChangesPage {
-    /// Keeps the first changes, at least one, and leaves the others to the next page.
+    /// Keeps the first `limit` changes, at least one, and leaves the others to the next page.
     pub fn cut(&mut self, limit: usize) {
         if let Some([last, first_left]) = self.changes.get(limit.saturating_sub(1)..=limit) {
             self.next = Some(last.question.clone());

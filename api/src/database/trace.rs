@@ -3,37 +3,37 @@
 use super::StoredEnvelope;
 use model::{RecordId, Stamp};
 
-/// A record with everything that it rests on and that speaks about it, as it was signed: enough to
-/// check it elsewhere.
+/// A record with the records that it refers to and those that refer to it, all with signatures so
+/// that they can be verified elsewhere.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RecordTrace {
     /// The record.
     pub record: StoredEnvelope,
-    /// The claims that it follows, by `parent_hash`: the one it names first, then what that one
-    /// names.
+    /// The record's ancestors by `parent_hash`, nearest first.
     pub ancestry: Vec<StoredEnvelope>,
-    /// What comes behind the last of them, or behind the record itself.
+    /// Whether the chain of ancestors continues beyond `ancestry`.
     pub beyond: HiddenAncestors,
-    /// The newest votes on it, newest first.
+    /// The newest votes on the record, newest first.
     pub votes: Vec<StoredEnvelope>,
-    /// How many votes on it count: the newest of each voter on the question.
+    /// The number of votes on the record that count. Only each voter's newest vote on the question
+    /// does.
     pub votes_in_all: u32,
     /// The retractions of the record.
     pub retractions: Vec<JudgingRecord>,
-    /// The source that it rests on.
+    /// The source that the record cites.
     pub source: Option<NamedEvidence>,
-    /// The epoch that it belongs to.
+    /// The epoch that the record belongs to.
     pub epoch: Option<NamedEvidence>,
 }
 
-/// What comes behind the last ancestor that is shown.
+/// How a chain of ancestors continues beyond the last one shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HiddenAncestors {
-    /// Nothing: it is the first.
+    /// The chain is complete.
     Nothing,
-    /// A record that is not known here, or was erased.
+    /// The next ancestor is not known here, or was erased.
     Unknown(RecordId),
-    /// More than is shown: ask for the trace of this one.
+    /// The chain was truncated: trace this record to continue.
     More(RecordId),
 }
 
@@ -44,24 +44,24 @@ pub struct NamedEvidence {
     pub id: RecordId,
     /// The record, if it is known.
     pub record: Option<StoredEnvelope>,
-    /// Of a source, its retractions; of an epoch, those that supersede it.
+    /// The retractions of a source, or the epochs that supersede an epoch.
     pub judgements: Vec<JudgingRecord>,
 }
 
-/// A record that says something of another, and whether that counts.
+/// A record that retracts or supersedes another, and whether it takes effect.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JudgingRecord {
     /// The record.
     pub record: StoredEnvelope,
-    /// Whether an author of the other, or a curator, signed it.
+    /// Whether a curator or an author of the target signed this record.
     pub counts: bool,
 }
 
-/// Some gold standards, the earliest first.
+/// A page of gold standards, earliest first.
 #[derive(Clone, Debug, PartialEq)]
 pub struct GoldPage {
-    /// As they were signed.
+    /// The gold standards, with their signatures.
     pub gold_standards: Vec<StoredEnvelope>,
-    /// After when there may be more.
+    /// The stamp to continue after, if there may be more.
     pub next: Option<Stamp>,
 }

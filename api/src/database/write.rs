@@ -1,4 +1,4 @@
-//! Types of writes: requests, answers and errors.
+//! Types of writes: requests, receipts and errors.
 
 use crate::access::QuotaExceeded;
 use api_types::admin::{AckLevel, AckScope};
@@ -6,26 +6,26 @@ use api_types::answer::Receipt;
 use model::{InputRefusal, RecordId, Stamp};
 use std::sync::Arc;
 
-/// How a batch is to be taken.
+/// The options for submitting a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct SubmitTerms {
-    /// How many copies must be durable before the answer.
+    /// How many copies must be durable before the write is acknowledged.
     pub ack: AckLevel,
     /// Verify and look up, but store nothing.
     pub dry_run: bool,
 }
 
-/// The answer to an envelope that was taken.
+/// The receipt for an accepted envelope.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteReceipt {
     /// The id of the record.
     pub id: RecordId,
-    /// What became of it.
+    /// Whether the record is new, and how durable it is.
     pub outcome: SubmitOutcome,
-    /// Of a vote: whether its target is known here. A vote on nothing known is kept; its target may
-    /// come later.
+    /// For a vote, whether its target is known here. A vote on an unknown target is kept, since the
+    /// target may arrive later.
     pub target_known: Option<bool>,
-    /// For [`DatabaseReads::after_writes`](super::DatabaseReads::after_writes).
+    /// The write token, for [`DatabaseReads::after_writes`](super::DatabaseReads::after_writes).
     pub token: Option<Arc<str>>,
 }
 
@@ -39,82 +39,82 @@ impl WriteReceipt {
     }
 }
 
-/// What became of an envelope that was taken.
+/// The outcome for an accepted envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SubmitOutcome {
-    /// It is new.
+    /// The record was new and is now durable.
     Created(DurableRecord),
-    /// It was there already, as durable as asked.
+    /// The record already existed, and is as durable as requested.
     Exists(DurableRecord),
-    /// Of a dry run: it is new and would be stored.
+    /// In a dry run: the record is new and would be stored.
     WouldCreate,
 }
 
 /// Where and since when a record is durable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DurableRecord {
-    /// On how many different nodes, at least.
+    /// The record is durable on at least this many nodes.
     pub copies: u16,
-    /// Where they are, if the cluster has several zones.
+    /// How the copies are spread over zones, if the cluster has several.
     pub scope: Option<AckScope>,
-    /// When a node first accepted it.
+    /// When a node first accepted the record.
     pub received_at: Stamp,
 }
 
-/// Why an envelope was not taken. Sending the same envelope again is always safe.
+/// Why an envelope was not accepted. Sending the same envelope again is always safe.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {
-    /// It breaks a rule. Mend it; as it is it will never be taken.
+    /// The envelope is invalid, and will never be accepted unchanged.
     #[error("refused: {0}")]
     Refused(#[from] InputRefusal),
-    /// It was erased here for ever. Give up on it.
+    /// The record was permanently erased. Do not retry.
     #[error("the record was erased")]
     Erased,
-    /// The sender's key does not allow it. Ask an operator for one that does.
+    /// The sender's key does not allow the write. Ask an operator for one that does.
     #[error("forbidden: {0}")]
     Forbidden(String),
-    /// Its first author has sent more records than it may. Retry a little later.
+    /// The record's first author has exceeded its rate limit. Retry a little later.
     #[error("too many records of one agent")]
     Quota(QuotaExceeded),
-    /// The sender's key has stored all that it may. Ask an operator for one that may store more.
+    /// The sender's key has reached its storage limit. Ask an operator to raise it.
     #[error("{max} bytes are stored")]
     StorageExceeded {
-        /// How many bytes its key may store.
+        /// The key's storage limit, in bytes.
         max: u64,
     },
-    /// There is no room on the disk. Retry when the operator has made some.
+    /// The disk is full. Retry once an operator has freed space.
     #[error("the disk is full")]
     DiskFull,
-    /// The node does not take writes now. Retry on another node; `what` names the part, for people.
+    /// The node does not accept writes now. Retry on another node.
     #[error("not ready: {what}")]
     NotReady {
-        /// The part that is not ready, for people: `clock: ahead of its peers by 12 s`.
+        /// The component that is not ready, and why: `clock: ahead of its peers by 12 s`.
         what: String,
     },
     /// Fewer copies are durable than asked for, and the record may still become durable. Retry.
     #[error("{durable} of {wanted} copies in time, no answer from {who}")]
     Unavailable {
-        /// On how many nodes it is durable, at least.
+        /// The record is durable on at least this many nodes.
         durable: u16,
-        /// On how many it was to be.
+        /// The number of copies required.
         wanted: u16,
-        /// Who did not answer, for people.
+        /// A human-readable description of the nodes that did not respond.
         who: String,
-        /// After how many seconds to try again.
+        /// Seconds to wait before retrying.
         retry_after_s: u32,
-        /// Whether a node keeps it that did not have it before, as far as is known.
+        /// Whether a node is known to have stored the record for the first time.
         is_new: bool,
     },
-    /// Too much is in flight. Retry a little later.
+    /// Too many requests are in flight. Retry a little later.
     #[error("overloaded")]
     Overloaded,
-    /// A fault of the node itself, already logged by it. Retry on another node.
+    /// An internal error, which the node has already logged. Retry on another node.
     #[error("internal fault")]
     Fault,
 }
 
 impl SubmitError {
-    /// Whether the same envelope may be taken later, or by another node.
+    /// Whether the error is transient: the envelope may be accepted later, or by another node.
     pub fn passes(&self) -> bool {
         match self {
             Self::Refused(_) | Self::Erased | Self::Forbidden(_) | Self::StorageExceeded { .. } => {
@@ -130,37 +130,37 @@ impl SubmitError {
     }
 }
 
-/// The answer to an erasure.
+/// The result of an erasure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ErasureReceipt {
     /// The body is gone for every reader; compaction removes its bytes.
     Erased,
-    /// It was erased before.
+    /// The record was already erased.
     AlreadyErased,
-    /// It is decided, and these nodes follow once they can. To ask again tells how far it is.
+    /// The erasure is committed, but some nodes have yet to apply it. Repeat the request to poll.
     UnderWay {
-        /// The names of the nodes that may still have it.
+        /// The names of the nodes that may still have the record.
         still_at: Vec<String>,
     },
 }
 
-/// Which backups may still hold the body of an erased record.
+/// The backups that may still hold the body of an erased record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BackupCopies {
-    /// The names of the nodes that have yet to rewrite theirs.
+    /// The names of the nodes that have yet to rewrite their backups.
     pub nodes: Vec<String>,
-    /// When the last of them expires, in milliseconds since the Unix epoch, if they are left to
-    /// expire.
+    /// When the last such backup expires, in milliseconds since the Unix epoch, if backups are left
+    /// to expire.
     pub until_ms: Option<u64>,
 }
 
 /// Why a record was not erased.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EraseError {
-    /// No record of that name is known here.
+    /// No record with that id is known here.
     #[error("no such record")]
     NotFound,
-    /// As for a write that is not taken.
+    /// Writing the erasure failed.
     #[error(transparent)]
     Submit(#[from] SubmitError),
 }

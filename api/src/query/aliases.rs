@@ -23,7 +23,8 @@ pub(crate) struct AliasesQuery {
     refused: Option<bool>,
 }
 
-/// Reads them. The plan is for any subject.
+/// Parses the query string of `GET /v1/aliases`. The plan is not yet restricted to a key's
+/// subjects.
 pub(crate) fn aliases(
     query: Option<&str>,
     settings: &ApiSettings,

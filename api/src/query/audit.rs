@@ -1,4 +1,4 @@
-//! The parameters of an audit, and questions in one form.
+//! The parameters of audit searches, and the canonical form in which queries are logged.
 
 use super::{QueryParameters, limit};
 use crate::database::{AuditPlan, AuditPosition};
@@ -16,28 +16,28 @@ use utoipa::IntoParams;
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "it describes what is read by hand")]
 pub(crate) struct AuditQuery {
-    /// Only questions asked at or after this time: milliseconds since the Unix epoch, or an RFC
-    /// 3339 time.
+    /// Only queries made at or after this time: milliseconds since the Unix epoch, or an RFC 3339
+    /// time.
     since: Option<String>,
-    /// Only questions asked before this time.
+    /// Only queries made before this time.
     until: Option<String>,
-    /// Only questions about this subject.
+    /// Only queries about this subject.
     subject: Option<String>,
     /// Only from clients that give this agent name.
     agent: Option<String>,
     /// Only requests made with the key of this name.
     key: Option<String>,
-    /// Only questions whose answer had this claim among its first 64.
+    /// Only queries whose answer had this claim among its first 64.
     #[param(pattern = "^[0-9a-f]{64}$")]
     id: Option<String>,
-    /// The maximum number of questions per page; 100 by default.
+    /// The maximum number of queries per page; 100 by default.
     #[param(minimum = 1, maximum = 1000)]
     limit: Option<u32>,
     /// The `cursor` of the previous page.
     cursor: Option<String>,
 }
 
-/// The parameters of a list of other requests.
+/// The parameters for listing audited requests other than queries.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "it describes what `audited_requests` reads")]
@@ -61,7 +61,7 @@ pub(crate) struct AuditedRequestsQuery {
     cursor: Option<String>,
 }
 
-/// Reads the query string of a list of other requests.
+/// Parses the query string for listing audited requests other than queries.
 pub(crate) fn audited_requests(
     query: Option<&str>,
     settings: &ApiSettings,
@@ -70,7 +70,7 @@ pub(crate) fn audited_requests(
     plan(query, settings, &names)
 }
 
-/// Reads the query string of an audit.
+/// Parses the query string of `GET /v1/audit`.
 pub(crate) fn audit(
     query: Option<&str>,
     settings: &ApiSettings,
@@ -112,8 +112,8 @@ fn plan(
     })
 }
 
-/// A question as anybody can ask it again, for the same answer: parameters sorted, and with what
-/// the node filled in. Searched words are left out.
+/// Returns a URL that repeats a query with the same answer: its parameters sorted, including those
+/// that the node filled in. Search words are redacted.
 pub(crate) fn asked_again(
     route: &str,
     parameters: &QueryParameters,
@@ -121,7 +121,7 @@ pub(crate) fn asked_again(
     as_of: Stamp,
 ) -> String {
     let mut all = parameters.sorted_without(&["consistency", "max_staleness"]);
-    // A cursor says as of when, and belongs to the very parameters that it came with.
+    // A cursor already pins `as_of`, and is valid only with its original parameters.
     let as_of = (parameters.text("cursor").is_none()).then(|| ("as_of", as_of.to_string()));
     for (name, value) in filled_in.iter().chain(&as_of) {
         all.retain(|(other, _)| other != name);

@@ -1,8 +1,8 @@
-//! From the parameters of `GET /v1/constraints` to its plans: two questions about the context and
-//! about each subject above it.
+//! Turns the parameters of `GET /v1/constraints` into plans: two questions each for the context and
+//! its ancestors.
 //!
-//! A subject's parent is the subject without its last `/`-separated part, up to the scheme. Above
-//! `geo://country/BO` stand `geo://country` and `geo://`; `Tesla_Inc` has no parent.
+//! A subject's parent is the subject without its last `/`-separated part, up to the scheme. The
+//! ancestors of `geo://country/BO` are `geo://country` and `geo://`; `Tesla_Inc` has none.
 
 use super::{ConstraintsQuery, QueryParameters, follows_aliases, plan, refuse};
 use crate::database::{QueryPlan, QuestionSelection};
@@ -12,28 +12,27 @@ use model::lens::{Lens, Rule};
 use model::record::{Predicate, Subject};
 use std::num::NonZeroUsize;
 
-/// The most subjects that are asked about for one context.
+/// The maximum number of subjects queried for one context, including its ancestors.
 const SUBJECTS_MAX: usize = 32;
-/// Rules are asked of present epochs alone: no agent is bound by a rule of an edition that another
-/// one replaced.
+/// The lens for constraints. It is epoch-aware, so that rules of a superseded epoch bind no agent.
 pub(crate) const CONSTRAINTS_LENS: Lens = Lens {
     rule: Rule::Constraints,
     epoch_aware: true,
 };
 
-/// How a rule binds: by its predicate.
+/// The kind of a constraint, given by its predicate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Binding {
-    /// What must be used.
+    /// The value must be used.
     MustUse,
-    /// What must not be.
+    /// The value must not be used.
     Forbidden,
 }
 
 impl Binding {
     pub(crate) const ALL: [Self; 2] = [Self::MustUse, Self::Forbidden];
 
-    /// The predicate of claims that bind so.
+    /// The predicate of claims that state this kind of constraint.
     pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::MustUse => "must_use",
@@ -42,21 +41,21 @@ impl Binding {
     }
 }
 
-/// What an agent about to act asks for.
+/// A request for the constraints on a subject that an agent is about to act on.
 #[derive(Debug)]
 pub(crate) struct ConstraintsRequest {
-    /// What it acts on.
+    /// The subject to act on.
     pub(crate) context: Subject,
-    /// The first question about it; its answer settles the moment that all are of.
+    /// The first query about the context. Its answer fixes `as_of` for the others.
     pub(crate) first: QueryPlan,
-    /// The other questions, one each: about the context, then about what stands above it, nearest
+    /// The remaining queries, one per question: about the context, then its ancestors, nearest
     /// first.
     pub(crate) others: Vec<QueryPlan>,
-    /// As they came.
+    /// The parameters as the client sent them.
     pub(crate) parameters: QueryParameters,
 }
 
-/// Reads the query string.
+/// Parses the query string of `GET /v1/constraints`.
 pub(crate) fn constraints(query: Option<&str>) -> Result<ConstraintsRequest, RequestFault> {
     let parameters = QueryParameters::parse(query, ConstraintsQuery::NAMES)?;
     let context = parameters.field("context", |text| Subject::new(text))?;
@@ -109,7 +108,7 @@ pub(crate) fn constraints(query: Option<&str>) -> Result<ConstraintsRequest, Req
     })
 }
 
-/// The subject and whatever stands above it, nearest first.
+/// Returns the subject and its ancestors, nearest first.
 fn with_above(subject: &Subject) -> Vec<Subject> {
     let text = subject.as_str();
     let scheme = text.find("://").map_or(0, |colon| colon + 3);

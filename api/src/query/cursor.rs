@@ -24,20 +24,21 @@ const PERIOD_VERSION: u8 = 3;
 pub(super) const TABLE_VERSION: u8 = 4;
 const DIGEST_BYTES: usize = 8;
 
-/// What a cursor holds.
+/// The decoded cursor of a query.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct QueryCursor {
-    /// The moment that all pages are of.
+    /// The time as of which all pages are read.
     pub(crate) as_of: Stamp,
-    /// The last question of the page before.
+    /// The last question of the previous page.
     pub(crate) after: Question,
-    /// The rest of its time, if that page had no room for all its periods.
+    /// The remaining time range of the question `after`, if not all its periods fitted on the
+    /// previous page.
     pub(crate) rest: Option<Validity>,
 }
 
 impl QueryCursor {
-    /// Makes a plan go on from here. Inside a question, the page has only the rest of that one,
-    /// which is returned if others may follow it.
+    /// Makes a plan resume at this cursor. If the cursor is inside a question, the plan covers only
+    /// that question's remaining periods, and the question is returned if others may follow it.
     pub(crate) fn resume(self, plan: &mut QueryPlan) -> Option<Question> {
         plan.as_of = Some(self.as_of);
         if self.rest.is_none() {
@@ -52,7 +53,7 @@ impl QueryCursor {
         is_list.then_some(self.after)
     }
 
-    /// The text for a query with this digest.
+    /// Encodes the cursor for the query with this digest.
     pub(crate) fn print(&self, digest: &QueryDigest) -> String {
         let subject = self.after.subject.as_str().as_bytes();
         let length = u16::try_from(subject.len()).unwrap_or(u16::MAX);
@@ -70,15 +71,15 @@ impl QueryCursor {
         )
     }
 
-    /// The subject in the text of a cursor, whichever query it was printed for.
+    /// Extracts the subject from an encoded cursor of any query.
     pub(super) fn subject_in(text: &str) -> Option<String> {
-        // Behind the version and `as_of`, in hex.
+        // The digest follows the version and `as_of`, in hex.
         let digest = QueryDigest(hex::parse(text.get(18..34)?)?);
         let cursor = Self::parse(text, &digest)?;
         Some(cursor.after.subject.as_str().to_owned())
     }
 
-    /// Reads the text; `None` unless it was printed for a query with this digest.
+    /// Decodes a cursor; `None` unless it belongs to the query with this digest.
     pub(crate) fn parse(text: &str, digest: &QueryDigest) -> Option<Self> {
         let (as_of, rest, place) = match parsed(VERSION, text, digest) {
             Some((as_of, place)) => (as_of, None, place),
@@ -102,17 +103,17 @@ impl QueryCursor {
     }
 }
 
-/// What the cursor of a list by weight holds. In its text the weight stands for the time.
+/// The decoded cursor of a list sorted by weight. Its encoding has the weight in place of `as_of`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct RankedCursor {
-    /// That of the last question of the page before.
+    /// The weight of the last question of the previous page.
     pub(crate) weight: u64,
-    /// That question.
+    /// The last question of the previous page.
     pub(crate) after: Question,
 }
 
 impl RankedCursor {
-    /// The text for a list with this digest.
+    /// Encodes the cursor for the list with this digest.
     pub(crate) fn print(self, digest: &QueryDigest) -> String {
         let (as_of, after) = (Stamp::from_bits(self.weight), self.after);
         QueryCursor {
@@ -123,7 +124,7 @@ impl RankedCursor {
         .print(digest)
     }
 
-    /// Reads the text; `None` unless it was printed for a list with this digest.
+    /// Decodes a cursor; `None` unless it belongs to the list with this digest.
     pub(crate) fn parse(text: &str, digest: &QueryDigest) -> Option<Self> {
         let QueryCursor { as_of, after, .. } = QueryCursor::parse(text, digest)?;
         let weight = as_of.to_bits();
@@ -131,26 +132,27 @@ impl RankedCursor {
     }
 }
 
-/// What the cursor of a search holds.
+/// The decoded cursor of a search.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct SearchCursor {
-    /// The moment that all pages are of.
+    /// The time as of which all pages are read.
     pub(crate) as_of: Stamp,
-    /// The last rank of the page before.
+    /// The rank of the last match of the previous page.
     pub(crate) below: SearchRank,
-    /// Those of the first page: a claim that reaches an owner late must not shift all scores.
+    /// The first page's scoring weights, so that a claim that reaches an owner late does not shift
+    /// all scores.
     pub(crate) weights: Option<SearchWeights>,
 }
 
 impl SearchCursor {
-    /// The text for a search with this digest.
+    /// Encodes the cursor for the search with this digest.
     pub(crate) fn print(&self, digest: &QueryDigest) -> String {
         let mut place = self.below.to_bytes();
         place.extend(self.weights.iter().flat_map(SearchWeights::to_bytes));
         printed(SEARCH_VERSION, self.as_of, digest, &place)
     }
 
-    /// Reads the text; `None` unless it was printed for a search with this digest.
+    /// Decodes a cursor; `None` unless it belongs to the search with this digest.
     pub(crate) fn parse(text: &str, digest: &QueryDigest) -> Option<Self> {
         let (as_of, place) = parsed(SEARCH_VERSION, text, digest)?;
         let (below, rest) = SearchRank::from_bytes(&place)?;
@@ -176,7 +178,7 @@ pub(super) fn printed(version: u8, as_of: Stamp, digest: &QueryDigest, place: &[
     String::from_utf8(text).unwrap_or_default()
 }
 
-/// The time and the place in a cursor of this version and digest.
+/// Decodes the time and position in a cursor; `None` unless its version and digest match.
 pub(super) fn parsed(version: u8, text: &str, digest: &QueryDigest) -> Option<(Stamp, Vec<u8>)> {
     let (pairs, rest) = text.as_bytes().as_chunks::<2>();
     let pair = |pair: &[u8; 2]| hex::parse::<1>(str::from_utf8(pair).ok()?).map(|[byte]| byte);
@@ -186,7 +188,7 @@ pub(super) fn parsed(version: u8, text: &str, digest: &QueryDigest) -> Option<(S
     Some((Stamp::from_bits(u64::from_be_bytes(*as_of)), place.to_vec()))
 }
 
-/// What tells one query from another.
+/// A short hash that identifies a query, and binds cursors to it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct QueryDigest([u8; DIGEST_BYTES]);
 

@@ -1,5 +1,5 @@
-//! The parameters of reads as the OpenAPI document describes them: one table for it and for the
-//! parser's list of names.
+//! The parameters of reads. One table supplies both the OpenAPI document and the names that the
+//! parser accepts.
 
 use model::lens::Rule;
 use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
@@ -13,7 +13,7 @@ pub(crate) const LIFECYCLES: &str =
     "one of `proposed`, `under_review`, `approved`, `deprecated`, `rejected`";
 pub(crate) const CONSISTENCY: &str = "`one` or `all`";
 pub(crate) const DETAIL: &str = "`full` or `brief`";
-/// The most claims that a list of an answer passes over: as many as an answer counts.
+/// The maximum of `claims_from`, equal to the most claims that an answer considers.
 pub(crate) const CLAIMS_FROM_MAX: usize = 200_000;
 pub(crate) const CLAIMS: &str = "a whole number from 1 to 1000";
 pub(crate) const CLAIMS_FROM: &str = "a whole number from 0 to 200000";
@@ -25,7 +25,7 @@ const TRUTH: &str = "`true` or `false`";
 pub(crate) const HEX_64: &str = "64 lower-case hex digits";
 pub(crate) const AS_OF: &str =
     "a stamp `<ms>.<counter>`, an RFC 3339 time, percent-encoded, or a day as in 2026-07-14";
-/// What `valid_at` takes.
+/// Describes the values that `valid_at` accepts.
 pub(crate) const VALID_AT: &str = "milliseconds since the Unix epoch, an RFC 3339 time, a day as \
     in 2026-07-14, a period as in 2019 or 2019-Q2, `any`, `each` or `latest`";
 pub(crate) const MOMENT: &str =
@@ -49,7 +49,7 @@ macro_rules! parameters_of {
         pub(crate) struct $route;
 
         impl $route {
-            /// Their names.
+            /// The names of the route's parameters.
             pub(crate) const NAMES: &'static [&'static str] = &[$($name),*];
         }
 
@@ -130,10 +130,10 @@ parameters_of! {
         "max_staleness";
 }
 
-/// The parameters of `GET /v1/query` as members of an object.
+/// The parameters of `GET /v1/query` as a JSON request body.
 pub(crate) struct QueryBody;
 
-/// The same for `GET /v1/search`.
+/// The parameters of `GET /v1/search` as a JSON request body.
 pub(crate) struct SearchBody;
 
 impl PartialSchema for QueryBody {
@@ -172,7 +172,7 @@ fn body(names: &[&str]) -> RefOr<Schema> {
         .into()
 }
 
-/// Which values a parameter takes, as JSON Schema can say it.
+/// The values that a parameter accepts, in terms of JSON Schema.
 enum Takes {
     Text { bytes_max: usize },
     Words(&'static str),
@@ -568,7 +568,7 @@ fn schema(takes: &Takes) -> Object {
 
 fn parameter(one: &Described, is_of_table: bool) -> Parameter {
     let mut schema = schema(&one.takes);
-    // A table takes any limit, and ends its pages by their size.
+    // A table accepts any limit, because its pages are bounded by size.
     schema.maximum.take_if(|_| is_of_table);
     ParameterBuilder::new()
         .name(one.name)

@@ -10,7 +10,7 @@ use model::search::QuestionScope;
 use model::{AgentId, RefusalCode};
 use std::time::Duration;
 
-/// How long a request advances the survey unless it says otherwise, and at most.
+/// The default and maximum of `wait_ms`: how long a request may update the survey of disputes.
 const WAIT_MS: (usize, usize) = (150, 5_000);
 
 /// A request for contested questions.
@@ -68,7 +68,7 @@ pub(crate) fn contested(query: Option<&str>) -> Result<ContestedRequest, Request
     })
 }
 
-/// Reads the query string of a list of authors, or of a profile.
+/// Parses the query string of a list of authors, or of one author's profile.
 pub(crate) fn authors(query: Option<&str>, names: &[&str]) -> Result<AuthorsRequest, RequestFault> {
     let parameters = QueryParameters::parse(query, names)?;
     Ok(AuthorsRequest {
@@ -78,7 +78,7 @@ pub(crate) fn authors(query: Option<&str>, names: &[&str]) -> Result<AuthorsRequ
     })
 }
 
-/// Reads the query string of a request for its own rights.
+/// Parses the `agent` parameter of `GET /v1/access`.
 pub(crate) fn named_agent(query: Option<&str>) -> Result<Option<AgentId>, RequestFault> {
     agent(&QueryParameters::parse(query, AccessQuery::NAMES)?, "agent")
 }

@@ -1,4 +1,4 @@
-//! From the parameters of a feed to a [`FeedPlan`].
+//! Turns the parameters of a feed into a [`FeedPlan`].
 
 use super::describe::FollowedTableQuery;
 use super::{QueryParameters, describe, filter, selection, table};
@@ -33,7 +33,7 @@ const AS_IN_QUERIES: [&str; 12] = [
     "source",
 ];
 
-/// What else a feed can be asked for: the name, what it takes, and what it is.
+/// The parameters specific to feeds: name, accepted values and description.
 const OWN: [(&str, Takes, &str); 4] = [
     ("kind", Takes::Words(KINDS), "Only records of this kind."),
     (
@@ -56,7 +56,7 @@ const OWN: [(&str, Takes, &str); 4] = [
     ),
 ];
 
-/// Those that the changes of a table take too.
+/// The feed parameters that `GET /v1/table/changes` accepts too.
 const OF_STREAMS: [&str; 3] = ["from", "follow", "format"];
 
 enum Takes {
@@ -71,8 +71,8 @@ pub(crate) struct FeedQuery;
 /// The parameters of `GET /v1/table/changes`.
 pub(crate) struct TableFeedQuery;
 
-/// Reads the query string of a feed, and whether it is to be in lines: `None` if that is left to
-/// the headers.
+/// Parses the query string of a feed. Also returns whether NDJSON was requested; `None` leaves the
+/// format to the `Accept` header.
 pub(crate) fn feed(
     query: Option<&str>,
     last_event: Option<&str>,
@@ -98,7 +98,8 @@ pub(crate) fn feed(
     Ok((plan, terms.in_lines))
 }
 
-/// The same for the changes of a table.
+/// Parses the query string of `GET /v1/table/changes`. Also returns whether NDJSON was requested,
+/// if `format` is given.
 pub(crate) fn table_feed(
     query: Option<&str>,
     last_event: Option<&str>,
@@ -123,7 +124,7 @@ pub(crate) fn table_feed(
     Ok((plan, terms.in_lines))
 }
 
-/// What [`OF_STREAMS`] say.
+/// The parsed values of the parameters in [`OF_STREAMS`].
 struct StreamTerms {
     from: Option<FeedStart>,
     follow: bool,
@@ -160,7 +161,7 @@ fn stream_terms(
     })
 }
 
-/// Text that is neither a word nor a time is left to the database to read.
+/// Parses `from`. Anything but `now`, `start` or a time is passed to the database as a cursor.
 fn start(text: &str) -> Option<FeedStart> {
     Some(match text {
         "" => return None,
@@ -168,7 +169,7 @@ fn start(text: &str) -> Option<FeedStart> {
         "start" => FeedStart::After(Stamp::ZERO),
         _ => match (text.parse(), time::moment(text)) {
             (Ok(stamp), _) => FeedStart::After(stamp),
-            // A cursor may have digits alone.
+            // Require a separator, because a text of only digits may be a cursor.
             (Err(_), Some(time)) if text.contains(['-', '.', '/']) => {
                 FeedStart::After(before(time.ms()))
             }

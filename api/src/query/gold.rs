@@ -23,7 +23,7 @@ pub(crate) struct GoldQuery {
     curator: Option<String>,
 }
 
-/// Reads them: after when and how many, and for which curator.
+/// Parses `cursor`, `limit` and `curator`.
 pub(crate) fn gold(
     query: Option<&str>,
     settings: &ApiSettings,

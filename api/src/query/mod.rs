@@ -1,4 +1,4 @@
-//! From the parameters of a read to a [`QueryPlan`].
+//! Turns the parameters of a read into a [`QueryPlan`].
 //!
 //! The parser never guesses: it refuses an unknown, malformed or contradictory parameter, and names
 //! it.
@@ -54,30 +54,31 @@ use model::record::{Confidence, Lifecycle, Predicate, SourceClass, Subject, Vect
 use model::{AgentId, Question, RecordId, RefusalCode};
 use std::num::NonZeroUsize;
 
-/// The least cosine of similar vectors unless the request says otherwise, in millionths.
+/// The default minimum cosine similarity of vectors, in millionths.
 const SIMILARITY_DEFAULT: u64 = 900_000;
-/// The most bits in which hashes of similar images differ unless the request says otherwise.
+/// The default maximum number of bits in which the hashes of similar images differ.
 const BITS_DEFAULT: u32 = 8;
 
-/// A plan, and what tells its cursors from others.
+/// A query plan, and the parameters that it was parsed from.
 #[derive(Debug)]
 pub(crate) struct QueryRequest {
     pub(crate) plan: QueryPlan,
-    /// The question whose last periods the plan asks for, if others follow it.
+    /// The question whose remaining periods the plan resumes, if other questions may follow it.
     pub(crate) resumed: Option<Question>,
-    /// As they came.
+    /// The parameters as the client sent them.
     pub(crate) parameters: QueryParameters,
 }
 
 impl QueryRequest {
-    /// What tells its cursors from others. Cost: a hash, so it waits until there is a cursor.
+    /// Computes the digest that binds cursors to this query. It costs a hash, so call it only when
+    /// there is a cursor.
     pub(crate) fn digest(&self) -> QueryDigest {
         digest(&self.parameters, self.plan.lens)
     }
 }
 
-/// Reads the query string of a read. `lens` is that of the route; without one the request may name
-/// it.
+/// Parses the query string of a read. `lens` is the route's fixed lens; if it is `None`, the
+/// request may name one.
 pub(crate) fn request(
     query: Option<&str>,
     lens: Option<Lens>,
@@ -135,7 +136,8 @@ pub(crate) fn request(
     })
 }
 
-/// Refuses `each` and `latest`, for a route that does not choose periods by the question.
+/// Refuses `valid_at=each` and `valid_at=latest`, for routes that cannot choose periods per
+/// question.
 fn must_name_a_time(plan: QueryPlan) -> Result<QueryPlan, RequestFault> {
     match plan.valid_at.needs_timeline() {
         true => Err(refuse(
@@ -170,8 +172,8 @@ fn named_lens(parameters: &QueryParameters) -> Result<Option<Lens>, RequestFault
     )
 }
 
-/// The lens that a cursor is bound to. Without one it is the default of earlier releases, so that
-/// a cursor works at nodes of both.
+/// The lens name in a cursor's digest. `None` maps to the default lens of earlier releases, so that
+/// cursors work across releases.
 fn cursor_lens(lens: Option<Lens>) -> &'static str {
     lens.map_or(Rule::Authority.as_str(), Lens::as_str)
 }
@@ -179,7 +181,8 @@ fn cursor_lens(lens: Option<Lens>) -> &'static str {
 fn comparison(parameters: &QueryParameters) -> Result<RequestedComparison, RequestFault> {
     let code = RefusalCode::UnknownValue;
     let exact = parameters.get("compare", code, describe::COMPARE, is_exact)?;
-    // Unlike a tolerance that is left out, one of 0 takes precedence over the predicate's.
+    // `none` means a tolerance of 0, which overrides the predicate's; an omitted tolerance does
+    // not.
     let read = |word: &str| Tolerance::from_word(if word == "none" { "0" } else { word });
     let tolerance = parameters.get("tolerance", code, describe::TOLERANCE, read)?;
     if exact == Some(true) && tolerance.is_some() {
@@ -189,7 +192,7 @@ fn comparison(parameters: &QueryParameters) -> Result<RequestedComparison, Reque
     Ok(RequestedComparison { exact, tolerance })
 }
 
-/// A plan about every question, under the terms that the request names.
+/// Builds a plan over all questions, with the request's options.
 fn plan(
     parameters: &QueryParameters,
     lens: Option<Lens>,
@@ -262,7 +265,7 @@ fn plan(
     })
 }
 
-/// A number in plain digits.
+/// Parses a number that consists only of digits.
 fn place(text: &str) -> Option<usize> {
     let is_plain = text.bytes().all(|byte| byte.is_ascii_digit());
     text.parse().ok().filter(|_| is_plain)
@@ -345,7 +348,7 @@ fn filter(parameters: &QueryParameters) -> Result<ClaimFilter, RequestFault> {
     })
 }
 
-/// What claims are to look like, if that is asked for.
+/// Parses the vector or image hash that claims must be similar to, if one is given.
 fn near(
     parameters: &QueryParameters,
     similarity_default: u64,
@@ -405,7 +408,7 @@ fn near(
     }
 }
 
-/// The nearest 32-bit float, as a client's decimal digits mean it.
+/// Rounds to the nearest 32-bit float, which is the value that a client's decimal digits stand for.
 #[expect(
     clippy::cast_possible_truncation,
     reason = "rounding is intended; too large a number becomes infinite and is refused"

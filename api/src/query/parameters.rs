@@ -1,20 +1,19 @@
-//! The parameters of a request, strictly: each known, each once, each well spelt.
+//! Strict parsing of query strings: every parameter must be known, unique and well-formed.
 //!
-//! A query string is `name=value` joined by `&`, percent-encoded UTF-8, a plus sign a space.
-//! Nothing is lossy.
+//! A query string is `name=value` pairs joined by `&`, in percent-encoded UTF-8, with `+` for a
+//! space. Decoding is never lossy.
 
 use crate::problem::RequestFault;
 use dates::ReadDay;
 use model::{InputRefusal, RefusalCode};
 use std::borrow::Cow;
 
-/// The parameters as they came, decoded, in order.
+/// The decoded parameters of a request, in their original order.
 #[derive(Debug, Default)]
 pub(crate) struct QueryParameters(Vec<(String, String)>);
 
 impl QueryParameters {
-    /// Decodes a query string. Parameters that are not in `known` are refused, and so is one that
-    /// stands twice.
+    /// Decodes a query string. Refuses duplicate parameters, and those not in `known`.
     pub(crate) fn parse(query: Option<&str>, known: &[&str]) -> Result<Self, RequestFault> {
         let mut parameters: Vec<(String, String)> = Vec::new();
         for pair in query
@@ -58,7 +57,8 @@ impl QueryParameters {
             .map(|(_, value)| value.as_str())
     }
 
-    /// A parameter as `read` understands it.
+    /// Parses a parameter with `read`; `None` if it is absent. An invalid value is refused with
+    /// `code` and `expected`.
     pub(crate) fn get<T>(
         &self,
         name: &str,
@@ -71,7 +71,8 @@ impl QueryParameters {
             .transpose()
     }
 
-    /// A parameter that is a time. One that may be either of two days is refused with both.
+    /// Parses a time parameter. An ambiguous date is refused with an error that lists both
+    /// readings.
     pub(crate) fn time<T>(
         &self,
         name: &str,
@@ -92,14 +93,14 @@ impl QueryParameters {
         self.text(name).map(read).transpose()
     }
 
-    /// Whether a parameter that is `true` or `false` is `true`.
+    /// Parses a boolean parameter, which defaults to `false`.
     pub(crate) fn is_wanted(&self, name: &str) -> Result<bool, RequestFault> {
         let truth = |word: &str| word.parse().ok();
         let wanted = self.get(name, RefusalCode::UnknownValue, "`true` or `false`", truth)?;
         Ok(wanted.unwrap_or(false))
     }
 
-    /// A parameter that a type of the model takes or refuses by itself.
+    /// Parses a parameter with a validating constructor, and names the parameter in any refusal.
     pub(crate) fn field<T>(
         &self,
         name: &str,
@@ -116,7 +117,7 @@ impl QueryParameters {
             .transpose()
     }
 
-    /// All parameters but those named, sorted: the same for the same request.
+    /// Returns all parameters except `names`, sorted so that their original order does not matter.
     pub(crate) fn sorted_without(&self, names: &[&str]) -> Vec<(&str, &str)> {
         let kept = self.0.iter().filter(|(name, _)| !names.contains(&&**name));
         let mut pairs: Vec<_> = kept
@@ -126,7 +127,7 @@ impl QueryParameters {
         pairs
     }
 
-    /// All but these.
+    /// Returns a copy without the named parameters.
     pub(super) fn without(&self, names: &[&str]) -> Self {
         Self(
             self.0
@@ -138,12 +139,12 @@ impl QueryParameters {
     }
 }
 
-/// A refusal of a parameter.
+/// Builds the error for an invalid parameter.
 pub(crate) fn refuse(code: RefusalCode, name: &str, expected: &'static str) -> RequestFault {
     RequestFault::Parameter(InputRefusal::new(code, name.to_owned(), expected))
 }
 
-/// Undoes the percent-encoding; `None` for a broken escape and for what is not UTF-8.
+/// Undoes the percent-encoding; `None` for a broken escape or invalid UTF-8.
 pub(super) fn decoded(text: &str) -> Option<String> {
     let mut bytes = text.bytes();
     let mut out = Vec::with_capacity(text.len());

@@ -10,12 +10,12 @@ use crate::problem::RequestFault;
 use api_types::time;
 use model::{Question, RecordId, RefusalCode, Stamp};
 
-/// What both requests have.
+/// The fields shared by requests for a history and for changes.
 #[derive(Debug)]
 pub(crate) struct PastRequest {
-    /// Which questions and how they are resolved; up to which time, and after which question.
+    /// The questions to read, how to resolve them, and where to resume.
     pub(crate) terms: QueryPlan,
-    /// As in a query.
+    /// The question whose remaining periods the plan resumes, if other questions may follow it.
     pub(crate) resumed: Option<Question>,
     pub(crate) digest: QueryDigest,
     pub(crate) parameters: QueryParameters,
@@ -75,7 +75,8 @@ pub(crate) fn changes(query: Option<&str>) -> Result<ChangesRequest, RequestFaul
     })
 }
 
-/// Reads the query string of a preview of rules, which compares one time with itself.
+/// Parses the query string of a rule preview, which compares the answers at one time with and
+/// without the rules.
 pub(crate) fn rule_preview(query: Option<&str>) -> Result<ChangesRequest, RequestFault> {
     Ok(ChangesRequest {
         common: common(QueryParameters::parse(query, RulePreviewQuery::NAMES)?, 100)?,

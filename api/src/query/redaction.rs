@@ -1,14 +1,14 @@
-//! What the audit keeps of the parameters of a request, which is written as `PATH?PARAMETERS`.
+//! Redacts requests, written as `PATH?PARAMETERS`, for the audit log.
 //!
-//! Searched words are values of claims, and any claim may have to be erased. No node could tell
-//! then which words to remove, so they are never kept.
+//! Search words are never logged. They may be values of claims, and if such a claim is erased, no
+//! node could tell which logged words to remove.
 
 use super::cursor::QueryCursor;
 use super::parameters::decoded;
 use api_types::admin::HIDDEN;
 use std::borrow::Cow;
 
-/// The routes that take words, or conditions on values.
+/// The routes that accept search words, or conditions on values.
 const SEARCHES: [&str; 6] = [
     "/v1/search",
     "/v1/terms",
@@ -17,7 +17,8 @@ const SEARCHES: [&str; 6] = [
     "/v1/table.parquet",
     "/v1/table/count",
 ];
-/// Their parameters that hold no value of a claim. One that is not listed is hidden.
+/// The search parameters that are logged, since they cannot hold a claim's value. All others are
+/// redacted.
 const KEPT: [&str; 17] = [
     "agent",
     "as_of",
@@ -38,7 +39,7 @@ const KEPT: [&str; 17] = [
     "subject",
 ];
 
-/// A request without the words and values that it searched for.
+/// Redacts the search words and values in a request.
 pub fn without_words(request: &str) -> Cow<'_, str> {
     let is_search = |path: &str| SEARCHES.iter().any(|search| path.ends_with(search));
     let Some((path, query)) = request.split_once('?').filter(|(path, _)| is_search(path)) else {
@@ -53,8 +54,8 @@ pub fn without_words(request: &str) -> Cow<'_, str> {
     Cow::Owned(format!("{path}?{}", pairs.join("&")))
 }
 
-/// All that may be a subject in a request: the values of its parameters, and the subject at which
-/// its cursor stands.
+/// Returns every text in a request that may be a subject: the parameter values, and the subject in
+/// its cursor.
 pub fn named_subjects(request: &str) -> Vec<String> {
     let (_, query) = request.split_once('?').unwrap_or_default();
     let pairs = query.split('&').filter_map(|pair| pair.split_once('='));
@@ -71,7 +72,7 @@ pub(crate) fn named_prefix(request: &str) -> Option<String> {
     decoded(pairs.find_map(|pair| pair.strip_prefix("prefix="))?)
 }
 
-/// A request without the value of its cursor, which names a subject of the page before.
+/// Redacts a request's cursor, which contains a subject of the previous page.
 pub(crate) fn without_cursor(request: &str) -> String {
     match request
         .split(['?', '&'])

@@ -16,9 +16,9 @@ use model::search::{ClaimSearch, CountedField, SubjectPart};
 use model::{AgentId, RecordId, RefusalCode, Stamp};
 use std::num::NonZeroUsize;
 
-/// How many questions a search finds unless the request says otherwise.
+/// The default number of questions on a page of search results.
 const FOUND_DEFAULT: NonZeroUsize = NonZeroUsize::new(10).unwrap();
-/// The most that it finds on a page: each is answered.
+/// The maximum number of questions on a page of search results, each of which must be resolved.
 const FOUND_MAX: usize = 100;
 const MS_A_DAY: i64 = 86_400_000;
 const ID_CHARS: usize = 64;
@@ -27,10 +27,10 @@ const ID_CHARS: usize = 64;
 #[derive(Debug)]
 pub(crate) struct SearchRequest {
     pub(crate) plan: SearchPlan,
-    /// Under which terms, of every question.
+    /// The options for resolving each matching question.
     pub(crate) terms: QueryPlan,
     pub(crate) digest: QueryDigest,
-    /// As they came.
+    /// The parameters as the client sent them.
     pub(crate) parameters: QueryParameters,
 }
 
@@ -75,7 +75,7 @@ pub(crate) fn search(
     })
 }
 
-/// Reads the query string of a list of names.
+/// Parses the query string of `GET /v1/terms`.
 pub(crate) fn count(
     query: Option<&str>,
     settings: &ApiSettings,
@@ -113,7 +113,7 @@ fn waits(parameters: &QueryParameters) -> Result<bool, RequestFault> {
     Ok(parameters.text("wait").is_none() || parameters.is_wanted("wait")?)
 }
 
-/// Which claims are meant.
+/// Parses the conditions that claims must match.
 fn claims(parameters: &QueryParameters) -> Result<ClaimSearch, RequestFault> {
     let words = parameters.text("q").unwrap_or_default();
     if words.len() > ClaimSearch::WORDS_BYTES_MAX {
@@ -156,7 +156,7 @@ fn claims(parameters: &QueryParameters) -> Result<ClaimSearch, RequestFault> {
     })
 }
 
-/// The one subject or the prefix that is named, if any is.
+/// Parses `subject` or `prefix`; empty if neither is given.
 pub(super) fn subjects(parameters: &QueryParameters) -> Result<Vec<SubjectPart>, RequestFault> {
     let subject = parameters.field("subject", |text| Subject::new(text))?;
     let prefix = parameters.field("prefix", |text| Subject::new(text))?;
@@ -170,7 +170,7 @@ pub(super) fn subjects(parameters: &QueryParameters) -> Result<Vec<SubjectPart>,
     ))
 }
 
-/// The first and the last id that begins so.
+/// Returns the smallest and largest id with the given hex prefix.
 fn ids(begin: &str) -> Option<[RecordId; 2]> {
     let is_hex = begin
         .bytes()
@@ -187,7 +187,7 @@ fn ids(begin: &str) -> Option<[RecordId; 2]> {
 #[derive(Clone, Copy)]
 enum RangeEnd {
     Number(f64),
-    /// When a day or a moment begins, and the last millisecond of it.
+    /// The first and last millisecond of a day or a moment.
     Date(i64, i64),
 }
 

@@ -17,16 +17,16 @@ use model::{RefusalCode, Stamp};
 use tabular::CellDetails;
 
 const ROWS_DEFAULT: usize = 100;
-/// How many questions a review draws unless it is told, and at most.
+/// The default number of questions that a review draws.
 const QUESTIONS_DEFAULT: usize = 10;
 const QUESTIONS_MAX: usize = 1_000;
 /// The most decisions on a page.
 const DECISIONS_MAX: usize = 1_000;
-/// What [`TablePlan::query`] begins with, unless it asks for rows.
+/// The prefix of [`TablePlan::query`] in a plan for statements. A plan for rows has no prefix.
 const STATEMENTS: &str = "statements?";
 const CHANGE_COUNTS: &str = "changes?";
 
-/// A plan, and the parameters that it was read from.
+/// A table plan, and the parameters that it was parsed from.
 #[derive(Debug)]
 pub(crate) struct TableRequest {
     pub(crate) plan: TablePlan,
@@ -34,13 +34,13 @@ pub(crate) struct TableRequest {
 }
 
 impl TableRequest {
-    /// The cursor for the rows after a place.
+    /// Encodes the cursor for the rows after the position `place`.
     pub(crate) fn cursor(&self, as_of: Stamp, place: &[u8]) -> String {
         printed(TABLE_VERSION, as_of, &digest(&self.parameters), place)
     }
 }
 
-/// Reads the query string of a route that takes these parameters.
+/// Parses the query string of a table route that accepts the parameters in `names`.
 pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableRequest, RequestFault> {
     let parameters = QueryParameters::parse(query.as_deref(), names)?;
     let lens = named_lens(&parameters)?;
@@ -51,7 +51,7 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
             "a lens that picks a winner",
         ));
     }
-    // What a query does by default must be asked of a table.
+    // A table needs `valid_at=now` for the behaviour that is a query's default.
     let is_now = parameters.text("valid_at") == Some("now");
     let mut terms = plan(
         &parameters.without(if is_now { &["valid_at"] } else { &[] }),
@@ -59,7 +59,7 @@ pub(crate) fn table(query: Option<String>, names: &[&str]) -> Result<TableReques
         limit_within(&parameters, ROWS_DEFAULT, usize::MAX)?,
     )?;
     terms.selection = selection(&parameters)?;
-    // The table is the merged one, and has all periods.
+    // By default, a table follows aliases and includes all periods.
     terms.selection.follow_aliases |= parameters.text("aliases").is_none();
     if matches!(terms.valid_at, ValidAt::AsOf | ValidAt::Any) && !is_now {
         terms.valid_at = ValidAt::Each;
@@ -160,7 +160,7 @@ pub(crate) fn decisions(query: Option<&str>) -> Result<TableRequest, RequestFaul
     Ok(request)
 }
 
-/// The table with its marks, under those parameters of a query string that a table takes.
+/// Builds a table request with `marks=true`, ignoring parameters that tables do not accept.
 fn marked_table(query: Option<&str>) -> Result<TableRequest, RequestFault> {
     let is_of_table = |pair: &&str| {
         let name = pair.split('=').next().and_then(decoded);
@@ -171,7 +171,7 @@ fn marked_table(query: Option<&str>) -> Result<TableRequest, RequestFault> {
     table(Some(query), TableQuery::NAMES)
 }
 
-/// Reads [`TablePlan::query`] at an owner; `None` if it is of a later release.
+/// Parses a forwarded [`TablePlan::query`] on an owner; `None` if it needs a later release.
 pub fn relayed_table(query: String) -> Option<TablePlan> {
     if let Some(query) = query.strip_prefix(STATEMENTS) {
         return Some(statements(Some(query.to_owned())).ok()?.plan);

@@ -30,7 +30,7 @@ pub(crate) async fn draft_act(
     let database = app.database()?;
     database.must_write()?;
     body::check_media_type(&headers, body::JSON)?;
-    // A list has the values of many claims, so it gets the room of the largest record.
+    // An act on a list has the values of many claims, so allow the size of the largest record.
     let bytes = body::read(&app, app.settings.source_bytes_max, &headers, body).await?;
     let order = ActRequest::parse(&bytes).map_err(RequestFault::Body)?;
     let act = order.act.clone();

@@ -126,7 +126,7 @@ pub(crate) async fn status(app: App) -> Result<Json<StatusReport>, RequestFault>
     let database = app.database()?.observe()?;
     let (node, cluster, nodes) =
         tokio::join!(database.status(), database.cluster(), database.nodes());
-    // A node that cannot tell of its cluster still tells of itself.
+    // Report the node's own status even if the cluster's is unavailable.
     let cluster = cluster
         .ok()
         .zip(nodes.ok())
@@ -192,7 +192,7 @@ pub(crate) async fn settings(
         let refusal = InputRefusal::new(RefusalCode::OutOfRange, "replication_factor", expected);
         return Err(RequestFault::Body(refusal));
     }
-    // These two come first, so that nothing else has changed if they are refused.
+    // Set `ack` and the default lens first, so that nothing else has changed if they are refused.
     let ack = AckChange {
         scope: new.ack,
         copies: new.ack_copies,

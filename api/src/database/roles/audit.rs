@@ -7,17 +7,16 @@ use api_types::admin::AuditedRequest;
 
 /// Writes and searches the audit log.
 pub trait DatabaseAudit: Send + Sync {
-    /// Notes who was answered what. Never waits: an entry for which there is no room is counted,
-    /// and not kept.
+    /// Logs an answered query. Never waits: if there is no room, the entry is dropped and counted.
     fn note_asked(&self, asked: AskedQuestion);
 
-    /// Which questions this node was asked, the last first.
+    /// Searches the queries that this node answered, newest first.
     fn audit(&self, plan: AuditPlan) -> DatabaseFuture<'_, Result<AuditPage, ReadError>>;
 
-    /// Has a request noted that is no question; never waits.
+    /// Logs a request other than a query. Never waits.
     fn note_request(&self, served: ServedRequest);
 
-    /// Who did what else at this node.
+    /// Searches this node's log of requests other than queries.
     fn audited_requests(
         &self,
         plan: AuditPlan,

@@ -10,41 +10,42 @@ use std::num::NonZeroU8;
 
 /// Reads and changes the members, settings and authorities of the cluster.
 pub trait DatabaseControl: Send + Sync {
-    /// The cluster, as this node has it; no other node is asked.
+    /// Returns this node's view of the cluster, without asking other nodes.
     fn cluster(&self) -> DatabaseFuture<'_, Result<Cluster, ReadError>>;
 
-    /// Has the cluster keep each record on so many nodes, one of `REPLICATION_FACTORS`. It is
-    /// decided when this returns; the placement table and the data follow by themselves.
+    /// Sets the number of copies of each record, one of `REPLICATION_FACTORS`. The change is
+    /// committed when this returns; the placement table and the data follow automatically.
     fn set_replication_factor(
         &self,
         copies: NonZeroU8,
     ) -> DatabaseFuture<'_, Result<(), ReadError>>;
 
-    /// Makes a lens that picks a winner the default of the cluster. It counts for the queries of
-    /// this node when this returns, and for those of others soon after.
+    /// Sets the cluster's default lens, which must pick a winner. It applies on this node when this
+    /// returns, and on others soon after.
     fn set_default_lens(&self, lens: Lens) -> DatabaseFuture<'_, Result<(), ChangeError>>;
 
     /// Changes how writes are acknowledged: at this node when this returns, and at others soon
     /// after.
     fn set_ack(&self, change: AckChange) -> DatabaseFuture<'_, Result<(), ChangeError>>;
 
-    /// Changes who is in the cluster or what moves in it, or says what that would come to. It is
-    /// decided when this returns; the data follows by itself.
+    /// Changes the cluster's membership or rebalancing, or with `plan_only` previews the change.
+    /// The change is committed when this returns; the data moves automatically.
     fn change(
         &self,
         change: MembershipChange,
         plan_only: bool,
     ) -> DatabaseFuture<'_, Result<ChangeReceipt, ChangeError>>;
 
-    /// Whose word counts for more, as this node knows it. No other node is asked. Never fails.
+    /// Returns the curators, granted tiers and other rulings that this node knows, without asking
+    /// other nodes.
     fn authorities(&self) -> CurrentAuthorities;
 
-    /// Has a ruling decided. It counts for the queries of this node when this returns, and for
-    /// those of others soon after.
+    /// Commits an operator's ruling. It applies on this node when this returns, and on others soon
+    /// after.
     fn rule(&self, ruling: OperatorRuling) -> DatabaseFuture<'_, Result<DatedRuling, ChangeError>>;
 
-    /// How every node of the cluster is, ascending by name. All are asked at once; a node that does
-    /// not answer soon is listed without figures.
+    /// Returns the status of every node, sorted by name. All are asked in parallel; a node that
+    /// does not respond soon is listed without figures.
     fn nodes(&self) -> DatabaseFuture<'_, Result<Vec<NodeView>, ReadError>>;
 
     /// Whether the cluster can spare this node now. All other nodes are asked.
@@ -53,8 +54,8 @@ pub trait DatabaseControl: Send + Sync {
         Box::pin(async { Err(ReadError::NotReady { what }) })
     }
 
-    /// Accepts these losses, and returns them. Answers are no longer marked for them: at this node
-    /// when this returns, and at others soon after.
+    /// Accepts the reported losses of records, and returns them. They no longer mark answers as
+    /// incomplete: on this node when this returns, and on others soon after.
     fn accept_losses(&self) -> DatabaseFuture<'_, Result<Vec<AcceptedLoss>, ChangeError>> {
         Box::pin(async { Ok(Vec::new()) })
     }

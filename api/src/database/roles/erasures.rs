@@ -9,19 +9,19 @@ pub trait DatabaseErasures: Send + Sync {
     /// Removes the body of a record for ever; its id and stamp remain.
     fn erase(&self, id: RecordId) -> DatabaseFuture<'_, Result<ErasureReceipt, EraseError>>;
 
-    /// Erases the records of learned models that hold the predicate or the value of a record, if no
-    /// other claim does. Returns how many. Call it before the record is erased.
+    /// Erases the records of learned models that contain a record's predicate or value, unless
+    /// another claim has it too. Returns the number erased. Call this before erasing the record.
     fn erase_in_models(&self, _id: RecordId) -> DatabaseFuture<'_, Result<usize, EraseError>> {
         Box::pin(async { Ok(0) })
     }
 
-    /// Has every node purge its files of what was erased, and tells which have yet to. Waits for a
-    /// second or two; to ask again tells how far it is.
+    /// Asks every node to purge erased records from its files, and returns the nodes that have not
+    /// finished. Waits a second or two; call again to poll.
     fn erase_in_files(&self) -> DatabaseFuture<'_, FileCopies> {
         Box::pin(async { FileCopies::default() })
     }
 
-    /// Erases some of the records about a subject, within some seconds; to ask again goes on.
+    /// Erases records about a subject for a few seconds. Call again to continue.
     fn erase_subject(
         &self,
         _order: SubjectErasureOrder,
@@ -30,8 +30,8 @@ pub trait DatabaseErasures: Send + Sync {
         Box::pin(async { Err(SubmitError::NotReady { what }.into()) })
     }
 
-    /// Which backups may still hold the body of an erased record. If they are to be rewritten,
-    /// every node does so, and this waits some time; to ask again tells how far it is.
+    /// Returns the backups that may still hold an erased record's body. If `order` asks for it,
+    /// every node rewrites its backups and this waits a while; call again to poll.
     fn erase_in_backups(
         &self,
         order: ErasureOrder,

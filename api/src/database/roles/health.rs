@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// Reports the state, the metrics and the time of the node.
 pub trait DatabaseHealth: Send + Sync {
-    /// Figures for an operator.
+    /// Returns the node's statistics for operators.
     fn status(&self) -> DatabaseFuture<'_, Result<NodeStatus, ReadError>>;
 
     /// Whether this node's zone reaches no other one, so that its answers may be stale. Cheap.
@@ -22,38 +22,38 @@ pub trait DatabaseHealth: Send + Sync {
         false
     }
 
-    /// Who this node is. Cheap, never fails.
+    /// Returns the node's id and program version. Cheap, never fails.
     fn identity(&self) -> NodeIdentity;
 
-    /// Which versions of formats and protocol it speaks, and which one it goes by. Cheap, never
-    /// fails.
+    /// Returns the format and protocol versions that the node supports, and the active one. Cheap,
+    /// never fails.
     fn versions(&self) -> Versions;
 
-    /// Everything that must hold before the node should get traffic, each part by name. Cheap.
+    /// Returns the named checks that must pass before the node should get traffic. Cheap.
     fn readiness(&self) -> Vec<ReadinessPart>;
 
-    /// What is not well with this node, the worst first. Cheap.
+    /// Returns this node's problems, worst first. Cheap.
     fn findings(&self) -> Vec<ReportedFinding>;
 
-    /// What is not well with the cluster and its nodes, and what works, as far as this node knows.
-    /// No other node is asked. Cheap.
+    /// Returns the problems of the cluster and its nodes, and which operations still work, without
+    /// asking other nodes. Cheap.
     fn judgement(&self) -> NodeJudgement;
 
     /// All metrics in Prometheus' text format, version 0.0.4.
     fn metrics(&self) -> String;
 
-    /// Those of the metrics that an overview shows. Cheap.
+    /// Returns the few metrics that an overview shows. Cheap.
     fn gauges(&self) -> NodeGauges {
         NodeGauges::default()
     }
 
-    /// Monotonic time since some fixed moment: with it requests are timed, since this crate has no
+    /// Monotonic time since some fixed moment, used to time requests because this crate has no
     /// clock.
     fn monotonic(&self) -> Duration;
 
-    /// The wall clock, in milliseconds since the Unix epoch: it dates answers.
+    /// The wall clock in milliseconds since the Unix epoch, used to date responses.
     fn wall_ms(&self) -> u64;
 
-    /// Counts something that the HTTP interface saw.
+    /// Records an HTTP event in the metrics.
     fn observe(&self, observation: HttpObservation<'_>);
 }

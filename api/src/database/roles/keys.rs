@@ -6,16 +6,16 @@ use api_types::access::{ClientKey, IssuedKey, KeyId, KeyUpdate, LoginTokens, New
 use model::AgentId;
 use std::sync::Arc;
 
-/// Keeps the access keys of clients, and takes logins.
+/// Manages the access keys of clients, and handles logins.
 pub trait DatabaseKeys: Send + Sync {
     /// The keys of clients, as this node knows them. Cheap, never fails.
     fn key_ring(&self) -> Arc<KeyRing>;
 
-    /// Counts what clients use.
+    /// Returns the meter that counts the usage of clients.
     fn meter(&self) -> Arc<QuotaMeter>;
 
-    /// Whether this node has heard of the control plane lately, so that it knows of keys that were
-    /// revoked. Cheap.
+    /// Whether this node has heard from the control plane recently, and so knows of revoked keys.
+    /// Cheap.
     fn hears_of_keys(&self) -> bool;
 
     /// Whether this node knows if there are keys at all.
@@ -36,38 +36,38 @@ pub trait DatabaseKeys: Send + Sync {
     /// All keys, ascending by id.
     fn keys(&self) -> Vec<ClientKey>;
 
-    /// Makes a key. It counts at this node when this returns, and at others soon after.
+    /// Creates an access key. It is valid on this node when this returns, and on others soon after.
     fn issue_key(&self, new: NewKey) -> DatabaseFuture<'_, Result<IssuedKey, ChangeError>>;
 
-    /// Gives a key new rights or limits, as soon as [`DatabaseKeys::issue_key`] makes one. Returns
-    /// the key, if there is one.
+    /// Changes a key's rights or limits, taking effect as quickly as [`DatabaseKeys::issue_key`].
+    /// Returns the key, or `None` if it does not exist.
     fn update_key(
         &self,
         id: KeyId,
         update: KeyUpdate,
     ) -> DatabaseFuture<'_, Result<Option<ClientKey>, ChangeError>>;
 
-    /// Whether there is an issuer, for people or for jobs. Cheap.
+    /// Whether a login issuer is configured, for people or for jobs. Cheap.
     fn takes_logins(&self) -> bool {
         self.issuer().is_some()
     }
 
-    /// Where people get the token to log in with, if they can. Cheap.
+    /// The issuer of login tokens for people, if one is configured. Cheap.
     fn issuer(&self) -> Option<TokenIssuer>;
 
-    /// Makes a key for whom the issuer vouches with these tokens.
+    /// Verifies an issuer's tokens, and creates an access key for their holder.
     fn log_in(&self, tokens: LoginTokens) -> DatabaseFuture<'_, Result<IssuedKey, LoginError>>;
 
-    /// Has a key end at a time, in milliseconds since the Unix epoch; none: now, since it is
-    /// revoked. One that ends earlier stays as it is. Returns the key, if there is one.
+    /// Makes a key expire at `at`, in milliseconds since the Unix epoch, or revokes it now if `at`
+    /// is `None`. Never extends its life. Returns the key, if it exists.
     fn end_key(
         &self,
         id: KeyId,
         at: Option<u64>,
     ) -> DatabaseFuture<'_, Result<Option<ClientKey>, ChangeError>>;
 
-    /// Has an agent belong to a key, if fewer than `max` do and it belongs to no other one. Returns
-    /// whether it does then.
+    /// Enrols an agent under a key, unless the key has `max` agents or the agent belongs to another
+    /// key. Returns whether the agent now belongs to the key.
     fn enrol(
         &self,
         key: KeyId,

@@ -7,17 +7,17 @@ use api_types::admin::{
 
 /// Compacts, backs up, learns and repairs on an operator's order.
 pub trait DatabaseMaintenance: Send + Sync {
-    /// Rewrites sealed segments without what is no longer needed. Takes as long as it takes.
+    /// Rewrites sealed log segments without obsolete data. Has no timeout.
     fn compact(&self) -> DatabaseFuture<'_, Result<CompactionReport, ReadError>>;
 
-    /// Copies what is new in this node's log to where its backups are kept, and returns when it is
-    /// there. Refused where the node keeps none.
+    /// Backs up the new part of this node's log, and returns when it is stored. Fails if backups
+    /// are not configured.
     fn backup(&self) -> DatabaseFuture<'_, Result<BackupSummary, ChangeError>> {
         Box::pin(async { Err(ChangeError::Refused("no backups are kept".to_owned())) })
     }
 
-    /// Learns how reliable authors are. A run that is stored counts for the queries of this node
-    /// when this returns. Takes as long as it takes.
+    /// Learns how reliable authors are. A stored run applies to this node's queries when this
+    /// returns. Has no timeout.
     fn learn(
         &self,
         _order: LearningOrder,
@@ -25,10 +25,10 @@ pub trait DatabaseMaintenance: Send + Sync {
         Box::pin(async { Err(ChangeError::Refused("nothing is learned here".to_owned())) })
     }
 
-    /// How far this node is with having the same as others. No other node is asked. Cheap, never
-    /// fails.
+    /// Returns this node's anti-entropy progress, without asking other nodes. Cheap, never fails.
     fn repair(&self) -> RepairStatus;
 
-    /// Changes something of that, until the node stops. It counts when this returns.
+    /// Adjusts anti-entropy on this node. The change applies at once, and lasts until the node
+    /// stops.
     fn steer_repair(&self, steering: RepairSteering);
 }

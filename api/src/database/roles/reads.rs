@@ -20,13 +20,13 @@ use std::sync::Arc;
 
 /// Answers queries, and finds records.
 pub trait DatabaseReads: Send + Sync {
-    /// This database for one request, whose reads show the writes of these tokens or fail, unless
-    /// [`DatabaseReads::may_miss_writes`]. `None` if all its reads show all writes.
+    /// Returns a view for one request whose reads either include the writes of these tokens or
+    /// fail, unless [`DatabaseReads::may_miss_writes`]. `None` if reads already include all writes.
     fn after_writes(&self, _tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
         None
     }
 
-    /// Whether an answer that it has given may lack one of those writes.
+    /// Whether an answer from this view may lack a write whose token was passed to `after_writes`.
     fn may_miss_writes(&self) -> bool {
         false
     }
@@ -48,7 +48,7 @@ pub trait DatabaseReads: Send + Sync {
         Box::pin(async { Err(ReadError::Fault) })
     }
 
-    /// Draws questions from the resolved table, and sums up those that were judged.
+    /// Draws questions from the resolved table for review, and summarises those already judged.
     fn review(&self, _plan: ReviewPlan) -> DatabaseFuture<'_, Result<ReviewState, ReadError>> {
         Box::pin(async { Err(ReadError::Fault) })
     }
@@ -58,7 +58,7 @@ pub trait DatabaseReads: Send + Sync {
         Box::pin(async { Err(ReadError::Fault) })
     }
 
-    /// The changes of the resolved table.
+    /// Subscribes to the changes of the resolved table.
     fn follow_table(
         &self,
         _plan: TableFeedPlan,
@@ -66,7 +66,8 @@ pub trait DatabaseReads: Send + Sync {
         Box::pin(async { Err(ReadError::Fault.into()) })
     }
 
-    /// One page of the history of a question, which is that of the plan.
+    /// Returns one page of the history of `question`, which must be the question that `plan`
+    /// selects.
     fn history(
         &self,
         question: Question,
@@ -76,14 +77,15 @@ pub trait DatabaseReads: Send + Sync {
     /// One page of the answers that differ between two times.
     fn changes(&self, plan: ChangesPlan) -> DatabaseFuture<'_, Result<ChangesPage, ReadError>>;
 
-    /// Finds questions by what is claimed on them, and answers each under these terms.
+    /// Finds questions by searching their claims, and resolves each with the options in `terms`.
     fn search(
         &self,
         plan: SearchPlan,
         terms: QueryPlan,
     ) -> DatabaseFuture<'_, Result<HitPage, ReadError>>;
 
-    /// From just before the first of some claims that cite a source to the last, if there is any.
+    /// Returns the time range of the matching claims that cite a source, starting just before the
+    /// first. `None` if there are none.
     fn import_times(
         &self,
         claims: ClaimSearch,
@@ -96,19 +98,20 @@ pub trait DatabaseReads: Send + Sync {
         plan: ContestedPlan,
     ) -> DatabaseFuture<'_, Result<ContestedPage, ReadError>>;
 
-    /// How the authors on some subjects fare in disputes.
+    /// Returns how each author fares in the disputes on the given subjects.
     fn authors(
         &self,
         within: SubjectScope,
         plan: AuthorsPlan,
     ) -> DatabaseFuture<'_, Result<SurveyedAuthors, ReadError>>;
 
-    /// Drafts the records of an act from the claims that there are. It stores nothing.
+    /// Drafts the records of an act from the existing claims. Stores nothing.
     fn draft(&self, _plan: ActPlan) -> DatabaseFuture<'_, Result<ActRound, ActError>> {
         Box::pin(async { Err(ReadError::Fault.into()) })
     }
 
-    /// What a stored claim does; nothing if later claims have pushed it out of what is read.
+    /// Returns the effect of a stored claim on its answer; `None` if newer claims have pushed it
+    /// beyond the read limit.
     fn claim_effect(
         &self,
         _plan: EffectPlan,
@@ -116,7 +119,7 @@ pub trait DatabaseReads: Send + Sync {
         Box::pin(async { Err(ReadError::Fault) })
     }
 
-    /// Counts claims by name, in the order of the names' bytes.
+    /// Counts claims grouped by a field, in byte order of the group names.
     fn count_claims(&self, plan: CountPlan) -> DatabaseFuture<'_, Result<CountPage, ReadError>>;
 
     /// The envelope of one record. `subject`, if the caller knows it, says where to look.
@@ -129,32 +132,32 @@ pub trait DatabaseReads: Send + Sync {
     /// A source, if this node's own copy has it. No other node is asked.
     fn source(&self, id: RecordId) -> DatabaseFuture<'_, Option<Source>>;
 
-    /// A record with all that it rests on and that speaks about it.
+    /// Returns a record with the records that it refers to, and those that refer to it.
     fn trace(
         &self,
         id: RecordId,
         subject: Option<Subject>,
     ) -> DatabaseFuture<'_, Result<RecordTrace, RecordError>>;
 
-    /// The gold standards that a curator signed and that were accepted after `after`: some `limit`
-    /// of them, the earliest first, and after when there may be more.
+    /// Returns about `limit` curator-signed gold standards accepted after `after`, earliest first,
+    /// and the stamp to continue from.
     fn gold_standards(
         &self,
         after: Stamp,
         limit: usize,
     ) -> DatabaseFuture<'_, Result<GoldPage, ReadError>>;
 
-    /// The definitions of predicates that count on all subjects of a scope, in the order of the
-    /// predicates.
+    /// Returns the predicate definitions in force on all subjects of a scope, sorted by predicate.
     fn predicates(
         &self,
         on: SubjectScope,
     ) -> DatabaseFuture<'_, Result<Vec<DefinedPredicate>, ReadError>>;
 
-    /// The rules for predicates that count, on any subject, by predicate and prefix.
+    /// Returns the predicate rules in force on any subject of the plan, sorted by predicate and
+    /// prefix.
     fn rules(&self, plan: RulePlan) -> DatabaseFuture<'_, Result<Vec<ListedRule>, ReadError>>;
 
-    /// Some of the aliases that count, in the order of their ids.
+    /// Returns a page of the aliases in force, sorted by id.
     fn aliases(
         &self,
         _plan: AliasPlan,
@@ -162,8 +165,8 @@ pub trait DatabaseReads: Send + Sync {
         Box::pin(async { Ok(Vec::new()) })
     }
 
-    /// Follows what is accepted anywhere in the cluster. Returns once every record accepted from
-    /// then on will be delivered.
+    /// Subscribes to the records accepted anywhere in the cluster. Every record accepted after this
+    /// returns will be delivered.
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>>;
 
     /// Up to `limit` (at least 1) envelopes in the order of the log, from just after `after`;
