@@ -13,7 +13,7 @@ use storage::disk::Disk;
 /// The file below the data folder: the wall-clock milliseconds of each start after an unclean stop,
 /// one a line, ascending.
 const FILE: &str = "crashes";
-/// How many are kept at most.
+/// Maximum number of crash times kept.
 const KEPT_MAX: usize = 32;
 
 /// Returns how long ago each known crash was. If the process `has_crashed` before this start,

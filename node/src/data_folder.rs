@@ -9,12 +9,12 @@ use std::{fs, io};
 
 /// The folder for the backups that a restore has fetched.
 pub(crate) const FETCHED_BACKUPS: &str = "restoring";
-/// The file that says what the next start has to do first.
+/// The file that names work to do at the next start.
 pub(crate) const NEXT_START: &str = "next-start";
-/// The folder with the files of the node that was here before.
+/// The folder that holds the files of the previous node in this data folder.
 pub(crate) const SET_ASIDE: &str = "set-aside";
-/// What outlasts a node. Commands keep their keys in `signing-keys`, and their locks in
-/// `local-node`.
+/// Entries of the data folder that survive a node's deletion. Commands keep their keys in
+/// `signing-keys`, and their locks in `local-node`.
 const LASTING: [&str; 6] = [
     NEXT_START,
     SET_ASIDE,
@@ -24,8 +24,8 @@ const LASTING: [&str; 6] = [
     address_file::DRAFT,
 ];
 
-/// What a node keeps besides its log and its index. Its identity comes last, so a deletion that was
-/// interrupted can be repeated.
+/// A node's files besides its log and index. The identity comes last, so that an interrupted
+/// deletion can be repeated.
 pub(crate) const NODE_FILES: [&str; 11] = [
     FETCHED_BACKUPS,
     "ancestors",
@@ -40,7 +40,7 @@ pub(crate) const NODE_FILES: [&str; 11] = [
     node_transport::identity::FILE,
 ];
 
-/// Deletes the log, the index and all other files of a node that does not run.
+/// Deletes the log, the index and all other files of a stopped node.
 pub(crate) fn delete_node(settings: &Settings) -> io::Result<()> {
     delete_store(settings)?;
     (NODE_FILES.iter()).try_for_each(|name| remove(&settings.data_dir.join(name)))
@@ -62,7 +62,7 @@ pub(crate) fn delete_store(settings: &Settings) -> io::Result<()> {
     Ok(())
 }
 
-/// The names in a folder, without the system's own files and what outlasts a node.
+/// Lists a folder, skipping OS files and the entries in `LASTING`.
 pub(crate) fn contents(folder: &Path) -> io::Result<Vec<OsString>> {
     let entries = match fs::read_dir(folder) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),

@@ -1,4 +1,4 @@
-//! Why a node did not run, or why work on its folder was not done.
+//! Errors from running a node or from working on its data folder.
 
 use std::error::Error;
 use std::fmt::Display;
@@ -12,10 +12,10 @@ pub enum NodeFailure {
     /// The settings are wrong.
     #[error("{0}")]
     Usage(String),
-    /// The order was refused. Unchanged, it will always be refused.
+    /// The operation was refused. Retrying it unchanged will not help.
     #[error("{0}")]
     Refused(String),
-    /// The node has work that it can only do at its start.
+    /// The node must restart, for work that it can only do at startup.
     #[error("{0}")]
     Restart(String),
 }

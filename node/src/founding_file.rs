@@ -1,6 +1,6 @@
-//! The files with a node's part in the founding of its cluster: nothing, a promise, or the cluster
-//! that it is in. A restored node also keeps the history of its cluster, or, if an earlier release
-//! restored it, the rulings of the cluster that was backed up.
+//! The files that persist a node's founding state: nothing, a promise, or the cluster that it is
+//! in. A restored node also keeps its cluster's ancestors or, if an earlier release restored it,
+//! the rulings of the backed-up cluster.
 //!
 //! A file has the BLAKE3 hash of the rest (32 bytes), then [`FoundingPromise::encode`], JSON, or
 //! [`TimedRuling::encode_all`]. Files are replaced as a whole and never deleted.
@@ -19,19 +19,19 @@ const FILE: &str = "cluster";
 const RULINGS: &str = "rulings";
 /// The file below the data folder with the clusters that this node was restored from.
 const ANCESTORS: &str = "ancestors";
-/// The longest such file, in bytes: enough for all possible rulings.
+/// Maximum size of a state file, in bytes: enough for all possible rulings.
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// Why these files cannot be read or written.
+/// Why a state file in the data folder cannot be read or written.
 #[derive(Debug, thiserror::Error)]
 pub enum KeptError {
     /// The file cannot be read or written. Check the folder and its permissions.
     #[error("cannot {doing} {path}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         doing: &'static str,
-        /// The file.
+        /// The path of the state file.
         path: PathBuf,
-        /// The error of the disk.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
@@ -40,7 +40,7 @@ pub enum KeptError {
     Malformed(PathBuf),
 }
 
-/// Reads the node's part in the founding of its cluster.
+/// Reads the node's founding state.
 pub(crate) fn load(disk: &dyn Disk, data_dir: &Path) -> Result<FoundingPromise, KeptError> {
     let Some(bytes) = read(disk, data_dir, FILE)? else {
         return Ok(FoundingPromise::Nothing);
@@ -48,7 +48,7 @@ pub(crate) fn load(disk: &dyn Disk, data_dir: &Path) -> Result<FoundingPromise, 
     FoundingPromise::decode(&bytes).or(Err(KeptError::Malformed(data_dir.join(FILE))))
 }
 
-/// Durably replaces the node's part in the founding of its cluster.
+/// Durably replaces the node's founding state.
 pub(crate) fn keep(
     disk: &dyn Disk,
     data_dir: &Path,
@@ -88,7 +88,7 @@ pub(crate) fn load_ancestors<A: DeserializeOwned>(
     serde_json::from_slice(&bytes).or(Err(KeptError::Malformed(data_dir.join(ANCESTORS))))
 }
 
-/// Writes them durably.
+/// Durably writes the list of clusters that this node was restored from.
 pub(crate) fn keep_ancestors(
     disk: &dyn Disk,
     data_dir: &Path,
@@ -99,7 +99,7 @@ pub(crate) fn keep_ancestors(
     write(disk, data_dir, ANCESTORS, &text, true)
 }
 
-/// The content of a file after its checksum; `None` if there is no such file.
+/// Reads a file and verifies its checksum. Returns the payload, or `None` if the file is missing.
 pub(crate) fn read(
     disk: &dyn Disk,
     data_dir: &Path,
@@ -147,8 +147,10 @@ pub(crate) fn write(
     replace(disk, data_dir, name, bytes, synced)
 }
 
-/// Replaces a file by a checksum and `bytes`; durably if `synced`. It fails without the folder: a
-/// node that runs must leave nothing where its operator will put that back.
+/// Replaces a file with a checksum and `bytes`, durably if `synced`.
+///
+/// Fails if the folder is missing: a running node must not recreate a folder that its operator is
+/// about to put back.
 pub(crate) fn replace(
     disk: &dyn Disk,
     data_dir: &Path,

@@ -7,15 +7,15 @@ use prometheus::proto::MetricFamily;
 use prometheus::{CounterVec, IntCounterVec, Opts};
 use std::sync::{Arc, Mutex};
 
-/// What keys have used, as it was counted elsewhere. A copy shows the same.
+/// Exports the usage totals of each access key to Prometheus. Clones share the totals.
 #[derive(Clone, Debug)]
 pub struct KeyMetrics {
     totals: Arc<Mutex<Vec<KeyTotals>>>,
-    /// Without any series: it describes them.
+    /// Counters without any series, used only for their descriptions.
     empty: Arc<KeyCounters>,
 }
 
-/// The counters, made anew whenever somebody asks.
+/// The per-key counters, rebuilt for each scrape.
 #[derive(Debug)]
 struct KeyCounters {
     requests: IntCounterVec,
@@ -31,7 +31,7 @@ impl KeyMetrics {
         })
     }
 
-    /// Takes over what was counted.
+    /// Replaces the exported totals.
     pub fn set(&self, totals: Vec<KeyTotals>) {
         *lock(&self.totals) = totals;
     }

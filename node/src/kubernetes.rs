@@ -13,12 +13,12 @@ use std::time::Duration;
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// The label of a Kubernetes node that names its zone.
 const ZONE_LABEL: &str = "topology.kubernetes.io/zone";
-/// How long a call may take.
+/// Timeout for a Kubernetes API call.
 const CALL_DEADLINE: Duration = Duration::from_secs(5);
-/// The longest answer: no object in Kubernetes is larger.
+/// Maximum response size. No Kubernetes object is larger.
 const ANSWER_BYTES_MAX: usize = 4 << 20;
 
-/// Why Kubernetes gave no answer.
+/// Why a Kubernetes API call failed.
 #[derive(Debug, thiserror::Error)]
 pub enum KubernetesError {
     /// The process is not in a pod with a service account.
@@ -27,10 +27,10 @@ pub enum KubernetesError {
     /// The API server was not reached.
     #[error("the Kubernetes API did not answer: {0}")]
     Unreached(String),
-    /// The API server refused; usually the service account lacks a right.
+    /// The API server refused the call, usually because the service account lacks a permission.
     #[error("the Kubernetes API answered {0}: {1}")]
     Refused(StatusCode, String),
-    /// The StatefulSet makes no roster.
+    /// The StatefulSet's pods do not form a valid roster.
     #[error("the StatefulSet is no roster")]
     Roster(#[from] RosterError),
 }
@@ -44,11 +44,12 @@ pub struct KubernetesApi {
 }
 
 impl KubernetesApi {
-    /// The API server that the environment of this process names.
+    /// Creates a client from the pod's environment and service account.
     ///
     /// # Errors
     ///
-    /// [`KubernetesError::NoPod`].
+    /// [`KubernetesError::NoPod`] if the environment variables or service account files are missing
+    /// or unusable.
     pub fn of_pod() -> Result<Self, KubernetesError> {
         let variables = OutsideVariables::of_process();
         let variable = |name| {
@@ -74,7 +75,7 @@ impl KubernetesApi {
         })
     }
 
-    /// The pods that a StatefulSet is to have; none once it is deleted.
+    /// Returns a StatefulSet's desired pods; empty once the set is deleted.
     pub(crate) async fn roster(&self, set: &str) -> Result<Roster, KubernetesError> {
         let path = format!(
             "apis/apps/v1/namespaces/{}/statefulsets/{set}",
@@ -98,7 +99,7 @@ impl KubernetesApi {
     ///
     /// # Errors
     ///
-    /// [`KubernetesError`].
+    /// [`KubernetesError`] if the API server is unreachable or refuses the request.
     pub async fn create_secret(
         &self,
         name: &str,

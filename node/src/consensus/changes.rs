@@ -1,4 +1,4 @@
-//! Changes of the cluster that operators ask for: the plan of a change, and its execution.
+//! Plans and executes the cluster changes that operators request.
 //!
 //! [`cluster::control`] decides what a change means. The leader then carries it out, step by step.
 
@@ -22,16 +22,16 @@ use std::num::NonZeroU8;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often it checks meanwhile.
+/// Polling interval while waiting for a joining node's greeting.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 impl ConsensusMember {
-    /// Makes a change, or only returns its plan.
+    /// Makes a membership change, or only returns its plan if `plan_only` is set.
     ///
     /// # Errors
     ///
-    /// [`ChangeError`]. Without a leader, the change may still be made later; asking again is
-    /// harmless.
+    /// [`ChangeError`] if the change is refused or not committed. Without a leader, it may still be
+    /// committed later; retrying is harmless.
     pub(crate) async fn change(
         &self,
         change: MembershipChange,
@@ -91,8 +91,8 @@ impl ConsensusMember {
         Ok(changed)
     }
 
-    /// The command that must be decided before a second node joins. A single node keeps one copy,
-    /// since there could be no more; from now on the configured replication factor counts.
+    /// Returns the command that raises the replication factor from one to the configured value, if
+    /// `command` admits a second node. It must be committed first.
     fn due_before_others(&self, command: &ControlCommand) -> Option<ControlCommand> {
         let wanted = self.node.settings.copies;
         let has_one = self
@@ -132,7 +132,8 @@ impl ConsensusMember {
             },
             MembershipChange::Pause => ControlCommand::Pause(true),
             MembershipChange::Resume => ControlCommand::Pause(false),
-            // Scripts that set up a cluster may ask for a version that it began beyond.
+            // A setup script may ask for a version older than the one that the cluster started
+            // with.
             MembershipChange::Activate(version) => {
                 let active = self.node.control_state().active_version();
                 let later = active.filter(|active| (1..active.0).contains(&version));
@@ -141,8 +142,8 @@ impl ConsensusMember {
         })
     }
 
-    /// The member data of a node that is to join, or is a member already. Waits until this node has
-    /// heard of it.
+    /// Returns the member entry of a joining node or existing member, waiting briefly for its
+    /// greeting.
     async fn joining_member(&self, name: NodeName) -> Result<ClusterMember, ChangeError> {
         let node = NodeId(name.0);
         let looked = || {
@@ -177,7 +178,7 @@ impl ConsensusMember {
             .unwrap_or(Err(ChangeError::UnknownNode(name)))
     }
 
-    /// How many homes still have to move.
+    /// Reports how many partitions still have to move.
     pub(crate) fn moves(&self) -> PendingMoves {
         let state = self.node.control_state();
         let in_transit = state.table().map_or(0, |table| table.moves().len());
@@ -188,7 +189,7 @@ impl ConsensusMember {
         }
     }
 
-    /// The nodes that an operator may make members.
+    /// Lists the nodes that are waiting to be admitted.
     pub(crate) fn waiting_nodes(&self) -> Vec<Candidate> {
         let state = self.node.control_state();
         let candidate = |greeting: NodeGreeting| {
@@ -210,7 +211,7 @@ impl ConsensusMember {
     }
 }
 
-/// The homes of each node before and after a change.
+/// Builds a change's receipt, with each node's partition count before and after.
 fn changed(now: &ControlState, then: &ControlState, is_made: bool) -> ChangeReceipt {
     let homes = |table: Option<&PlacementTable>, node| {
         number(table.map_or(0, |table| table.homes_of(node).count()))
@@ -249,8 +250,8 @@ fn number(count: usize) -> u16 {
     u16::try_from(count).unwrap_or(u16::MAX)
 }
 
-/// The activations between the active version and the one that a command asks for: the control
-/// plane takes one at a time.
+/// Returns the activations of the versions between the active and the requested one. The control
+/// plane advances one version at a time.
 fn skipped_activations(state: &ControlState, command: &ControlCommand) -> Vec<ControlCommand> {
     let (Some(active), ControlCommand::Activate(wanted)) = (state.active_version(), command) else {
         return Vec::new();

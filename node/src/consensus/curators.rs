@@ -11,10 +11,10 @@ use model::{AgentId, Stamp, SubjectPrefix};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How often the leader is asked for its state, and the pause in between.
+/// Maximum attempts to fetch the leader's control state.
 const LEADER_ATTEMPTS_MAX: u32 = 20;
 const LEADER_EVERY: Duration = Duration::from_millis(100);
-/// Why no curator gets prefixes under version 4.
+/// The error for appointing a prefix curator under lens version 4.
 const NOT_UPGRADED: &str = "a curator gets prefixes once every member runs a release with lens \
                             version 5: upgrade or remove the others first";
 
@@ -73,7 +73,8 @@ impl ConsensusMember {
     }
 }
 
-/// The curators after these rulings, and each change of an agent's reach with its time.
+/// Replays rulings. Returns the current curators, and each change of a curator's scope with its
+/// time.
 pub(super) fn curator_rulings(
     rulings: &[TimedRuling],
 ) -> (BTreeMap<AgentId, DatedRuling>, Vec<(Stamp, DatedRuling)>) {

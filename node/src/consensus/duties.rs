@@ -38,7 +38,7 @@ const DUTY_EVERY: Duration = Duration::from_millis(100);
 /// How long to wait before the control plane is restarted after a full disk.
 const ROOM_EVERY: Duration = Duration::from_secs(5);
 
-/// Why a node takes no part in the control plane, for now or for good.
+/// The error that ended this node's participation in the control plane, temporarily or permanently.
 type ControlPlaneEnd = Arc<dyn Error + Send + Sync>;
 
 /// The control log now syncs much faster or slower than when the control plane was started.
@@ -50,8 +50,8 @@ struct OtherSyncPace(Duration);
 type Founding<'a> = (&'a FoundingList, Option<&'a [TimedRuling]>);
 
 impl ConsensusMember {
-    /// Takes part in the control plane of a cluster until the node stops. A full disk interrupts
-    /// that until there is room.
+    /// Runs this node's part of the control plane until the node stops. It pauses while the disk is
+    /// full.
     pub(crate) async fn take_part(
         &self,
         world: &World,
@@ -100,7 +100,7 @@ impl ConsensusMember {
         }
     }
 
-    /// Starts Raft, unless the control log lacks something that it once had.
+    /// Starts Raft, unless the control log has been rolled back.
     async fn begin_to_take_part(
         &self,
         world: &World,
@@ -120,8 +120,8 @@ impl ConsensusMember {
             .map_err(end)
     }
 
-    /// Takes part until Raft fails, the disk turns out to be an older copy, or the timeouts no
-    /// longer fit the disk.
+    /// Runs the Raft duties until Raft fails, the disk turns out to be rolled back, or the timeouts
+    /// no longer suit the disk's sync time.
     async fn take_part_in(
         &self,
         control: &ControlPlane,
@@ -150,8 +150,8 @@ impl ConsensusMember {
         }
     }
 
-    /// Ends this node's part in its cluster for good. The process keeps running: until another node
-    /// has replaced it, a backup can be made of its records; after that, it hands them over.
+    /// Excludes this node from its cluster permanently. The process keeps running, so that its
+    /// records can be backed up and, once it has been replaced, handed over.
     fn bar(&self, end: &(dyn Error + 'static)) {
         let way_out = if self.has_key {
             format!(
@@ -299,7 +299,7 @@ impl ConsensusMember {
         Some(found)
     }
 
-    /// The next command that members and settings require, if one is due.
+    /// Returns the next command that the membership and settings require, if one is due.
     fn next_step(&self, state: &ControlState) -> Option<ControlCommand> {
         let next = state.next(
             &self.progress.taken(state),
@@ -324,7 +324,7 @@ impl ConsensusMember {
         )
     }
 
-    /// Has a command carried out. If that fails, the command is proposed again later.
+    /// Proposes a command and only logs failures, since the duty loop proposes it again.
     async fn propose(&self, command: &ControlCommand) {
         match self.carry_out(command).await {
             Ok(CommandOutcome::Changed | CommandOutcome::Unchanged) => {}
@@ -335,7 +335,7 @@ impl ConsensusMember {
         }
     }
 
-    /// Passes the message of another node to Raft.
+    /// Passes another node's message to Raft.
     pub(crate) async fn raft_here(
         &self,
         from: NodeId,

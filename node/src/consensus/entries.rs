@@ -10,18 +10,18 @@ use host::lock;
 use node_raft::KeptControlLog;
 use std::sync::Arc;
 
-/// What became of a change.
+/// The outcome of a compare-and-set on a control-plane entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EntryChange {
-    /// It is made, and this node knows it.
+    /// The change was committed.
     Made,
-    /// Somebody else changed the entry first: look at it, and decide again.
+    /// The entry was changed concurrently. Read it again and retry.
     Overtaken,
 }
 
 impl ConsensusMember {
-    /// Notes the entries that a log has beyond its state. A crash can take the knowledge that they
-    /// were decided.
+    /// Remembers the last `SetEntry` command after the log's commit index. It may have been
+    /// committed, since a crash can lose the newest commit index.
     pub(super) fn note_undecided_entries(&self, kept: &KeptControlLog) {
         let newest_first = kept.entries.iter().rev();
         let mut undecided = newest_first.take_while(|(index, _)| Some(**index) > kept.committed);
@@ -30,8 +30,8 @@ impl ConsensusMember {
         *lock(&self.undecided_entry) = last.map(|(index, _)| *index);
     }
 
-    /// Whether this node's state may lack an entry that was decided before its start, with its own
-    /// vote. That ends when a leader has had the entry applied or dropped.
+    /// Whether this node's state may lack a named entry that it helped to commit before it
+    /// restarted. Becomes false once a leader has had that entry applied or discarded.
     pub(crate) fn has_undecided_entry(&self) -> bool {
         let Some(index) = *lock(&self.undecided_entry) else {
             return false;
@@ -49,12 +49,12 @@ impl ConsensusMember {
         false
     }
 
-    /// Makes the version active that brought entries, and rulings on whose word counts, if it is
-    /// not yet.
+    /// Activates the format version that introduced named entries and agent admission rulings,
+    /// unless it is already active.
     ///
     /// # Errors
     ///
-    /// [`ChangeError`], for one if a member does not speak it.
+    /// [`ChangeError`] if a member does not support that version, or the change is not committed.
     pub(super) async fn activate_entries(&self) -> Result<(), ChangeError> {
         if self.node.control_state().active_version() < Some(ENTRIES_SINCE) {
             let activate = MembershipChange::Activate(ENTRIES_SINCE.0);
@@ -63,14 +63,15 @@ impl ConsensusMember {
         Ok(())
     }
 
-    /// Changes an entry from the value that was seen to another one; `None` stands for no entry.
+    /// Atomically changes an entry from `before` to `value`. `None` means that the entry is absent.
     ///
-    /// The first entry makes the version active that brought them, if all members speak it.
+    /// The first call activates the format version that introduced entries, if all members support
+    /// it.
     ///
     /// # Errors
     ///
-    /// [`ChangeError`]. Without a leader, the change may still be made later; asking again is
-    /// harmless.
+    /// [`ChangeError`] if the change is refused or not committed. Without a leader, it may still be
+    /// committed later; retrying is harmless.
     pub(crate) async fn set_entry(
         &self,
         name: String,

@@ -91,11 +91,11 @@ impl NodeFounder {
                         }
                         inputs.push(Input::Persisted);
                     }
-                    // The answers arrive through `received`.
+                    // The responses arrive through `received`.
                     Output::AskSeeds => {
                         drop(tokio::spawn(handshake_all(Arc::clone(&this), [].into())))
                     }
-                    // That round greets every node that lives.
+                    // `AskSeeds` already greets every live node.
                     Output::Ask(_) => {}
                     Output::Start(list) => belongs = Some(ClusterBelonging::Founder(list)),
                     Output::Join(cluster) => belongs = Some(ClusterBelonging::Joined(cluster)),
@@ -156,7 +156,7 @@ fn report_trouble(this: &LocalNode, trouble: &FoundingTrouble) {
 
 /// The timing of a founding. `expect` is the number of founders.
 pub(crate) fn settings(expect: usize) -> Settings {
-    // No other founder vouches for a lone one that there is no cluster yet.
+    // A lone founder waits longer: no other founder can confirm that there is no cluster yet.
     let alone = expect == 1;
     Settings {
         bootstrap_expect: expect,

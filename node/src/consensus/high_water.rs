@@ -20,12 +20,12 @@ use std::time::Duration;
 /// The context for deriving the key with which a node seals the high-water mark of its control log.
 /// Frozen: other nodes keep the sealed marks.
 pub(super) const KEY_CONTEXT: &str = "stemedb 2026 how far the control log of a node is";
-/// How many members keep the mark of a node: those with the lowest ids.
+/// How many members store a node's high-water mark. Those with the lowest ids are chosen.
 const KEEPERS_MAX: usize = 5;
-/// How often they are asked until then.
+/// Retry interval for asking other members for the high-water mark at startup.
 const START_EVERY: Duration = Duration::from_millis(100);
 
-/// The disk is an older copy of itself.
+/// This node's disk was rolled back, or another node runs on a copy of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "data_dir is an older copy of this node's disk, or another node runs on a copy of it: \
@@ -41,7 +41,7 @@ pub(super) struct OlderDiskCopy {
 }
 
 impl ConsensusMember {
-    /// Keeps the mark of another node's control log, and returns the highest one that it ever sent.
+    /// Stores another node's high-water mark, and returns the highest one that the node ever sent.
     pub(super) fn keep_high_water(
         &self,
         from: NodeId,
@@ -89,7 +89,7 @@ impl ConsensusMember {
                 sent_to_all = Some((now.vote, self.node.now()));
             }
             let answers = self.send_high_water(now, keepers).await;
-            // Read the mark again: the answers may already include later progress of this node.
+            // Read the mark again: the responses may already include later progress of this node.
             let Some(now) = control.high_water().await else {
                 std::future::pending().await
             };
@@ -99,8 +99,8 @@ impl ConsensusMember {
         }
     }
 
-    /// Sends this node's mark to its keepers. Returns the mark that each gave back; an earlier
-    /// release refuses.
+    /// Sends this node's high-water mark to `keepers`, and returns the mark that each has stored.
+    /// Nodes of an earlier release refuse the call.
     async fn send_high_water(
         &self,
         now: HighWater,

@@ -12,7 +12,7 @@ pub(crate) struct LeaderContact {
 }
 
 impl LeaderContact {
-    /// The start of the node counts as a contact.
+    /// Creates the tracker. The node's start counts as a contact.
     pub(super) fn new(now: Millis) -> Self {
         Self {
             leader_at: AtomicU64::new(now.0),
@@ -20,18 +20,18 @@ impl LeaderContact {
         }
     }
 
-    /// When this node last heard a leader, or led itself, while it saw a quorum. A leader that is
-    /// cut off with it decides nothing.
+    /// When this node last heard from a leader, or was the leader, while a quorum was alive. A
+    /// leader that is cut off together with this node commits nothing, so it does not count.
     pub(crate) fn current_at(&self) -> Millis {
         Millis(self.current_at.load(Ordering::Relaxed))
     }
 
-    /// When this node last heard a leader.
+    /// When this node last heard from a leader.
     pub(super) fn leader_at(&self) -> Millis {
         Millis(self.leader_at.load(Ordering::Relaxed))
     }
 
-    /// Notes that a leader is heard.
+    /// Records a message from a leader.
     pub(super) fn hear_leader(&self, now: Millis) {
         self.leader_at.store(now.0, Ordering::Relaxed);
     }

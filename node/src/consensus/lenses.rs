@@ -1,9 +1,9 @@
 //! The lens settings of the cluster: the version follows the releases of the members, and operators
 //! choose the default lens.
 //!
-//! All members must answer alike, so the cluster goes by the newest version that all of them have.
-//! Any member proposes a change, since the leader may be of an earlier release. It does so only on
-//! answers that it got just now: two members with old greetings would undo each other's rulings.
+//! All members must give identical answers, so the cluster uses the newest version that all
+//! support. Any member may propose a change, since the leader may run an earlier release. It first
+//! greets all members again: two members with stale greetings would undo each other's rulings.
 //!
 //! Formats 1 and 2 end at lens version 5. Version 6 comes with the activation of format 3.
 
@@ -17,21 +17,21 @@ use model::lens::{Lens, LensVersion};
 use proto::NodeGreeting;
 use std::time::Duration;
 
-/// How often this node compares the version in force with the last greetings of the members.
+/// How often the active lens version is compared with the members' last greetings.
 const COMPARE_EVERY: Duration = Duration::from_millis(100);
-/// How long it waits after a member did not bear its last greeting out.
+/// Delay before retrying when fresh greetings do not confirm the cached ones.
 const GREET_AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// Why no default lens can be chosen under version 4.
+/// The error for choosing a default lens under lens version 4.
 const NOT_UPGRADED: &str = "the default lens stays `authority` until every member runs a release \
                             with lens version 5: upgrade or remove the others first";
 
 impl ConsensusMember {
-    /// Makes a lens the default, and returns once that counts for the queries of this node.
+    /// Sets the default lens, and returns once this node's queries use it.
     ///
     /// # Errors
     ///
-    /// [`ChangeError`], for one while a member runs an earlier release. Without a leader, the
-    /// change may still be made later; asking again is harmless.
+    /// [`ChangeError`] if the lens picks no winner, a member runs an earlier release, or the change
+    /// is not committed. Without a leader, it may still be committed later; retrying is harmless.
     pub(crate) async fn set_default_lens(&self, lens: Lens) -> Result<(), ChangeError> {
         let asked = self.stamp_request().await?;
         if !lens.rule.picks_winner() {
@@ -51,7 +51,7 @@ impl ConsensusMember {
             .await
     }
 
-    /// Keeps the version in force at the newest one that all members have, until the node stops.
+    /// Keeps the lens version at the newest that all members support, until the node stops.
     pub(super) async fn follow_releases(&self) {
         loop {
             if let Err(error) = self.adapt_lens_version().await {
@@ -77,7 +77,7 @@ impl ConsensusMember {
         };
         let change = RuledSetting::LensVersion(version.number());
         let asked = Stamp::ZERO;
-        // A full list of rulings would refuse it at every attempt.
+        // Dry-run first: a full list of rulings would refuse the change at every attempt.
         for ruling in self.rulings_for(change.clone(), asked)? {
             state
                 .what_if(&ControlCommand::Rule { ruling, asked })
@@ -93,7 +93,8 @@ impl ConsensusMember {
             return Ok(());
         }
         let asked = match version {
-            // The member of an earlier release answers already: as early as the marks allow.
+            // An older member is already serving queries, so downgrade as early as time marks
+            // allow.
             LensVersion::V4 => asked,
             LensVersion::V5 | LensVersion::V6 => self.stamp_request().await?,
         };
@@ -105,8 +106,8 @@ impl ConsensusMember {
         Ok(())
     }
 
-    /// Puts version 6 in force from now on, unless it is. Format 3 must be active: every member
-    /// has that version then, also one that is away.
+    /// Switches to lens version 6, unless it is already in force. Format 3 must be active, which
+    /// guarantees that every member supports it, even one that is down.
     pub(super) async fn begin_lens_version_6(&self) -> Result<(), ChangeError> {
         if self.node.standing(Stamp::MAX).lenses.version >= LensVersion::V6 {
             return Ok(());
@@ -116,8 +117,8 @@ impl ConsensusMember {
             .await
     }
 
-    /// Takes over the state of the leader, which may have a decision that this node has not heard
-    /// of yet. `None` if there is no leader that answers.
+    /// Fetches the leader's control state, which may be newer than this node's. Returns `None` if
+    /// no leader responds.
     pub(super) async fn learn_from_leader(&self) -> Option<()> {
         let leader = self.leader()?;
         let deadline = self.node.settings.owner_deadline;
@@ -125,8 +126,8 @@ impl ConsensusMember {
     }
 }
 
-/// The newest version up to 5 that this node and all the others have, by their greetings. `None`
-/// if that depends on one whose greeting is missing.
+/// Returns the newest lens version up to 5 that all the greeted nodes support, or `None` if that
+/// depends on a missing greeting.
 pub(super) fn common_version(
     greetings: impl IntoIterator<Item = Option<NodeGreeting>>,
 ) -> Option<LensVersion> {

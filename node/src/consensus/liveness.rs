@@ -1,4 +1,4 @@
-//! Paces elections and heartbeats, and tells when the control plane stands still.
+//! Paces elections and heartbeats, and reports when the control plane has stalled.
 //!
 //! It proposes nothing, so it never waits for the control plane that it watches.
 
@@ -14,11 +14,11 @@ use ::cluster::timing::{
 use node_raft::{ControlPlane, RaftMetrics};
 use std::time::Duration;
 
-/// How often it looks.
+/// How often Raft's state is checked.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 impl ConsensusMember {
-    /// Watches as long as this node takes part in the control plane.
+    /// Monitors the leader and commit progress while this node takes part in the control plane.
     pub(super) async fn watch_leader(
         &self,
         control: &ControlPlane,
@@ -42,7 +42,7 @@ impl ConsensusMember {
             let may_be_remote = zones.topology.may_be_remote();
             let silence_max =
                 leader_silence_max(control.heartbeat().into(), farthest, may_be_remote);
-            // Elections are off before a pause begins: at its end Raft's timer fires at once.
+            // Elections must be off before a process pause: Raft's timer fires as soon as it ends.
             let misses_leader =
                 silence >= silence_max && !self.node.has_stalled_since(now - GRACE_AFTER_STALL);
             if term_since.0 != raft.term {
@@ -87,7 +87,7 @@ impl ConsensusMember {
     }
 }
 
-/// Whether this node leads, and a quorum answers it.
+/// Whether this node is the leader and has recently heard from a quorum.
 fn leads(control: &ControlPlane, raft: &RaftMetrics) -> bool {
     let is_answered = control
         .since_quorum_answered()

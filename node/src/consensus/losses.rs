@@ -11,7 +11,8 @@ impl ConsensusMember {
     ///
     /// # Errors
     ///
-    /// [`ChangeError`]. Some may be accepted all the same; asking again is harmless.
+    /// [`ChangeError`] if a change is not committed or conflicts with another. Some losses may have
+    /// been accepted anyway; retrying is harmless.
     pub(crate) async fn accept_losses(&self) -> Result<Vec<AcceptedLoss>, ChangeError> {
         let mut accepted = Vec::new();
         for (node, loss) in self.node.losses() {
@@ -27,7 +28,7 @@ impl ConsensusMember {
                 records: loss.records,
             });
         }
-        // No other node will ever send what was in its missing segments.
+        // No other node can supply the records of this node's missing segments.
         if self.node.lost_for_good().is_some() {
             self.node.store.give_up_missing_segments();
         }

@@ -33,7 +33,7 @@ use proto::CallRefusal;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
-/// Takes part in the decisions of the cluster, and has commands decided.
+/// This node's member of the Raft group, through which commands are proposed.
 #[derive(Debug)]
 pub(crate) struct ConsensusMember {
     node: Arc<LocalNode>,
@@ -45,8 +45,8 @@ pub(crate) struct ConsensusMember {
     high_waters: Mutex<HighWaters>,
     /// The secret that seals the high-water mark of this node's control log.
     high_water_secret: [u8; 32],
-    /// The index of the last named entry that the control log had at its opening, and did not know
-    /// to be decided.
+    /// The index of the last `SetEntry` command that was not known to be committed when the control
+    /// log was opened.
     undecided_entry: Mutex<Option<u64>>,
     pub(crate) leader_contact: LeaderContact,
     pub(crate) progress: MemberProgress,
@@ -72,7 +72,7 @@ impl ConsensusMember {
         lock(&self.control).clone()
     }
 
-    /// The voters of the control plane; none while this node takes no part in it.
+    /// The voters of the control plane; empty while this node takes no part in it.
     pub(crate) fn voters(&self) -> BTreeSet<NodeId> {
         (self.control().map(|control| control.metrics().voters)).unwrap_or_default()
     }

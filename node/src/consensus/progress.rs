@@ -1,5 +1,5 @@
-//! The progress of members that the leader waits for before its next step: homes that have arrived,
-//! and nodes that have nothing left to hand over.
+//! The members' progress that the leader waits for before its next step: partitions that have
+//! arrived, and nodes that have nothing left to hand over.
 //!
 //! It decides nothing; the steps are those of [`cluster::control::ControlState::next`].
 
@@ -16,7 +16,7 @@ use std::sync::Mutex;
 #[derive(Debug, Default)]
 pub(crate) struct MemberProgress(Mutex<BTreeMap<NodeId, ReportedProgress>>);
 
-/// How far a member is, under the table of `epoch`.
+/// A member's rebalancing progress under the placement table of `epoch`.
 #[derive(Debug)]
 pub(crate) struct ReportedProgress {
     pub(crate) epoch: TableEpoch,
@@ -35,13 +35,13 @@ impl From<&NodeReport> for ReportedProgress {
 }
 
 impl MemberProgress {
-    /// Keeps the progress of a member.
+    /// Records a member's progress.
     pub(crate) fn note(&self, node: NodeId, reported: ReportedProgress) {
         lock(&self.0).insert(node, reported);
     }
 
-    /// The homes in transit that each of their owners has copied from every node that holds them,
-    /// under the table of `state`.
+    /// The partitions in transit that all their owners have copied from every holder, under the
+    /// placement table of `state`.
     pub(crate) fn taken(&self, state: &ControlState) -> BTreeSet<Home> {
         let reported = lock(&self.0);
         let Some(table) = state.table() else {
@@ -61,7 +61,8 @@ impl MemberProgress {
         self.of(state, |_| true)
     }
 
-    /// Those of them that hold no records for others, and take none any more.
+    /// The members that use the placement table of `state`, hold no records for others and accept
+    /// no more.
     pub(crate) fn empty(&self, state: &ControlState) -> BTreeSet<NodeId> {
         self.of(state, |reported| reported.can_leave)
     }

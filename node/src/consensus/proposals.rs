@@ -10,13 +10,14 @@ use proto::{CallRefusal, ProposeReply, ProposeRequest};
 use std::num::NonZeroU8;
 use std::time::Duration;
 
-/// How often the command is retried meanwhile.
+/// Delay between retries of a command while there is no leader.
 const LEADER_EVERY: Duration = Duration::from_millis(100);
 
 impl ConsensusMember {
-    /// Has the leader carry out an operator's command, and waits for a leader if there is none. The
-    /// last leader may be the very node that is to be replaced, and another node may answer at its
-    /// address. A command that is carried out twice changes nothing more.
+    /// Proposes an operator's command, retrying for a while if there is no leader.
+    ///
+    /// The last leader may be the very node that is being replaced, and another node may respond at
+    /// its address. Commands are idempotent.
     pub(super) async fn carry_out_in_time(
         &self,
         command: &ControlCommand,
@@ -32,7 +33,7 @@ impl ConsensusMember {
         }
     }
 
-    /// Has the leader carry out a command, be it this node or another one.
+    /// Proposes a command once, forwarding it if another node is the leader.
     pub(super) async fn carry_out(
         &self,
         command: &ControlCommand,
@@ -74,7 +75,7 @@ impl ConsensusMember {
         }
     }
 
-    /// Carries out the command of another node, if this one leads.
+    /// Proposes a command that another node forwarded, if this node is the leader.
     pub(crate) async fn propose_here(
         &self,
         request: ProposeRequest,
@@ -92,7 +93,7 @@ impl ConsensusMember {
     }
 }
 
-/// The error of a command that the control plane has not carried out.
+/// Builds the error for a command that the control plane did not commit.
 fn not_decided(why: &str) -> ReadError {
     ReadError::NotReady {
         what: format!("the control plane: {why}"),

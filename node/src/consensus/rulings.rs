@@ -1,4 +1,4 @@
-//! The rulings of operators on curators, trust tiers and agents: makes them, and lists them.
+//! Makes and lists operators' rulings on curators, tiers and agents.
 //!
 //! The rules are those of [`cluster::control`]. A ruling is requested under a stamp of this node's
 //! clock, like a record. Like a record, it moves the time of queries forward, so that a query made
@@ -15,11 +15,12 @@ use node_raft::RaftMetrics;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How often it checks meanwhile.
+/// Polling interval while waiting for a ruling to take effect.
 const COUNTS_EVERY: Duration = Duration::from_millis(1);
 
 impl ConsensusMember {
-    /// The curators and tiers for operators, with every ruling behind them.
+    /// Lists the current curators, tiers and admitted or blocked agents, with the history of
+    /// rulings.
     pub(crate) fn authorities(&self) -> CurrentAuthorities {
         let state = self.node.control_state();
         let (curators, mut history) = curator_rulings(state.rulings(Stamp::MAX));
@@ -60,13 +61,12 @@ impl ConsensusMember {
         }
     }
 
-    /// Has the control plane decide an operator's ruling, and returns once it counts for the
-    /// queries of this node.
+    /// Commits an operator's ruling, and returns once it applies to this node's queries.
     ///
     /// # Errors
     ///
-    /// [`ChangeError`]. Without a leader, the ruling may still be decided later; asking again is
-    /// harmless.
+    /// [`ChangeError`] if the ruling is refused or not committed. Without a leader, it may still be
+    /// committed later; retrying is harmless.
     pub(crate) async fn rule(&self, ruling: OperatorRuling) -> Result<DatedRuling, ChangeError> {
         let asked = self.stamp_request().await?;
         if let OperatorRuling::Block(_, Some(since)) = ruling
@@ -101,7 +101,7 @@ impl ConsensusMember {
         Ok(DatedRuling::new(since, ruling))
     }
 
-    /// The time of a request for a ruling.
+    /// Issues the stamp under which a ruling is requested.
     pub(super) async fn stamp_request(&self) -> Result<Stamp, ChangeError> {
         let not_ready = |what: String| ChangeError::Read(ReadError::NotReady { what });
         self.node.must_coordinate().map_err(not_ready)?;
@@ -114,7 +114,7 @@ impl ConsensusMember {
         Ok(asked.first().copied().unwrap_or(Stamp::ZERO))
     }
 
-    /// Has a setting changed, and waits until that counts for the queries of this node.
+    /// Commits a setting, and waits until it applies to this node's queries.
     pub(super) async fn decide_setting(
         &self,
         change: RuledSetting,
@@ -126,7 +126,7 @@ impl ConsensusMember {
         Ok(())
     }
 
-    /// A change of a setting as the active format version spells it.
+    /// Encodes a setting change as rulings in the active format version.
     pub(super) fn rulings_for(
         &self,
         change: RuledSetting,
@@ -139,7 +139,7 @@ impl ConsensusMember {
         })
     }
 
-    /// Has a ruling decided, and waits until it counts for the queries of this node.
+    /// Commits a ruling, and waits until it applies to this node's queries.
     pub(super) async fn decide_ruling(
         &self,
         ruling: control::AuthorityRuling,
@@ -168,9 +168,11 @@ impl ConsensusMember {
         Ok(())
     }
 
-    /// The time mark that is due if this node leads: the time that it has closed. So marks advance
-    /// with the frontier, and stop when it does. None while an entry is undecided: without a
-    /// quorum, marks would only fill the log.
+    /// Returns the time mark to propose if this node leads: its closed time, so that marks advance
+    /// and stop with the frontier.
+    ///
+    /// Returns `None` while a log entry is unapplied: without a quorum, marks would only fill the
+    /// log.
     pub(super) fn due_mark(&self, raft: &RaftMetrics) -> Option<ControlCommand> {
         let closed = self.node.store.reader().closed();
         let is_new =
@@ -180,8 +182,8 @@ impl ConsensusMember {
     }
 }
 
-/// Converts an operator's ruling of this time for the control plane. A curator of prefixes is none
-/// of all subjects.
+/// Converts an operator's ruling, requested at `asked`, to the control plane's type. Appointing a
+/// prefix curator maps to dismissing the agent as curator of all subjects.
 fn asked_for(ruling: &OperatorRuling, asked: Stamp) -> control::AuthorityRuling {
     match *ruling {
         OperatorRuling::Appoint(agent) => control::AuthorityRuling::Appoint(agent),
@@ -201,7 +203,7 @@ fn asked_for(ruling: &OperatorRuling, asked: Stamp) -> control::AuthorityRuling 
     }
 }
 
-/// The inverse of [`asked_for`]; nothing for a setting.
+/// The inverse of [`asked_for`]. Returns `None` for a setting.
 fn operator_ruling(ruling: &control::AuthorityRuling) -> Option<OperatorRuling> {
     Some(match *ruling {
         control::AuthorityRuling::Appoint(agent) => OperatorRuling::Appoint(agent),

@@ -1,10 +1,9 @@
 //! Erasing records in the backups of every node.
 //!
-//! An **order** is an entry of the control plane: the remains of the record, and the nodes whose
-//! backups may still hold its body. Each node rewrites its own backups once its log holds the body
-//! no more, and takes itself off the order. So a node that is down does it when it is back. The
-//! leader does it for nodes that were removed, and withdraws an order some time after the last
-//! node has left it.
+//! An **order** is a control-plane entry with the record's tombstone and the nodes whose backups
+//! may still hold its body. Each node rewrites its own backups once the body has left its log, then
+//! removes itself from the order. A node that is down does so when it returns. The leader acts for
+//! removed nodes, and deletes an order some time after the last node has finished.
 //!
 //! Without an order, backups hold the body until they expire.
 
@@ -24,23 +23,22 @@ use std::time::Duration;
 use storage::store::StoreReader;
 use tokio::sync::{mpsc, oneshot};
 
-/// What the names of their entries begin with.
+/// Name prefix of the control-plane entries that hold backup erasure orders.
 const ENTRIES: &str = "backup-erasure/";
-/// The length of what is left of a record, as [`encode`] writes it.
+/// The length of a tombstone, as [`encode`] writes it.
 const ERASURE_BYTES: usize = 83;
-/// How often a node looks whether it can go on.
+/// How often a node works on pending backup erasure orders.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// How long it waits after a failure.
+/// Delay before retrying a failed rewrite of backups.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
-/// How long an order stands after all have done it: long enough for a caller that polls its
-/// progress.
+/// How long a completed order is kept, so that a caller that polls can see the result.
 const DONE_FOR: Millis = Millis(30_000);
-/// How often a node tries to take itself off an order while others do the same.
+/// Maximum attempts to remove a node from an order that others are updating concurrently.
 const ATTEMPTS: usize = 16;
-/// By when a body has left the log after its erasure, and an expired backup is removed.
+/// Time allowed for an erased body to leave the log, and for an expired backup to be removed.
 const LATE_MS: u64 = 60 * 60 * 1_000;
 
-/// An order.
+/// An order to erase one record from the backups of all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct BackupErasureOrder {
     erasure: ErasedRecord,
@@ -49,9 +47,8 @@ struct BackupErasureOrder {
 }
 
 impl Erasures {
-    /// Orders that no backup holds the body of an erased record any more, and waits some time.
-    /// Returns the names of the nodes whose backups may still hold it. To ask again tells how far
-    /// it is.
+    /// Orders an erased record's body removed from all backups, and waits briefly. Returns the
+    /// nodes whose backups may still hold it. Call again to poll progress.
     ///
     /// # Errors
     ///
@@ -72,7 +69,7 @@ impl Erasures {
         }
     }
 
-    /// Gives the order for a record, unless it stands.
+    /// Creates the backup erasure order for a record, unless one exists.
     pub(super) async fn order_in_backups(&self, id: RecordId) -> Result<(), EraseError> {
         let name = entry(&id);
         if self.node.control_state().entry(&name).is_none() {
@@ -100,24 +97,25 @@ impl Erasures {
         Ok(())
     }
 
-    /// How many orders stand.
+    /// Returns the number of backup erasure orders in the control state.
     pub(super) fn standing_backup_orders(&self) -> usize {
         self.node.control_state().entries(ENTRIES).count()
     }
 
-    /// The nodes that have yet to carry out any order.
+    /// Returns the nodes with an unfinished backup erasure order.
     pub(super) fn backups_left(&self) -> BTreeSet<NodeId> {
         let state = self.node.control_state();
         orders(&state).flat_map(|order| order.left).collect()
     }
 
-    /// Until when backups that are kept for so many days may hold what is erased now.
+    /// Returns the Unix millisecond until which backups kept for `keep_days` may hold a record
+    /// erased now.
     pub(crate) fn backups_expire_ms(&self, keep_days: u64) -> u64 {
         self.node.clock.wall_ms() + kept_for_ms(keep_days) + LATE_MS
     }
 
-    /// Until when backups that are kept for so many days may hold the body of an erased record, in
-    /// milliseconds since the Unix epoch; `None` if that is over.
+    /// Returns the Unix millisecond until which backups kept for `keep_days` may hold an erased
+    /// record's body, or `None` if that time has passed.
     pub(crate) async fn in_backups_until(&self, id: RecordId, keep_days: u64) -> Option<u64> {
         let state = self.node.control_state();
         let now_ms = self.node.clock.wall_ms();
@@ -133,8 +131,8 @@ impl Erasures {
         (until > now_ms).then_some(until)
     }
 
-    /// Rewrites this node's backups without all that it knows to be erased in a home. Returns
-    /// whether that is done.
+    /// Removes all of a partition's erased records from this node's backups. Returns `false` if
+    /// that must be retried later.
     pub(super) async fn rewrite_own_backups(
         &self,
         home: Home,
@@ -145,9 +143,9 @@ impl Erasures {
         self.rewrite_backups(self.node.id, erased, backups).await
     }
 
-    /// Rewrites the backups of `node` without these records, and without the erased ones of the
-    /// global home: learned models go with a claim. Returns whether it is done: it has to wait as
-    /// long as this node's log holds erased bodies.
+    /// Removes these records from the backups of `node`, along with the global partition's erased
+    /// records, since learned models are erased with a claim. Returns `false` if it must be retried
+    /// because this node's log still holds erased bodies.
     async fn rewrite_backups(
         &self,
         node: NodeId,
@@ -191,7 +189,7 @@ impl Erasures {
         Ok(true)
     }
 
-    /// Takes a node off an order.
+    /// Marks `node` as finished in the backup erasure order for record `id`.
     async fn strike(&self, id: RecordId, node: NodeId) {
         for _ in 0..ATTEMPTS {
             let name = entry(&id);
@@ -219,7 +217,7 @@ impl Erasures {
         }
     }
 
-    /// Withdraws the orders that all have done for long enough.
+    /// Deletes the orders that have been complete for `DONE_FOR`.
     async fn withdraw_done(&self, state: &ControlState, done: &mut BTreeMap<RecordId, Millis>) {
         let now = self.node.now();
         let mut before = std::mem::take(done);
@@ -241,7 +239,8 @@ impl Erasures {
     }
 }
 
-/// Carries out the orders that this node knows, until it stops. Without `backups` it keeps none.
+/// Executes backup erasure orders until the node stops. `backups` is `None` if this node makes no
+/// backups.
 pub(crate) async fn carry_out(this: Arc<Erasures>, backups: Option<mpsc::Sender<BackupOrder>>) {
     let mut newest = this.node.control_states();
     let mut done = BTreeMap::new();
@@ -281,7 +280,8 @@ pub(crate) async fn carry_out(this: Arc<Erasures>, backups: Option<mpsc::Sender<
 }
 
 impl Erasures {
-    /// The orders that are for this node to do, by the node whose backups they are about.
+    /// Returns the orders that this node must execute, grouped by the node whose backups they
+    /// affect.
     fn due_here(&self, state: &ControlState) -> BTreeMap<NodeId, Vec<BackupErasureOrder>> {
         let members = self.node.member_ids();
         let leads = self.consensus.leader() == Some(self.node.id);
@@ -299,8 +299,8 @@ impl Erasures {
 }
 
 impl BackupErasureOrder {
-    /// What is left of the record, as in the order to erase it, and the nodes, 8 bytes each,
-    /// little-endian.
+    /// Encodes the tombstone as in an erasure order, then the node ids (8 bytes each,
+    /// little-endian).
     fn encode(&self) -> Vec<u8> {
         let nodes = self.left.iter().flat_map(|node| node.0.to_le_bytes());
         encode(&self.erasure).into_iter().chain(nodes).collect()
@@ -322,8 +322,8 @@ fn entry(id: &RecordId) -> String {
     format!("{ENTRIES}{id}")
 }
 
-/// The orders of a state. An order that cannot be decoded is from a later release, which carries it
-/// out.
+/// Lists the backup erasure orders in `state`. Undecodable ones are left to the later release that
+/// wrote them.
 fn orders(state: &ControlState) -> impl Iterator<Item = BackupErasureOrder> {
     state.entries(ENTRIES).filter_map(|(name, value)| {
         let id = RecordId::from_hex(name.strip_prefix(ENTRIES)?)?;

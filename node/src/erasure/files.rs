@@ -1,7 +1,7 @@
-//! What an erasure leaves in the files of a node: bodies in the log, keys in the index, words in
-//! the text index and in the audit.
+//! Purges the traces of erased records from a node's files: bodies in the log, keys in the index,
+//! and words in the text index and audit log.
 //!
-//! Each node purges its files by itself. Asking only hurries that, and tells how far it is.
+//! Each node purges its files on its own. A request only speeds that up and reports progress.
 
 use crate::audit::ErasedSubjects;
 use crate::erasure::Erasures;
@@ -14,11 +14,11 @@ use std::time::Duration;
 use storage::store::StoreReader;
 use tokio::time::timeout;
 
-/// How long a node works on its answer; then it says that it is not done.
+/// How long a node works on a purge request before it reports that it has not finished.
 const PURGED_AFTER_MAX: Duration = Duration::from_secs(1);
 
 impl Erasures {
-    /// Has every member purge its files, and tells which have yet to.
+    /// Asks every member to purge its files, and reports which have not finished.
     pub(crate) async fn purge_everywhere(&self) -> FileCopies {
         let ask = |node| async move { (node, self.purge_at(node).await) };
         let mut copies = FileCopies::default();
@@ -32,8 +32,8 @@ impl Erasures {
         copies
     }
 
-    /// Hurries the purge of this node's files. Returns whether they hold nothing of the records
-    /// that were erased here, or are to be by the orders that it knows.
+    /// Triggers a purge of this node's files. Returns whether they hold no trace of any record that
+    /// was erased here or has a known erasure order.
     pub(crate) async fn purge_here(&self) -> bool {
         let store = &self.node.store;
         let purged = async {
@@ -50,7 +50,8 @@ impl Erasures {
         timeout(PURGED_AFTER_MAX, purged).await == Ok(Some(true))
     }
 
-    /// `None` from a node of an earlier release.
+    /// Asks a node to purge its files, and returns whether it has finished. `None` means that its
+    /// release cannot purge.
     async fn purge_at(&self, node: NodeId) -> Option<bool> {
         if node == self.node.id {
             return Some(self.purge_here().await);

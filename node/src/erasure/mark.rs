@@ -1,9 +1,9 @@
-//! Tells that something was erased: that changes past answers too, and adds no record.
+//! Detects erasures, which change past answers without adding a record.
 
 use crate::erasure::records::erasures_digest;
 use crate::membership::LocalNode;
 
-/// The erasures that a node knows of. It differs from an earlier one if something was erased.
+/// A fingerprint of the erasures that a node knows of. It changes whenever something is erased.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ErasureMark {
     orders: blake3::Hash,
@@ -12,7 +12,7 @@ pub(crate) struct ErasureMark {
 }
 
 impl ErasureMark {
-    /// As it is now.
+    /// Returns the node's current mark.
     pub(crate) fn of(node: &LocalNode) -> Self {
         Self {
             orders: erasures_digest(&node.control_state()),
@@ -21,7 +21,8 @@ impl ErasureMark {
         }
     }
 
-    /// What all nodes have in common of it, for a cursor that goes from one to another.
+    /// Returns the part of the mark that is equal on all nodes, for cursors that move between
+    /// nodes.
     pub(crate) fn shared_bytes(self) -> Vec<u8> {
         let mut bytes = self.orders.as_bytes().to_vec();
         // A single node erases without an order.

@@ -1,6 +1,6 @@
 //! Erases records on every node of the cluster: in its store, its other files and its backups.
 //!
-//! Orders to erase are entries of the control plane, so a node that is down follows them later.
+//! Erasure orders are control-plane entries, so a node that is down executes them later.
 
 pub(crate) mod backups;
 mod files;
@@ -22,7 +22,7 @@ use records::not_ready;
 use std::sync::{Arc, Mutex};
 use storage::store::{ReadError, StoreReader};
 
-/// Gives orders to erase, and carries out those of all nodes.
+/// Issues erasure orders, and executes those issued by any node.
 #[derive(Debug)]
 pub(crate) struct Erasures {
     node: Arc<LocalNode>,
@@ -31,12 +31,12 @@ pub(crate) struct Erasures {
     audit: AuditSender,
     /// This node's public key, which its orders name as the eraser.
     agent: AgentId,
-    /// The files of the node that was here before, until they are deleted.
+    /// The files of the previous node in this data folder, until they are deleted.
     set_aside: Mutex<Option<SetAsideData>>,
 }
 
 impl Erasures {
-    /// The erasures of a node whose public key is `agent`.
+    /// Creates the erasure service of a node whose public key is `agent`.
     pub(crate) fn new(
         node: Arc<LocalNode>,
         consensus: Arc<ConsensusMember>,

@@ -1,8 +1,8 @@
-//! Finds the records of learned models that have to go with erased claims.
+//! Finds the records of learned models that must be erased along with claims.
 //!
-//! A model names predicates, and holds the values of those that have few. Such a text is erased
-//! once no other claim has it. Only the parts that hold it go: a later run may need the others
-//! again. A run without one of its parts no longer counts.
+//! A model holds predicate names, and the values of predicates that have few distinct values. Such
+//! a text is erased once no other claim contains it. Only the model parts that hold it are erased,
+//! since a later run may need the others. A run with a missing part is no longer used.
 
 use crate::erasure::Erasures;
 use crate::erasure::records::not_ready;
@@ -26,10 +26,11 @@ use storage::reference::ReferenceKind;
 use storage::store::{IdLookup, ReadError, StoreReader};
 use storage::stored::StoredRecord;
 
-/// How many questions are read at a time, in search of another claim.
+/// Page size, in questions, when searching for another claim with the same text.
 const QUESTIONS_AT_ONCE: NonZeroUsize = NonZeroUsize::new(256).unwrap();
 
-/// What a model may hold of a claim: its predicate, or with that the comparison key of its value.
+/// Text from a claim that a model may hold: the predicate, optionally with its value's comparison
+/// key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ModelText {
     predicate: Predicate,
@@ -43,11 +44,11 @@ pub(super) enum ErasedClaims<'a> {
     About(&'a [Subject]),
 }
 
-/// The parts of a run that can be read, in their order.
+/// The readable parts of a learned run, in order.
 type ModelParts = Vec<(RecordId, Vec<u8>)>;
 
 impl ModelText {
-    /// Those of a claim or a gold standard.
+    /// Returns the texts of a claim or gold standard; none for other records.
     pub(super) fn of(body: &RecordBody) -> Vec<Self> {
         let Some((predicate, object)) = statement(body) else {
             return Vec::new();
@@ -79,16 +80,16 @@ impl ErasedClaims<'_> {
 }
 
 impl Erasures {
-    /// Erases what models hold of a record and of no other claim. Returns how many records that is.
+    /// Erases the model parts that hold text unique to this record. Returns the number of parts.
     ///
     /// # Errors
     ///
-    /// [`EraseError`] if that cannot be told or ordered now.
+    /// [`EraseError`] if the models cannot be searched or the erasure cannot be ordered.
     pub(crate) async fn erase_in_models(&self, id: RecordId) -> Result<usize, EraseError> {
         if self.learned_runs().await?.is_empty() {
             return Ok(0);
         }
-        // If it cannot be read, its erasure says why.
+        // If the record cannot be read, its own erasure reports why.
         let Ok(record) = find_record(&self.queries.gatherer, id, None).await else {
             return Ok(0);
         };
@@ -100,8 +101,8 @@ impl Erasures {
         Ok(learned.len())
     }
 
-    /// The parts that hold one of these texts which only the erased claims have, and the runs and
-    /// editions whose prefix is an erased subject.
+    /// Finds the derived records to erase: model parts with a text that only the erased claims
+    /// have, and runs, editions and rules whose prefix is an erased subject.
     pub(super) async fn learned_from(
         &self,
         texts: BTreeSet<ModelText>,
@@ -135,7 +136,8 @@ impl Erasures {
         Ok(learned)
     }
 
-    /// The editions and rules whose prefix is one of these subjects, and their refused aliases.
+    /// Finds the editions and rules whose prefix is one of these subjects, and the refused aliases
+    /// that name one.
     async fn records_naming(&self, names: Vec<Subject>) -> Result<Vec<RecordId>, EraseError> {
         let found = self.read(move |reader| {
             let mut found = Vec::new();
@@ -161,7 +163,7 @@ impl Erasures {
         found.await
     }
 
-    /// All runs, whether they count or not.
+    /// Lists all learned runs, whether in force or not.
     async fn learned_runs(&self) -> Result<BTreeMap<RecordId, LearnedRun>, EraseError> {
         let runs = self.read(|reader| {
             let mut runs = BTreeMap::new();
@@ -177,7 +179,8 @@ impl Erasures {
         runs.await
     }
 
-    /// Whether a claim that stays has the text, be it replaced or retracted.
+    /// Whether a claim that is not being erased contains the text, even a replaced or retracted
+    /// one.
     async fn is_said_elsewhere(
         &self,
         text: &ModelText,
@@ -229,8 +232,8 @@ fn parts_of(reader: &StoreReader, run: &LearnedRun) -> Result<ModelParts, ReadEr
     Ok(parts)
 }
 
-/// Which of the texts a model holds, each with the parts in which it stands. Of a model that lacks
-/// a part, only the bytes can tell.
+/// Returns the texts that a model holds, each with the parts that contain it. An incomplete model
+/// cannot be decoded, so only its raw bytes are searched.
 fn held_by<'t>(
     parts: &ModelParts,
     texts: &'t BTreeSet<ModelText>,

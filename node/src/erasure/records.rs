@@ -1,11 +1,11 @@
 //! Erasing a record everywhere: on its owners, as a hint, and on nodes that are down now.
 //!
-//! An erasure is an **order** in the control plane: an entry with the remains of the record.
-//! Each node carries out the orders that it knows, and looks again as long as they stand, since a
-//! body may still be on its way to it. The leader withdraws an order once all members have answered
-//! for a while that they hold no body.
+//! An erasure is an **order** in the control plane: an entry with the record's tombstone. Each node
+//! executes the orders that it knows, and repeats that while they exist, since a body may still be
+//! in flight to it. The leader deletes an order once all members have reported for a while that
+//! they hold no body.
 //!
-//! The remains of a record are the same on all its owners, so that their sets remain equal.
+//! A record's tombstone is identical on all its owners, so that their sets remain equal.
 
 use crate::audit::ErasedSubjects;
 use crate::erasure::Erasures;
@@ -23,22 +23,22 @@ use std::time::Duration;
 use storage::store::IdLookup;
 use storage::stored::StoredRecord;
 
-/// What the names of their entries begin with.
+/// Name prefix of the control-plane entries that hold erasure orders.
 const ENTRIES: &str = "erasure/";
 /// The entry with the time at which the last order was withdrawn: little-endian milliseconds.
 const LAST_GONE: &str = "erased-everywhere";
-/// How exact that is.
+/// The precision of the time in the `LAST_GONE` entry.
 pub(super) const NOTED_EVERY_MS: u64 = 60_000;
-/// How many orders a node carries out before it takes writes again.
+/// How many erasure orders a node executes before it lets writes through again.
 const ORDERS_AT_ONCE: usize = 16;
-/// How often a node looks whether a body has come that was ordered to go.
+/// How often a node checks whether a body with an erasure order has arrived.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// An order is withdrawn once no node has had the body for so long: longer than a write or a hint
-/// takes to arrive.
+/// An erasure order is deleted once no node has held the body for this long. It exceeds the time
+/// that a write or hint takes to arrive.
 const GONE_FOR: Millis = Millis(30_000);
-/// How long an operator waits for the nodes that answer; the remaining nodes are reported.
+/// How long an erasure request waits for reachable nodes before it reports the unfinished ones.
 pub(super) const OPERATOR_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often it is looked at meanwhile.
+/// Polling interval while waiting for an erasure to finish.
 pub(super) const PROGRESS_EVERY: Duration = Duration::from_millis(100);
 
 /// A digest that changes when an erasure is ordered, and again when it is done.
@@ -50,22 +50,22 @@ pub(crate) fn erasures_digest(state: &ControlState) -> blake3::Hash {
     hasher.finalize()
 }
 
-/// Who has a body of a record.
+/// The members that hold, or may hold, a record's body.
 #[derive(Debug, Default)]
 pub(super) struct KnownHolders {
-    /// Those that have one.
+    /// Members that hold the body.
     have: BTreeSet<NodeId>,
-    /// Those that do not answer, and may have one.
+    /// Members that did not respond, and so may hold the body.
     pub(super) silent: BTreeSet<NodeId>,
-    /// What stays of it, as an owner or else another holder tells it.
+    /// The record's tombstone, preferably from an owner; `None` if no member could supply one.
     pub(super) remains: Option<ErasedRecord>,
-    /// Whether somebody knows that it was erased.
+    /// Whether any member has already erased the record.
     is_erased: bool,
 }
 
 impl Erasures {
-    /// Orders that a record is erased everywhere, and waits some time for the nodes that answer. To
-    /// ask again tells how far it is.
+    /// Orders a record erased on all nodes, and waits briefly for the reachable ones. Call again to
+    /// poll progress.
     ///
     /// # Errors
     ///
@@ -93,8 +93,8 @@ impl Erasures {
         }
     }
 
-    /// Orders that a record is erased everywhere, unless that order stands. Returns the outcome if
-    /// there is nothing to wait for: a single node needs no order.
+    /// Creates the erasure order for a record, unless one exists. Returns a receipt if there is
+    /// nothing to wait for, as on a single node, which needs no order.
     pub(super) async fn order(&self, id: RecordId) -> Result<Option<ErasureReceipt>, EraseError> {
         if self.node.is_alone() {
             return self.node.store.erase(id).await.map(Some);
@@ -122,12 +122,12 @@ impl Erasures {
         Ok(None)
     }
 
-    /// How many orders stand.
+    /// Returns the number of erasure orders in the control state.
     pub(super) fn standing_orders(&self) -> usize {
         self.node.control_state().entries(ENTRIES).count()
     }
 
-    /// The members that may still have a body of any record that is ordered to go.
+    /// Returns the members that may still hold the body of any record with an erasure order.
     pub(super) async fn holders_of_ordered(&self) -> BTreeSet<NodeId> {
         let state = self.node.control_state();
         let ids: Vec<_> = orders(&state).map(|order| order.id).collect();
@@ -144,13 +144,13 @@ impl Erasures {
         holders
     }
 
-    /// Carries out the orders of a state on this node; `None` if some are left.
+    /// Executes the erasure orders in `state` on this node. Returns `None` if any failed.
     pub(super) async fn carry_out_orders(&self, state: &ControlState) -> Option<()> {
         let orders: Vec<_> = orders(state)
             .map(|order| (order, self.node.keeps(order.home)))
             .collect();
         let mut done = Some(());
-        // Each costs syncs, and writes wait meanwhile.
+        // Use small batches: each erasure costs disk syncs, and blocks writes meanwhile.
         for some in orders.chunks(ORDERS_AT_ONCE) {
             if let Err(error) = self.node.store.carry_out_erasures(some.to_vec()).await {
                 tracing::warn!(?error, "an erasure has not been carried out yet");
@@ -160,14 +160,14 @@ impl Erasures {
         done
     }
 
-    /// Whether the order to erase a record stands, because some nodes may still have its body, or
-    /// had it until just now.
+    /// Whether the record has an erasure order, which lasts until shortly after its body has left
+    /// all nodes.
     pub(super) fn is_being_erased(&self, id: &RecordId) -> bool {
         self.node.control_state().entry(&entry(id)).is_some()
     }
 
-    /// Asks every member for a record. One whose text index may still have it counts as a holder
-    /// if `is_swept`, and does not tell its remains then.
+    /// Asks every member whether it holds a record. With `is_swept`, a member whose text index may
+    /// still contain the record counts as a holder, and returns no tombstone.
     pub(super) async fn holders(&self, id: RecordId, is_swept: bool) -> KnownHolders {
         let found = self.ask_all_for(vec![id], is_swept).await;
         let mut known = KnownHolders::default();
@@ -192,7 +192,7 @@ impl Erasures {
                     (remains, is_hint)
                 }
             };
-            // An erasure that was made counts most, then what an owner has, then the smaller stamp.
+            // Prefer an existing tombstone, then an owner's copy, then the smaller stamp.
             let is_body = !matches!(state, HeldBody::Erased(_));
             let rank = (is_body, is_hint, remains.stamp);
             if best.as_ref().is_none_or(|(before, _)| rank < *before) {
@@ -203,7 +203,8 @@ impl Erasures {
         known
     }
 
-    /// What each member has of these ids, in their order; `None` for one that does not answer.
+    /// Returns each member's state of these records, in the order of `ids`; `None` for a member
+    /// that does not respond.
     async fn ask_all_for(
         &self,
         ids: Vec<RecordId>,
@@ -230,7 +231,7 @@ impl Erasures {
                         .map(|found| self.held_by(&found.state));
                     found.collect::<Vec<_>>()
                 });
-                // Of long records a message has no room for all: the rest is asked for next time.
+                // Large records may not all fit in one response; the next round asks again.
                 (node, states.filter(|states| states.len() == ids.len()))
             }
         };
@@ -284,14 +285,14 @@ impl Erasures {
         }
     }
 
-    /// Who erases, and when.
+    /// Returns the eraser and time for a new tombstone.
     fn eraser(&self) -> (AgentId, Timestamp) {
         let at = Timestamp::from_ms(self.node.clock.wall_ms());
         let at = at.unwrap_or_else(|| unreachable!("2^53 ms are far"));
         (self.agent, at)
     }
 
-    /// Withdraws the orders of which no node has had a body for long enough.
+    /// Deletes the erasure orders whose body no node has held for `GONE_FOR`.
     async fn withdraw(&self, state: &ControlState, gone: &mut BTreeMap<RecordId, Millis>) {
         let orders: Vec<_> = orders(state).map(|order| order.id).collect();
         gone.retain(|id, _| orders.contains(id));
@@ -320,11 +321,11 @@ impl Erasures {
         }
     }
 
-    /// Notes that a body has gone from every node, unless that was noted just now.
+    /// Sets the `LAST_GONE` entry to the current time, unless it was just updated.
     async fn note_gone(&self) {
         let state = self.node.control_state();
         let now_ms = self.node.clock.wall_ms();
-        // Sooner than an order can come and go, so that no digest of the erasures returns.
+        // Skip for less than an order's lifetime, so that `erasures_digest` never repeats a value.
         if last_gone(&state).is_some_and(|gone_ms| now_ms < gone_ms + GONE_FOR.0 / 2) {
             return;
         }
@@ -340,25 +341,25 @@ impl Erasures {
     }
 }
 
-/// When the last body that was ordered to go had gone from every node, in milliseconds since the
-/// Unix epoch, to [`NOTED_EVERY_MS`]. Backups from later do not hold it.
+/// Returns when the last erasure had finished on all nodes, in Unix milliseconds, to within
+/// [`NOTED_EVERY_MS`]. Later backups do not hold the erased body.
 pub(super) fn last_gone(state: &ControlState) -> Option<u64> {
     let bytes = state.entry(LAST_GONE)?;
     Some(u64::from_le_bytes(bytes.try_into().ok()?))
 }
 
-/// What a node has of a record.
+/// The state of a record on one node.
 #[derive(Clone, Copy, Debug)]
 enum HeldBody {
     None,
-    /// Nothing can be told of it.
+    /// The copy is unreadable or not fully purged, so it yields no tombstone.
     Damaged,
     Erased(ErasedRecord),
-    /// The record, and whether it is kept for others.
+    /// The node holds the body: the tombstone that it would leave, and whether it is a hint.
     Body(ErasedRecord, bool),
 }
 
-/// Carries out the orders that this node knows, until it stops.
+/// Executes erasure orders until the node stops.
 pub(crate) async fn carry_out(this: Arc<Erasures>) {
     let mut newest = this.node.control_states();
     let mut gone = BTreeMap::new();
@@ -366,7 +367,7 @@ pub(crate) async fn carry_out(this: Arc<Erasures>) {
         let state = Arc::clone(&newest.borrow_and_update());
         if orders(&state).next().is_none() {
             gone.clear();
-            // Time marks come every second: only a new order matters.
+            // Time marks change the state every second, so wake only for a new order.
             let any = newest.wait_for(|state| orders(state).next().is_some());
             if any.await.is_err() {
                 return;
@@ -382,7 +383,7 @@ pub(crate) async fn carry_out(this: Arc<Erasures>) {
     }
 }
 
-/// What stays of a record that is erased now.
+/// Builds the tombstone of a record.
 fn remains(record: &StoredRecord, (eraser, at): (AgentId, Timestamp)) -> ErasedRecord {
     ErasedRecord {
         id: record.id(),
@@ -398,8 +399,8 @@ fn entry(id: &RecordId) -> String {
     format!("{ENTRIES}{id}")
 }
 
-/// The orders of a state. An order that cannot be decoded is from a later release, which carries it
-/// out.
+/// Lists the erasure orders in `state`. Undecodable ones are left to the later release that wrote
+/// them.
 pub(crate) fn orders(state: &ControlState) -> impl Iterator<Item = ErasedRecord> {
     state.entries(ENTRIES).filter_map(|(name, value)| {
         let id = RecordId::from_hex(name.strip_prefix(ENTRIES)?)?;
@@ -407,7 +408,7 @@ pub(crate) fn orders(state: &ControlState) -> impl Iterator<Item = ErasedRecord>
     })
 }
 
-/// An order, but for its id:
+/// Encodes an erasure order without its record id, which is in the entry's name:
 ///
 /// ```text
 /// version 1 | home 2 | stamp 8 | signatures 32 | eraser 32 | at 8, little-endian
@@ -447,7 +448,7 @@ pub(super) fn names(nodes: &BTreeSet<NodeId>) -> String {
     names.join(", ")
 }
 
-/// An order that the control plane did not take.
+/// Converts a failure to commit an erasure order to an `EraseError`.
 pub(super) fn not_decided(error: ChangeError) -> EraseError {
     match error {
         ChangeError::Read(ReadError::NotReady { what }) => not_ready(what),

@@ -1,4 +1,4 @@
-//! Deletes the files that were [set aside](crate::set_aside): after a day, when their room is
+//! Deletes the files that were [set aside](crate::set_aside): after a day, when their space is
 //! needed, or at any erasure, since they may hold the erased record.
 
 use crate::erasure::Erasures;
@@ -9,13 +9,13 @@ use host::lock;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long they are kept at most.
+/// Maximum time for which set-aside files are kept.
 const KEPT_MS_MAX: u64 = 24 * 3_600_000;
-/// How often the reasons to delete them are looked at.
+/// How often to check whether the set-aside files must be deleted.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 impl Erasures {
-    /// Reports these files until they are deleted.
+    /// Reports the set-aside files as a finding, and deletes them when that is due.
     pub(crate) async fn expire_set_aside(self: Arc<Self>, data: SetAsideData) {
         *lock(&self.set_aside) = Some(data.clone());
         let what = format!(
@@ -37,7 +37,7 @@ impl Erasures {
         }
     }
 
-    /// Deletes them now. Returns whether none are left.
+    /// Deletes the set-aside files now. Returns whether none are left.
     pub(super) async fn delete_set_aside(&self) -> bool {
         let Some(data) = lock(&self.set_aside).clone() else {
             return true;

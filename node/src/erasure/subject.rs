@@ -1,7 +1,7 @@
-//! Erasing all that is said about a subject.
+//! Erases all records about a subject.
 //!
-//! A request keeps no state: it lists the records by the feed, and erases some of them like any
-//! other. The subject is erased once a request finds none, and no node has anything left to do.
+//! Requests are stateless: each lists the records through the feed, and erases a batch of them in
+//! the usual way. The subject is erased once a request finds none, and no node has work left.
 
 use crate::erasure::Erasures;
 use crate::erasure::models::{ErasedClaims, ModelText, statement};
@@ -17,27 +17,26 @@ use model::record::Subject;
 use model::{RecordId, RecordKind, Stamp};
 use std::collections::BTreeSet;
 
-/// The most records that one request takes care of, and the most predicates that it names.
+/// Maximum number of records that one request handles, and of predicates that it reports.
 const LISTED_MAX: usize = 1_000;
-/// The most orders that may stand for records: they share their room in the control plane with
-/// access keys.
+/// Maximum number of pending erasure orders. They share control-plane space with access keys.
 const ORDERS_MAX: usize = 256;
-/// How many orders are given together, so that they share syncs.
+/// How many erasure orders are proposed together, so that they share disk syncs.
 const ORDERED_AT_ONCE: usize = 32;
 
 /// The records about a subject.
 #[derive(Debug, Default)]
 struct SubjectListing {
     report: SubjectErasure,
-    /// The first of them.
+    /// The ids of the first `LISTED_MAX` records.
     ids: Vec<RecordId>,
-    /// What learned models may hold of these.
+    /// The texts from those records that learned models may hold.
     texts: BTreeSet<ModelText>,
-    /// A feed may tell a record twice.
+    /// The ids seen so far, since a feed may deliver a record twice.
     seen: BTreeSet<RecordId>,
 }
 
-/// What has to be followed to find all records about a subject.
+/// Returns the feed plans that together list all records about a subject.
 pub(crate) fn feed_plans(subject: &Subject) -> Vec<FeedPlan> {
     let plan = |name| FeedPlan {
         selection: QuestionSelection {
@@ -50,18 +49,18 @@ pub(crate) fn feed_plans(subject: &Subject) -> Vec<FeedPlan> {
     names_of(subject).into_iter().map(plan).collect()
 }
 
-/// The spellings under which queries for a subject look.
+/// Returns the spellings that a query for this subject matches.
 fn names_of(subject: &Subject) -> Vec<Subject> {
     let names = [Some(subject.clone()), composed_name(subject)];
     names.into_iter().flatten().collect()
 }
 
 impl Erasures {
-    /// Carries an order some seconds further; `feeds` follow [`feed_plans`].
+    /// Advances a subject's erasure for a few seconds. `feeds` must be opened from [`feed_plans`].
     ///
     /// # Errors
     ///
-    /// [`EraseError`] if the records cannot be listed or erased now. To ask again is harmless.
+    /// [`EraseError`] if the records cannot be listed or erased now. Retrying is harmless.
     pub(crate) async fn erase_subject(
         &self,
         order: &SubjectErasureOrder,
@@ -82,7 +81,7 @@ impl Erasures {
         if order.dry_run {
             return Ok(report);
         }
-        // First, for no later request could tell what the models hold of erased claims.
+        // Models go first: once the claims are erased, their texts can no longer be looked up.
         for id in &learned {
             self.order(*id).await?;
         }
@@ -98,7 +97,7 @@ impl Erasures {
         if order.backups {
             report.in_backups_of = printed(self.backups_left());
         }
-        // An index is rewritten once, after the last record.
+        // Purge only after the last record, so that each index is rewritten once.
         if report.records == 0 && report.still_at.is_empty() {
             let files = self.purge_everywhere().await;
             let left = left.iter().map(ToString::to_string).chain(files.nodes);
@@ -115,7 +114,8 @@ impl Erasures {
         Ok(report)
     }
 
-    /// Orders that records go, as far as there is room and time. Returns those that are new.
+    /// Orders records erased until `ORDERS_MAX` or the timeout is reached. Returns the newly
+    /// ordered ids.
     async fn order_some(
         &self,
         ids: &[RecordId],
@@ -140,7 +140,7 @@ impl Erasures {
     }
 
     async fn order_with_backups(&self, id: RecordId, backups: bool) -> Result<(), EraseError> {
-        // A node that only kept a hint may have it in a backup, and know nothing of it.
+        // A node that only held a hint may have the record in a backup without knowing it.
         if backups && !self.node.is_alone() {
             self.order_in_backups(id).await?;
         }

@@ -1,8 +1,8 @@
-//! Has every node forget an erased subject: in its audit, and on request in its backups.
+//! Removes an erased subject from every node's audit log and, on request, from its backups.
 //!
-//! An **order** is an entry of the control plane, named by a digest of the subject, since the
-//! control log would keep the name. It lists the nodes that have yet to carry it out, and each
-//! takes itself off. The leader withdraws it some time after the last member has.
+//! An **order** is a control-plane entry. It is named by a digest of the subject, since the control
+//! log would retain the name. It lists the nodes that have yet to execute it, and each removes
+//! itself. The leader deletes it some time after the last member has finished.
 
 use crate::audit::SubjectDigest;
 use crate::backup::BackupOrder;
@@ -19,31 +19,31 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// What the names of their entries begin with.
+/// Name prefix of the control-plane entries that hold subject erasure orders.
 const ENTRIES: &str = "subject-erasure/";
 const ORDER_VERSION: u8 = 1;
-/// How often a node looks whether it can go on.
+/// How often a node works on pending subject erasure orders.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// How long it waits after a failure.
+/// Delay before retrying a failed order.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
-/// How long an order stands after all have done it: long enough for a caller that polls.
+/// How long a completed order is kept, so that a caller that polls can see the result.
 const DONE_FOR: Millis = Millis(30_000);
-/// How often a node tries to change an order while others do the same.
+/// Maximum attempts to change an order that other nodes are updating concurrently.
 const ATTEMPTS: usize = 16;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct SubjectOrder {
     home: Home,
-    /// Whether backups are rewritten without all that was erased in the home.
+    /// Whether the partition's erased records must also be removed from backups.
     backups: bool,
-    /// Rises when it is given anew: work from before does not count.
+    /// Incremented when the order is reissued, so that earlier work does not count.
     round: u32,
     left: BTreeSet<NodeId>,
 }
 
 impl Erasures {
-    /// Orders that no node keeps the name of a subject, unless such an order stands and nothing
-    /// `is_changed` since. Returns the members that have yet to carry it out.
+    /// Orders all nodes to scrub a subject's name. An existing order is reused unless `is_changed`
+    /// is set or `backups` is newly requested. Returns the members that have not finished.
     pub(super) async fn forget_subject(
         &self,
         subject: &Subject,
@@ -51,7 +51,7 @@ impl Erasures {
         is_changed: bool,
     ) -> Result<BTreeSet<NodeId>, EraseError> {
         let digest = SubjectDigest::of(subject.as_str());
-        // An entry would keep a single node from going back to a release without them.
+        // A named entry would stop a single node from downgrading to a release without entries.
         if self.node.is_alone() && !backups {
             let is_done = self.audit.scrub([digest].into()).await;
             return Ok((!is_done).then_some(self.node.id).into_iter().collect());
@@ -70,7 +70,8 @@ impl Erasures {
         Ok(&left & &members)
     }
 
-    /// Changes an order, and returns what it is then; `None` stands for no order.
+    /// Updates a subject's order, retrying on conflict, and returns the result. `None` means no
+    /// order.
     async fn change_order(
         &self,
         digest: SubjectDigest,
@@ -118,7 +119,7 @@ impl Erasures {
         struck.await.map(drop).map_err(|error| error.to_string())
     }
 
-    /// Withdraws the orders that all members have done for long enough.
+    /// Deletes the orders that all members completed at least `DONE_FOR` ago.
     async fn withdraw_followed(
         &self,
         state: &ControlState,
@@ -143,7 +144,8 @@ impl Erasures {
     }
 }
 
-/// Carries out the orders that this node knows, until it stops. Without `backups` it keeps none.
+/// Executes subject erasure orders until the node stops. `backups` is `None` if this node makes no
+/// backups.
 pub(crate) async fn carry_out(this: Arc<Erasures>, backups: Option<mpsc::Sender<BackupOrder>>) {
     let mut newest = this.node.control_states();
     let mut done = BTreeMap::new();
@@ -196,7 +198,8 @@ impl SubjectOrder {
     }
 }
 
-/// The orders of a state. One that cannot be decoded is from a later release, which carries it out.
+/// Lists the subject erasure orders in `state`. Undecodable ones are left to the later release that
+/// wrote them.
 fn orders(state: &ControlState) -> impl Iterator<Item = (SubjectDigest, SubjectOrder)> {
     state.entries(ENTRIES).filter_map(|(name, value)| {
         let digest = RecordId::from_hex(name.strip_prefix(ENTRIES)?)?;

@@ -28,14 +28,14 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-/// The most orders in the task's queue.
+/// Capacity of the gossip task's command queue.
 const ORDERS_MAX: usize = 16;
-/// The most seed addresses in the task's queue.
+/// Capacity of the queue of resolved seed addresses.
 const FOUND_MAX: usize = 16;
-/// How long receiving pauses after an error of the system.
+/// How long receiving pauses after a socket error.
 const RECEIVE_PAUSE: Duration = Duration::from_millis(100);
 
-/// The gossip of a node. It ends when this is dropped.
+/// A handle to a node's gossip task, which stops when the handle is dropped.
 #[derive(Debug)]
 pub struct GossipHandle {
     orders: mpsc::Sender<GossipOrder>,
@@ -48,7 +48,7 @@ pub struct GossipHandle {
 pub struct GossipWatch {
     /// The seeds, for the first contact.
     pub seeds: SeedAddresses,
-    /// Names the members. Gossip looks for them whenever they are missing.
+    /// The control state, which lists the members. Gossip keeps contacting any that are missing.
     pub control: watch::Receiver<Arc<ControlState>>,
     /// The addresses at which others reach this node.
     pub own: watch::Receiver<AdvertisedAddresses>,
@@ -57,15 +57,15 @@ pub struct GossipWatch {
 /// The addresses under which others reach this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AdvertisedAddresses {
-    /// For clients.
+    /// The address for client requests.
     pub clients: SocketAddr,
-    /// For calls from other nodes.
+    /// The address for RPCs from other nodes.
     pub rpc: SocketAddr,
-    /// For gossip with other nodes.
+    /// The address for gossip with other nodes.
     pub gossip: SocketAddr,
 }
 
-/// An order to the gossip task.
+/// A command for the gossip task.
 #[derive(Clone, Debug)]
 enum GossipOrder {
     Join(ClusterId),
@@ -78,7 +78,7 @@ impl GossipHandle {
     ///
     /// # Panics
     ///
-    /// Outside a tokio runtime with timers.
+    /// Panics if called outside a tokio runtime with timers.
     pub fn start(
         world: &World,
         socket: Arc<dyn DatagramSocket>,
@@ -118,7 +118,7 @@ impl GossipHandle {
         }
     }
 
-    /// What gossip knows of the other nodes, now and as it changes.
+    /// Subscribes to gossip's view of the other nodes.
     pub fn view(&self) -> watch::Receiver<GossipView> {
         self.view.clone()
     }
@@ -134,7 +134,7 @@ impl GossipHandle {
         GossipKeyring(self.orders.downgrade())
     }
 
-    /// Sets what the timers of gossip follow.
+    /// Sets the pace from which gossip's timers are derived.
     pub async fn set_pace(&self, pace: GossipPace) {
         self.order(GossipOrder::Pace(pace)).await;
     }
@@ -294,7 +294,7 @@ impl GossipTask {
         }
     }
 
-    /// Publishes what has changed.
+    /// Publishes the gossip view if it has changed.
     fn publish(&self) {
         self.publisher.send_if_modified(|view| {
             let changed = view.update(&self.membership);

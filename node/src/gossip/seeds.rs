@@ -1,5 +1,4 @@
-//! Looks up the names of the seeds again and again: names change their addresses, and nodes start
-//! late.
+//! Resolves the seeds periodically, since addresses change and nodes may start late.
 
 use crate::settings::SeedAddresses;
 use node_world::Network;
@@ -11,10 +10,10 @@ use tokio::time::{sleep, timeout};
 
 /// How often a seed is looked up.
 const LOOK_UP_PERIOD: Duration = Duration::from_secs(5);
-/// How long a look-up may take.
+/// Timeout for resolving one seed.
 const LOOK_UP_MAX: Duration = Duration::from_secs(5);
 
-/// Sends every address of the seeds to `found`, again and again, until its receiver is dropped.
+/// Periodically sends every seed address to `found`, until its receiver is dropped.
 pub(super) async fn find(
     seeds: SeedAddresses,
     network: Arc<dyn Network>,

@@ -1,4 +1,4 @@
-//! A snapshot of gossip's state, and its problems in words.
+//! A snapshot of gossip's state, and messages that describe its problems.
 
 use crate::settings::SeedAddresses;
 use cluster::membership::{DropReason, DroppedPackets, MemberIdentity, Membership};
@@ -6,7 +6,7 @@ use cluster::{NodeGeneration, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
-/// What gossip knows at one moment. It is advice: a node that counts as down may be slow, or only
+/// A snapshot of gossip's state. It is advisory: a node that counts as down may be slow, or only
 /// unreachable from here.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GossipView {
@@ -16,15 +16,15 @@ pub struct GossipView {
     pub alive: BTreeMap<NodeId, MemberIdentity>,
     /// The nodes that were alive and no longer are.
     pub down: BTreeSet<NodeId>,
-    /// How bad this node's own health is; 0 is good.
+    /// This node's local health score: 0 is healthy, and higher is worse.
     pub health: u8,
     /// The packets that were dropped, by reason.
     pub refused: BTreeMap<DropReason, DroppedPackets>,
-    /// The address for calls of another process that gossips under this node's id.
+    /// The RPC address of another process that gossips under this node's id.
     pub duplicate: Option<SocketAddr>,
-    /// The seeds that the settings name.
+    /// The configured seeds, comma-separated, for messages.
     seeds: String,
-    /// Whether some of them are on other machines, judging by their names.
+    /// Whether any seed is on another machine, judging by its name.
     are_elsewhere: bool,
 }
 
@@ -92,8 +92,8 @@ impl GossipView {
         self.alive.get(&node).map(|member| member.generation)
     }
 
-    /// Whether more than half of `members` are alive, this node included if it is one. No members
-    /// have no quorum.
+    /// Whether more than half of `members` are alive, counting this node if it is listed. False if
+    /// `members` is empty.
     pub fn sees_quorum(&self, members: impl IntoIterator<Item = NodeId>) -> bool {
         let mut all = 0_usize;
         let mut alive = 0_usize;
@@ -104,7 +104,7 @@ impl GossipView {
         alive > all / 2
     }
 
-    /// Why this node finds no other, as well as it can tell. None if it has no seeds, or has met
+    /// Explains why this node has found no peer. Returns `None` if it has no seeds, or has met
     /// another node.
     pub fn trouble(&self) -> Option<String> {
         if self.seeds.is_empty() || self.has_met_somebody() {
@@ -133,8 +133,7 @@ impl GossipView {
         Some(self.misfit().unwrap_or_else(silence))
     }
 
-    /// What is wrong with this node or with its seeds, judging by the packets that it had to
-    /// refuse.
+    /// Diagnoses a misconfiguration of this node or its seeds from the packets that it refused.
     ///
     /// Once another node was met, refused packets are only counted: anyone can send them.
     pub fn misfit(&self) -> Option<String> {
@@ -163,7 +162,7 @@ fn is_here(host: &str) -> bool {
     host == "localhost" || host.parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
-/// What an operator can do about dropped packets; none if nothing is wrong here.
+/// Returns advice for operators on dropped packets; `None` if the reason needs no action.
 fn advice(reason: DropReason) -> Option<&'static str> {
     match reason {
         DropReason::OtherKey => {

@@ -17,13 +17,14 @@ use serde_json::{Map, Value};
 const LEEWAY_S: u64 = 60;
 /// The types that the header of an ID token may name, without `application/`.
 const TYPES: [&str; 3] = ["jwt", "jose", "id_token+jwt"];
-/// Claims in which Keycloak and Cognito say what a token is, with their word for an ID token.
+/// The claims in which Keycloak and Cognito give a token's type, each with its value for an ID
+/// token.
 const TYPE_CLAIMS: [(&str, &str); 2] = [("typ", "id"), ("token_use", "id")];
-/// Claims that name the program to which a token was given: those of `OpenID` Connect, of RFC 9068,
-/// of Okta and of Entra ID.
+/// The claims that name the client to which a token was issued, in `OpenID` Connect, RFC 9068, Okta
+/// and Entra ID.
 const PARTY_CLAIMS: [&str; 4] = ["azp", "client_id", "cid", "appid"];
 
-/// A token as it was sent: nothing in it is checked yet.
+/// A parsed ID token that is not verified yet.
 #[derive(Debug)]
 pub(super) struct IdToken<'a> {
     header: TokenHeader,
@@ -55,13 +56,12 @@ impl<'a> IdToken<'a> {
         })
     }
 
-    /// The name of the key that signed it.
+    /// Returns the id of the signing key (`kid`).
     pub(super) fn key_name(&self) -> Option<&str> {
         self.header.kid.as_deref()
     }
 
-    /// Whether it names this issuer. Some name themselves with a slash at the end, and settings may
-    /// not.
+    /// Whether the token's `iss` claim is `issuer`, ignoring a trailing slash.
     pub(super) fn is_of(&self, issuer: &str) -> bool {
         let named = self
             .text("iss")
@@ -69,12 +69,12 @@ impl<'a> IdToken<'a> {
         named == Some(issuer.trim_end_matches('/'))
     }
 
-    /// Whether this audience is among those that it names.
+    /// Whether the token's `aud` claim includes `audience`.
     pub(super) fn names(&self, audience: &str) -> bool {
         self.audiences().iter().any(|named| named == audience)
     }
 
-    /// Whether it may have come with this access token: it has its hash, or none at all.
+    /// Whether the token's `at_hash` claim matches `access_token`, or is absent.
     pub(super) fn came_with(&self, access_token: &str) -> bool {
         let hash = signature::hash_of(self.header.alg);
         let hash = ring::digest::digest(hash, access_token.as_bytes());
@@ -83,11 +83,12 @@ impl<'a> IdToken<'a> {
             .is_none_or(|own| own == BASE64.encode(half))
     }
 
-    /// Its claims, if `key` signed it as an ID token for `audience` that holds now.
+    /// Verifies that `key` signed this as a currently valid ID token for `audience`, and returns
+    /// its claims.
     ///
     /// # Errors
     ///
-    /// [`LoginError::Refused`].
+    /// [`LoginError::Refused`] if the signature, type, audience or validity period is wrong.
     pub(super) fn verify(
         &self,
         key: &Jwk,

@@ -1,5 +1,4 @@
-//! Asks an issuer for its signing keys, which are cached for an hour, and for what it knows of a
-//! person.
+//! Fetches an issuer's signing keys, which are cached for an hour, and its `UserInfo` claims.
 
 use api::access::PersonClaims;
 use api::database::LoginError;
@@ -10,20 +9,20 @@ use serde::de::DeserializeOwned;
 use std::time::Duration;
 use tokio::sync::Mutex;
 
-/// For how long the keys are kept.
+/// How long an issuer's signing keys are cached.
 const KEPT_MS: u64 = 3_600_000;
-/// A token with a key that is not known has them asked for again, but not more often than this.
+/// Minimum interval between key refreshes triggered by a token with an unknown key.
 const ASKED_EVERY_MS: u64 = 10_000;
 const ANSWER_WITHIN: Duration = Duration::from_secs(5);
-/// The longest answer of an issuer, in bytes.
+/// Maximum size of an issuer's response, in bytes.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
 /// A client of one issuer.
 #[derive(Debug)]
 pub(super) struct IssuerClient {
-    /// Without a slash at the end.
+    /// The issuer's URL, without a trailing slash.
     issuer: String,
-    /// Or why there is none: a system without authorities, for one.
+    /// The HTTP client, or why it could not be built, such as missing CA certificates.
     http: Result<reqwest::Client, String>,
     known: Mutex<Option<KnownKeys>>,
 }
@@ -35,7 +34,7 @@ struct KnownKeys {
     asked_at: u64,
 }
 
-/// What an issuer says of itself.
+/// An issuer's discovery document.
 #[derive(Debug, Deserialize)]
 struct IssuerDescription {
     issuer: String,
@@ -43,7 +42,7 @@ struct IssuerDescription {
     userinfo_endpoint: Option<String>,
 }
 
-/// The keys of an issuer, as it says them.
+/// An issuer's key set, with each key still unparsed.
 #[derive(Debug, Deserialize)]
 struct SaidKeys {
     keys: Vec<serde_json::Value>,
@@ -64,7 +63,7 @@ impl IssuerClient {
         }
     }
 
-    /// Keys that are known without a question.
+    /// Creates a client whose key cache is already filled.
     #[cfg(test)]
     pub(super) fn known(keys: JwkSet, userinfo_endpoint: Option<String>, asked_at: u64) -> Self {
         let known = KnownKeys {
@@ -78,14 +77,14 @@ impl IssuerClient {
         }
     }
 
-    /// The key of that name; without a name the only one.
+    /// Finds the signing key with this id, or the issuer's only key if `name` is `None`.
     ///
     /// # Errors
     ///
-    /// [`LoginError::Unreachable`] if the issuer does not say; [`LoginError::Refused`] if it has no
-    /// such key.
+    /// [`LoginError::Unreachable`] if the keys cannot be fetched; [`LoginError::Refused`] if the
+    /// issuer has no such key.
     pub(super) async fn find(&self, name: Option<&str>, now_ms: u64) -> Result<Jwk, LoginError> {
-        // Concurrent callers wait for one answer.
+        // Concurrent callers share one fetch.
         let mut known = self.known.lock().await;
         let age = |known: &KnownKeys| now_ms.saturating_sub(known.asked_at);
         let found = known.as_ref().filter(|known| age(known) < KEPT_MS);
@@ -102,12 +101,12 @@ impl IssuerClient {
         found.ok_or(LoginError::Refused("the issuer has no such key"))
     }
 
-    /// What the `UserInfo` endpoint says of the holder of an access token; nothing if the issuer
-    /// named no such endpoint with its keys.
+    /// Fetches the `UserInfo` claims for an access token. Returns `None` if the issuer's discovery
+    /// document named no such endpoint.
     ///
     /// # Errors
     ///
-    /// Why the issuer did not say.
+    /// Returns a message if the request fails.
     pub(super) async fn user_info(&self, token: &str) -> Result<Option<PersonClaims>, String> {
         let known = self.known.lock().await;
         let endpoint = known

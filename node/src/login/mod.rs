@@ -20,29 +20,29 @@ use serde_json::Value;
 const NAME_BYTES_MAX: usize = 64;
 const HOUR_MS: u64 = 3_600_000;
 
-/// How people and jobs log in.
+/// Exchanges the ID tokens of people and jobs for access keys.
 #[derive(Debug)]
 pub(crate) struct ClientLogins {
-    /// Where people get their token.
+    /// The issuer at which people log in, if configured.
     issuer: Option<TokenIssuer>,
     trusted: Vec<TrustedIssuer>,
 }
 
-/// An issuer whose tokens buy keys.
+/// An issuer whose ID tokens can be exchanged for access keys.
 #[derive(Debug)]
 struct TrustedIssuer {
-    /// As the settings spell it.
+    /// The issuer's URL, exactly as configured.
     address: String,
     audience: String,
     grants: PersonGrants,
     lasts_ms: u64,
-    /// What the names of the keys begin with.
+    /// Name prefix of the access keys created for this issuer.
     names: &'static str,
     client: IssuerClient,
 }
 
 impl ClientLogins {
-    /// As the settings say; nothing if they name no issuer.
+    /// Builds the login service from the settings. Returns `None` if they name no issuer.
     pub(crate) fn new(settings: &Settings) -> Option<Self> {
         let people = TrustedIssuer::new(
             (&settings.login_issuer, &settings.login_client_id),
@@ -65,16 +65,16 @@ impl ClientLogins {
         (!trusted.is_empty()).then_some(Self { issuer, trusted })
     }
 
-    /// Where people get their token, if they can.
+    /// Returns the issuer at which people log in, if configured.
     pub(crate) fn issuer(&self) -> Option<&TokenIssuer> {
         self.issuer.as_ref()
     }
 
-    /// The key for whom an issuer vouches with these tokens.
+    /// Verifies the login tokens, and returns the access key to create for their holder.
     ///
     /// # Errors
     ///
-    /// [`LoginError`].
+    /// [`LoginError`] if the token is invalid, the issuer is unreachable, or no grant matches.
     pub(crate) async fn admit(
         &self,
         tokens: &LoginTokens,
@@ -93,7 +93,7 @@ impl ClientLogins {
 }
 
 impl TrustedIssuer {
-    /// Nothing if the address is empty.
+    /// Returns `None` if the issuer's address is empty.
     fn new(
         (address, audience): (&str, &str),
         (grants, hours): (&str, u64),
@@ -154,7 +154,7 @@ impl TrustedIssuer {
         })
     }
 
-    /// What else the issuer says of the subject of a token (`OpenID` Connect Core 1.0, 5.3).
+    /// Fetches the `UserInfo` claims of the token's subject (`OpenID` Connect Core 1.0, 5.3).
     async fn user_info(
         &self,
         token: &IdToken<'_>,
@@ -172,7 +172,7 @@ impl TrustedIssuer {
         Ok(more)
     }
 
-    /// What all keys of one person have in common.
+    /// Derives the key family id that all login keys of one person share.
     fn family(&self, subject: &str) -> KeyId {
         let mut hasher = blake3::Hasher::new();
         hasher.update(self.address.as_bytes());
@@ -183,7 +183,7 @@ impl TrustedIssuer {
     }
 }
 
-/// The words of a comma-separated setting.
+/// Splits a comma-separated setting.
 fn list(text: &str) -> Vec<String> {
     let words = text.split([',', ' ']).filter(|word| !word.is_empty());
     words.map(str::to_owned).collect()

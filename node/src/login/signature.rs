@@ -14,7 +14,7 @@ pub(super) fn is_public(algorithm: Algorithm) -> bool {
     method(algorithm).is_some()
 }
 
-/// Whether `signature` is that of `key` for `message`.
+/// Verifies `signature` over `message` with `key`.
 pub(super) fn verifies(
     algorithm: Algorithm,
     key: &DecodingKey,
@@ -51,7 +51,7 @@ enum SigningMethod {
     Curve(&'static dyn VerificationAlgorithm),
 }
 
-/// Nothing where both sides share a secret.
+/// Returns the verification method of an algorithm; `None` for shared-secret (HMAC) algorithms.
 fn method(algorithm: Algorithm) -> Option<SigningMethod> {
     Some(match algorithm {
         Algorithm::RS256 => SigningMethod::Rsa(&RSA_PKCS1_2048_8192_SHA256),

@@ -15,7 +15,8 @@ fn key(number: u8) -> SigningKey {
     SigningKey::from_bytes(&[number; 32])
 }
 
-/// The issuer of people signs with the first key, that of jobs with the third.
+/// Sets up two issuers: the one for people signs with the first key, the one for jobs with the
+/// third.
 fn logins(userinfo_endpoint: Option<String>) -> ClientLogins {
     let settings = Settings {
         login_issuer: ISSUER.to_owned(),
@@ -191,7 +192,7 @@ async fn each_issuer_has_its_own_keys_and_its_own_grants() {
 
 #[tokio::test]
 async fn user_info_counts_only_for_the_person_and_the_login_of_the_id_token() {
-    // Its access tokens are the subjects that they are of.
+    // This mock issuer's access tokens are simply subject names.
     let user_info = async |headers: axum::http::HeaderMap| {
         let subject = headers["authorization"]
             .to_str()

@@ -7,10 +7,10 @@ use model::lens::{AuthorStanding, LensVersion};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-/// How often a node that waits for the newest lenses looks whether they count.
+/// Polling interval while waiting for the newest lens version to take effect.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
-/// The last standing that was computed, with the number of rulings behind it. Most queries want the
+/// Caches the last computed `AuthorStanding`, keyed by its number of rulings. Most queries need the
 /// same one.
 #[derive(Debug, Default)]
 pub(crate) struct CachedStandings(Mutex<Option<(usize, Arc<AuthorStanding>)>>);
@@ -19,7 +19,7 @@ impl LocalNode {
     /// The curators and tiers as of a time. The result is final if `as_of` is at or before
     /// [`crate::replica::LocalReplica::global_stable_at`], read beforehand.
     ///
-    /// Cost: a lock, if the same rulings counted for the last call; else a pass over the rulings.
+    /// Takes only a lock if the previous call covered the same rulings; otherwise replays them.
     pub(crate) fn standing(&self, as_of: Stamp) -> Arc<AuthorStanding> {
         let state = self.control_state();
         let count = state.rulings(as_of).len();
@@ -34,7 +34,7 @@ impl LocalNode {
         }
     }
 
-    /// Returns once the queries of this node go by the newest lenses that need no activation.
+    /// Waits until this node's queries use the newest lens version that needs no format activation.
     pub(crate) async fn until_newest_lenses(&self) {
         let is_newest = || self.standing(Stamp::MAX).lenses.version >= LensVersion::V5;
         if is_newest() {
@@ -45,8 +45,8 @@ impl LocalNode {
         }
     }
 
-    /// Moves the time of queries up to the last ruling that this node knows, even if no client
-    /// writes. Returns whether it got there.
+    /// Advances query time to the last known ruling, even if no client writes. Returns whether that
+    /// succeeded.
     pub(crate) async fn reach_rulings(&self) -> bool {
         let last = self
             .control_state()

@@ -1,4 +1,4 @@
-//! The clocks of other nodes, compared with that of this one.
+//! Compares other nodes' clocks with this node's.
 
 use crate::membership::handshake::ReceivedGreeting;
 use crate::membership::{ALONE_AFTER, LocalNode};
@@ -8,7 +8,7 @@ use host::lock;
 use model::Stamp;
 use std::collections::BTreeMap;
 
-/// How long a reading of another node's clock counts.
+/// How long a reading of another node's clock stays valid.
 pub(super) const CLOCK_WORD_MS_MAX: u64 = 30_000;
 
 /// The last reading of each other node's clock.
@@ -26,7 +26,7 @@ impl LocalNode {
         self.compare_clocks(received.from, received.greeting.wall_ms, received.wall_ms);
     }
 
-    /// Notes what another node's clock and this one's showed at the same moment.
+    /// Records simultaneous readings of another node's clock and this node's.
     pub(crate) fn compare_clocks(&self, node: NodeId, theirs_ms: u64, own_ms: u64) {
         let ahead_ms = i64::try_from(theirs_ms).unwrap_or(i64::MAX)
             - i64::try_from(own_ms).unwrap_or(i64::MAX);
@@ -34,7 +34,7 @@ impl LocalNode {
             i64::try_from(self.clock.wall_ms().saturating_sub(self.now().0)).unwrap_or(i64::MAX);
         let mut readings = lock(&self.clock_readings);
         let before_ms = std::mem::replace(&mut readings.base_ms, base_ms);
-        // Readings from before this node's clock jumped were compared with another time.
+        // A jump of this node's clock invalidates the earlier readings.
         if before_ms.abs_diff(base_ms) > Millis::from(self.settings.clock_offset_max).0 {
             readings.ahead.clear();
         }
@@ -49,9 +49,9 @@ impl LocalNode {
         self.store.note_clock_word(word);
     }
 
-    /// Why this node's clock is not trusted: most other nodes disagree with it, or none has
-    /// confirmed it yet although one could. A node that has reached no other for a while may at
-    /// least be read.
+    /// Explains why this node's clock is not trusted: most other nodes disagree with it, or none
+    /// has confirmed it although one could. A node that has been isolated for a while gets `None`,
+    /// so that it can serve reads.
     pub(crate) fn clock_trouble(&self) -> Option<String> {
         self.clock_found_wrong().or_else(|| {
             let may_hear =
@@ -62,7 +62,7 @@ impl LocalNode {
         })
     }
 
-    /// Why this node's clock is wrong, if it is too far from most clocks that it heard of lately.
+    /// Describes this node's clock error, if it is too far from most recently sampled peer clocks.
     pub(crate) fn clock_found_wrong(&self) -> Option<String> {
         let limit_ms = Millis::from(self.settings.clock_offset_max).0;
         let offsets = self.recent_offsets_ms();
@@ -81,8 +81,8 @@ impl LocalNode {
         })
     }
 
-    /// By how much this node's clock is ahead of the median of the clocks heard of lately, in
-    /// milliseconds; none if there were none.
+    /// How far this node's clock is ahead of the median peer clock, in milliseconds; `None` without
+    /// recent readings.
     pub(crate) fn clock_offset_ms(&self) -> Option<i64> {
         let mut offsets: Vec<i64> = self
             .recent_offsets_ms()
@@ -93,15 +93,15 @@ impl LocalNode {
         offsets.get(offsets.len() / 2).copied()
     }
 
-    /// By how much the slowest clock heard of lately is behind this node's, in milliseconds; 0 if
-    /// none is.
+    /// How far the slowest recently sampled peer clock is behind this node's, in milliseconds; 0 if
+    /// none is behind.
     pub(crate) fn behind_ms_max(&self) -> u64 {
         let offsets = self.recent_offsets_ms().into_iter();
         let behind = offsets.map(|ahead_ms| u64::try_from(-ahead_ms).unwrap_or(0));
         behind.max().unwrap_or(0)
     }
 
-    /// By how much each clock heard of lately is ahead of this node's, in milliseconds.
+    /// How far each recently sampled peer clock is ahead of this node's, in milliseconds.
     fn recent_offsets_ms(&self) -> Vec<i64> {
         let now = self.now();
         let readings = lock(&self.clock_readings);

@@ -1,4 +1,4 @@
-//! The newest control state that this node knows: the members, and the homes that each keeps.
+//! The newest control state that this node knows: the members, and the partitions that each keeps.
 
 use super::LocalNode;
 use crate::store::state::ClockReport;
@@ -14,8 +14,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 impl LocalNode {
-    /// Takes over a control state if it is later than the newest known one. A node never goes back
-    /// to an earlier state.
+    /// Adopts a control state if it is newer than the current one. A node never goes back to an
+    /// earlier state.
     pub(crate) fn learn(&self, state: Arc<ControlState>) {
         let epoch = epoch_of(&state);
         self.newest.offer(state);
@@ -34,15 +34,15 @@ impl LocalNode {
         }
     }
 
-    /// Makes calls go by the newest published table. Another thread publishes a state before its
-    /// observers and the credentials have it, and a busy machine may stop that thread in between.
+    /// Ensures that RPCs use the newest published placement table. Another thread may have
+    /// published a state and been preempted before it updated the observers and credentials.
     pub(crate) fn finish_learning(&self) {
         if self.credentials.epoch() < self.epoch() {
             self.learn(self.control_state());
         }
     }
 
-    /// Has the calls of members accepted, and all others refused.
+    /// Passes the current members to the transport, so that it accepts only their calls.
     pub(crate) fn know_members(&self) {
         let state = self.newest.borrow();
         if let Some(members) = state.members() {
@@ -119,7 +119,8 @@ impl LocalNode {
         }
     }
 
-    /// Waits until this node has a placement table of `epoch` or later; without an epoch, for ever.
+    /// Waits until this node has a placement table of `epoch` or later. Never returns if `epoch` is
+    /// `None`.
     pub(crate) async fn until_epoch(&self, epoch: Option<TableEpoch>) {
         if let Some(epoch) = epoch {
             let mut newest = self.newest.subscribe();
@@ -131,8 +132,8 @@ impl LocalNode {
         std::future::pending().await
     }
 
-    /// Whether this node should hold the records of a home as its own, by the newest table: as one
-    /// of its owners, or because every node keeps a copy of [`Home::GLOBAL`].
+    /// Whether this node should store a partition under the newest table: because the table assigns
+    /// it here, or because every node keeps a copy of [`Home::GLOBAL`].
     pub(crate) fn keeps(&self, home: Home) -> bool {
         #[cfg(feature = "planted")]
         if planted::is(planted::PlantedBug::StaleEpochAccepted) {
@@ -141,8 +142,8 @@ impl LocalNode {
         home == Home::GLOBAL || self.holds(home)
     }
 
-    /// Whether this node should hold the records of a home, by the newest table: as one of its
-    /// owners, or as a former owner until its handover is complete.
+    /// Whether the newest table assigns a partition to this node, as an owner or as a former owner
+    /// whose handover is incomplete.
     pub(crate) fn holds(&self, home: Home) -> bool {
         self.newest
             .borrow()
@@ -194,11 +195,11 @@ impl LocalNode {
         self.epoch() >= epoch
     }
 
-    /// Gets the placement table of `epoch`, by which another node calls, so that the call can be
-    /// answered. `caller` is that node, if it may be asked.
+    /// Fetches the placement table of `epoch`, so that an incoming call under that epoch can be
+    /// served. `caller` is the calling node, if it may be asked.
     ///
-    /// If no node answers promptly, the caller gets as long as a write may take. It is up and has
-    /// the table, and it may have no other node to turn to. It need not wait that long itself.
+    /// If no node responds promptly, asks the caller again with the write deadline. The caller is
+    /// up, has the table, and may have no other node to turn to. It need not wait that long itself.
     pub(crate) async fn catch_up(&self, epoch: TableEpoch, caller: Option<NodeId>) {
         let has_it = self.refetch(epoch, caller).await;
         if !has_it && let Some(caller) = caller {
@@ -211,14 +212,14 @@ impl LocalNode {
         self.finish_learning();
     }
 
-    /// Takes over the control state of a node, if it has a newer placement table and answers in
+    /// Adopts a node's control state, if that node has a newer placement table and responds in
     /// time.
     async fn fetch_table(&self, node: NodeId, deadline: Duration) {
         self.fetch_state(node, self.epoch(), deadline).await;
     }
 
-    /// Takes over the control state of a node, which may have decisions that this one has not heard
-    /// of. Returns whether it sent one in time.
+    /// Fetches a node's control state, and adopts it if it is newer. Returns whether the node sent
+    /// one in time.
     pub(crate) async fn learn_from(&self, node: NodeId, deadline: Duration) -> bool {
         self.fetch_state(node, TableEpoch(0), deadline).await
     }

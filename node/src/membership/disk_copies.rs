@@ -30,8 +30,8 @@ pub(crate) struct RunsOnDiskCopy {
     address: SocketAddr,
 }
 
-/// The address where the cluster knows this node, if that is not its own, and since when no process
-/// has answered there as this node.
+/// This node's registered address, if it differs from the current one, and since when no process
+/// has responded there as this node.
 #[derive(Debug, Default)]
 pub(crate) struct FormerAddress(Mutex<Option<(SocketAddr, Millis)>>);
 

@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// Notes the greetings of other nodes. It greets them regularly, and at once when a new one
-/// appears: a node gives no stamps before another one has told it the time.
+/// Processes incoming greetings, and greets other nodes periodically. A new node is greeted at
+/// once, since a node issues no stamps until a peer has confirmed its clock.
 pub(crate) async fn run(this: &Arc<LocalNode>, received: &mut mpsc::Receiver<ReceivedGreeting>) {
     let mut next = this.now();
     let mut view = this.view.clone();
@@ -106,8 +106,8 @@ pub(crate) async fn handshake_all(this: Arc<LocalNode>, spared: BTreeSet<NodeId>
         CallBack::No(why) => Some(why),
         CallBack::Yes | CallBack::NotAsked => None,
     });
-    // A call back also fails if either node is slow. Then other calls have arrived, or this node
-    // stood still and could take none.
+    // A callback also fails if either node is slow. In that case other calls have arrived, or this
+    // node was stalled and could accept none.
     if yes || this.reachability().was_reached_around(began) {
         this.set_unreachable(None);
     } else if !this.has_stalled_since(began) {

@@ -1,7 +1,7 @@
 //! Greetings: nodes exchange their addresses, versions, clocks and founding states.
 //!
-//! It judges nothing. The founding decides what a node's state leads to, and the findings what a
-//! clock or an address means.
+//! This module only exchanges the data. The founding logic acts on a node's state, and the findings
+//! on its clock and address.
 
 use crate::gossip::AdvertisedAddresses;
 use crate::membership::LocalNode;
@@ -16,10 +16,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The most nodes whose greetings are remembered.
+/// Maximum number of nodes whose greetings are remembered.
 const NEIGHBOURS_MAX: usize = 1_024;
 
-/// What a node tells others about itself.
+/// The details that a node announces in its greetings.
 #[derive(Debug)]
 pub(crate) struct NodeInfo {
     /// Where others reach this node. It may change at run time.
