@@ -1,6 +1,6 @@
-//! What travels over StemeDB's HTTP API: signed records as JSON, requests and answers.
+//! The types of StemeDB's HTTP API: signed records as JSON, requests and responses.
 //!
-//! A node, its OpenAPI document and its clients share each type. Nothing here sends or serves.
+//! A node, its OpenAPI document and its clients share each type. This crate does no I/O.
 
 pub mod json;
 
@@ -21,16 +21,16 @@ pub mod time;
 #[cfg(feature = "messages")]
 pub mod write_tokens;
 
-/// The header that marks an answer without a `meta` object while a node has lost records, and any
-/// answer that may lack a write of the request's token.
+/// Response header set if a write named by the request's write token may be missing. Responses
+/// without a `meta` object also carry it while a node has lost records.
 pub const MAY_BE_INCOMPLETE: &str = "stemedb-may-be-incomplete";
 
-/// The header that marks every answer of a zone that is cut off from the others.
+/// Response header set by every node of a zone that is cut off from the others.
 pub const STALE: &str = "stemedb-stale";
 
-/// The header of a request whose answer must show the writes of these tokens.
+/// Request header with write tokens. The response must reflect those writes.
 pub const WRITE_TOKEN: &str = "stemedb-write-token";
 
-/// The most aliases that count, of subjects and of predicates each. With more, whatever follows
-/// aliases is refused.
+/// Maximum number of subject aliases in force, and separately of predicate aliases. Above it,
+/// requests that follow aliases are refused.
 pub const ALIASES_MAX: usize = 250_000;

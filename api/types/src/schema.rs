@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 pub struct AnyEnvelope {
     /// The version of the format.
     v: u64,
-    /// The kind; the other fields follow from it.
+    /// The record's kind, which determines its other fields.
     #[schema(examples("assertion"))]
     kind: String,
     /// The public keys of the authors, ascending.

@@ -7,17 +7,17 @@ use model::record::Validity;
 use model::time::Duration;
 use model::{Stamp, Timestamp, ValidTime};
 
-/// A stamp `<ms>.<counter>`, an RFC 3339 time, which means the end of its millisecond, or a day in
-/// UTC, which means its end.
+/// Parses an `as_of` value: a stamp `<ms>.<counter>`, an RFC 3339 time (the end of that
+/// millisecond), or a date (the end of that day in UTC).
 pub fn as_of(text: &str) -> Option<Stamp> {
     let end_of_day = || day_ms(text)?.checked_add(DAY_MS - 1);
     let end = || rfc_3339_ms(text).or_else(end_of_day).map(Stamp::end_of_ms);
     text.parse().ok().or_else(end)
 }
 
-/// Milliseconds since the Unix epoch, an RFC 3339 time, which is cut to its millisecond, or a day
-/// in UTC, which means its beginning. A number that looks like one of seconds is none: the answer
-/// would be of 1970.
+/// Parses milliseconds since the Unix epoch, an RFC 3339 time (truncated to milliseconds), or a
+/// date (the start of that day in UTC). Rejects numbers that look like seconds, which would
+/// silently mean a time in 1970.
 pub fn moment(text: &str) -> Option<Timestamp> {
     match whole(text) {
         Some(number) => Timestamp::meant_by(number).ok(),
@@ -27,20 +27,21 @@ pub fn moment(text: &str) -> Option<Timestamp> {
     }
 }
 
-/// The validity of a period in UTC: `1950`, `2019-Q1`, `2020-03`, `2015-2020`, or a day.
+/// Parses a period in UTC: `1950`, `2019-Q1`, `2020-03`, `2015-2020`, or a day.
 pub fn period(text: &str) -> Option<Validity> {
     let period = dates::period(text, PeriodStyle::default())?;
     let start = |day| ValidTime::from_ms(day_start_ms(day));
     Validity::new(Some(start(period.start)?), Some(start(period.end)?)).ok()
 }
 
-/// A [`period`], which means its beginning, or a [`moment`], also one before 1970.
+/// Parses a `valid_at` value: the start of a [`period`], or a [`moment`], which here may be
+/// before 1970.
 ///
-/// Released clients ask for an early day by its day code, as a number or as a time.
+/// Also accepts day codes, which older clients send for days before 1970, as a number or a time.
 pub fn valid_time(text: &str) -> Option<ValidTime> {
     let early = || {
         let ms = match text.strip_prefix('-').and_then(whole) {
-            // A small number is more likely one of seconds, or a year.
+            // A small number was probably meant as seconds or as a year.
             Some(before) if before < SECONDS_MAX && !before.is_multiple_of(DAY_MS) => return None,
             Some(before) => 0_i64.checked_sub_unsigned(before)?,
             None => text.parse::<jiff::Timestamp>().ok()?.as_millisecond(),
@@ -54,13 +55,14 @@ pub fn valid_time(text: &str) -> Option<ValidTime> {
         .or_else(later)
 }
 
-/// A moment in RFC 3339, or in milliseconds after the year 9999.
+/// Formats a time in RFC 3339, or as milliseconds if it is after the year 9999.
 pub fn valid_time_text(time: ValidTime) -> String {
     let civil = jiff::Timestamp::from_millisecond(time.ms());
     civil.map_or_else(|_| time.ms().to_string(), |civil| civil.to_string())
 }
 
-/// `off`, `class`, or a whole number and a unit: `s`, `m`, `h`, `d`, `w`, `y` (365 days).
+/// Parses a half-life: `off`, `class`, or an integer with a unit (`s`, `m`, `h`, `d`, `w`, or `y`
+/// for 365 days).
 pub fn half_life(text: &str) -> Option<HalfLife> {
     match text {
         "off" => Some(HalfLife::Off),
@@ -69,7 +71,7 @@ pub fn half_life(text: &str) -> Option<HalfLife> {
     }
 }
 
-/// A whole number and a unit, as in [`half_life`].
+/// Parses an integer with a unit, as in [`half_life`].
 pub fn duration(text: &str) -> Option<Duration> {
     const UNITS: [(char, u64); 6] = [
         ('s', 1),
@@ -84,7 +86,7 @@ pub fn duration(text: &str) -> Option<Duration> {
     Duration::from_ms(ms).filter(|_| ms < Timestamp::LIMIT)
 }
 
-/// A whole number in plain digits, without leading zeros.
+/// Parses plain digits, without a sign or leading zeros.
 fn whole(digits: &str) -> Option<u64> {
     let plain = digits.bytes().all(|byte| byte.is_ascii_digit())
         && (digits == "0" || !digits.starts_with('0'));
@@ -92,10 +94,10 @@ fn whole(digits: &str) -> Option<u64> {
 }
 
 const DAY_MS: u64 = 86_400_000;
-/// As seconds 317 years, as milliseconds 116 days.
+/// Numbers below this were probably meant as seconds (317 years), not milliseconds (116 days).
 const SECONDS_MAX: u64 = 10_000_000_000;
 
-/// When a day begins in UTC; nothing if it may be one of two.
+/// Parses a date into the start of that day in UTC; `None` if it is invalid or ambiguous.
 fn day_ms(text: &str) -> Option<u64> {
     match dates::day(text, None)? {
         ReadDay::Day(day) => day_start_ms(day).try_into().ok(),

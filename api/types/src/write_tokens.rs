@@ -1,32 +1,32 @@
-//! Write tokens, as far as clients need to know them.
+//! Client-side handling of write tokens.
 //!
-//! A token is a list of parts, `NAME.NUMBER`, with commas between them and 16 hex digits in each
-//! number. So tokens with commas between them are a token. Of parts with one name, only the largest
-//! number counts.
+//! A token is a comma-separated list of `NAME.NUMBER` parts, where each number has 16 hex digits.
+//! Joining tokens with commas therefore gives a valid token. If parts share a name, only the
+//! largest number counts.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The most parts that are kept, so that proxies take the header. Those of the oldest writes go.
+/// Maximum number of parts, so that proxies accept the header. The oldest writes are dropped first.
 const PARTS_MAX: usize = 128;
 const NAME_BYTES_MAX: usize = 40;
 const DIGITS: usize = 16;
 
-/// One token for the writes of several.
+/// Several write tokens merged into one that covers all their writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct JoinedTokens(BTreeMap<String, u64>);
 
-/// A text is not a write token.
+/// The error for text that is not a valid write token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a write token")]
 pub struct MalformedToken;
 
 impl JoinedTokens {
-    /// Adds the writes of a token. An empty text has none.
+    /// Merges in a token. An empty string adds nothing.
     ///
     /// # Errors
     ///
-    /// [`MalformedToken`]; the parts before the fault are added.
+    /// Returns [`MalformedToken`] if a part is invalid. The parts before it are still added.
     pub fn add(&mut self, token: &str) -> Result<(), MalformedToken> {
         for part in token.split(',').map(str::trim).filter(|it| !it.is_empty()) {
             let (name, number) = parse_part(part).ok_or(MalformedToken)?;
@@ -43,12 +43,12 @@ impl JoinedTokens {
         Ok(())
     }
 
-    /// Whether it stands for no write.
+    /// Whether the token covers no writes.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The names of its parts, each with its number.
+    /// Iterates over the token's parts as `(name, number)`.
     pub fn parts(&self) -> impl Iterator<Item = (&str, u64)> {
         self.0.iter().map(|(name, number)| (name.as_str(), *number))
     }

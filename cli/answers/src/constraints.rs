@@ -12,7 +12,7 @@ use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 use terminal::time_flags;
 
-/// Shows what must and what must not be used where somebody is about to act.
+/// Shows what must and must not be used when acting on a subject.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ConstraintsCommand {
     /// The subject to act on, like code://api/login; rules on code://api and on code:// count, too
@@ -32,11 +32,11 @@ pub struct ConstraintsCommand {
 }
 
 impl ConstraintsCommand {
-    /// Asks and prints.
+    /// Sends the query and prints the answer.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses the question or does not answer.
+    /// Returns a [`CommandFailure`] if the node rejects the query or does not respond.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -63,13 +63,13 @@ impl ConstraintsCommand {
 /// A rule as a row of a table.
 pub(crate) struct RuleRow<'a> {
     constraint: &'a Constraint,
-    /// What it is said of, where that is not the same for all.
+    /// The rule's subject; `None` if all rows share one subject.
     subject: Option<&'a str>,
     is_conflicting: bool,
 }
 
 impl<'a> RuleRow<'a> {
-    /// A rule of a question that was asked alone.
+    /// Creates a row for a single question's rule, without the subject.
     pub(crate) fn of(constraint: &'a Constraint) -> Self {
         Self {
             constraint,
@@ -120,7 +120,7 @@ impl ReadableAnswer for ConstraintsAnswer {
 }
 
 impl ShowOptions<'_, '_> {
-    /// A row a value, and in it a line a claim.
+    /// Prints a table of rules, with one row per value and one line per claim in each row.
     pub(crate) fn rules(&mut self, rules: &[RuleRow<'_>]) -> io::Result<()> {
         let mut table = self
             .console

@@ -1,7 +1,7 @@
-//! The answer of a lens that decides: which claims support it, which oppose it, and how sure it is.
+//! Interprets an answer with a winner: its supporting and opposing claims, and its confidence.
 //!
-//! An answer as of a time under lens version 4 has neither stances nor values. There, claims agree
-//! if their values are equal.
+//! Answers under lens version 4 have no `stance` or `values`. In those, claims agree if their
+//! values are equal.
 
 use api_types::answer::{
     Claim, ClaimObject, Decided, Decimal, ShownDecision, ShownGoldRecord, ShownReliability,
@@ -10,16 +10,16 @@ use api_types::answer::{
 use std::collections::BTreeMap;
 use terminal::text::{fraction, grouped, harmless, millionths, number, percent};
 
-/// How a claim or a value came out.
+/// How a claim or a value relates to the winner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClaimPlace {
-    /// It is the winning claim.
+    /// The winning claim.
     Winner,
     /// Another value that the winner does not contradict.
     Beside,
-    /// Another claim of a value that holds.
+    /// A further claim that states a winning value.
     Supporting,
-    /// It states another value.
+    /// A claim that states a losing value.
     Opposing,
 }
 
@@ -30,7 +30,7 @@ pub(crate) struct ValueLine<'a> {
     pub(crate) place: ClaimPlace,
     pub(crate) share: Option<Decimal>,
     pub(crate) weight: Option<Decimal>,
-    /// How many state it, listed or not.
+    /// The number of sources that state the value, including those not in `claims`.
     pub(crate) sources: usize,
     pub(crate) claims: Vec<&'a Claim>,
 }
@@ -45,7 +45,7 @@ impl ClaimPlace {
         }
     }
 
-    /// The word of the API.
+    /// The API's name for this position: `supporting` or `opposing`.
     pub fn stance(self) -> &'static str {
         match self {
             Self::Winner | Self::Beside | Self::Supporting => "supporting",
@@ -54,15 +54,15 @@ impl ClaimPlace {
     }
 }
 
-/// The listed claims, each with how it came out: those that hold in the order of their list, then
-/// the others, best first.
+/// Returns each listed claim with its relation to the winner: the winning claims in list order,
+/// then the others, best first.
 pub fn placed(decided: &Decided) -> impl Iterator<Item = (&Claim, ClaimPlace)> {
     let mut claims: Vec<_> = best_first(decided).collect();
     sort_as_held(decided, &mut claims, |(claim, _)| Some(claim));
     claims.into_iter()
 }
 
-/// Puts the rows whose claims hold first, in the order of their list.
+/// Moves the rows with winning claims to the front, in list order.
 fn sort_as_held<Row>(decided: &Decided, rows: &mut [Row], claim: impl Fn(&Row) -> Option<&Claim>) {
     let places: BTreeMap<_, _> = decided.held().map(|held| &held.id).zip(0..).collect();
     rows.sort_by_key(|row| {
@@ -105,7 +105,7 @@ fn values(decided: &Decided) -> &[SupportedValue] {
     decided.support.values.as_deref().unwrap_or_default()
 }
 
-/// The value that a claim counts for, and the share of that.
+/// Returns the value that a claim is grouped under, and that value's share.
 pub(crate) fn value_of<'a>(
     decided: &'a Decided,
     claim: &'a Claim,
@@ -134,7 +134,7 @@ pub(crate) fn value_lines(decided: &Decided) -> Vec<ValueLine<'_>> {
         }
     }
     sort_as_held(decided, &mut lines, |line| line.claims.first().copied());
-    // A decision goes by no weights: beside it they would make another value look the winner.
+    // A decision ignores weights, and showing them would make another value look like the winner.
     if decided.support.decision.is_some() {
         for line in &mut lines {
             line.share = None;
@@ -144,7 +144,7 @@ pub(crate) fn value_lines(decided: &Decided) -> Vec<ValueLine<'_>> {
     lines
 }
 
-/// A share or a probability. Beside opposing claims it never reads as a bare 100 %.
+/// Formats a share or a probability. Never prints a plain 100 % if there are opposing claims.
 pub(crate) fn certain_to(millionths: u64, decided: &Decided) -> String {
     let text = percent(millionths);
     if text != percent(1_000_000) || decided.support.opposing.unwrap_or(0) == 0 {
@@ -156,13 +156,13 @@ pub(crate) fn certain_to(millionths: u64, decided: &Decided) -> String {
     }
 }
 
-/// Whether some value has no part in the shares, since only weaker tiers state it.
+/// Whether some value has no share because only weaker tiers state it.
 fn has_outranked_value(decided: &Decided) -> bool {
     let mut shares = values(decided).iter().map(|row| row.share);
     shares.clone().any(|it| it.is_some()) && shares.any(|it| it.is_none())
 }
 
-/// How many claims are for and against what holds, if there is more than one.
+/// A sentence that counts the supporting and opposing claims; `None` if there are no runners-up.
 pub(crate) fn tally(decided: &Decided) -> Option<String> {
     let listed = |place| placed(decided).filter(|(_, is)| *is == place).count();
     let supporting = decided
@@ -200,8 +200,8 @@ impl<'a> ValueLine<'a> {
     }
 }
 
-/// A sentence each on the decision, a tie, the spread and the confidence, where there is one, to
-/// follow the node's `explanation`. `name` says what an agent is called.
+/// Returns the sentences that follow the node's `explanation`: on the decision, a tie, the spread
+/// and the confidence, where present. `name` maps an agent id to its display name.
 pub fn certainty(decided: &Decided, name: impl Fn(&str) -> String) -> Vec<String> {
     let support = &decided.support;
     let decision = support.decision.as_ref();
@@ -236,7 +236,8 @@ fn confidence(decided: &Decided) -> Option<String> {
     })
 }
 
-/// Who decided, and why unless that is `told` already. `name` says what an agent is called.
+/// Describes who decided, and their reason unless `told` already contains it. `name` maps an agent
+/// id to its display name.
 pub(crate) fn ruling(
     decision: &ShownDecision,
     told: &str,
@@ -277,7 +278,7 @@ pub(crate) fn track_record(claim: &Claim) -> Option<String> {
     (of > 0).then(|| checked.map_or_else(|| agreement(right, of), correctness))
 }
 
-/// "agrees in 90 of 100"
+/// Formats an author's agreement record: "agrees in 90 of 100".
 pub fn agreement(agrees: u32, of: u32) -> String {
     format!(
         "agrees in {} of {}",
@@ -286,7 +287,7 @@ pub fn agreement(agrees: u32, of: u32) -> String {
     )
 }
 
-/// "right in 27 of 30 checked"
+/// Formats an author's record against gold standards: "right in 27 of 30 checked".
 pub fn correctness(ShownGoldRecord { right, of }: ShownGoldRecord) -> String {
     format!(
         "right in {} of {} checked",

@@ -1,5 +1,4 @@
-//! What is shown beside a value: its unit, the period that it is about, and the name under which it
-//! was claimed.
+//! Labels shown beside a value: its unit, its period, and the alias under which it was claimed.
 
 use api_types::answer::{Answer, Claim, ShownPeriod};
 use model::record::Validity;
@@ -7,15 +6,15 @@ use model::timeline::PERIOD_META_KEY;
 use std::collections::BTreeSet;
 use terminal::text::harmless;
 
-/// The most periods that a sentence lists in full.
+/// Maximum number of periods that a sentence lists in full.
 const LISTED_MAX: usize = 8;
 
-/// When a claim holds. Periods are ordered by their beginning, and then by their end.
+/// A claim's validity period. Periods sort by their start, and then by their end.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClaimPeriod {
     from: i64,
     to: i64,
-    /// As its source wrote it, else by its ends; empty if it has none.
+    /// The source's name for the period, or else its bounds; empty if it is unbounded.
     pub name: String,
 }
 
@@ -37,13 +36,13 @@ impl ClaimPeriod {
         }
     }
 
-    /// True if it has a beginning or an end.
+    /// True if the period has a start or an end.
     pub fn is_bounded(&self) -> bool {
         (self.from, self.to) != (i64::MIN, i64::MAX)
     }
 }
 
-/// When a claim holds.
+/// Returns a claim's validity period.
 pub fn validity(claim: &Claim) -> Validity {
     // Answers under earlier lens versions have only the signed numbers.
     let signed = || Validity::from_signed(claim.valid_from, claim.valid_to).ok();
@@ -51,7 +50,7 @@ pub fn validity(claim: &Claim) -> Validity {
     told.or_else(signed).unwrap_or_default()
 }
 
-/// The name of the shortest period among those of some claims; empty if they have none.
+/// Returns the name of the claims' shortest period; empty if none has a period.
 pub fn shortest_period<'a>(claims: impl IntoIterator<Item = &'a Claim>) -> String {
     let periods = claims.into_iter().map(ClaimPeriod::of);
     let shortest = periods.min_by_key(|it| it.to.abs_diff(it.from));
@@ -60,12 +59,12 @@ pub fn shortest_period<'a>(claims: impl IntoIterator<Item = &'a Claim>) -> Strin
 
 /// The unit of a claim's value; empty if it has none.
 pub fn unit(claim: &Claim) -> &str {
-    // An answer under lens version 4 tells it only in `meta`.
+    // Under lens version 4, the unit is only in `meta`.
     let unit = claim.unit.as_ref().or_else(|| claim.meta.get("unit"));
     unit.map_or("", String::as_str)
 }
 
-/// A value with the unit of a claim behind it.
+/// Appends the claim's unit to a formatted value.
 pub(crate) fn with_unit(value: String, claim: Option<&Claim>) -> String {
     match claim.map_or("", unit) {
         "" => value,
@@ -73,7 +72,7 @@ pub(crate) fn with_unit(value: String, claim: Option<&Claim>) -> String {
     }
 }
 
-/// A value with the unit and the period of a claim behind it.
+/// Appends the claim's unit and period to a formatted value.
 pub fn labelled(value: String, claim: Option<&Claim>) -> String {
     let value = with_unit(value, claim);
     match claim.map(ClaimPeriod::of).filter(ClaimPeriod::is_bounded) {
@@ -82,7 +81,7 @@ pub fn labelled(value: String, claim: Option<&Claim>) -> String {
     }
 }
 
-/// Who made a claim, and under which names if they are not those of the answer.
+/// Appends the claim's subject and predicate to `who`, if they are aliases of the answer's.
 pub fn with_stated_names(who: String, claim: &Claim) -> String {
     let names = claim.stated_subject.iter().chain(&claim.stated_predicate);
     let names: Vec<_> = names.map(|name| harmless(name)).collect();
@@ -92,14 +91,14 @@ pub fn with_stated_names(who: String, claim: &Claim) -> String {
     }
 }
 
-/// The periods of the claims that would count at another time, in their order.
+/// Returns the periods of the claims that were excluded as not valid at the queried time.
 pub fn other_periods(answer: &Answer) -> BTreeSet<ClaimPeriod> {
     let excluded = answer.excluded().iter();
     let others = excluded.filter(|excluded| excluded.reason == "not_valid");
     others.map(|other| ClaimPeriod::of(&other.claim)).collect()
 }
 
-/// Names some periods: all of a few, else the first and the last.
+/// Formats a list of periods. A long list is shortened to its count, first and last.
 pub fn listed(periods: &BTreeSet<ClaimPeriod>) -> String {
     let names: Vec<_> = periods.iter().map(|one| harmless(&one.name)).collect();
     match names.as_slice() {

@@ -1,7 +1,7 @@
 //! `stemedb query`, and the tables and rows in which other commands print answers, too.
 //!
-//! It hands its parameters to the node as they were typed, so that a node never gets another
-//! question than the user asked; the node reports any mistake in them.
+//! Parameters are passed to the node as typed, so that the node gets exactly the user's query and
+//! reports any mistake in it.
 
 #![expect(
     clippy::missing_errors_doc,
@@ -36,10 +36,10 @@ use terminal::failure::CommandFailure;
 use terminal::time_flags;
 use url::form_urlencoded;
 
-/// A vector of more than so many characters is sent in a body.
+/// A vector longer than this many bytes is sent in the request body instead of the URL.
 const ADDRESS_BYTES_MAX: usize = 4096;
 
-/// When two values count as the same.
+/// Options that control when two values count as equal.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ComparisonTerms {
     /// Only identical values agree: no spelling variants, no tolerance
@@ -51,7 +51,7 @@ pub struct ComparisonTerms {
 }
 
 impl ComparisonTerms {
-    /// The parameters of a query that say so.
+    /// Converts these options to query parameters.
     pub fn parameters(&self) -> impl Iterator<Item = (&'static str, String)> + use<> {
         let exact = self.exact.then(|| ("compare", "exact".to_owned()));
         let tolerance = self.tolerance.clone().map(|near| ("tolerance", near));
@@ -59,7 +59,7 @@ impl ComparisonTerms {
     }
 }
 
-/// Which questions, and under which terms they are resolved.
+/// Options that select questions and control how they are resolved.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ReadTerms {
     /// The subject, like geo://country/BO
@@ -120,7 +120,7 @@ pub struct ReadTerms {
     /// How fast claims lose weight: `class` (by tier), or like 90d
     #[arg(long, value_name = "DURATION", value_parser = time_flags::for_half_life)]
     pub half_life: Option<String>,
-    /// Which values agree.
+    /// Options that control when two values count as equal.
     #[command(flatten)]
     pub comparison: ComparisonTerms,
     /// How many replicas must answer: one or all
@@ -144,7 +144,7 @@ pub struct ReadTerms {
 }
 
 impl ReadTerms {
-    /// The terms on one question.
+    /// Selects one question, with default options.
     pub fn on(subject: &str, predicate: &str) -> Self {
         Self {
             subject: Some(subject.to_owned()),
@@ -154,7 +154,7 @@ impl ReadTerms {
     }
 
     pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
-        // As they are signed; macOS types letters in parts. Nodes compose a subject themselves.
+        // Names are signed in NFC, but macOS input may be decomposed. Nodes normalise subjects.
         let [prefix, predicate, any_predicate] =
             [&self.prefix, &self.predicate, &self.any_predicate]
                 .map(|text| text.as_deref().map(composed));
@@ -173,7 +173,7 @@ impl ReadTerms {
             ("visual_hash", &self.visual_hash),
             ("bits", &self.bits),
             ("as_of", &self.as_of),
-            // Not for now: operators query nodes of both releases during an upgrade.
+            // Only with `as_of`: a plain query must work on older nodes during an upgrade.
             (
                 "statements",
                 &self.as_of.as_ref().map(|_| "true".to_owned()),
@@ -195,7 +195,7 @@ impl ReadTerms {
     }
 }
 
-/// Whether the other names of subjects and predicates count.
+/// Options that control whether aliases of subjects and predicates are followed.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct AliasTerms {
     /// Ignores the aliases that curators have stated
@@ -207,7 +207,7 @@ pub struct AliasTerms {
 }
 
 impl AliasTerms {
-    /// The parameter of a query that says so.
+    /// The query parameter that follows aliases; `None` with `--no-aliases`.
     pub fn parameter(&self) -> Option<(&'static str, String)> {
         (!self.no_aliases).then(|| ("aliases", "follow".to_owned()))
     }
@@ -216,27 +216,27 @@ impl AliasTerms {
 /// Resolves claims by a lens.
 #[derive(Clone, Debug, clap::Args)]
 pub struct QueryCommand {
-    /// The question.
+    /// The questions to resolve, and the query's options.
     #[command(flatten)]
     pub terms: ReadTerms,
-    /// The lens, as the node reads it.
+    /// The lens name, passed to the node unchecked.
     #[arg(long)]
     #[arg(help = format!(
         "How to resolve conflicts: {} [default: the predicate's, else the cluster's]",
         Lens::CHOICES
     ))]
     pub lens: Option<String>,
-    /// How much of the answer, and how.
+    /// Pagination and output format.
     #[command(flatten)]
     pub pages: PageOptions,
 }
 
 impl QueryCommand {
-    /// Asks and prints.
+    /// Sends the query and prints the answer.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses the question or does not answer.
+    /// Returns a [`CommandFailure`] if the node rejects the query or does not respond.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -253,20 +253,20 @@ impl QueryCommand {
 /// Shows how contested a question is.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SkepticCommand {
-    /// The question.
+    /// The questions to resolve, and the query's options.
     #[command(flatten)]
     pub terms: ReadTerms,
-    /// How much of the answer, and how.
+    /// Pagination and output format.
     #[command(flatten)]
     pub pages: PageOptions,
 }
 
 impl SkepticCommand {
-    /// Asks and prints.
+    /// Sends the query and prints the answer.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses the question or does not answer.
+    /// Returns a [`CommandFailure`] if the node rejects the query or does not respond.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -282,20 +282,20 @@ impl SkepticCommand {
 /// Shows what each tier says.
 #[derive(Clone, Debug, clap::Args)]
 pub struct LayeredCommand {
-    /// The question.
+    /// The questions to resolve, and the query's options.
     #[command(flatten)]
     pub terms: ReadTerms,
-    /// How much of the answer, and how.
+    /// Pagination and output format.
     #[command(flatten)]
     pub pages: PageOptions,
 }
 
 impl LayeredCommand {
-    /// Asks and prints.
+    /// Sends the query and prints the answer.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses the question or does not answer.
+    /// Returns a [`CommandFailure`] if the node rejects the query or does not respond.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -308,8 +308,8 @@ impl LayeredCommand {
     }
 }
 
-/// Has a node answer. A query whose address would be too long for a load balancer goes as a body,
-/// which all lenses take at one path.
+/// Sends a query. If a vector would make the URL too long for a load balancer, the parameters are
+/// posted to `/v1/query` instead, which accepts every lens.
 pub fn reply(
     client: &NodeClient,
     path: &str,
@@ -341,7 +341,7 @@ pub fn reply(
     Ok(client.get_with_names(path, parameters)?)
 }
 
-/// Asks, and prints the answer: for programs as it came, for people as tables.
+/// Sends a query and prints the answer: unchanged with `--json`, otherwise as tables.
 pub(crate) fn ask<A: ReadableAnswer>(
     client: &NodeClient,
     path: &str,

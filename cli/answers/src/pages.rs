@@ -1,4 +1,4 @@
-//! Answers that go on over pages, and the forms in which they are printed.
+//! Pagination of answers, and their output formats.
 
 use super::reply;
 use super::rows::{ClaimRows, columns};
@@ -49,7 +49,7 @@ enum PagePrinter<'a, 'c> {
 }
 
 impl PageOptions {
-    /// Asks, and prints the pages that are wanted.
+    /// Sends the query and prints the first page, or every page with `--all`.
     pub(crate) fn ask(
         &self,
         client: &NodeClient,

@@ -1,4 +1,4 @@
-//! Records as people name them: by their whole ids, or by how these begin.
+//! Resolves record ids typed on the command line, which may be abbreviated to a prefix.
 
 use api_types::answer::{RuleList, SearchAnswer, Terms};
 use model::RecordId;
@@ -7,25 +7,26 @@ use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 use terminal::text::short;
 
-/// The least that names a record, in hex digits.
+/// Minimum length of an id prefix, in hex digits.
 const DIGITS_MIN: usize = 6;
 const DIGITS: usize = 64;
 
 /// A record that was named on the command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecordName {
-    /// By its id.
+    /// A full record id.
     Whole(RecordId),
-    /// By the first digits of it.
+    /// A prefix of a record id.
     Begin(String),
 }
 
 impl RecordName {
-    /// Reads an id, or the beginning of one as tables show it: `2debd94e53…`.
+    /// Parses an id, or an id prefix as tables show it: `2debd94e53…`.
     ///
     /// # Errors
     ///
-    /// A phrase that says what would be accepted.
+    /// Fails with a description of the expected format unless the text has 6 to 64 lower-case hex
+    /// digits.
     pub fn parse(text: &str) -> Result<Self, String> {
         let digits = text.trim_end_matches('…');
         let is_hex = digits
@@ -42,11 +43,11 @@ impl RecordName {
         }
     }
 
-    /// The whole id: that of the only claim, or else rule, whose id begins so.
+    /// Resolves the name to a full id. A prefix is looked up among claims, then among rules.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if there is none, or several.
+    /// Returns [`CommandFailure::Refused`] if the prefix matches no record, or several.
     pub fn id(&self, client: &NodeClient) -> Result<RecordId, CommandFailure> {
         let begin = match self {
             Self::Whole(id) => return Ok(*id),
@@ -82,12 +83,12 @@ impl RecordName {
     }
 }
 
-/// The id of the only agent or source whose id begins so; `kind` says which. Any other text is
-/// left for the node to judge.
+/// Expands an id prefix to the full id of an agent or a source, as `kind` says. Other text is
+/// returned unchanged, for the node to validate.
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Refused`] if there is none, or several.
+/// Returns [`CommandFailure::Refused`] if the prefix matches no id, or several.
 pub fn whole_id(client: &NodeClient, kind: &str, text: &str) -> Result<String, CommandFailure> {
     let Ok(RecordName::Begin(begin)) = RecordName::parse(text) else {
         return Ok(text.to_owned());
@@ -108,11 +109,11 @@ pub fn whole_id(client: &NodeClient, kind: &str, text: &str) -> Result<String, C
     }
 }
 
-/// Completes the ids of agent and source among the parameters of a request.
+/// Expands id prefixes in a request's `agent` and `source` parameters.
 ///
 /// # Errors
 ///
-/// As [`whole_id`].
+/// Fails like [`whole_id`] if a prefix matches no id, or several.
 pub fn complete_ids(
     client: &NodeClient,
     parameters: &mut [(&str, String)],

@@ -1,4 +1,4 @@
-//! Answers as a table, for spreadsheets and notebooks: a row a claim.
+//! Exports answers for spreadsheets and notebooks, with one row per claim.
 //!
 //! Columns may be added at the end.
 
@@ -16,7 +16,7 @@ use terminal::console::tell;
 use terminal::row_writer::{ColumnType, RowCell, RowColumn, RowWriter};
 use terminal::text::counted;
 
-/// The columns, and whether each is one of numbers.
+/// The column names, and whether each column is numeric.
 const COLUMNS: [(&str, bool); 32] = [
     ("subject", false),
     ("predicate", false),
@@ -61,32 +61,32 @@ pub(crate) fn columns() -> Vec<RowColumn> {
     COLUMNS.map(column).into()
 }
 
-/// What became of a claim by a lens.
+/// A claim's outcome under a lens.
 #[derive(Clone, Copy, Default)]
 struct ClaimStanding<'a> {
     word: &'a str,
-    /// That of its value among all.
+    /// The share of all support that the claim's value has.
     share: Option<Decimal>,
     why: &'a str,
     stance: &'a str,
-    /// The value that it is a variant of, or its own.
+    /// The value that the claim is grouped under, which may be another spelling of its own.
     counts_as: Option<&'a ClaimObject>,
     conflict_kind: Option<&'a str>,
     /// The whole answer, if its lens picks a winner.
     decided: Option<&'a Decided>,
 }
 
-/// Writes the claims of some pages.
+/// Writes pages of answers, with one row per claim.
 pub(crate) struct ClaimRows<'a> {
     out: RowWriter<'a>,
     names: BTreeMap<String, String>,
-    /// Those of the page that is written.
+    /// The sources of the current page, by id.
     sources: BTreeMap<String, Arc<NamedSource>>,
     agents: BTreeMap<String, String>,
 }
 
 impl<'a> ClaimRows<'a> {
-    /// Rows for `out`; `names` says what agents are called here.
+    /// Creates a writer to `out`. `names` maps agent ids to their local names.
     pub(crate) fn new(out: RowWriter<'a>, names: BTreeMap<String, String>) -> Self {
         Self {
             out,
@@ -101,7 +101,7 @@ impl<'a> ClaimRows<'a> {
         self.out.finish()
     }
 
-    /// Writes a page, and tells on the standard error what is missing there.
+    /// Writes a page, and warns on standard error about anything missing from it.
     pub(crate) fn write(&mut self, page: &QueryAnswer) -> io::Result<()> {
         self.sources.clone_from(&page.meta.sources);
         self.agents.clone_from(&page.meta.agents);
@@ -271,13 +271,13 @@ pub(crate) fn typed(object: &ClaimObject) -> (&'static str, RowCell) {
     (kind, RowCell::Text(object.to_string()))
 }
 
-/// In RFC 3339.
+/// Formats a time in RFC 3339.
 fn moment(time: Timestamp) -> Option<String> {
     let moment = jiff::Timestamp::from_millisecond(i64::try_from(time.ms()).ok()?);
     moment.ok().map(|moment| moment.to_string())
 }
 
-/// What the rows of a page do not show.
+/// Returns warnings about data that a page's rows lack.
 fn missing(meta: &Meta) -> impl Iterator<Item = String> {
     let old =
         (meta.stale || meta.freshness_ms.is_none()).then(|| "the rows may be stale".to_owned());

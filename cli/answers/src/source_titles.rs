@@ -1,5 +1,5 @@
-//! The titles of all sources of a page. A node names only the first hundred beside its answer,
-//! since each costs it a look-up; tables, reports and rows name all.
+//! Fetches the titles of all sources of a page. A node includes only the first hundred, since each
+//! costs a look-up, but tables, reports and rows need them all.
 
 use api_types::answer::NamedSource;
 use model::RecordId;
@@ -10,27 +10,28 @@ use stemedb_client::NodeClient;
 use terminal::console::tell;
 use terminal::failure::CommandFailure;
 
-/// How many sources are remembered from one page to the next.
+/// Maximum number of cached sources.
 const KEPT_MAX: usize = 10_000;
 
-/// Title and address of the sources that one command has looked up.
+/// A cache of the titles and URLs of the sources that one command has looked up.
 #[derive(Debug, Default)]
 pub struct SourceTitles {
-    /// Nothing for a source that the cluster lacks.
+    /// The cached sources; `None` for a source that the cluster does not have.
     known: BTreeMap<RecordId, Option<Arc<NamedSource>>>,
-    /// A node is away. Each source that never came would wait for it, so no more are looked up.
+    /// Set once a node is found to be down. Look-ups then stop, because each unknown source would
+    /// wait for that node.
     has_given_up: bool,
 }
 
 impl SourceTitles {
-    /// Adds to `meta.sources` those that claims of the page rest on, and that it lacks.
+    /// Adds to `meta.sources` any missing sources that the page's claims cite.
     pub fn complete(
         &mut self,
         client: &NodeClient,
         page: &mut Value,
     ) -> Result<(), CommandFailure> {
         let ids = sources_in(page.get("result"));
-        // Where a node names none, the claims rest on no records, or on ones that it gets soon.
+        // Without `meta.sources`, the cited sources do not exist or have not reached the node yet.
         let Some(Value::Object(named)) = page.pointer_mut("/meta/sources") else {
             return Ok(());
         };
@@ -42,7 +43,7 @@ impl SourceTitles {
         Ok(())
     }
 
-    /// Those of these sources that the cluster has, by their ids.
+    /// Looks up sources by id, omitting those that the cluster does not have.
     pub fn of(
         &mut self,
         client: &NodeClient,

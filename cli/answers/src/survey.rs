@@ -1,4 +1,4 @@
-//! Goes over many questions as of one time, period by period.
+//! Scans many questions as of one time, period by period.
 
 use super::reply;
 use api_types::answer::{Answer, Claim, Contested, Meta, NamedSource, QueryAnswer};
@@ -14,17 +14,17 @@ use terminal::connection::INCOMPLETE;
 use terminal::failure::CommandFailure;
 use terminal::text::counted;
 
-/// How many answers the first page has, and the most that a later one has.
+/// The initial and the maximum number of answers per page.
 const PAGE_ANSWERS: (usize, usize) = (20, 1000);
-/// How long a page should be.
+/// The target size of a page, to which the number of answers is adapted.
 const PAGE_BYTES: usize = 4 << 20;
-/// The most names of sources and agents that are kept.
+/// Maximum number of source and agent names to keep.
 const NAMES_MAX: usize = 10_000;
 
-/// An answer, and the JSON that it came as.
+/// A parsed answer with its raw JSON.
 pub(crate) type SurveyedAnswer = (Answer, Value);
 
-/// One reading of many questions.
+/// A paginated scan over many questions, all as of the same time.
 #[derive(Debug)]
 pub struct QuestionSurvey<'a> {
     client: &'a NodeClient,
@@ -33,18 +33,19 @@ pub struct QuestionSurvey<'a> {
     limit: usize,
     cursor: Option<String>,
     is_over: bool,
-    /// Whether the answers are conflicts whose JSON is not needed, and so are read much faster.
+    /// Whether to parse answers directly as conflicts and drop their raw JSON, which is much
+    /// faster.
     pub(crate) has_bare_conflicts: bool,
-    /// Whether all pages will be read. Then the node makes the next one while this one is read.
+    /// Whether to prefetch the next page. Set it only if all pages will be read.
     pub(crate) reads_ahead: bool,
     next_reply: Option<JoinHandle<Result<NodeReply, CommandFailure>>>,
     /// The time of the first page, and so of all answers.
     pub as_of: String,
     /// The sources that the answers so far have named, by id.
     pub sources: BTreeMap<String, Arc<NamedSource>>,
-    /// The names of their authors, by id.
+    /// The self-declared names of the authors seen so far, by id.
     pub agents: BTreeMap<String, String>,
-    /// True if a node has marked an answer because records are lost.
+    /// True if any page was marked `may_be_incomplete`.
     pub may_be_incomplete: bool,
     may_be_stale: bool,
     damaged: u64,
@@ -52,7 +53,7 @@ pub struct QuestionSurvey<'a> {
 }
 
 impl<'a> QuestionSurvey<'a> {
-    /// Without a moment in `valid_at`, the pages have an answer for each period.
+    /// Starts a scan. If `valid_at` is `None`, each period of a question gets its own answer.
     pub fn new(
         client: &'a NodeClient,
         path: &'static str,
@@ -81,7 +82,7 @@ impl<'a> QuestionSurvey<'a> {
         }
     }
 
-    /// The next answers, with all their claims; nothing after the last page.
+    /// Fetches the next page of answers, with all their claims; `None` after the last page.
     pub fn page(&mut self) -> Result<Option<Vec<SurveyedAnswer>>, CommandFailure> {
         while !self.is_over {
             let asked = self.asked(self.cursor.clone());
@@ -109,7 +110,7 @@ impl<'a> QuestionSurvey<'a> {
         Ok(None)
     }
 
-    /// Begins anew with one question, as of the same time.
+    /// Restarts the scan on a single question, as of the same time.
     pub(crate) fn turn_to(&mut self, subject: &str, predicate: &str) {
         self.terms
             .retain(|(name, _)| !["subject", "prefix", "predicate", "as_of"].contains(name));
@@ -171,7 +172,7 @@ impl<'a> QuestionSurvey<'a> {
         }
     }
 
-    /// What the answers lack, a sentence each.
+    /// Returns a warning sentence for each way in which the answers are incomplete or stale.
     pub fn warnings(&self) -> Vec<String> {
         let some = |count: u64, what: &str| {
             (count > 0).then(|| format!("{} {what}", counted(count, "question")))
@@ -186,7 +187,7 @@ impl<'a> QuestionSurvey<'a> {
     }
 }
 
-/// The claims of an answer, the one that counts most first.
+/// Returns an answer's non-excluded claims, the strongest first.
 pub fn counting(answer: &Answer) -> Vec<&Claim> {
     match answer {
         Answer::Decision(decided) => super::placed(decided).map(|(claim, _)| claim).collect(),

@@ -1,7 +1,7 @@
 //! Answers as tables that a person reads at a glance.
 //!
-//! A table with a row for each value has short ids. Elsewhere they are shortened for a person,
-//! unless there is room, and a program that reads a pipe gets them whole, like long texts.
+//! Tables with one row per value always have short ids. Other tables shorten ids only in a narrow
+//! terminal. In a pipe, their ids and long texts are printed in full.
 
 use super::decided::{ClaimPlace, difference, ruling, track_record};
 use super::labels::{labelled, listed, other_periods, with_stated_names, with_unit};
@@ -25,29 +25,29 @@ use terminal::text::{
     ago, bar, date, fraction, grouped, harmless, millionths, number, percent, short,
 };
 
-/// The most characters of a text that a person sees in a table.
+/// Text values are truncated to this many characters in a terminal.
 const TEXT_CHARS_MAX: usize = 160;
-/// How wide the bar of the whole is.
+/// The width of a 100 % bar, in terminal cells.
 const BAR_CELLS: u64 = 16;
 
 /// Prints answers.
 #[derive(Debug)]
 pub struct ShowOptions<'a, 'c> {
-    /// Where the tables go.
+    /// The console that tables are printed to.
     pub console: &'a mut CommandConsole<'c>,
-    /// What agents are called here.
+    /// The names of this machine's identities, by agent id.
     pub(crate) names: BTreeMap<String, String>,
-    /// What the claims of the page rest on.
+    /// The sources that the page's claims cite, by id.
     pub sources: BTreeMap<String, Arc<NamedSource>>,
-    /// What authors call themselves.
+    /// The authors' self-declared names, by agent id.
     pub agents: BTreeMap<String, String>,
-    /// A row for each value, with short ids, rather than one for each claim.
+    /// Whether to print one row per value, with short ids, rather than one row per claim.
     pub is_by_value: bool,
 }
 
-/// What a node answers and a person reads.
+/// A node's response that can be printed in human-readable form.
 pub(crate) trait ReadableAnswer: DeserializeOwned {
-    /// Prints it.
+    /// Prints the response as tables.
     fn show(&self, show: &mut ShowOptions<'_, '_>) -> io::Result<()>;
 }
 
@@ -74,7 +74,7 @@ impl ReadableAnswer for QueryAnswer {
             } else {
                 show.console.line("No claim is valid at that time.")?;
             }
-            // A series has many other periods: they are only named here.
+            // A time series has many other periods, so list their names instead of their claims.
             let is_folded = |one: &&Excluded| {
                 show.is_by_value
                     && one.reason == "not_valid"
@@ -126,10 +126,10 @@ impl<'a, 'c> ShowOptions<'a, 'c> {
 }
 
 impl ShowOptions<'_, '_> {
-    /// Warnings if the answer may be incomplete, or its age is unknown.
+    /// Prints warnings if the answer may be incomplete, or its age is unknown.
     pub(crate) fn age(&mut self, meta: &Meta) -> io::Result<()> {
         warn_of_loss(self.console, meta.may_be_incomplete)?;
-        // The client has warned of a zone that is cut off.
+        // The client has already warned if the zone is cut off.
         if meta.freshness_ms.is_some() || meta.stale {
             return Ok(());
         }
@@ -139,7 +139,7 @@ impl ShowOptions<'_, '_> {
         self.console.line(warning)
     }
 
-    /// The questions that are not answered, or not from all that is said on them.
+    /// Prints warnings for questions that are damaged, abridged, or have unlisted claims.
     pub(crate) fn damaged(&mut self, meta: &Meta) -> io::Result<()> {
         for Abridged {
             subject,
@@ -209,8 +209,8 @@ impl ShowOptions<'_, '_> {
         }
     }
 
-    /// A row a claim; the one that won is marked, and those that stand beside it or support it.
-    /// Trust and votes are shown where they tell some claims from others.
+    /// Prints one row per claim, marking the winner and the claims beside or supporting it. Trust
+    /// is shown only if it differs between claims, and votes only if there are any.
     pub(crate) fn claims<'a>(
         &mut self,
         claims: impl Iterator<Item = (&'a Claim, Option<ClaimPlace>)>,
@@ -262,7 +262,7 @@ impl ShowOptions<'_, '_> {
         self.console.line(table.trim_fmt())
     }
 
-    /// A row for each value, or for each list where their order counts.
+    /// Prints a conflict with one row per value, or per list if order matters.
     fn conflict(&mut self, conflict: &Conflict) -> io::Result<()> {
         let mut table = self
             .console
@@ -302,7 +302,7 @@ impl ShowOptions<'_, '_> {
         values.join(", ")
     }
 
-    /// A row of a conflict, with its share drawn.
+    /// Builds the table row for one side of a conflict, with a bar for its share.
     fn rival(&self, stated: Cell, share: Option<Decimal>, claims: &[&Claim]) -> Vec<Cell> {
         let each = |show: &dyn Fn(&Claim) -> String| {
             let lines: Vec<_> = claims.iter().copied().map(show).collect();
@@ -408,7 +408,7 @@ impl ShowOptions<'_, '_> {
         self.console.line(self.explanation(text))
     }
 
-    /// A sentence of the node, with ids as this reader gets them.
+    /// Sanitises an explanation from the node, and shortens its ids as the tables do.
     pub fn explanation(&self, text: &str) -> String {
         let word = |word: &str| {
             let id = word.trim_end_matches([',', '.']);
@@ -450,14 +450,14 @@ impl ShowOptions<'_, '_> {
         text
     }
 
-    /// The values that stand in a tier, one a line.
+    /// Formats the claims' values, one per line.
     fn values<'a>(&self, claims: impl Iterator<Item = &'a Claim>) -> String {
         let values: Vec<_> = claims.map(|claim| self.claimed(claim)).collect();
         values.join("\n")
     }
 
-    /// The authors, by their names here. Strangers go by the source that they signed, or by what
-    /// they call themselves, with their keys: others may say the same.
+    /// Formats a claim's authors. Local identities appear by name. Others appear by their source's
+    /// title or self-declared name, plus a short key, since anyone can choose any name.
     pub fn who(&self, claim: &Claim) -> String {
         with_stated_names(self.authors(claim), claim)
     }
@@ -486,7 +486,8 @@ impl ShowOptions<'_, '_> {
         }
     }
 
-    /// An agent by its name here, else by what it calls itself, with its key.
+    /// Formats an agent by its local name, else by its self-declared name and short key, else by
+    /// id.
     pub(crate) fn agent(&self, agent: &str) -> String {
         match (self.names.get(agent), self.agents.get(agent)) {
             (Some(name), _) => harmless(name),
@@ -524,7 +525,7 @@ pub(crate) fn with_claims(
     })
 }
 
-/// How a claim that holds in its tier stands to the winner of all tiers.
+/// How a tier's winning claim relates to the overall winner.
 pub(crate) fn tier_place(claim: &Claim, layered: &Layered) -> ClaimPlace {
     match &layered.winner {
         Some(winner) if winner.id == claim.id => ClaimPlace::Winner,
@@ -533,7 +534,7 @@ pub(crate) fn tier_place(claim: &Claim, layered: &Layered) -> ClaimPlace {
     }
 }
 
-/// Whether the node counts two claims for one value.
+/// Whether the node groups two claims under the same value.
 fn agree(conflict: &Conflict, one: &Claim, other: &Claim) -> bool {
     conflict.values.iter().any(|position| {
         let has = |claim: &Claim| position.claims.iter().any(|it| it.id == claim.id);
@@ -541,7 +542,7 @@ fn agree(conflict: &Conflict, one: &Claim, other: &Claim) -> bool {
     })
 }
 
-/// The tier that counts, and the one that is claimed if that is another.
+/// Formats a claim's effective tier, adding its declared tier if that differs.
 pub(crate) fn tier(claim: &Claim) -> String {
     let tier = &claim.effective_tier;
     match claim.source_class.as_ref().filter(|class| *class != tier) {
@@ -560,7 +561,7 @@ pub(crate) fn more_claims(more: &MoreClaims) -> String {
     )
 }
 
-/// Hides a column unless there is something to see in it.
+/// Hides the named column unless `is_shown`.
 pub fn show_column(table: &mut Table, name: &str, is_shown: bool) {
     let position = table
         .header()

@@ -1,4 +1,4 @@
-//! Answers of a node, and what a person sees of them.
+//! Tests of how a node's answers are printed.
 
 use super::*;
 use api_types::answer::{ConstraintsAnswer, QueryAnswer};
@@ -103,7 +103,7 @@ fn a_decision_shows_who_won_and_why() {
     .assert_eq(&shown(&decided(), true));
 }
 
-/// What `query` prints by default.
+/// Renders an answer as `query` does by default, with one row per value.
 fn by_value(answer: &str) -> String {
     printed_so::<QueryAnswer>(answer, false, true)
 }
@@ -116,7 +116,7 @@ fn text_claim(agent: &str, text: &str, more: &str) -> String {
     )
 }
 
-/// An answer of `evidence`, with these fields on how sure it is.
+/// Builds an answer of the lens `evidence`, with the given confidence fields.
 fn weighed(certainty: &str) -> String {
     let supports = r#","value_row":0,"stance":"supporting""#;
     let record = r#","reliability":{"right":90,"of":100,"weight":2}"#;

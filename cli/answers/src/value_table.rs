@@ -1,4 +1,4 @@
-//! What a lens decided, as a table with a row for each value.
+//! Prints an answer with a winner as a table with one row per value.
 
 use super::decided::{ClaimPlace, certain_to, certainty, placed, tally, track_record, value_lines};
 use super::labels::labelled;
@@ -9,19 +9,19 @@ use std::collections::BTreeSet;
 use std::io;
 use terminal::text::{fraction, grouped, millionths};
 
-/// The most sources that a row names.
+/// Maximum number of sources named in a row.
 const NAMED_MAX: usize = 5;
-/// The most variants of a value that a row shows.
+/// Maximum number of a value's variants shown in a row.
 const VARIANTS_MAX: usize = 4;
 
 impl ShowOptions<'_, '_> {
-    /// The table, why the winner won, and how sure that is.
+    /// Prints the answer's table, followed by its explanation and confidence.
     pub(crate) fn decided(&mut self, decided: &Decided) -> io::Result<()> {
         match self.is_by_value {
             true => self.value_table(decided)?,
             false => self.claims(placed(decided).map(|(claim, place)| (claim, Some(place))))?,
         }
-        // A value has one row, however often its list has it.
+        // The table shows each value once, so print the full list if it has duplicates.
         if decided.held().count() > decided.beside.len() + 1 {
             let values: Vec<_> = decided.held().map(|claim| self.measured(claim)).collect();
             self.console
@@ -32,13 +32,13 @@ impl ShowOptions<'_, '_> {
         remarks.iter().try_for_each(|line| self.console.line(line))
     }
 
-    /// What is said of an answer besides why it won, a sentence each.
+    /// Returns the sentences that follow the explanation, such as claim counts and confidence.
     pub fn remarks(&self, decided: &Decided) -> Vec<String> {
         let certainty = certainty(decided, |agent| self.agent(agent));
         tally(decided).into_iter().chain(certainty).collect()
     }
 
-    /// Tier, time and id are those of the strongest claim of a value.
+    /// Prints one row per value, with the tier, time and id of the value's strongest claim.
     fn value_table(&mut self, decided: &Decided) -> io::Result<()> {
         let lines = value_lines(decided);
         let header = [
@@ -74,7 +74,7 @@ impl ShowOptions<'_, '_> {
         self.console.line(table.trim_fmt())
     }
 
-    /// A value, and below it the other spellings and near numbers that count as it.
+    /// Formats a value, with its variants (other spellings and near numbers) on the lines below.
     pub(crate) fn with_variants(
         &self,
         object: &ClaimObject,
@@ -84,7 +84,8 @@ impl ShowOptions<'_, '_> {
         self.spellings(object, variants, claims, labelled)
     }
 
-    /// The same, where `label` adds to each what its claim says about it.
+    /// Formats a value and its variants. `label` adds details, such as the unit, from each one's
+    /// claim.
     pub(crate) fn spellings(
         &self,
         object: &ClaimObject,
@@ -104,8 +105,8 @@ impl ShowOptions<'_, '_> {
         lines.collect::<Vec<_>>().join("\n")
     }
 
-    /// The first who state a value, each with its record where that was learned, and how many more
-    /// of `sources` do.
+    /// Formats the first few authors of a value with their track records, then "and N more" up to
+    /// the total of `sources`.
     pub(crate) fn sources_of(&self, claims: &[&Claim], sources: usize) -> String {
         let name = |claim: &&Claim| match track_record(claim) {
             Some(record) => format!("{} ({record})", self.who(claim)),

@@ -13,7 +13,8 @@ use model::record::{Object, SourceClass};
 use stemedb_client::ActReceipt;
 use terminal::failure::CommandFailure;
 
-/// An agent signs no value that it did not name, so the lists of two agents compete.
+/// Hint for an `add` with opposing values. An agent signs only the values that it named, so two
+/// agents' lists compete instead of merging.
 const OWN_LIST_ONLY: &str =
     "`add` extends only your own list. If the values of others are true too, `add` them.";
 const QUOTED_LIST: &str = "The value is one text. For a list, send an array without quotes.";
@@ -34,7 +35,7 @@ pub(super) fn remember(
     let done = call
         .client
         .act_with(&act, &call.memory.key.secret, |_, effect| {
-            // Before the write, while the new names are not yet in use.
+            // Compute hints before the write, while the new names are not yet in use.
             if !effect.unread && effect.kept.count == 0 && effect.ended.count == 0 {
                 hints = hints::for_write(call, &act.subject, &property);
             }
@@ -112,7 +113,7 @@ fn request(
     Ok(act.with_values(&values, unit.as_deref()))
 }
 
-/// What holds in the period of an act.
+/// Queries the answers after an act, for the act's period.
 fn afterwards(
     call: &ToolCall<'_>,
     act: &ActRequest,
@@ -127,7 +128,7 @@ fn afterwards(
     call.query(terms)
 }
 
-/// Whether a value is a list as JSON in a text, as some clients send one.
+/// Whether the only value is a string that contains a JSON array, as some clients send lists.
 fn is_quoted_list(values: &[Object]) -> bool {
     let is_list = |text: &str| serde_json::from_str::<Vec<serde_json::Value>>(text).is_ok();
     matches!(values, [Object::Text(text)] if is_list(text.as_str()))

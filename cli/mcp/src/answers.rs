@@ -1,5 +1,5 @@
-//! Answers as agents read them: few lines, with values as JSON, so that a text is told apart from a
-//! number. They have no id, since no tool takes one.
+//! Formats answers for agents in a few lines. Values are JSON, to distinguish text from numbers.
+//! Record ids are omitted, since no tool takes one.
 
 use super::authors::AuthorNames;
 use super::lists::{ClaimList, RankedLists, by_author, said_at};
@@ -10,17 +10,17 @@ use api_types::answer::{Answer, Claim, Decided};
 use model::acts::CONFIDENCE_DEFAULT;
 use terminal::text::grouped;
 
-/// The most statements that are named as supporting: they must not push out those that oppose.
+/// Maximum number of supporting statements shown, so that they do not crowd out opposing ones.
 const SUPPORTERS_MAX: usize = 10;
-/// The most statements that one line names.
+/// Maximum number of statements mentioned in one line.
 const MENTIONED_MAX: usize = 3;
 
-/// Writes the answers of one page.
+/// Formats one page of answers for an agent.
 #[derive(Clone, Copy)]
 pub(super) struct AgentReply<'a>(pub(super) AuthorNames<'a>);
 
 impl AgentReply<'_> {
-    /// What holds: of one question in full, of several in a line each.
+    /// Formats a single answer in full, or several answers as one line each.
     pub(super) fn held(self, answers: &[&Answer]) -> String {
         match answers {
             [] => "There are no claims on that.".to_owned(),
@@ -29,7 +29,7 @@ impl AgentReply<'_> {
         }
     }
 
-    /// What holds, why, who supports it and what it overruled.
+    /// Formats an answer in full: the winner, the reason, and supporting and overruled statements.
     fn full(self, answer: &Answer, value_bytes_max: usize) -> Vec<String> {
         let line = |what: &str, list: &ClaimList<'_>| {
             format!("{what}: {}", self.statement(list, value_bytes_max))
@@ -42,7 +42,7 @@ impl AgentReply<'_> {
                 .map_or_else(|| "nothing holds".to_owned(), |it| line("holds", it)),
         );
         lines.extend(held.map(|list| line("holds as well", list)));
-        // Before the lists that may be long, and so are cut.
+        // Put the reasons before the lists, which may be long and get truncated.
         if let Some(decided) = answer.decided().filter(|it| needs_reasons(it)) {
             lines.push(self.why(decided));
             lines.extend(certainty(decided, |agent| self.0.agent(agent)));
@@ -65,7 +65,7 @@ impl AgentReply<'_> {
         lines
     }
 
-    /// What holds, in one line.
+    /// Formats an answer as one line.
     pub(super) fn brief(self, answer: &Answer) -> String {
         let ranked = ranked(answer);
         let held = ranked.held.iter().map(|list| {
@@ -87,7 +87,7 @@ impl AgentReply<'_> {
         let remarks = [
             ranked.held.is_empty().then(|| "nothing holds".to_owned()),
             count(&ranked.supporting, "more supporting"),
-            // Chance has picked the winner of a tie, so its rivals matter as much.
+            // The winner of a tie is arbitrary, so name its rivals too.
             match answer.decided().is_some_and(is_tie) {
                 true => Some(format!(
                     "a tie, against {}",
@@ -109,7 +109,7 @@ impl AgentReply<'_> {
         }
     }
 
-    /// Values, author, time and how sure the author is.
+    /// Formats a statement's values, author, time and confidence.
     pub(super) fn statement(self, list: &[&Claim], value_bytes_max: usize) -> String {
         let sure = confidence(list);
         let values = values(list, value_bytes_max);
@@ -136,7 +136,8 @@ impl AgentReply<'_> {
     }
 }
 
-/// The statements of an answer. A default lens always picks a winner.
+/// Groups an answer's statements into winning, supporting and overruled. A default lens always
+/// picks a winner.
 pub(super) fn ranked(answer: &Answer) -> RankedLists<'_> {
     answer.decided().map(RankedLists::of).unwrap_or_default()
 }
@@ -145,7 +146,8 @@ pub(super) fn is_tie(decided: &Decided) -> bool {
     decided.support.tie == Some(true)
 }
 
-/// Whether there is more to say than that one author says so.
+/// Whether the answer needs an explanation: it has several authors, a calibrated confidence or a
+/// decision.
 fn needs_reasons(decided: &Decided) -> bool {
     let is_calibrated = decided.support.confidence_kind.as_deref() == Some("probability");
     let mut others = decided.beside.iter().chain(&decided.runners_up);
@@ -155,7 +157,7 @@ fn needs_reasons(decided: &Decided) -> bool {
         || decided.support.decision.is_some()
 }
 
-/// The question, and the period of the answer unless its value shows that.
+/// Formats the subject and predicate, plus the period unless it is shown with the value.
 fn heading(answer: &Answer) -> String {
     let (subject, predicate) = answer.question();
     let shown = answer
@@ -167,7 +169,7 @@ fn heading(answer: &Answer) -> String {
     )
 }
 
-/// How sure the author of these claims is.
+/// Formats the claims' confidence, as a range if it varies.
 fn confidence(list: &[&Claim]) -> String {
     let confidences = list.iter().map(|claim| claim.confidence.get());
     let least = confidences.clone().fold(1.0, f64::min);

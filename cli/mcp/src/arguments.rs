@@ -1,5 +1,5 @@
-//! The arguments of a call, read as models write them: `5.0` and `"5"` are integers, and null or an
-//! empty text stands for a field that is left out. Values alone keep the type they are sent with.
+//! Parses tool arguments leniently, as models write them: `5.0` and `"5"` are integers, and null or
+//! an empty string means omitted. Only claim values keep their JSON type.
 
 use host::text_input::composed;
 use model::record::Object;
@@ -10,12 +10,12 @@ use signing::refused;
 use terminal::failure::CommandFailure;
 use terminal::time_flags;
 
-/// The most values in one call. Their claims go to the node in one request.
+/// Maximum number of values in one call. Their claims go to the node in one request.
 const VALUES_MAX: usize = 256;
-/// The most entries of a page.
+/// Maximum number of entries in a page.
 const LIMIT_MAX: usize = 100;
 
-/// A field of a tool.
+/// The definition of one of a tool's parameters.
 pub(super) struct ToolField {
     pub(super) name: &'static str,
     pub(super) about: &'static str,
@@ -23,7 +23,7 @@ pub(super) struct ToolField {
     pub(super) is_required: bool,
 }
 
-/// What a field takes.
+/// The type of a tool parameter.
 #[derive(Clone, Copy)]
 pub(super) enum FieldKind {
     Text,
@@ -35,7 +35,7 @@ pub(super) enum FieldKind {
 }
 
 impl ToolField {
-    /// An optional text.
+    /// Defines an optional text parameter.
     pub(super) const fn text(name: &'static str, about: &'static str) -> Self {
         Self {
             name,
@@ -95,19 +95,19 @@ impl ToolArguments {
         Ok(Self(given))
     }
 
-    /// Whether the field is there, be it empty.
+    /// Whether the field is present, even if it is empty.
     pub(super) fn has(&self, name: &str) -> bool {
         self.0.contains_key(name)
     }
 
-    /// A field as text, with its letters composed as they are signed.
+    /// Returns a field as NFC-normalised text, the form that is signed; `None` if absent or empty.
     pub(super) fn text(&self, name: &str) -> Option<String> {
         let value = self.0.get(name)?;
         let text = value.as_str().map_or_else(|| value.to_string(), composed);
         Some(text).filter(|text| !text.is_empty())
     }
 
-    /// A text that must not be empty.
+    /// Returns a text field, and fails if it is absent or empty.
     pub(super) fn name(&self, name: &str) -> Result<String, CommandFailure> {
         self.text(name)
             .ok_or_else(|| usage(format!("{name} is empty")))
@@ -126,7 +126,7 @@ impl ToolArguments {
         number.map_err(|_no_number| usage(format!("{name}: expected a number")))
     }
 
-    /// The field `limit`, lowered to the most that a page has.
+    /// Returns the field `limit`, capped at the maximum page size.
     pub(super) fn limit(&self, default: usize) -> Result<usize, CommandFailure> {
         let Some(limit) = self.number("limit")? else {
             return Ok(default);
@@ -152,8 +152,7 @@ impl ToolArguments {
         }
     }
 
-    /// Those of the fields `as_of`, `valid_at`, `prefix` and `cursor` that are given, as parameters
-    /// of a request.
+    /// Converts `as_of`, `valid_at`, `prefix` and `cursor`, where given, to query parameters.
     pub(super) fn parameters(&self) -> Vec<(&'static str, String)> {
         let given = ["as_of", "valid_at", "prefix", "cursor"].into_iter();
         let parameter = |name| {
@@ -169,7 +168,7 @@ impl ToolArguments {
     }
 }
 
-/// A text that looks like a number stays a text.
+/// Converts JSON to a claim value. A string that looks like a number stays text.
 fn typed(value: &Value) -> Result<Object, CommandFailure> {
     let object = match value {
         Value::String(text) => object(text, Some("Text")),

@@ -7,15 +7,14 @@ use super::notes::{warnings, with_notes};
 use api_types::answer::Answer;
 use terminal::failure::CommandFailure;
 
-/// The most properties in one answer.
+/// Maximum number of predicates in one response.
 const QUESTIONS_MAX: usize = 50;
-/// The most pages that are read while all their claims were retracted.
+/// Maximum number of pages to read while skipping questions whose claims were all retracted.
 const PAGES_MAX: usize = 20;
 const PERIODS: &str = "valid_at asks for another period, and \"each\" lists them all.";
 pub(super) const NONE_BY_THEN: &str = "There were no claims on that by then.";
 
-/// What holds: of one question with who supports it and what it overruled, of several in a line
-/// each.
+/// Runs the tool `ask`. A single question is answered in full, and several with one line each.
 pub(super) fn ask(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
     let subject = given.name("subject")?;
     let property = given.text("property");
@@ -62,7 +61,7 @@ pub(super) fn ask(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, 
     Ok(with_notes(text, notes.chain(warnings(&found.meta))))
 }
 
-/// Whether something holds, at the time that was asked for or at another.
+/// Whether the question has an answer, at the requested time or in another period.
 fn is_known(answer: &Answer) -> bool {
     answer.decided().is_some_and(|it| it.winner.is_some()) || is_dated(answer)
 }

@@ -1,7 +1,7 @@
-//! What agents and sources are called in answers.
+//! The display names of agents and sources in answers.
 //!
-//! Only a key on this machine has a bare name. Names that others chose stand in quotes, so that
-//! nobody passes for an agent of this machine.
+//! Only keys on this machine have unquoted names. Self-declared names are quoted, so that nobody
+//! can impersonate a local agent.
 
 use super::size::cut;
 use answers::labels::with_stated_names;
@@ -10,21 +10,21 @@ use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The most bytes of a name that somebody else chose.
+/// Self-declared names and source titles are truncated to this many bytes.
 const NAME_BYTES_MAX: usize = 120;
 
-/// The names that go with one page of answers, each by its id.
+/// The names of the agents and sources on one page of answers, by id.
 #[derive(Clone, Copy)]
 pub(super) struct AuthorNames<'a> {
-    /// Of the keys on this machine.
+    /// The names of the keys on this machine.
     pub(super) local: &'a BTreeMap<String, String>,
-    /// What agents call themselves.
+    /// The agents' self-declared names.
     pub(super) published: &'a BTreeMap<String, String>,
     pub(super) sources: &'a BTreeMap<String, Arc<NamedSource>>,
 }
 
 impl AuthorNames<'_> {
-    /// Who made a claim, and from which source.
+    /// Formats a claim's authors and source.
     pub(super) fn of(self, claim: &Claim) -> String {
         let authors: Vec<_> = claim.authors.iter().map(|id| self.agent(id)).collect();
         let authors = authors.join(" and ");
@@ -48,12 +48,12 @@ impl AuthorNames<'_> {
         with_stated_names(who, claim)
     }
 
-    /// An agent by its name. The start of its id tells apart those without one, and namesakes.
+    /// Formats an agent's name. An id prefix is added if the name is missing or ambiguous.
     pub(super) fn agent(self, id: &str) -> String {
         self.name(id).unwrap_or_else(|| unnamed(id))
     }
 
-    /// A sentence of the node, which knows the author of this claim only by its id.
+    /// Replaces the id of the claim's first author with its name, in a sentence from the node.
     pub(super) fn in_sentence(self, sentence: &str, claim: &Claim) -> String {
         match claim.authors.first() {
             Some(id) => sentence.replace(&unnamed(id), &self.agent(id)),

@@ -15,23 +15,23 @@ use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 
-/// How many subjects can be changed at once, at best.
+/// The number of lock stripes, and so the maximum number of subjects changed concurrently.
 const LOCKS: usize = 32;
 
 /// The parameters of a request.
 pub(super) type RequestTerms = Vec<(&'static str, String)>;
 
-/// What a tool works with.
+/// The context of one tool call.
 pub(super) struct ToolCall<'a> {
-    /// It has the access key of this call.
+    /// A client that uses this call's access key.
     pub(super) client: NodeClient,
     /// The names of the keys on this machine, by agent id.
     pub(super) names: BTreeMap<String, String>,
     pub(super) memory: &'a AgentMemory,
 }
 
-/// Puts changes of one subject in a row: models call tools in parallel, and a change depends on
-/// what the agent said before.
+/// Serialises changes to the same subject. Models call tools in parallel, and each change depends
+/// on the agent's earlier claims.
 #[derive(Default)]
 pub(super) struct SubjectLocks([Mutex<()>; LOCKS]);
 
@@ -52,7 +52,7 @@ impl ToolCall<'_> {
         claim.authors == [self.memory.key.agent_id().to_string()]
     }
 
-    /// What writes the answers of a page.
+    /// Returns a formatter for a page's answers.
     pub(super) fn reply<'a>(&'a self, meta: &'a Meta) -> AgentReply<'a> {
         AgentReply(AuthorNames {
             local: &self.names,
@@ -74,8 +74,8 @@ impl ToolCall<'_> {
         Ok(understood(self.get("/v1/query", terms)?)?)
     }
 
-    /// A page of questions with one claim of each, which tells whether any counts. It comes from
-    /// the store, so it has every acknowledged write.
+    /// Lists a page of questions with one claim each, enough to tell whether any claim counts. It
+    /// reads the store, not the text index, so it sees every acknowledged write.
     pub(super) fn questions(&self, mut terms: RequestTerms) -> Result<QueryAnswer, CommandFailure> {
         let brief = [
             ("lens", "none"),
@@ -88,7 +88,8 @@ impl ToolCall<'_> {
         Ok(understood(reply.taken()?)?)
     }
 
-    /// Asks the text index on the side: without waiting for it, and with nothing for a failure.
+    /// Makes a best-effort query to the text index, without waiting for it to catch up. Returns
+    /// `None` on any failure.
     pub(super) fn glance<A: DeserializeOwned>(
         &self,
         path: &str,
@@ -100,14 +101,14 @@ impl ToolCall<'_> {
     }
 }
 
-/// The terms of a query on a subject, or on one of its properties.
+/// Builds the parameters of a query on a subject, or on one of its predicates.
 pub(super) fn about(subject: &str, property: Option<&str>) -> RequestTerms {
     let mut terms = vec![("subject", subject.to_owned())];
     terms.extend(property.map(|property| ("predicate", property.to_owned())));
     terms
 }
 
-/// The same terms, with one set to another value or taken out.
+/// Returns a copy of `terms` with `name` set to `value`, or removed if `value` is `None`.
 pub(super) fn with(
     terms: &RequestTerms,
     name: &'static str,

@@ -1,7 +1,7 @@
-//! The access key that a client brings over HTTP.
+//! Extracts a client's access key from its HTTP request.
 //!
-//! Credentials for a proxy in front are passed over. Whatever looks like an access key never is: a
-//! mistyped key must not get the rights of the server's.
+//! Credentials meant for a proxy are ignored. Anything that looks like an access key is never
+//! ignored: a mistyped key must not fall back to the rights of the server's key.
 
 use api_types::access::AccessToken;
 use axum::http::header::AUTHORIZATION;
@@ -10,16 +10,17 @@ use std::collections::BTreeSet;
 use stemedb_client::AccessKey;
 use terminal::failure::CommandFailure;
 
-/// What a client does that the node does not admit.
+/// Advice for a client whose access key is missing or rejected.
 pub(super) const KEY_HINT: &str = "Send an access key as `Authorization: Bearer sdb_…`";
-/// Takes the key where a proxy needs `Authorization` for itself.
+/// Alternative header for the key, for when a proxy needs `Authorization` for itself.
 const KEY_HEADER: &str = "stemedb-access-key";
-/// How a key begins.
+/// The prefix of every access key.
 const KEY_PREFIX: &str = "sdb_";
-/// The hex digits of a key's id, and of its secret.
+/// The number of hex digits in a key's id and in its secret.
 const KEY_PART_CHARS: [usize; 2] = [16, 64];
 
-/// The one key in the headers of a request; nothing if none is meant as a key.
+/// Returns the access key in a request's headers; `None` if nothing looks like one. Fails if the
+/// key is malformed, or there are several.
 pub(super) fn client_key(headers: &HeaderMap) -> Result<Option<AccessKey>, CommandFailure> {
     let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
     let authorizations = headers.get_all(AUTHORIZATION).iter().map(text);
@@ -33,15 +34,15 @@ pub(super) fn client_key(headers: &HeaderMap) -> Result<Option<AccessKey>, Comma
     if !tokens.is_empty() {
         return Err(refused("the request has several access keys"));
     }
-    // Never a machine's key: the node would take the client for an operator on its machine.
+    // Never forward a machine token: the node would treat the client as a local operator.
     let is_issued = matches!(AccessToken::parse(&token), Some(AccessToken::Key(..)));
     let key = token.parse().ok().filter(|_| is_issued);
     let key = key.ok_or_else(|| refused("that is not an access key"))?;
     Ok(Some(key))
 }
 
-/// Whether a word begins like a key, or ends like one. Inside a word the prefix means nothing: a
-/// long random token may have it.
+/// Whether any word begins or ends like an access key. The prefix is ignored inside a word, since a
+/// long random token may contain it by chance.
 fn resembles_key(value: &str) -> bool {
     let is_in_token = |letter: char| letter.is_ascii_alphanumeric() || "_-.+/~".contains(letter);
     let value = value.to_ascii_lowercase();

@@ -1,4 +1,4 @@
-//! The tool `contested`: the findings of the command of that name, in a line each.
+//! The tool `contested`: the results of `stemedb contested`, one line per question.
 
 use super::arguments::ToolArguments;
 use super::call::{ToolCall, about};
@@ -16,12 +16,12 @@ use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::text::grouped;
 
-/// The most questions in one answer.
+/// Maximum number of questions in one response.
 const QUESTIONS_MAX: usize = 10;
-/// The most values of a question that are shown, and authors of a value.
+/// Maximum number of values shown per question, and of authors per value.
 const SHOWN_MAX: usize = 4;
 
-/// What the command prints as JSON.
+/// The JSON output of the `contested` command.
 #[derive(Deserialize)]
 struct ContestedFindings {
     answers: Vec<ContestedFinding>,
@@ -31,7 +31,7 @@ struct ContestedFindings {
     may_be_incomplete: bool,
 }
 
-/// One question among them.
+/// One contested question in the command's output.
 #[derive(Deserialize)]
 struct ContestedFinding {
     subject: String,
@@ -101,7 +101,7 @@ fn findings(
     )?)
 }
 
-/// The statements on one question, each with those who make it.
+/// Formats a question's competing statements and their authors as one line.
 fn line(call: &ToolCall<'_>, answer: &ContestedFinding) -> Result<String, CommandFailure> {
     let ContestedFinding {
         subject,
@@ -110,7 +110,7 @@ fn line(call: &ToolCall<'_>, answer: &ContestedFinding) -> Result<String, Comman
         decision,
     } = answer;
     let statements = sides(conflict);
-    // The command tells no names: they come with an answer.
+    // The command's output has no author names, so get them from a query.
     let mut terms = about(subject, Some(predicate));
     terms.extend([("lens", "none".to_owned()), ("valid_at", "any".to_owned())]);
     let meta = call.query(terms)?.meta;
@@ -134,7 +134,7 @@ fn line(call: &ToolCall<'_>, answer: &ContestedFinding) -> Result<String, Comman
     Ok(format!("{subject} {predicate}: {shown}{since}"))
 }
 
-/// The statements that compete, heaviest first, each with one claim of each of its authors.
+/// Returns the competing statements by descending weight, each with one claim per author.
 fn sides(conflict: &Conflict) -> Vec<(String, ClaimList<'_>)> {
     let claims = conflict.values.iter().flat_map(|value| &value.claims);
     let claims: BTreeMap<_, _> = claims.map(|claim| (&claim.id, claim)).collect();

@@ -1,8 +1,8 @@
-//! Points out the names in use that are near a new one.
+//! Suggests existing names that are similar to a new subject or predicate.
 //!
-//! It reads a few pages of questions from the store: all of a small memory, and of a large one
-//! those whose subjects begin like the new one. Only if these have nothing near does it ask the
-//! text index, without waiting for it. If a request fails, there is no hint.
+//! It reads a few pages of questions from the store: all of a small database, or else those whose
+//! subjects share a prefix with the new one. If none is similar, it queries the text index without
+//! waiting for it to catch up. If a request fails, there is no hint.
 
 use super::call::{RequestTerms, ToolCall, about};
 use super::similar::{self, NameLikeness, words};
@@ -10,18 +10,18 @@ use answers::survey::counting;
 use api_types::answer::{Claim, SearchAnswer, SearchHit, Terms};
 use std::collections::BTreeSet;
 
-/// The most questions that are read of one subject, and of one prefix.
+/// Maximum number of questions read per subject or prefix.
 const QUESTIONS_MAX: usize = 200;
-/// The most questions that are read of each narrower prefix, and names taken from the text index.
+/// Maximum number of questions read per narrower prefix, and of names taken from the text index.
 const NEIGHBOURS_MAX: usize = 40;
-/// The most near names in a hint.
+/// Maximum number of similar names in a hint.
 const NEAR_MAX: usize = 3;
-/// The most properties of a subject that a hint lists.
+/// Maximum number of a subject's predicates listed in a hint.
 const LISTED_MAX: usize = 30;
-/// The properties that say what a subject is called.
+/// The predicates that hold a subject's display name.
 const LABELS: [&str; 3] = ["name", "label", "title"];
 
-/// What an agent should know who is about to write on this question.
+/// Returns warnings if a write would introduce a subject or predicate similar to an existing one.
 pub(super) fn for_write(call: &ToolCall<'_>, subject: &str, property: &str) -> Vec<String> {
     let mut names = NameLookup::new(call, subject);
     let new = |what: &str, near: String| {
@@ -34,7 +34,7 @@ pub(super) fn for_write(call: &ToolCall<'_>, subject: &str, property: &str) -> V
     subjects.into_iter().chain(properties).collect()
 }
 
-/// What an agent may have meant who found nothing.
+/// Returns "did you mean" hints for a look-up that found nothing.
 pub(super) fn for_miss(call: &ToolCall<'_>, subject: &str, property: Option<&str>) -> Vec<String> {
     let mut names = NameLookup::new(call, subject);
     if let Some(near) = names.near_subjects() {
@@ -55,22 +55,23 @@ pub(super) fn for_miss(call: &ToolCall<'_>, subject: &str, property: Option<&str
     )]
 }
 
-/// The names of some questions on which a claim counts.
+/// The subjects and predicates of a sample of questions on which a claim counts.
 #[derive(Default)]
 struct NameSample {
     subjects: BTreeSet<String>,
     properties: BTreeSet<String>,
-    /// Whether there are no other questions of the kind that was asked for.
+    /// Whether the sample includes every question that matches its query.
     is_whole: bool,
 }
 
-/// Finds the names around one subject.
+/// Finds existing names similar to one subject and its predicates.
 struct NameLookup<'a> {
     call: &'a ToolCall<'a>,
     subject: &'a str,
     /// The questions of the subject, under all its aliases.
     own: NameSample,
-    /// Those of all subjects, or of a large memory those of the subject's kind; read once needed.
+    /// A lazily read sample of all questions. In a large database, the subject's siblings are
+    /// added.
     others: Option<NameSample>,
 }
 
@@ -86,7 +87,8 @@ impl<'a> NameLookup<'a> {
         }
     }
 
-    /// Nothing if the subject is in use.
+    /// Returns similar existing subjects as a phrase; `None` if there are none or the subject
+    /// exists.
     fn near_subjects(&mut self) -> Option<String> {
         if !self.own.subjects.is_empty() || !self.own.is_whole {
             return None;
@@ -105,7 +107,8 @@ impl<'a> NameLookup<'a> {
         near(&known).or_else(|| may_be_indexed.then(|| near_in_index(call, subject))?)
     }
 
-    /// Those of the subject, else those of others unless one of these has this very property.
+    /// Returns similar predicates of this subject as a phrase. Falls back to the predicates of
+    /// other subjects, unless one of them uses exactly this predicate.
     fn near_properties(&mut self, property: &str) -> Option<String> {
         let near = |names: &BTreeSet<String>| match names.contains(property) {
             true => None,
@@ -141,7 +144,7 @@ impl<'a> NameLookup<'a> {
     }
 }
 
-/// The nearest few of some names, as a phrase.
+/// Joins the few known names most similar to `name` with "or"; `None` if none is similar.
 fn nearest(
     name: &str,
     known: &BTreeSet<String>,
@@ -159,14 +162,14 @@ fn nearest(
     (!near.is_empty()).then(|| near.join(" or "))
 }
 
-/// A subject up to its last slash, and the rest.
+/// Splits a subject after its last slash.
 fn split(subject: &str) -> (&str, &str) {
     let slash = subject.trim_end_matches('/').rfind('/');
     subject.split_at(slash.map_or(0, |slash| slash + 1))
 }
 
-/// At most seven prefixes that near subjects may have: the whole name in the usual styles, and its
-/// beginning up to where a typo may be.
+/// Returns up to seven prefixes under which to look for similar subjects: the name in common naming
+/// styles, and truncated before possible typos.
 fn prefixes(subject: &str) -> BTreeSet<String> {
     let (parent, name) = split(subject);
     let words = words(name);
@@ -203,10 +206,10 @@ fn sample(call: &ToolCall<'_>, mut terms: RequestTerms, limit: usize) -> NameSam
     }
 }
 
-/// The near subjects that the text index finds, else those whose label is the subject's name.
+/// Searches the text index for similar subjects, or else for subjects with this name as a label.
 fn near_in_index(call: &ToolCall<'_>, subject: &str) -> Option<String> {
     let name = words(split(subject).1).join(" ");
-    // No typo is looked for in a number, and the prefixes have found its other styles.
+    // Skip numeric names: typos do not apply, and the prefix scans have found other styles.
     name.contains(char::is_alphabetic).then_some(())?;
     let terms = vec![
         ("q", name.clone()),

@@ -13,7 +13,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use terminal::failure::CommandFailure;
 
-/// The most pages of periods that are read.
+/// Maximum number of pages of periods to read.
 const PAGES_MAX: usize = 50;
 const TOO_MANY_PERIODS: &str =
     "There are too many periods: a claim on a late one may only seem replaced.";
@@ -60,7 +60,7 @@ pub(super) fn history(
     ))
 }
 
-/// The claims that were made together and came to the same end, the latest first.
+/// Groups claims that were made together and have the same outcome, latest first.
 fn with_fates(answers: &[Answer]) -> Vec<(ClaimList<'_>, String)> {
     let excluded = answers.iter().flat_map(Answer::excluded);
     let mut fates = BTreeMap::from_iter(excluded.map(|it| (&it.claim.id, (&it.claim, fate(it)))));

@@ -1,4 +1,4 @@
-//! The tools over streamable HTTP: which requests are taken.
+//! Serves the tools over streamable HTTP, checking each request's host and origin.
 
 use super::{AgentMemory, McpCommand};
 use rmcp::transport::streamable_http_server::session::never::NeverSessionManager;
@@ -8,7 +8,7 @@ use std::net::{Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use tokio::net::TcpListener;
 
-/// Where the tools are.
+/// The URL path of the MCP endpoint.
 const PATH: &str = "/mcp";
 
 /// Serves until the process is ended.
@@ -32,7 +32,7 @@ pub(super) async fn serve(
     axum::serve(listener, router).await
 }
 
-/// Takes requests to this machine and to each `--host`. A request of a web page must also come from
+/// Allows requests addressed to localhost or a `--host`. Browser requests must also originate from
 /// one of these hosts, or from an `--origin`.
 fn config(command: &McpCommand) -> StreamableHttpServerConfig {
     let config = StreamableHttpServerConfig::default();
@@ -58,7 +58,7 @@ fn origins_of(host: &str) -> [String; 2] {
     ["http", "https"].map(|scheme| format!("{scheme}://{authority}"))
 }
 
-/// An origin with its port spelt out: without one it would match every port.
+/// Parses an origin and makes its port explicit, since it would otherwise match every port.
 pub(super) fn origin(text: &str) -> Result<String, String> {
     let read = || {
         let url = url::Url::parse(text).ok()?;

@@ -11,17 +11,18 @@ use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 
 const SUBJECTS_DEFAULT: usize = 50;
-/// How many questions, or properties, one request asks for.
+/// The number of questions or predicates to fetch per request.
 const PAGE: usize = 500;
-/// The most requests of one call.
+/// Maximum number of pages to read in one tool call.
 const PAGES_MAX: usize = 20;
-/// The most properties that are listed.
+/// Maximum number of predicates to list.
 const WORDS_MAX: usize = 200;
-/// Where agents publish their names. These subjects are ids, and listed only by their prefix.
+/// The subject prefix under which agents publish their names. These subjects are opaque ids, so
+/// they are listed only if a prefix is given.
 const AGENT_SCHEME: &str = "agent://";
 
-/// The subjects on which a claim counts. They come from the store: the text index also has those
-/// that were forgotten.
+/// Lists the subjects on which a claim counts. It reads the store, because the text index also
+/// contains forgotten subjects.
 pub(super) fn subjects(
     call: &ToolCall<'_>,
     given: &ToolArguments,
@@ -57,7 +58,7 @@ pub(super) fn subjects(
             }
             subjects.push(subject.to_owned());
         }
-        // A cursor is the end of a page, so a shorter page is asked for that ends with a subject.
+        // Cursors exist only at page ends, so request a page that ends at the last listed subject.
         cursor = match beyond {
             None => page.meta.cursor,
             Some(0) => cursor,
@@ -72,7 +73,7 @@ pub(super) fn subjects(
     Ok(with_notes(listed(&subjects), notes))
 }
 
-/// The properties, those with the most claims first.
+/// Lists the predicates in use, those with the most claims first.
 pub(super) fn words(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
     let mut terms = with(&given.parameters(), "limit", Some(PAGE.to_string()));
     let mut words = Vec::new();
@@ -108,8 +109,8 @@ pub(super) fn words(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
     ))
 }
 
-/// The properties on which a claim counts, if one page has all questions. The text index also has
-/// those that were forgotten.
+/// Returns the predicates on which a claim counts, to filter out forgotten ones that the text index
+/// still has. `None` unless all questions fit in one page.
 fn standing_properties(call: &ToolCall<'_>, given: &ToolArguments) -> Option<BTreeSet<String>> {
     let terms = with(&given.parameters(), "limit", Some(PAGE.to_string()));
     let page = call.questions(terms).ok()?;

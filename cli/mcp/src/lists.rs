@@ -1,4 +1,4 @@
-//! Puts the claims of an answer into lines: those of one author stand together.
+//! Groups an answer's claims into output lines, by author.
 
 use answers::{ClaimPlace, placed};
 use api_types::answer::{Claim, Decided};
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The claims of one line, in their order.
 pub(super) type ClaimList<'a> = Vec<&'a Claim>;
 
-/// The lines of an answer, by how the node says that their claims came out.
+/// An answer's statements, grouped into winning, supporting and overruled.
 #[derive(Default)]
 pub(super) struct RankedLists<'a> {
     pub(super) held: Vec<ClaimList<'a>>,
@@ -37,7 +37,7 @@ impl<'a> RankedLists<'a> {
     }
 }
 
-/// The claims of each author and source, in the order in which they first appear.
+/// Groups claims by author and source, in order of first appearance.
 pub(super) fn by_author<'a>(claims: impl Iterator<Item = &'a Claim>) -> Vec<ClaimList<'a>> {
     let mut ranks = BTreeMap::new();
     let mut lists = BTreeMap::<_, ClaimList<'a>>::new();
@@ -50,7 +50,8 @@ pub(super) fn by_author<'a>(claims: impl Iterator<Item = &'a Claim>) -> Vec<Clai
     lists.into_values().collect()
 }
 
-/// Claims as their author wrote them. The node orders only those that hold.
+/// Sorts claims into the order in which their author wrote them. The node sorts only winning claims
+/// this way.
 pub(super) fn in_order(mut list: ClaimList<'_>) -> ClaimList<'_> {
     list.sort_by_key(|it| (it.timestamp, noted(it, POSITION_META_KEY), said_at(it)));
     list

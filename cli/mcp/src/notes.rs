@@ -1,20 +1,20 @@
-//! The lines that follow an answer: how to go on, and how far it can be relied on.
+//! The notes that follow an answer: the next page's cursor, and warnings.
 
 use api_types::answer::Meta;
 use terminal::escaping::harmless;
 
-/// What an agent reads if an answer is marked `may_be_incomplete`.
+/// The note for an answer that is marked `may_be_incomplete`.
 pub(super) const INCOMPLETE: &str = "This may be incomplete: records are lost or out of reach.";
-/// What an agent reads if the text index lacks acknowledged writes.
+/// The note for when the text index lacks acknowledged writes.
 pub(super) const INDEX_BEHIND: &str =
     "The index is behind, so the latest claims may be missing: `ask` has them.";
 
-/// How to get the next page.
+/// The note that explains how to get the next page, if there is one.
 pub(super) fn more(cursor: Option<&str>) -> Option<String> {
     cursor.map(|cursor| format!("There is more: ask again with the cursor {cursor}"))
 }
 
-/// What else there is to know of a page.
+/// Returns a page's notes: its cursor, and warnings about missing claims.
 pub(super) fn warnings(meta: &Meta) -> impl Iterator<Item = String> {
     let warnings = [
         (meta.may_be_incomplete, INCOMPLETE),
@@ -41,7 +41,7 @@ pub(super) fn warnings(meta: &Meta) -> impl Iterator<Item = String> {
         .chain(warnings.map(|(_, it)| it.to_owned()))
 }
 
-/// An answer, and the notes that follow it however long it is.
+/// Appends notes to an answer. They are never truncated, however long the answer is.
 pub(super) fn with_notes(answer: String, notes: impl IntoIterator<Item = String>) -> String {
     let notes = notes.into_iter().map(|note| harmless(&note));
     std::iter::once(answer)

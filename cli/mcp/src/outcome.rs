@@ -1,4 +1,4 @@
-//! What `remember` and `forget` tell of an act: what holds now, against whom, and what is gone.
+//! Formats the results of `remember` and `forget`: the winning, overruled and removed values.
 
 use super::answers::{AgentReply, is_tie, ranked};
 use super::call::ToolCall;
@@ -12,10 +12,10 @@ use api_types::answer::{Answer, Claim, QueryAnswer};
 use std::collections::{BTreeMap, BTreeSet};
 use stemedb_client::ActReceipt;
 
-/// The most properties that an answer names.
+/// Maximum number of predicates named in a response.
 const NAMED_MAX: usize = 20;
 
-/// How the new claims came out, and what became of the agent's earlier ones.
+/// Describes whether the new claims won, and which of the agent's earlier claims they replaced.
 pub(super) fn outcome(
     call: &ToolCall<'_>,
     reply: AgentReply<'_>,
@@ -107,7 +107,8 @@ pub(super) fn outcome(
     lines
 }
 
-/// The values that were retracted, by property: those that counted, if any did.
+/// Lists the retracted values by predicate. Values that were already replaced are omitted, unless
+/// there are no others.
 pub(super) fn forgotten(done: &ActReceipt) -> Vec<String> {
     let ended = &done.effect.ended;
     let counted = |claim: &&AffectedClaim| ended.claims.iter().any(|it| it.id == claim.id);
@@ -118,7 +119,7 @@ pub(super) fn forgotten(done: &ActReceipt) -> Vec<String> {
     let unnamed = properties.len().saturating_sub(NAMED_MAX);
     let mut lines = Vec::new();
     for (property, mut claims) in properties.into_iter().take(NAMED_MAX) {
-        // The replaced ones are retracted first.
+        // Replaced claims are retracted first, so they are at the front.
         claims.drain(..claims.iter().position(counted).unwrap_or(0));
         lines.push(format!(
             "Forgot {property}: {}.",
@@ -130,7 +131,7 @@ pub(super) fn forgotten(done: &ActReceipt) -> Vec<String> {
     lines
 }
 
-/// What holds on the questions of a page, and the agent's own values that do not.
+/// Lists the values that still win on a page's questions, and the agent's overruled values.
 pub(super) fn remaining(call: &ToolCall<'_>, page: &QueryAnswer) -> Vec<String> {
     let reply = call.reply(&page.meta);
     let answers = page.result.answers.iter();

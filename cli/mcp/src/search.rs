@@ -1,4 +1,4 @@
-//! The tool `search`: a line for each question that was found, with what holds.
+//! The tool `search`: one line for each matching question, with its answer.
 
 use super::answers::{AgentReply, is_tie, ranked};
 use super::arguments::ToolArguments;
@@ -13,7 +13,7 @@ use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 
 const LIMIT_DEFAULT: usize = 10;
-/// The most pages that are read to fill one answer: a page may be short, and yet not the last.
+/// Maximum number of pages to read for one response. A short page is not necessarily the last.
 const PAGES_MAX: usize = 8;
 
 pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
@@ -53,18 +53,18 @@ pub(super) fn search(call: &ToolCall<'_>, given: &ToolArguments) -> Result<Strin
     Ok(with_notes(text, notes))
 }
 
-/// What one call has found.
+/// The search results that one tool call has collected.
 #[derive(Default)]
 struct FoundLines {
-    /// The best first.
+    /// The hits, best first.
     lines: Vec<FoundLine>,
-    /// The words that the guesses among the lines only resemble.
+    /// The search words that hits matched only approximately.
     guessed_words: BTreeSet<String>,
     is_behind: bool,
     may_be_incomplete: bool,
 }
 
-/// A hit as the agent reads it.
+/// A search hit, formatted for the agent.
 struct FoundLine {
     text: String,
     has_all_words: bool,
@@ -101,10 +101,10 @@ impl FoundLines {
 }
 
 impl FoundLine {
-    /// What holds, and the claim that was found if that lost.
+    /// Formats a hit's answer, adding the matching claim if it was overruled.
     fn of(reply: AgentReply<'_>, hit: &SearchHit) -> Self {
         let answer = &hit.answer;
-        // In front, where a line that is cut keeps it.
+        // The mark goes first, so that it survives truncation.
         let mark = if hit.guessed { "(a guess) " } else { "" };
         let mut text = format!("{mark}{}", reply.brief(answer));
         let mut overruled = ranked(answer).overruled;

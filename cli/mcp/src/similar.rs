@@ -1,4 +1,4 @@
-//! Whether two names may be meant as one. It only compares, and never asks a node.
+//! Decides whether two names probably mean the same thing, without querying a node.
 //!
 //! Names with different numbers are different: `ticket://1041` is not near `ticket://1042`.
 
@@ -7,24 +7,24 @@ use strsim::osa_distance;
 use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::char::is_combining_mark;
 
-/// The fewest letters of a word in which one may be wrong.
+/// Minimum word length at which one typo is tolerated.
 const ONE_TYPO_CHARS_MIN: usize = 4;
-/// The fewest letters of a word in which two may be wrong, or the first of a property.
+/// Minimum word length at which two typos are tolerated, or a typo in a predicate's first letter.
 const TWO_TYPOS_CHARS_MIN: usize = 8;
-/// The most letters that are compared for typos, which takes quadratic time.
+/// Maximum number of letters compared for typos, since the comparison takes quadratic time.
 const COMPARED_CHARS_MAX: usize = 100;
 /// Words that do not change what a name means.
 const FILLERS: [&str; 6] = ["the", "of", "is", "has", "to", "in"];
 
-/// How near two names are, the nearest first.
+/// How two names are similar, from most to least similar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum NameLikeness {
-    /// They differ in case, accents, separators, plural endings or the order of their words.
+    /// The names differ only in case, accents, separators, plural endings or word order.
     SameWords,
     /// Subjects that differ in their scheme.
     OtherScheme,
     Typo,
-    /// One has all words of the other.
+    /// One name contains all words of the other.
     Part,
 }
 
@@ -39,7 +39,7 @@ pub(super) fn of_subjects(one: &str, other: &str) -> Option<NameLikeness> {
         let has_letters = path.concat().contains(char::is_alphabetic);
         return (has_letters && are_same(&path, &other_path)).then_some(NameLikeness::OtherScheme);
     }
-    // What both share says nothing: `geo://country/BO` is not near `geo://country/BR`.
+    // Ignore shared segments: `geo://country/BO` is not similar to `geo://country/BR`.
     let [path, other_path] = [path, other_path].map(|it| it.trim_matches('/').split('/'));
     if path.clone().count() != other_path.clone().count() {
         return None;

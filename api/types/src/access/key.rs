@@ -8,15 +8,15 @@ use std::collections::BTreeMap;
 use std::fmt;
 use utoipa::ToSchema;
 
-/// Before a key's id and secret, so that people and scanners for secrets know what it is.
+/// Prefix of every token, so that people and secret scanners can recognise one.
 const TOKEN: &str = "sdb_";
-/// In the place of an id: the token that only this machine knows.
+/// Replaces the key id in a machine token, which is valid only on the node's own machine.
 const MACHINE: &str = "local";
 const SECRET_BYTES: usize = 32;
-/// Operators are warned of the end of a key this long before it.
+/// How long before a key expires operators are warned.
 pub const KEY_WARNING_MS: u64 = 14 * 24 * 3_600_000;
 
-/// The name of a key: 16 hex digits.
+/// The id of an access key, printed as 16 hex digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct KeyId(pub [u8; 8]);
 
@@ -33,51 +33,51 @@ impl fmt::Display for KeyId {
     }
 }
 
-/// What a key is made of.
+/// The parameters for creating an access key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewKey {
     /// The name of the key, for people.
     pub name: String,
     /// The scopes that the key grants.
     pub scopes: Vec<KeyScope>,
-    /// What it may use.
+    /// The key's usage limits.
     pub limits: KeyLimits,
-    /// The family of the key that it replaces.
+    /// When rotating a key, the id of the first key in its chain of rotations.
     pub family: Option<KeyId>,
-    /// Who logs in with it, as the issuer knows them.
+    /// For a login key, the user's identity at the token issuer.
     pub person: Option<String>,
-    /// When it ends, in milliseconds since the Unix epoch.
+    /// When the key expires, in milliseconds since the Unix epoch; `None` for never.
     pub expires_at: Option<u64>,
 }
 
 /// New rights or limits for a key. A part that is `None` stays as it is.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeyUpdate {
-    /// Replaces all its scopes.
+    /// Replaces all of the key's scopes.
     pub scopes: Option<Vec<KeyScope>>,
-    /// Replaces all its limits.
+    /// Replaces all of the key's limits.
     pub limits: Option<KeyLimits>,
 }
 
 /// A key as the control plane keeps it: with the hash of its secret, and never the secret.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ClientKey {
-    /// Its id, 16 hex digits.
+    /// The key's id, 16 hex digits.
     pub id: String,
     /// The name of the key, for people.
     pub name: String,
-    /// The BLAKE3 of its secret, in hex.
+    /// The BLAKE3 hash of the key's secret, in hex.
     pub hash: String,
-    /// What it allows, as [`KeyScope`]s are printed. One that a later release knows allows nothing
-    /// here.
+    /// The key's [`KeyScope`]s, as text. Unknown scopes, written by a later release, grant nothing.
     pub scopes: Vec<String>,
-    /// What it may use.
+    /// The key's usage limits.
     #[serde(default, skip_serializing_if = "KeyLimits::is_empty")]
     pub limits: KeyLimits,
-    /// The first of the keys that it replaces, if it does: agents belong to all of them.
+    /// For a rotated key, the id of the first key in the chain. Enrolled agents belong to every key
+    /// in the chain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub family: Option<String>,
-    /// Who logged in with it, as the issuer knows them.
+    /// For a login key, the user's identity at the token issuer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<String>,
     /// When the key was created, in milliseconds since the Unix epoch.
@@ -85,10 +85,10 @@ pub struct ClientKey {
     /// When the key expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_at: Option<u64>,
-    /// When it was revoked.
+    /// When the key was revoked.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revoked_at: Option<u64>,
-    /// What later releases keep of it.
+    /// Fields written by later releases, preserved unchanged.
     #[serde(flatten)]
     pub more: BTreeMap<String, serde_json::Value>,
 }
@@ -97,12 +97,12 @@ pub struct ClientKey {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[schema(as = IssuedKey)]
 pub struct IssuedKey {
-    /// Its id, 16 hex digits.
+    /// The key's id, 16 hex digits.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     pub id: String,
     /// The name of the key, for people.
     pub name: String,
-    /// What requests send as `Authorization: Bearer …`. It cannot be shown again.
+    /// The token to send as `Authorization: Bearer …`. It cannot be shown again.
     #[schema(examples(
         "sdb_3b6a27bcceb6a42d_62a3a8d02a6f0d73653215771de243a63ac048a18b59da2962a3a8d02a6f0d73"
     ))]
@@ -113,11 +113,11 @@ pub struct IssuedKey {
     pub expires_at: Option<u64>,
 }
 
-/// All keys.
+/// All access keys of the cluster.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Keys)]
 pub struct KeyList {
-    /// Ascending by id.
+    /// The keys, sorted by id.
     pub keys: Vec<ListedKey>,
 }
 
@@ -125,7 +125,7 @@ pub struct KeyList {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Key)]
 pub struct ListedKey {
-    /// The record's id.
+    /// The key's id, 16 hex digits.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     pub id: String,
     /// The name of the key, for people.
@@ -133,7 +133,7 @@ pub struct ListedKey {
     /// The scopes that the key grants.
     #[schema(examples(json!(["read geo://", "feed"])))]
     pub scopes: Vec<String>,
-    /// Its limits, if it has any.
+    /// The key's usage limits, if any.
     #[serde(default, skip_serializing_if = "KeyLimits::is_empty")]
     pub limits: KeyLimits,
     /// How many bytes of records the key and its predecessors have stored, if it has a storage
@@ -150,13 +150,13 @@ pub struct ListedKey {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub expires_at: Option<u64>,
-    /// When it was revoked.
+    /// When the key was revoked.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub revoked_at: Option<u64>,
 }
 
-/// What a request sends to say who it is of.
+/// The bearer token that authenticates a request.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum AccessToken {
     /// A key, and its secret.
@@ -165,13 +165,14 @@ pub enum AccessToken {
     Machine([u8; SECRET_BYTES]),
 }
 
-/// The secret by which a node knows an operator on its own machine: any user who can read the
-/// node's data folder has it. No other node takes it.
+/// Hash of the secret that authenticates an operator on the node's own machine. Any user who can
+/// read the node's data folder has the secret. No other node accepts it.
 #[derive(Clone)]
 pub struct MachineToken(blake3::Hash);
 
 impl ClientKey {
-    /// A key with this id and secret, which must be random.
+    /// Creates a key from a random id and secret. Returns the entry to store and the token for the
+    /// client.
     pub fn issue(
         new: NewKey,
         (id, secret): (KeyId, [u8; SECRET_BYTES]),
@@ -199,7 +200,7 @@ impl ClientKey {
         (key, issued)
     }
 
-    /// Takes new rights or limits.
+    /// Applies new scopes or limits.
     pub fn update(&mut self, update: &KeyUpdate) {
         if let Some(scopes) = &update.scopes {
             self.scopes = scopes.iter().map(ToString::to_string).collect();
@@ -207,30 +208,31 @@ impl ClientKey {
         self.limits = update.limits.unwrap_or(self.limits);
     }
 
-    /// Whether it may do everything.
+    /// Whether the key has the `root` scope, which allows everything.
     pub fn is_root(&self) -> bool {
         let mut scopes = self.scopes.iter();
         scopes.any(|scope| KeyScope::parse(scope) == Some(KeyScope::Root))
     }
 
-    /// What tells it from all but those that it replaces, and that replace it.
+    /// Returns the id that this key shares with its rotations: the id of the first key in the
+    /// chain.
     pub fn family(&self) -> Option<KeyId> {
         KeyId::parse(self.family.as_ref().unwrap_or(&self.id))
     }
 
-    /// Whether it has not ended.
+    /// Whether the key is neither expired nor revoked at `now_ms`.
     pub fn lasts(&self, now_ms: u64) -> bool {
         self.ends_at().is_none_or(|end| now_ms < end)
     }
 
-    /// When it ends or ended, by itself or not.
+    /// The key's expiry or revocation time, whichever is earlier; `None` if it has neither.
     pub fn ends_at(&self) -> Option<u64> {
         self.revoked_at.into_iter().chain(self.expires_at).min()
     }
 }
 
 impl AccessToken {
-    /// Reads what a request sends.
+    /// Parses a bearer token; `None` if it is malformed.
     pub fn parse(text: &str) -> Option<Self> {
         let (id, secret) = text.strip_prefix(TOKEN)?.split_once('_')?;
         let secret = hex::parse(secret)?;
@@ -241,7 +243,7 @@ impl AccessToken {
         })
     }
 
-    /// The text that a request sends.
+    /// Formats the bearer token, including its secret.
     pub fn print(&self) -> String {
         match self {
             Self::Key(id, secret) => format!("{TOKEN}{id}_{}", to_hex(secret)),
@@ -261,12 +263,12 @@ impl fmt::Debug for AccessToken {
 }
 
 impl MachineToken {
-    /// The one with this secret.
+    /// Creates a machine token from its secret.
     pub fn new(secret: &[u8; SECRET_BYTES]) -> Self {
         Self(blake3::hash(secret))
     }
 
-    /// Whether this is its secret. The time that it takes does not tell how much of it is right.
+    /// Checks `secret` against this token in constant time.
     pub fn is(&self, secret: &[u8; SECRET_BYTES]) -> bool {
         blake3::hash(secret) == self.0
     }

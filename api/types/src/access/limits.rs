@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The lowest limit for bytes a second: a stream goes on at that without looking broken.
+/// The lowest allowed limit on bytes per second. A slower stream would appear to have stalled.
 const BYTES_MIN: u64 = 64 * 1024;
 
 /// A client's usage limits. An omitted limit does not apply.
@@ -40,18 +40,18 @@ pub struct KeyLimits {
     pub agent_bytes: Option<u64>,
 }
 
-/// One limit of a key.
+/// Describes one kind of usage limit, such as requests per second.
 #[derive(Clone, Copy, Debug)]
 pub struct LimitKind {
-    /// Its name in JSON.
+    /// The limit's field name in JSON.
     pub field: &'static str,
-    /// Its name in grants and as a flag.
+    /// The limit's name in grants and command-line flags.
     pub word: &'static str,
-    /// Its lowest value.
+    /// The lowest allowed value.
     pub min: u64,
-    /// Whether it counts bytes.
+    /// Whether the limit is measured in bytes.
     pub is_size: bool,
-    /// Its place among the limits of a key.
+    /// Accessor for this limit's field in `KeyLimits`.
     pub slot: fn(&mut KeyLimits) -> &mut Option<u64>,
 }
 
@@ -68,7 +68,7 @@ macro_rules! kinds {
 }
 
 impl LimitKind {
-    /// All of them.
+    /// Every kind of limit.
     pub const ALL: [Self; 7] = kinds! {
         requests: "rate", 1, false;
         bytes: "bytes", BYTES_MIN, true;
@@ -84,19 +84,19 @@ impl LimitKind {
         Self::ALL.into_iter().find(|kind| kind.word == word)
     }
 
-    /// Its value among these limits.
+    /// Returns this limit's value in `limits`; `None` if it is not set.
     pub fn of(self, mut limits: KeyLimits) -> Option<u64> {
         *(self.slot)(&mut limits)
     }
 }
 
 impl KeyLimits {
-    /// Whether it limits nothing.
+    /// Whether no limit is set.
     pub fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
-    /// Of each limit the higher value that either of the two sets.
+    /// Merges two sets of limits, taking the higher value of each. A limit set in only one is kept.
     #[must_use]
     pub fn highest(mut self, other: Self) -> Self {
         for kind in LimitKind::ALL {
@@ -106,7 +106,7 @@ impl KeyLimits {
         self
     }
 
-    /// Whether these limits allow all that `other` does.
+    /// Whether these limits are at least as generous as `other`.
     pub fn covers(self, other: Self) -> bool {
         let most = |kind: LimitKind, limits| kind.of(limits).unwrap_or(u64::MAX);
         let mut kinds = LimitKind::ALL.into_iter();

@@ -1,9 +1,9 @@
-//! What a client and a node exchange in a login.
+//! Request and response types for logging in.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Where people get a token.
+/// The identity provider from which users get a login token.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Issuer)]
 pub struct TokenIssuer {
@@ -33,15 +33,15 @@ pub struct LoginTokens {
     /// An `OpenID` Connect ID token issued for the cluster, by the issuer for people or the one for
     /// jobs.
     pub id_token: String,
-    /// The access token that came with it. The node uses it once, if a grant is about a claim that
-    /// only the issuer's `UserInfo` endpoint has.
+    /// The access token issued with the ID token. The node uses it once, if a grant depends on a
+    /// claim that only the issuer's `UserInfo` endpoint has.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub access_token: Option<String>,
 }
 
-/// What the names of people's keys begin with, and those of no others.
+/// Name prefix reserved for keys that are issued by a login.
 pub const LOGIN_NAME: &str = "login:";
 
-/// What the names of the keys of jobs begin with.
+/// Name prefix of keys that are issued to jobs that log in.
 pub const JOB_NAME: &str = "login:job:";

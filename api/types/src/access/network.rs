@@ -1,11 +1,11 @@
-//! What tells clients apart that have no key.
+//! Identifies clients without a key by their network address.
 
 use std::net::{IpAddr, Ipv6Addr};
 
-/// The bits of an IPv6 address that name a network: a client may have every address in it.
+/// Mask for the /64 prefix of an IPv6 address, since one client may control the whole network.
 const NETWORK_BITS: u128 = u128::MAX << 64;
 
-/// The network from which a client comes. Behind a proxy all clients have that of the proxy.
+/// A client's IPv4 address or IPv6 /64 network. Clients behind a proxy share the proxy's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClientNetwork(IpAddr);
 

@@ -6,38 +6,41 @@ use model::{AgentId, RecordBody, SubjectPrefix};
 use std::fmt;
 use std::sync::Arc;
 
-/// One thing that a key allows.
+/// A permission granted to an access key.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyScope {
-    /// Questions and records about these subjects.
+    /// Allows queries and reads of records about the subjects under this prefix.
     Read(SubjectPrefix),
-    /// Signed records about these subjects. Records about no subject, like sources, come with any.
+    /// Allows writing records about the subjects under this prefix. Any write scope also allows
+    /// records without a subject, such as sources.
     Write(SubjectPrefix),
-    /// Sending what this agent signs; with such a scope or the next, nothing that others do.
+    /// Allows sending records signed by this agent. A key with a `Sign` or `Enrol` scope cannot
+    /// send the records of other agents.
     Sign(AgentId),
-    /// Sending what new agents sign, so many: each belongs to the key from its first record on.
+    /// Allows sending records signed by up to this many new agents. An agent's first record binds
+    /// it to the key.
     Enrol(u32),
-    /// Following what is accepted, as far as the key may read it.
+    /// Allows following the feed of accepted records, within the key's read scopes.
     Feed,
-    /// Exports of all that the key may read.
+    /// Allows exports, within the key's read scopes.
     Export,
-    /// Who asked what, as far as the key may read it.
+    /// Allows reading the audit log, within the key's read scopes.
     Audit,
-    /// Metrics.
+    /// Allows reading metrics.
     Metrics,
-    /// The admin listener, but for keys.
+    /// Allows the admin API, except key management.
     Operate,
-    /// Everything, and keys for others.
+    /// Allows everything, including key management.
     Root,
 }
 
 impl KeyScope {
-    /// The scopes that there are, for people.
+    /// The list of valid scopes, for error messages.
     pub const EXPECTED: &str = "`read PREFIX`, `write PREFIX` (`*` for all subjects), `sign \
                                 AGENT`, `enrol NUMBER`, `feed`, `export`, `audit`, `metrics`, \
                                 `operate` or `root`";
 
-    /// Reads a scope as it is printed.
+    /// Parses a scope from its `Display` form.
     pub fn parse(text: &str) -> Option<Self> {
         Some(match text.split_once(' ') {
             Some(("read", prefix)) => Self::Read(SubjectPrefix::parse(prefix)?),
@@ -75,27 +78,28 @@ impl fmt::Display for KeyScope {
     }
 }
 
-/// A part of all subjects.
+/// A set of subjects, defined by prefixes.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub enum SubjectScope {
-    /// All of them.
+    /// All subjects.
     #[default]
     Every,
-    /// Those under these prefixes: ascending, none within another.
+    /// The subjects under these prefixes, which are sorted and do not overlap.
     Below(Arc<[SubjectPrefix]>),
 }
 
 /// Which subjects a record is about.
 enum AboutSubjects<'a> {
-    /// Two at most.
+    /// Up to two subjects, borrowed from the record.
     These([Option<&'a Subject>; 2]),
-    /// That of an opaque record.
+    /// The subject parsed from an opaque record.
     One(Subject),
-    /// Those that an opaque record tells apart.
+    /// The two subjects that an opaque record declares to be distinct.
     Two([Subject; 2]),
-    /// None: it belongs to all.
+    /// No subject: the record is shared by all subjects, as a source is.
     Global,
-    /// This release cannot tell: the record is of a kind of a later release.
+    /// The subjects cannot be listed: the record is of an unknown kind, or is an edition that
+    /// covers all subjects.
     Unknown,
 }
 
@@ -106,7 +110,7 @@ impl SubjectScope {
         sorted.sort();
         let mut parts: Vec<SubjectPrefix> = Vec::new();
         for prefix in sorted {
-            // A prefix that covers it is shorter, and so came before.
+            // A prefix that covers this one is shorter, so it sorted earlier.
             if !parts.iter().any(|part| part.covers(prefix.as_str())) {
                 parts.push(prefix);
             }
@@ -118,12 +122,12 @@ impl SubjectScope {
         }
     }
 
-    /// Whether it has no subject at all.
+    /// Whether the scope contains no subject.
     pub fn is_empty(&self) -> bool {
         matches!(self, Self::Below(parts) if parts.is_empty())
     }
 
-    /// Its prefixes; `None` if it has every subject.
+    /// The scope's prefixes; `None` if it contains every subject.
     pub fn prefixes(&self) -> Option<&[SubjectPrefix]> {
         match self {
             Self::Every => None,
@@ -131,7 +135,7 @@ impl SubjectScope {
         }
     }
 
-    /// Whether all subjects of another scope belong to it.
+    /// Whether this scope contains every subject of `other`.
     pub fn includes(&self, other: &Self) -> bool {
         let Some(own) = self.prefixes() else {
             return true;
@@ -140,7 +144,7 @@ impl SubjectScope {
         (other.prefixes()).is_some_and(|inner| inner.iter().all(is_covered))
     }
 
-    /// Whether a subject belongs to it.
+    /// Whether the subject is in this scope.
     pub fn contains(&self, subject: &Subject) -> bool {
         match self {
             Self::Every => true,
@@ -148,7 +152,8 @@ impl SubjectScope {
         }
     }
 
-    /// Whether a record is listed: it is about subjects, and all of them belong here.
+    /// Whether a record appears in listings. In a restricted scope, the record must have subjects,
+    /// and all of them must be in the scope.
     pub fn lists(&self, body: &RecordBody) -> bool {
         match (self, about(body)) {
             (Self::Every, _) => true,
@@ -161,15 +166,15 @@ impl SubjectScope {
         }
     }
 
-    /// Whether a record may be shown to a client that names it, or taken from a client that sends
-    /// it. This includes a record that is about no subject.
+    /// Whether a client with this scope may fetch the record by id, or write it. Unlike `lists`,
+    /// this allows records without a subject.
     pub fn takes(&self, body: &RecordBody) -> bool {
         let is_global = matches!(about(body), AboutSubjects::Global);
         self.lists(body) || (is_global && !self.is_empty())
     }
 
-    /// The parts in the order of their subjects, each as one query selects it: of those subjects
-    /// that begin with `prefix`. `None` where there is nothing to part.
+    /// Splits the scope's subjects that begin with `prefix` into sorted ranges, each of which one
+    /// query can select. Returns `None` if the scope is unrestricted.
     pub fn parts(&self, prefix: Option<&Subject>) -> Option<Vec<SubjectPart>> {
         let Self::Below(prefixes) = self else {
             return None;
@@ -193,7 +198,7 @@ impl SubjectScope {
         }
         parts.sort();
         let part = |(text, is_one): (String, bool)| {
-            // A slash more than the longest subject has nothing below it.
+            // If the added slash makes the subject too long, no subject can be below it.
             let subject = Subject::new(text).ok()?;
             Some(if is_one {
                 SubjectPart::One(subject)
@@ -211,7 +216,7 @@ fn about(body: &RecordBody) -> AboutSubjects<'_> {
             return AboutSubjects::Two([distinct.from, distinct.to]);
         }
         return match KnownKind::read(&body.canonical) {
-            // It is about all subjects, and not about none.
+            // An edition without a subject covers all subjects, so it is not `Global`.
             Some((kind, topic)) if kind.word == Edition::KIND && topic.subject.is_none() => {
                 AboutSubjects::Unknown
             }

@@ -1,4 +1,4 @@
-//! The answer of `POST /v1/acts`.
+//! The response of `POST /v1/acts`.
 
 use super::{RequestedValue, ShownActEffect};
 use crate::answer::ShownPeriod;
@@ -17,20 +17,20 @@ use utoipa::ToSchema;
 pub struct ActDrafts {
     /// The new claims.
     pub claims: Vec<ClaimDraft>,
-    /// With `adopt`, the values that hold and are stated before those of the act.
+    /// With `adopt`, the currently winning values, which are stated before the act's own values.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub adopted: Vec<RequestedValue>,
     /// The retractions.
     pub retractions: Vec<RetractionDraft>,
-    /// The agent's signed claim from which the new ones inherit: the end of the list that they
-    /// join, or the decision that they correct.
+    /// The agent's signed claim from which the new claims inherit: the last item of the list that
+    /// they extend, or the decision that they correct.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>, nullable = false)]
     pub follows: Option<Box<RawValue>>,
-    /// The aliases of the subject that `follows` and the targets of retractions have.
+    /// The aliases of the subject that appear in `follows` and in the targets of retractions.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub subjects: BTreeSet<String>,
-    /// The aliases of the predicate that they have.
+    /// The aliases of the predicate that appear in `follows` and in the targets of retractions.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub predicates: BTreeSet<String>,
     /// The period of the act; omitted for all time.
@@ -41,9 +41,10 @@ pub struct ActDrafts {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub valid_at: Option<String>,
-    /// What these records will change.
+    /// The effect that these records will have.
     pub effect: ShownActEffect,
-    /// If more is to be done: store these records, then ask again with this and their write token.
+    /// Present if the act is incomplete: store these records, then repeat the request with this
+    /// cursor and their write token.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub cursor: Option<String>,
@@ -52,7 +53,7 @@ pub struct ActDrafts {
 /// A new claim.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ClaimDraft {
-    /// Which value it states, from 0: of the adopted ones, and then the act's.
+    /// The zero-based index of the claim's value, counting adopted values first and then the act's.
     pub value: usize,
     /// The claim, without `signatures`.
     #[schema(value_type = Object)]
@@ -65,13 +66,13 @@ pub struct RetractionDraft {
     /// The retraction, without `signatures`.
     #[schema(value_type = Object)]
     pub record: Box<RawValue>,
-    /// The claim whose id it names, without `signatures`.
+    /// The claim being retracted, without `signatures`.
     #[schema(value_type = Object)]
     pub target: Box<RawValue>,
 }
 
 impl ActDrafts {
-    /// A draft as it is sent.
+    /// Converts a draft to its wire format.
     pub fn of(act: &Act, draft: ActDraft, cursor: Option<String>) -> Self {
         let OtherNames {
             subjects,
@@ -102,11 +103,12 @@ impl ActDrafts {
         }
     }
 
-    /// The records, if they say what the act asks: see [`Act::verify`].
+    /// Parses the drafted records and checks that they match the act: see [`Act::verify`].
     ///
     /// # Errors
     ///
-    /// An [`InputRefusal`] that names the part which differs. Sign nothing.
+    /// Fails if a record is malformed or differs from the act; the [`InputRefusal`] names the part.
+    /// The caller must then sign nothing.
     pub fn verified(&self, act: &Act) -> Result<ActDraft, InputRefusal> {
         let follows = self
             .follows

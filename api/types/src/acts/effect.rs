@@ -1,4 +1,4 @@
-//! The effect of an act, as clients are told it.
+//! The effect of an act, as reported to clients.
 
 use crate::answer::{ClaimObject, ShownPeriod};
 use model::acts::{ActDraft, NamedPeriod, OwnClaims};
@@ -7,61 +7,62 @@ use model::{Assertion, RecordId};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// What the records of an act do to the agent's earlier claims, within its period.
+/// The effect of an act on the agent's earlier claims, within the act's period.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ShownActEffect {
     /// A human-readable summary.
     pub explanation: String,
     /// Whether the new claims are a curator's decision.
     pub decides: bool,
-    /// Whether a new claim will not count: its agent is barred, or has said something else since.
+    /// Whether a new claim will not count, because its agent is barred or has made a later
+    /// statement.
     pub void: bool,
     /// Whether the question could not be read, so that the effect is unknown.
     pub unread: bool,
-    /// Whether the question has too many claims, so that only the agent's newest were read: the
-    /// periods of others make no act ambiguous, and nothing is adopted from them.
+    /// Whether the question has so many claims that only the agent's newest were read. Other claims
+    /// are then ignored when checking for an ambiguous period and when adopting values.
     pub abridged: bool,
     /// Whether a decision is the first claim on its question, which suggests a typing error.
     pub new_question: bool,
     /// The claims that stop counting.
     pub ended: AffectedClaims,
-    /// The claims that go on counting.
+    /// The claims that continue to count.
     pub kept: AffectedClaims,
     /// The claims that count again.
     pub restored: AffectedClaims,
 }
 
-/// Some claims of the agent.
+/// A group of the agent's claims that an act affects in the same way.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct AffectedClaims {
-    /// How many there are.
+    /// The total number of claims in the group.
     pub count: usize,
-    /// The first 100, in list order.
+    /// The first 100 claims, in list order.
     pub claims: Vec<AffectedClaim>,
 }
 
-/// A claim of the agent.
+/// One of the agent's claims that an act affects.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct AffectedClaim {
     /// The id of the claim.
     pub id: String,
-    /// Its predicate, as it was signed.
+    /// The claim's predicate, as signed.
     pub predicate: String,
-    /// The value that it states.
+    /// The claim's value.
     pub object: ClaimObject,
-    /// The unit that it names.
+    /// The unit that the claim states.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub unit: Option<String>,
-    /// When it holds; omitted for all time.
+    /// The claim's validity period; omitted if it is unbounded.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
-    /// Its reason, if it calls itself a decision.
+    /// The reason, if the claim is marked as a decision.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub decision: Option<String>,
-    /// When a node accepted it: `<ms>.<counter>`.
+    /// When a node accepted the claim: `<ms>.<counter>`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub received_at: Option<String>,
@@ -85,7 +86,7 @@ impl ShownActEffect {
         shown
     }
 
-    /// The effect of two rounds of one act. `kept` is that of the later.
+    /// Combines the effects of two rounds of one act. `kept` comes from the later round.
     #[must_use]
     pub fn then(self, later: Self) -> Self {
         let mut both = Self {
@@ -142,7 +143,7 @@ impl AffectedClaims {
 }
 
 impl AffectedClaim {
-    /// A claim, without the time of its acceptance.
+    /// Summarises a claim, leaving `received_at` unset.
     pub fn of(id: RecordId, claim: &Assertion) -> Self {
         Self {
             id: id.to_string(),

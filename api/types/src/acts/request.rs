@@ -13,18 +13,18 @@ use model::{AgentId, InputRefusal, RefusalCode, Timestamp, ValidTime};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The most values of one act.
+/// Maximum number of values in one act.
 const VALUES_MAX: usize = 10_000;
-/// The most values of an act that looks each up among the agent's claims.
+/// Maximum number of values in an act that must look each one up among the agent's claims.
 const SOUGHT_VALUES_MAX: usize = 1_000;
-/// What a cursor begins with, so that none is empty.
+/// Prefix of every cursor, so that a cursor is never empty.
 const CURSOR_PREFIX: &str = "after:";
 
 /// An act: what an agent wants to change about its own claims.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ActRequest {
-    /// What the agent does.
+    /// The kind of act.
     #[schema(
         pattern = "^(say|correct|decide|add|remove|forget|retract)$",
         examples("correct")
@@ -41,17 +41,19 @@ pub struct ActRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub predicate: Option<String>,
-    /// The values; several are a list. Without any, `forget` and `retract` mean all.
+    /// The values; several form a list. If omitted, `forget` and `retract` apply to all values.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub values: Option<Vec<RequestedValue>>,
-    /// Whether a single value is a list.
+    /// Whether to treat a single value as a list of one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub list: bool,
-    /// Whether `add`, by an agent without a list, first states the values that hold.
+    /// Whether `add` first copies the currently winning values, if the agent has no list of its
+    /// own.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adopt: bool,
-    /// `all`, a period such as `2020`, or the label of one. Beside bounds it only names them.
+    /// `all`, a period such as `2020`, or a period's label. With `valid_from` or `valid_to`, it is
+    /// only a name for those bounds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<String>,
@@ -63,31 +65,31 @@ pub struct ActRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub valid_to: Option<i64>,
-    /// The reason of a decision, and of retractions.
+    /// The reason for a decision or for retractions.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub reason: Option<String>,
-    /// The confidence of new claims: by default 0.5, of a decision 1.
+    /// The confidence of new claims. Defaults to 0.5, or 1 for a decision.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub confidence: Option<f64>,
-    /// Their tier: by default `community`, of a decision `expert`.
+    /// The tier of new claims. Defaults to `community`, or `expert` for a decision.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub source_class: Option<String>,
-    /// Their lifecycle: by default `proposed`, of a decision `approved`.
+    /// The lifecycle of new claims. Defaults to `proposed`, or `approved` for a decision.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub lifecycle: Option<String>,
-    /// The time to sign. By default it is now, and later than the agent's earlier claims.
+    /// The timestamp to sign. Defaults to now, moved after the agent's earlier claims if necessary.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub timestamp: Option<u64>,
-    /// `follow`, the default, or `ignore`.
+    /// How to treat aliases: `follow` (the default) or `ignore`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub aliases: Option<String>,
-    /// The cursor of the last drafts, once they are stored.
+    /// The cursor from the previous response. Store that response's records first.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub cursor: Option<String>,
@@ -105,17 +107,17 @@ pub struct RequestedValue {
     pub unit: Option<String>,
 }
 
-/// One round of an act.
+/// A validated request for one round of an act. Large acts take several rounds.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ActOrder {
     /// The act.
     pub act: Act,
-    /// Of a whole subject: the last predicate that is done.
+    /// When forgetting a whole subject, the last predicate that earlier rounds completed.
     pub after: Option<Predicate>,
 }
 
 impl ActOrder {
-    /// The cursor of the round that goes on after a predicate, or begins again.
+    /// Builds the cursor for a round that continues after a predicate, or from the start if `None`.
     pub fn cursor(after: Option<&Predicate>) -> String {
         format!("{CURSOR_PREFIX}{}", after.map_or("", Predicate::as_str))
     }
@@ -133,7 +135,7 @@ impl ActRequest {
         }
     }
 
-    /// The same act with these values, if there are any. The numbers among them have the unit.
+    /// Sets the act's values, or omits them if `objects` is empty. `unit` applies only to numbers.
     #[must_use]
     pub fn with_values(self, objects: &[Object], unit: Option<&str>) -> Self {
         let values = objects.iter().map(|object| RequestedValue {
@@ -291,7 +293,7 @@ impl RequestedValue {
     }
 }
 
-/// Reads the label of a period that has no name: `from A, before B`, or one half of that.
+/// Parses the label of an unnamed period: `from A, before B`, `from A` or `before B`.
 fn by_ends(label: &str) -> Option<Validity> {
     let end = |text: &str, word| time::valid_time(text.strip_prefix(word)?);
     let validity = match label.split_once(", ") {

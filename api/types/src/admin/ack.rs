@@ -6,25 +6,26 @@ use utoipa::ToSchema;
 /// How many different nodes must have synced a record before it is acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum AckLevel {
-    /// As the cluster's settings say.
+    /// The number given by the cluster's settings.
     #[default]
     Default,
-    /// One.
+    /// One node.
     One,
     /// Every copy that the cluster keeps.
     All,
-    /// As many as by default, in two zones.
+    /// The default number of nodes, spread over two zones.
     Zones,
-    /// As many as by default, in the own zone where it has as many nodes.
+    /// The default number of nodes, in the coordinator's zone if it has enough.
     Local,
 }
 
-/// Where the copies of an acknowledged record are. `zones`: in two zones at least. `local`: in one
-/// zone, which refuses writes unless a second has them within `zone_lag_max_s`. `nodes`: anywhere.
+/// Where a record must be stored before it is acknowledged. `zones`: in at least two zones.
+/// `local`: in one zone, which refuses writes unless a second zone receives them within
+/// `zone_lag_max_s`. `nodes`: on any nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum AckScope {
-    /// On the nodes that answered first, as in releases without this setting.
+    /// On whichever nodes respond first, as in releases without this setting.
     #[default]
     Nodes,
     /// In two zones at least.
@@ -33,19 +34,19 @@ pub enum AckScope {
     Local,
 }
 
-/// The settings of acknowledgements that are to change.
+/// A change to the acknowledgement settings. `None` leaves a setting unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AckChange {
-    /// Where the copies must be.
+    /// Where a write must be stored before it is acknowledged.
     pub scope: Option<AckScope>,
-    /// How many nodes must have synced.
+    /// How many nodes must have synced a write before it is acknowledged.
     pub copies: Option<u8>,
     /// How long a record may be in one zone alone, in seconds.
     pub zone_lag_max_s: Option<u16>,
 }
 
 impl AckLevel {
-    /// All of them.
+    /// Every acknowledgement level.
     pub const ALL: [Self; 5] = [
         Self::Default,
         Self::One,
@@ -54,7 +55,7 @@ impl AckLevel {
         Self::Local,
     ];
 
-    /// The word that stands for it in a query string and in metrics.
+    /// The level's name in query strings and metrics.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Default => "default",

@@ -7,17 +7,17 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
-/// How many ids of an answer are kept; of more only the number.
+/// Maximum number of claim ids logged per answer. Further claims are only counted.
 pub const AUDITED_IDS_MAX: usize = 64;
-/// What an id takes in a list: its digits, two quotes, and a comma or the closing bracket.
+/// Bytes per id in a JSON array: 64 digits, two quotes, and a comma or the closing bracket.
 const PRINTED_ID_BYTES: usize = 67;
 
-/// Ids of records, kept as the JSON that they are printed as: a list of hex.
+/// Record ids, stored as a serialised JSON array of hex strings.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct PrintedIds(Arc<RawValue>);
 
 impl PrintedIds {
-    /// These.
+    /// Serialises the given ids.
     pub fn of(ids: &[RecordId]) -> Self {
         let mut list = String::with_capacity(1 + ids.len() * PRINTED_ID_BYTES);
         list.push('[');
@@ -33,12 +33,12 @@ impl PrintedIds {
         )
     }
 
-    /// Each in hex.
+    /// Returns the ids as hex strings.
     pub fn printed(&self) -> Vec<String> {
         serde_json::from_str(self.0.get()).unwrap_or_default()
     }
 
-    /// Whether this one is among them.
+    /// Whether the list contains `id`.
     pub fn contains(&self, id: &RecordId) -> bool {
         self.0.get().contains(&id.to_string())
     }
@@ -56,15 +56,14 @@ impl Eq for PrintedIds {}
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Audited)]
 pub struct AuditedAnswer {
-    /// When, in milliseconds since the Unix epoch.
+    /// When the query was answered, in milliseconds since the Unix epoch.
     #[schema(examples(1_785_000_000_000_u64))]
     pub at: u64,
     /// The address of the client, or of the proxy in front of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("10.0.0.7"))]
     pub address: Option<String>,
-    /// What the client calls itself, in `X-Agent` or else `User-Agent`; the node does not verify
-    /// it.
+    /// The client's self-reported name, from `X-Agent` or else `User-Agent`. It is not verified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub agent: Option<String>,
@@ -86,7 +85,7 @@ pub struct AuditedAnswer {
     /// The lens.
     #[schema(examples("authority"))]
     pub lens: String,
-    /// Up to when accepted records were seen.
+    /// The query saw the records accepted up to this time.
     #[schema(examples("1785000000000.0"))]
     pub as_of: String,
     /// How many claims were in the answer.
@@ -102,15 +101,15 @@ pub struct AuditedAnswer {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples(5))]
     pub lens_version: Option<u32>,
-    /// Whether the answer drew on other names of its subjects; absent if an earlier release
-    /// answered, or if it is withheld.
+    /// Whether the answer used aliases of its subjects; absent if an earlier release answered, or
+    /// if the answer is withheld.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub aliased: Option<bool>,
 }
 
 impl AuditedAnswer {
-    /// Whether the entry tells only who asked what, and nothing of the answer.
+    /// Whether the answer's details are hidden, so that the entry shows only the client and query.
     pub fn is_withheld(&self) -> bool {
         self.digest == HIDDEN
     }
@@ -128,8 +127,7 @@ pub struct AuditedRequest {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("10.0.0.7"))]
     pub address: Option<String>,
-    /// What the client calls itself, in `X-Agent` or else `User-Agent`; the node does not verify
-    /// it.
+    /// The client's self-reported name, from `X-Agent` or else `User-Agent`. It is not verified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub agent: Option<String>,
@@ -141,7 +139,7 @@ pub struct AuditedRequest {
     /// Method, path and parameters.
     #[schema(examples("POST /v1/admin/keys/revoke"))]
     pub request: String,
-    /// Its body, if an operator sent it, up to 1 KiB.
+    /// The first 1 KiB of the request body, for operators' requests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub body: Option<String>,
@@ -162,9 +160,9 @@ pub struct AuditedRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Questions)]
 pub struct AuditedQuestions {
-    /// The node that answered them.
+    /// The node that answered the queries.
     pub node_id: String,
-    /// Newest first.
+    /// The answered queries, newest first.
     pub questions: Vec<AuditedAnswer>,
     /// Where the next page begins, if there may be one.
     pub cursor: Option<String>,
@@ -174,13 +172,13 @@ pub struct AuditedQuestions {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Requests)]
 pub struct AuditedRequests {
-    /// The node that answered them.
+    /// The node that handled the requests.
     pub node_id: String,
-    /// Newest first.
+    /// The requests, newest first.
     pub requests: Vec<AuditedRequest>,
     /// Where the next page begins, if there may be one.
     pub cursor: Option<String>,
 }
 
-/// Stands for a parameter that the audit log does not keep.
+/// Placeholder for a value that the audit log omits.
 pub const HIDDEN: &str = "*";

@@ -5,34 +5,31 @@ use model::{AgentId, Stamp, SubjectPrefix};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// A decision of operators on whose word counts for more. Asking for one that holds already is
-/// harmless.
+/// An operator's decision on curators, tiers or the admission of agents. Rulings are idempotent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperatorRuling {
-    /// Makes an agent a curator of all subjects: it may retract what others claim, and judge their
-    /// claims.
+    /// Makes an agent a curator of all subjects, who may retract and judge the claims of others.
     Appoint(AgentId),
-    /// Makes it a curator of the subjects under these prefixes, one at least, and of no others.
+    /// Makes an agent a curator of only the subjects under these prefixes (at least one).
     AppointFor(AgentId, Vec<SubjectPrefix>),
-    /// Makes it a curator of no subject.
+    /// Removes an agent's curator role for all subjects.
     Dismiss(AgentId),
-    /// Lets an agent's claims have this tier, and no stronger one.
+    /// Sets the strongest tier that an agent's claims may have.
     Grant(AgentId, SourceClass),
-    /// Takes that back: the agent's claims have the tier of those without a grant.
+    /// Revokes an agent's tier grant.
     Revoke(AgentId),
-    /// Lets the claims of agents without a grant have the tier that they say, or none but the
-    /// weakest.
+    /// Sets whether claims of agents without a grant keep their declared tier (`true`) or get the
+    /// weakest tier.
     OpenTiers(bool),
-    /// Admits an agent: its records count where only those of admitted agents do.
+    /// Admits an agent, so that its records count even if the cluster requires admission.
     Admit(AgentId),
-    /// Takes that back.
+    /// Revokes an agent's admission.
     Expel(AgentId),
-    /// Blocks an agent: its records that nodes accept after this time do not count. None: from now
-    /// on.
+    /// Blocks an agent: its records accepted after this time do not count. `None` means now.
     Block(AgentId, Option<Stamp>),
-    /// Takes that back.
+    /// Lifts the block on an agent.
     Unblock(AgentId),
-    /// Lets everybody's records count, or only those of admitted agents.
+    /// Sets whether the records of all agents count (`true`), or only those of admitted agents.
     OpenAgents(bool),
 }
 
@@ -68,8 +65,8 @@ pub(super) fn is_open_by_default() -> bool {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Ruled)]
 pub struct DatedRuling {
-    /// The first `as_of` to which it applies, `<ms>.<counter>`; null for a default that no ruling
-    /// has changed.
+    /// The first `as_of` to which the ruling applies, `<ms>.<counter>`; null for a default that no
+    /// ruling has changed.
     #[schema(examples("1785000000000.0"))]
     pub since: Option<String>,
     /// `appoint`, `dismiss`, `grant`, `revoke`, `open_tiers`, `close_tiers`, `admit`, `expel`,
@@ -95,7 +92,7 @@ pub struct DatedRuling {
 }
 
 impl DatedRuling {
-    /// A ruling that counts since a time; none: since ever.
+    /// Describes a ruling that took effect at `since`; `None` means that it has always applied.
     pub fn new(since: Option<Stamp>, ruling: OperatorRuling) -> Self {
         let mut prefixes = Vec::new();
         let (word, agent, tier) = match ruling {

@@ -1,4 +1,4 @@
-//! Copies of a node's log outside of it, as operators see them.
+//! Backups of a node's log, as reported to operators.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -13,10 +13,10 @@ pub struct BackupSummary {
     /// When the backup started, in milliseconds since the Unix epoch. It contains every record that
     /// the node had acknowledged by then.
     pub taken_at_ms: u64,
-    /// How many records the node had then, excluding erased ones.
+    /// How many records the node had when the backup started, excluding erased ones.
     pub records: u64,
     /// Bytes of the log.
     pub bytes: u64,
-    /// How many of those bytes had to be copied.
+    /// How many bytes of the log this backup had to copy.
     pub bytes_copied: u64,
 }

@@ -15,31 +15,30 @@ impl fmt::Display for NodeName {
     }
 }
 
-/// A change of who is in the cluster, or of what moves in it. Asking for one that was made already
-/// is harmless.
+/// A change to the cluster's members, rebalancing or active version. Changes are idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MembershipChange {
-    /// Makes a node that waits for it a member. It takes its share of the homes.
+    /// Admits a node that is waiting to join. It receives its share of the partitions.
     Join(NodeName),
-    /// Has a member give all that it owns to the others; when it has nothing left it is removed.
+    /// Moves all of a member's partitions to other nodes, then removes the member.
     Drain(NodeName),
-    /// Stops that: the member takes its share again.
+    /// Cancels a drain, so that the member gets its share of the partitions back.
     Keep(NodeName),
-    /// Removes a member at once and for ever: a dead one, whose homes others take over from those
-    /// that have them too.
+    /// Removes a dead member immediately and permanently. Its partitions are copied from their
+    /// remaining owners.
     Remove(NodeName),
-    /// Removes a dead member, and has a node that waits for it take its place.
+    /// Replaces a dead member with a node that is waiting to join.
     Replace {
-        /// Who goes.
+        /// The member to remove.
         old: NodeName,
-        /// Who comes.
+        /// The node that replaces the removed member.
         new: NodeName,
     },
-    /// Lets no further home set out.
+    /// Pauses rebalancing: no further partition starts to move.
     Pause,
-    /// Lets them again.
+    /// Resumes rebalancing.
     Resume,
-    /// Makes this the active version of formats and protocol, for ever: every member speaks it.
+    /// Irreversibly activates this version of formats and protocol. Every member must support it.
     Activate(u16),
 }
 
@@ -59,20 +58,20 @@ pub struct ChangeReceipt {
     pub nodes: Vec<NodeShare>,
 }
 
-/// What a node owns.
+/// A node's number of partitions before and after a change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Share)]
 pub struct NodeShare {
     /// The id of the node.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
-    /// How many partitions it owns before the change, including the global one.
+    /// How many partitions the node owns before the change, including the global one.
     #[schema(maximum = 257)]
     pub homes_now: u16,
-    /// How many partitions it will own once all have moved.
+    /// How many partitions the node will own after rebalancing.
     #[schema(maximum = 257)]
     pub homes_then: u16,
-    /// The versions of formats and protocol that it supports.
+    /// The versions of formats and protocol that the node supports.
     pub speaks: Option<Speaks>,
 }
 

@@ -7,26 +7,26 @@ use std::num::NonZeroU8;
 use std::ops::RangeInclusive;
 use utoipa::ToSchema;
 
-/// The cluster as this node's control plane has it. No other node is asked for it.
+/// The cluster according to this node's copy of the control state, without asking other nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cluster {
-    /// Its name, 32 hex digits; nothing before the founding.
+    /// The cluster's id, 32 hex digits; `None` until the cluster is founded.
     pub cluster_id: Option<String>,
     /// The epoch of the placement table in use; 0 before the first.
     pub epoch: u64,
-    /// The leader of the control plane, if this node knows one. Reads and writes go on without.
+    /// The leader of the control plane, if this node knows one. Reads and writes need no leader.
     pub leader: Option<String>,
-    /// The version of formats and protocol that is active; nothing before the founding.
+    /// The active version of formats and protocol; `None` until the cluster is founded.
     pub active_version: Option<u16>,
     /// The members of the cluster, ascending by name.
     pub members: Vec<Member>,
     /// The cluster-wide settings.
     pub settings: ClusterSettings,
-    /// How far it is on its way to where these lead it.
+    /// The progress of rebalancing.
     pub moves: PendingMoves,
     /// Nodes that are waiting to join, ascending by name.
     pub candidates: Vec<Candidate>,
-    /// What it survives, if this node can tell.
+    /// The failures that the cluster can survive; `None` if this node cannot tell.
     pub survives: Option<SurvivedFailures>,
 }
 
@@ -34,17 +34,17 @@ pub struct Cluster {
 /// and writes, and can elect a leader.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SurvivedFailures {
-    /// The same in words.
+    /// A human-readable summary of `nodes` and `zones`.
     #[schema(examples("any 2 nodes, or any 1 zone"))]
     pub summary: String,
     /// How many nodes may be lost, whichever they are.
     pub nodes: usize,
-    /// How many zones may be lost instead: 0 or 1. With local acknowledgement, a zone takes its
-    /// last writes with it.
+    /// How many zones may be lost instead of nodes: 0 or 1. With local acknowledgement, the latest
+    /// writes of a lost zone are lost too.
     pub zones: usize,
-    /// Why a cluster with several zones does not survive the loss of each; otherwise null.
+    /// Why a cluster with several zones would not survive the loss of one of them; otherwise null.
     pub zone_risk: Option<String>,
-    /// What removes that risk.
+    /// How to fix `zone_risk`.
     pub remedy: Option<String>,
 }
 
@@ -69,67 +69,67 @@ pub struct Member {
     /// The node's permanent id, 16 hex digits.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
-    /// The name that it keeps across disks, if its membership is automatic.
+    /// The node's roster name, which survives the loss of its disk. Only with automatic membership.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub name: Option<String>,
-    /// The addresses that it advertises.
+    /// The addresses that the node advertises.
     pub addresses: Addresses,
     /// The node's zone; null if it has none.
     pub zone: Option<String>,
-    /// How many partitions the placement table assigns to it, including the global one.
+    /// How many partitions the placement table assigns to the node, including the global one.
     #[schema(maximum = 257)]
     pub homes: u16,
-    /// Whether it is handing over its partitions, after which it is removed.
+    /// Whether the node is handing over its partitions, after which it is removed.
     pub is_draining: bool,
-    /// Whether it votes in the control plane.
+    /// Whether the node votes in the control plane.
     #[serde(default)]
     #[schema(required = true)]
     pub is_voter: bool,
-    /// The versions of formats and protocol that it supports, as reported when it started.
+    /// The versions of formats and protocol that the node supports, as reported when it started.
     pub speaks: Speaks,
 }
 
 /// The range of versions of formats and protocol that a node supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Speaks {
-    /// The oldest.
+    /// The oldest supported version.
     #[schema(minimum = 1)]
     pub min: u16,
-    /// The newest.
+    /// The newest supported version.
     #[schema(minimum = 1)]
     pub max: u16,
 }
 
-/// The versions of a node.
+/// The format and protocol versions that a node supports and uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Versions {
-    /// What it speaks.
+    /// The versions that the node supports.
     pub speaks: Speaks,
-    /// What it goes by: writes, sends and takes. Nothing before there is a cluster.
+    /// The version that the node writes, sends and accepts; `None` until the cluster is founded.
     pub active: Option<u16>,
 }
 
 /// The addresses of a node; null where unknown.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Addresses {
-    /// For clients.
+    /// The address for clients.
     #[schema(examples("10.0.0.7:18180"))]
     pub client: Option<String>,
-    /// For messages between nodes.
+    /// The address for RPC between nodes.
     #[schema(examples("10.0.0.7:18182"))]
     pub rpc: Option<String>,
-    /// For gossip.
+    /// The address for gossip.
     #[schema(examples("10.0.0.7:18183"))]
     pub gossip: Option<String>,
 }
 
-/// The numbers of copies that may be asked for. With one, a home that moves would have its records
-/// on a former owner alone.
+/// The allowed replication factors. With a factor of 1, a moving partition would have its records
+/// only on a former owner.
 pub const REPLICATION_FACTORS: RangeInclusive<NonZeroU8> =
     NonZeroU8::new(2).expect("not 0")..=NonZeroU8::new(7).expect("not 0");
 
-/// The bounds on a zone's lag that may be asked for, in seconds. A cut takes three to notice.
+/// The allowed values of `zone_lag_max_s`. Detecting a network split takes three seconds.
 pub const ZONE_LAGS_S: RangeInclusive<u16> = 5..=3_600;
 
 /// The cluster-wide settings.
@@ -157,7 +157,8 @@ pub struct ClusterSettings {
     #[serde(default)]
     #[schema(required = true)]
     pub ack: AckScope,
-    /// How many nodes must have synced a write before it is acknowledged, if as many store it.
+    /// How many nodes must have synced a write before it is acknowledged, capped at the number of
+    /// nodes that store it.
     #[serde(default)]
     #[schema(required = true)]
     pub ack_copies: u8,
@@ -184,14 +185,14 @@ impl Default for ClusterSettings {
     }
 }
 
-/// How a node is, as far as the one that was asked can tell.
+/// A node's health, as seen by the queried node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeView {
-    /// Who.
+    /// The node's membership entry.
     pub member: Member,
     /// Whether the node is alive, according to gossip.
     pub state: NodeState,
-    /// What it says of itself; nothing if it did not answer.
+    /// The node's self-reported statistics; `None` if it did not respond.
     pub figures: Option<NodeFigures>,
 }
 
@@ -200,19 +201,19 @@ pub struct NodeView {
 #[serde(rename_all = "snake_case")]
 #[schema(rename_all = "snake_case")]
 pub enum NodeState {
-    /// It answers.
+    /// The node responds.
     Alive,
-    /// It did not answer somebody; it has a moment to object.
+    /// The node missed a probe, and has a short time to show that it is alive.
     Suspect,
-    /// No node can reach it.
+    /// No other node can reach the node.
     Down,
-    /// Nothing was heard of it yet since the node that was asked started.
+    /// The queried node has heard nothing about this node since starting.
     #[serde(other)]
     Unknown,
 }
 
 impl NodeState {
-    /// Its name in answers.
+    /// The state's name in responses.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Alive => "alive",
@@ -223,18 +224,18 @@ impl NodeState {
     }
 }
 
-/// What a node says of itself.
+/// Statistics that a node reports about itself.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeFigures {
-    /// The version of its program.
+    /// The node's software version.
     pub version: String,
-    /// How far it is behind the other owners of its homes, in milliseconds: the longest lag.
+    /// The node's longest lag behind the other owners of its partitions, in milliseconds.
     pub replication_lag_ms: u64,
-    /// Records that it holds for other nodes until they have them.
+    /// The number of hints: records held for other nodes until they are delivered.
     pub hints_pending: u64,
     /// Records not yet on all their owners, in the partitions that this node counts.
     pub under_replicated: Shortfall,
-    /// The version that its log was raised to, if it is the node that was asked.
+    /// The format version of the node's log; only for the queried node.
     pub log_version: Option<u16>,
 }
 
@@ -248,14 +249,14 @@ pub struct Shortfall {
 }
 
 impl Shortfall {
-    /// Nothing is missing, and that is certain.
+    /// An exact count of zero under-replicated records.
     pub const NONE: Self = Self {
         records: 0,
         is_exact: true,
     };
 
-    /// What a cluster lacks: the sum over its nodes, a lower bound as soon as one of them does not
-    /// live or did not say.
+    /// Sums the under-replicated records of all nodes. The sum is only a lower bound if any node is
+    /// not alive or did not report.
     pub fn of(nodes: &[NodeView]) -> Self {
         nodes.iter().fold(Self::NONE, |sum, node| {
             let own = node

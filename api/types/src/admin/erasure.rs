@@ -1,4 +1,4 @@
-//! Types of the erasure of a record or a subject, and of what erasures leave in files.
+//! Requests and reports for erasing a record or a subject.
 
 use model::RecordId;
 use model::record::Subject;
@@ -6,25 +6,25 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
-/// The nodes whose files may still hold something of erased records, by their names.
+/// The names of the nodes whose files may still hold traces of erased records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileCopies {
-    /// Those that have yet to purge theirs, or do not answer.
+    /// Nodes that have not purged their files yet, or do not respond.
     pub nodes: Vec<String>,
-    /// Those of an earlier release, which does not purge.
+    /// Nodes that run an earlier release, which cannot purge.
     pub earlier_release: Vec<String>,
 }
 
-/// A record was erased.
+/// The progress of a record's erasure.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Erased)]
 pub struct RecordErasure {
     /// The record's id.
     pub id: String,
-    /// `erased`, `already_erased`, or `under_way` while some nodes may still have it.
+    /// `erased`, `already_erased`, or `under_way` while some nodes may still have the record.
     #[schema(examples("erased"))]
     pub status: String,
-    /// The nodes that may still have it.
+    /// The nodes that may still have the record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub still_at: Vec<String>,
     /// How many records of learned models this request also erased, because they contained
@@ -51,10 +51,10 @@ pub struct RecordErasure {
     pub in_backups_until_ms: Option<u64>,
 }
 
-/// All that is said about a subject is to be erased.
+/// A request to erase all records about a subject.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SubjectErasureOrder {
-    /// Exactly this subject, and none below it.
+    /// The subject to erase. Subjects below it are not affected.
     pub subject: Subject,
     /// Only reports what would be erased.
     pub dry_run: bool,
@@ -69,7 +69,7 @@ pub enum SubjectErasureStatus {
     /// Nothing was changed.
     #[default]
     Preview,
-    /// Ask again: each request erases some of the records.
+    /// Records remain. Repeat the request: each one erases some of them.
     UnderWay,
     /// Nothing is left on any node.
     Erased,
@@ -78,7 +78,7 @@ pub enum SubjectErasureStatus {
     Unknown,
 }
 
-/// What was found about a subject when the request began, and where data may remain.
+/// The records found about a subject when the request began, and where data may remain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SubjectErasure {
     /// The progress of the erasure.
@@ -87,13 +87,13 @@ pub struct SubjectErasure {
     pub records: u64,
     /// The number of records by kind.
     pub kinds: BTreeMap<String, u64>,
-    /// Its claims and gold standards by predicate, for the first 1,000 predicates.
+    /// The number of claims and gold standards by predicate, for the first 1,000 predicates.
     pub predicates: BTreeMap<String, u64>,
     /// The ids of the first 1,000 records.
     pub ids: Vec<String>,
-    /// How many records of learned models are erased with them, because they contain something that
-    /// no other claim states. Editions and rules with the subject as their prefix count too, and
-    /// so do its refused aliases.
+    /// How many records of learned models are also erased, because they contain something that no
+    /// other claim states. Includes editions and rules with the subject as their prefix, and the
+    /// subject's refused aliases.
     pub learned_records: usize,
     /// The ids of damaged records that may be about the subject. Erase them by id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -121,11 +121,11 @@ pub struct SubjectErasure {
     pub ordered: Vec<RecordId>,
 }
 
-/// What is to be erased.
+/// A request to erase one record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ErasureOrder {
     /// The id of the record.
     pub id: RecordId,
-    /// Whether backups are rewritten without it.
+    /// Whether backups are rewritten without the record.
     pub backups: bool,
 }

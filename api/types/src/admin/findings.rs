@@ -1,4 +1,4 @@
-//! Findings: the problems of a node or its cluster, judged once for readiness, status, metrics and
+//! Findings: health problems of a node or its cluster, shared by readiness, status, metrics and
 //! alerts.
 
 use serde::{Deserialize, Serialize};
@@ -8,17 +8,17 @@ use utoipa::ToSchema;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Finding)]
 pub struct ReportedFinding {
-    /// Its stable name.
+    /// The finding's stable code.
     #[schema(examples("disk_full"))]
     pub code: String,
-    /// How much it matters.
+    /// How serious the problem is.
     pub severity: ReportedSeverity,
     /// The node concerned; null if the finding concerns the cluster.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: Option<String>,
     /// A human-readable description of the problem.
     pub what: String,
-    /// What still works.
+    /// A description of what still works despite the problem.
     pub meanwhile: String,
     /// The command or runbook that helps.
     pub remedy: String,
@@ -30,18 +30,18 @@ pub struct ReportedFinding {
 #[schema(rename_all = "snake_case")]
 #[schema(as = Severity)]
 pub enum ReportedSeverity {
-    /// Worth knowing.
+    /// For information only.
     Note,
-    /// Somebody has to do something; clients notice nothing yet.
+    /// An operator must act, but clients are not affected yet.
     NeedsAttention,
-    /// Clients are refused.
+    /// Client requests are being refused.
     // A severity of a later release counts as the worst.
     #[serde(other)]
     RefusesTraffic,
 }
 
 impl ReportedSeverity {
-    /// As it stands in answers and metrics.
+    /// The severity's name in responses and metrics.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Note => "note",
@@ -66,11 +66,11 @@ pub struct ServedHomes {
     pub writes: u16,
 }
 
-/// What a node makes of its cluster and of itself.
+/// A node's assessment of its own health and its cluster's.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NodeJudgement {
-    /// What is not well, the worst first.
+    /// The problems found, the worst first.
     pub findings: Vec<ReportedFinding>,
-    /// What works for clients; nothing before there is a cluster.
+    /// How many partitions are available to clients; `None` until the cluster is founded.
     pub works: Option<ServedHomes>,
 }

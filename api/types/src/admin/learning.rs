@@ -1,25 +1,25 @@
-//! Learning which authors to believe: the order, and the report.
+//! Requests and reports for learning the reliability of authors.
 
 use crate::answer::ShownGoldRecord;
 use model::record::Subject;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// What to learn from, and what to do with the result.
+/// A request for a learning run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LearningOrder {
-    /// Only the subjects that begin so; none: all.
+    /// Learn only from subjects with this prefix; `None` for all subjects.
     pub prefix: Option<Subject>,
-    /// What becomes of the result.
+    /// Whether to store, report or verify the result.
     pub mode: LearningMode,
 }
 
-/// What becomes of the result of learning.
+/// How the result of a learning run is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LearningMode {
-    /// It is stored, and counts from then on.
+    /// The result is stored and takes effect.
     Store,
-    /// It is only reported.
+    /// The result is only reported.
     DryRun,
     /// The run in force for the prefix is repeated, and the two are compared.
     Check,
@@ -31,44 +31,44 @@ pub enum LearningMode {
 pub enum LearningStatus {
     /// A new run is in force.
     Stored,
-    /// Of a dry run: a new run would be stored.
+    /// The dry run found that a new run would be stored.
     WouldStore,
     /// The run in force has the same model, so nothing was stored.
     Unchanged,
     /// No question has claims to compare, so nothing was stored.
     NothingToLearn,
-    /// Of a check: the run in force was recomputed to the byte.
+    /// The check reproduced the run in force byte for byte.
     Verified,
-    /// Of a check: the records give another model than the run in force has.
+    /// The check computed a model that differs from the run in force.
     Differs,
     /// An outcome of a later release. No node sends this value.
     #[serde(other, skip_serializing)]
     Unknown,
 }
 
-/// What was learned.
+/// The report of a learning run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct LearningReport {
     /// The outcome of the run.
     pub status: LearningStatus,
     /// The id of the run that is in force for the prefix now.
     pub run: Option<String>,
-    /// The id of the run that was in force for it before.
+    /// The id of the run that was previously in force for the prefix.
     pub run_before: Option<String>,
     /// The name of the method.
     pub method: String,
-    /// It was learned from the records accepted up to this time, `<ms>.<counter>`.
+    /// The run used the records accepted up to this time, `<ms>.<counter>`.
     pub as_of: String,
     /// The prefix of the subjects; null for all subjects.
     pub prefix: Option<String>,
     /// How many questions the run learned from.
     pub questions: u64,
-    /// How many claims those questions have.
+    /// How many claims the run learned from.
     pub claims: u64,
-    /// How many of those questions have a gold standard.
+    /// How many of the run's questions have a gold standard.
     pub gold_questions: u64,
-    /// How many of those questions have too few authors for agreement to tell them apart. Only
-    /// gold standards weigh such authors.
+    /// How many of the run's questions have too few authors to infer reliability from agreement.
+    /// Such authors are weighted by gold standards only.
     #[serde(default)]
     pub questions_among_few: u64,
     /// The sampling rate: one question in this many fitted into `learn.memory_bytes_max`; 1 if all
@@ -90,21 +90,22 @@ pub struct LearningReport {
 /// The track record of an author.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ReportedAuthor {
-    /// Its key.
+    /// The author's public key.
     pub agent_id: String,
-    /// The title of the single source that all its claims cite, or else its self-declared name.
+    /// The source's title if all the author's claims cite one source, or else the author's
+    /// self-declared name.
     pub name: Option<String>,
     /// On how many questions the author agrees with the gold standard or, without one, with the
     /// winner. Agreement is not truth: see `checked`.
     pub right: u32,
-    /// How many of its questions could be compared.
+    /// How many of the author's questions could be compared.
     pub of: u32,
-    /// Those of the questions that have a gold standard; absent if there is none.
+    /// The author's track record on questions with a gold standard; absent if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked: Option<ShownGoldRecord>,
-    /// The weight of its claims.
+    /// The weight of the author's claims.
     pub weight: f64,
-    /// Its weight in the previous run, if that run included it.
+    /// The author's weight in the previous run, if that run included the author.
     pub weight_before: Option<f64>,
 }
 

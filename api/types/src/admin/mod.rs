@@ -1,4 +1,4 @@
-//! What operators order, and what a node reports to them.
+//! Request and response types of the admin API.
 
 mod ack;
 mod audit;

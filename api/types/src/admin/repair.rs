@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 use utoipa::ToSchema;
 
-/// How fast a node may be told to take over records, in bytes a second.
+/// The allowed rate limits for fetching records during repair, in bytes per second.
 pub const REPAIR_RATES: RangeInclusive<u64> = 64 << 10..=64 << 30;
 
 /// The progress of repair between a node and its peers.
@@ -35,16 +35,15 @@ pub struct RepairPeer {
     /// The age, in seconds, of the latest time up to which the two nodes are known to be in sync;
     /// null until they first are.
     pub same_age_seconds: Option<f64>,
-    /// How many records need to be transferred between them, in either direction, as far as is
-    /// known.
+    /// How many records are known to need transferring between the two nodes, in either direction.
     pub records_wanted: u64,
-    /// How many of those have been transferred.
+    /// How many of `records_wanted` have been transferred.
     pub records_moved: u64,
     /// Records transferred per second.
     pub records_per_second: u64,
     /// Bytes transferred per second.
     pub bytes_per_second: u64,
-    /// The remaining time at that rate; null if nothing is being transferred.
+    /// The remaining time at the current rate; null if nothing is being transferred.
     pub seconds_left: Option<f64>,
 }
 
@@ -53,14 +52,13 @@ pub struct RepairPeer {
 #[serde(rename_all = "snake_case")]
 #[schema(rename_all = "snake_case")]
 pub enum RepairState {
-    /// They had the same when they were last compared.
+    /// The nodes had the same records when they were last compared.
     Same,
-    /// Records are on their way.
+    /// Records are being transferred.
     Repairing,
-    /// They differ, and nothing is on its way: repair has yet to begin, or is paused at one of the
-    /// two.
+    /// The nodes differ, but repair has not started or is paused on one of them.
     Differing,
-    /// They were not compared lately.
+    /// The nodes have not been compared recently.
     #[serde(other)]
     Unknown,
 }
@@ -70,17 +68,17 @@ pub enum RepairState {
 pub struct RepairTotals {
     /// Comparisons that this node ran. In each pair of nodes, one compares for both.
     pub comparisons: u64,
-    /// Their network traffic in both directions, excluding the records.
+    /// The network traffic of comparisons in both directions, excluding the records.
     pub metadata_bytes: u64,
     /// Records that this node received through comparisons, from any peer.
     pub bodies: u64,
-    /// How many of those records the node already had.
+    /// How many of the received records the node already had.
     pub needless_bodies: u64,
     /// Records that cannot be read here and are being fetched from others.
     pub damaged_records: u64,
 }
 
-/// Records that a node has lost, and that an operator no longer waits for.
+/// A node's loss of records, which an operator has accepted as permanent.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct AcceptedLoss {
     /// The id of the node.

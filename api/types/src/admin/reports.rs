@@ -1,4 +1,4 @@
-//! The answers to operators about the cluster, its nodes, and the status of one node.
+//! Admin responses that describe the cluster, its nodes, and the status of one node.
 
 use super::{
     Addresses, Candidate, Cluster, ClusterSettings, Member, NodeFigures, NodeState, NodeStatus,
@@ -61,12 +61,12 @@ fn copies(cluster: &Cluster) -> u8 {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = NodesShape)]
 pub struct NodeReports {
-    /// Ascending by name.
+    /// The nodes, ascending by name.
     pub nodes: Vec<NodeReport>,
 }
 
 impl NodeReports {
-    /// `own` is the name of the node that was asked, and `leader` that of the leader.
+    /// Builds the reports. `own` is the id of the queried node, and `leader` is the leader's id.
     pub fn new(nodes: Vec<NodeView>, own: &str, leader: Option<&str>) -> Self {
         let shape = |view: NodeView| {
             let is_self = view.member.node_id == own;
@@ -87,42 +87,42 @@ pub struct NodeReport {
     /// The node's permanent id, 16 hex digits.
     #[schema(examples("3b6a27bcceb6a42d"))]
     pub node_id: String,
-    /// The name that it keeps across disks, if its membership is automatic.
+    /// The node's roster name, which survives the loss of its disk. Only with automatic membership.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub name: Option<String>,
     /// Whether the node is alive, according to gossip.
     pub state: NodeState,
-    /// Whether it is the node that was asked.
+    /// Whether this is the queried node.
     pub is_self: bool,
-    /// Whether it leads the control plane.
+    /// Whether the node leads the control plane.
     pub is_leader: bool,
     /// The node's addresses.
     pub addresses: Addresses,
     /// The node's zone; null if it has none.
     pub zone: Option<String>,
-    /// How many partitions it owns, including the global one.
+    /// How many partitions the node owns, including the global one.
     #[schema(maximum = 257)]
     pub homes: u16,
-    /// Whether it is handing over its partitions, after which it is removed.
+    /// Whether the node is handing over its partitions, after which it is removed.
     #[serde(default)]
     #[schema(required = true)]
     pub is_draining: bool,
-    /// Whether it votes in the control plane.
+    /// Whether the node votes in the control plane.
     #[serde(default)]
     #[schema(required = true)]
     pub is_voter: bool,
-    /// The versions of formats and protocol that it supports, as reported when it started.
+    /// The versions of formats and protocol that the node supports, as reported when it started.
     pub speaks: Speaks,
-    /// The version of its program.
+    /// The node's software version.
     pub version: Option<String>,
     /// The node's longest lag behind the other owners of its partitions.
     pub replication_lag_seconds: Option<f64>,
-    /// Records that it holds for other nodes until they have them.
+    /// The number of hints: records held for other nodes until they are delivered.
     pub hints_pending: Option<u64>,
     /// Records not yet on all their owners, in the partitions that this node counts.
     pub under_replicated: Option<Shortfall>,
-    /// The format version of its log; only for the queried node.
+    /// The format version of the node's log; only for the queried node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log_version: Option<u16>,
 }
@@ -179,10 +179,10 @@ pub struct StatusReport {
     pub cluster: Option<ClusterGlance>,
     /// Problems of the cluster and its nodes, the worst first; empty if everything was checked and
     /// is healthy.
-    // `None` only in the answer of a release without findings.
+    // `None` only in responses from a release without findings.
     #[schema(value_type = Vec<ReportedFinding>)]
     pub findings: Option<Vec<ReportedFinding>>,
-    /// What works for clients; null before there is a cluster.
+    /// How many partitions are available to clients; null until the cluster is founded.
     pub works: Option<ServedHomes>,
 }
 
@@ -198,9 +198,9 @@ pub struct ClusterGlance {
     pub leader: Option<String>,
     /// The active version of formats and protocol; null until the cluster is founded.
     pub active_version: Option<u16>,
-    /// How many nodes belong to it.
+    /// How many nodes belong to the cluster.
     pub nodes: usize,
-    /// How many of them are up.
+    /// How many nodes are up.
     pub nodes_up: usize,
     /// How many nodes store each record.
     pub copies: u8,
@@ -211,16 +211,16 @@ pub struct ClusterGlance {
     /// Records not yet on all their owners.
     pub under_replicated: Shortfall,
     /// Whether requests need no key, so that any client that reaches a node may do anything.
-    // `None` only in the answer of a release without keys.
+    // `None` only in responses from a release without keys.
     #[schema(value_type = bool)]
     pub is_open: Option<bool>,
-    /// What the cluster survives; omitted if this node cannot tell.
+    /// The failures that the cluster can survive; omitted if this node cannot tell.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub survives: Option<SurvivedFailures>,
 }
 
 impl ClusterGlance {
-    /// What `cluster` and its `nodes` come to.
+    /// Summarises `cluster` and its `nodes`.
     pub fn of(cluster: Cluster, nodes: &[NodeView], is_open: bool) -> Self {
         let figures = || nodes.iter().filter_map(|node| node.figures.as_ref());
         Self {

@@ -3,28 +3,28 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// One thing that must hold before a node should get traffic.
+/// A readiness check that must pass before a node should get traffic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Part)]
 pub struct ReadinessPart {
-    /// Its name: `log`, `index`, `clock`, `disk`.
+    /// The name of the check: `log`, `index`, `clock`, `disk`.
     #[schema(examples("index"))]
     pub name: String,
-    /// Whether it holds.
+    /// Whether the check passes.
     pub ok: bool,
-    /// Its state, as human-readable text.
+    /// The result of the check, as human-readable text.
     #[schema(examples("rebuilding from the log, 41 %"))]
     pub detail: String,
 }
 
-/// Figures for an operator.
+/// A node's version, readiness and storage statistics.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Status)]
 pub struct NodeStatus {
     /// The version of the program.
     #[schema(examples("0.1.0"))]
     pub version: String,
-    /// The commit that the program was built from, if it knows.
+    /// The commit that the program was built from, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("69532800"))]
     pub commit: Option<String>,
@@ -38,7 +38,7 @@ pub struct NodeStatus {
     pub format_max: Option<u16>,
     /// The node's permanent id.
     pub node_id: String,
-    /// What must hold before the node should get traffic.
+    /// The readiness checks that must pass before the node should get traffic.
     pub parts: Vec<ReadinessPart>,
     /// The index engine in use.
     #[schema(examples("sled"))]
@@ -70,20 +70,20 @@ pub struct NodeGauges {
     /// Bytes available on the file system of the log or the index, whichever has fewer; null until
     /// that is measured.
     pub disk_free_bytes: Option<u64>,
-    /// The size of that file system.
+    /// The size of the file system that `disk_free_bytes` refers to.
     pub disk_size_bytes: Option<u64>,
     /// Seconds since the newest complete backup was begun; null if there is none.
     pub backup_age_s: Option<u64>,
 }
 
-/// What a compaction did.
+/// The result of a log compaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Compaction)]
 pub struct CompactionReport {
     /// Segments rewritten.
     pub segments: u64,
-    /// Their size in bytes before compaction.
+    /// The size of the rewritten segments before compaction, in bytes.
     pub bytes_before: u64,
-    /// Their size in bytes after compaction.
+    /// The size of the rewritten segments after compaction, in bytes.
     pub bytes_after: u64,
 }

@@ -8,8 +8,8 @@ use utoipa::ToSchema;
 pub struct StopAdvice {
     /// Whether the node may stop, even if its disk never returns. Both lists are then empty.
     pub ok: bool,
-    /// Reasons to stop later. They pass once the cluster is healthy.
+    /// Reasons to postpone the stop. They clear once the cluster is healthy.
     pub obstacles: Vec<String>,
-    /// What fails during the stop even in a healthy cluster, because it is too small.
+    /// Operations that fail during the stop even in a healthy cluster, because it is too small.
     pub downtime: Vec<String>,
 }

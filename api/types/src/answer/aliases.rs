@@ -1,13 +1,13 @@
-//! The aliases that count.
+//! The list of aliases in force.
 
 use super::Word;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// One page of the aliases that count.
+/// One page of the aliases in force.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Aliases {
-    /// In the order of their ids.
+    /// The aliases, sorted by id.
     pub aliases: Vec<AliasShape>,
     /// Where the next page begins; null on the last page.
     pub cursor: Option<String>,
@@ -17,12 +17,12 @@ pub struct Aliases {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = ListedAlias)]
 pub struct AliasShape {
-    /// The record that says so.
+    /// The id of the alias record.
     pub id: String,
-    /// What the names are: `subject` or `predicate`.
+    /// The kind of name: `subject` or `predicate`.
     #[schema(value_type = String, examples("subject"))]
     pub kind: Word,
-    /// The other name.
+    /// The alternative name.
     pub from: String,
     /// The preferred name.
     pub to: String,

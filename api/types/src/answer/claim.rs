@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use utoipa::ToSchema;
 
-/// What a claim says.
+/// The typed value of a claim.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "type", content = "value")]
 pub enum ClaimObject {
@@ -21,10 +21,11 @@ pub enum ClaimObject {
     Boolean(bool),
     /// Another subject.
     Reference(String),
-    /// A type of a later release. It is only read, and the OpenAPI document does not list it.
+    /// A value type from a later release. It is never serialised, and the OpenAPI document omits
+    /// it.
     #[serde(skip_serializing, untagged)]
     Unknown {
-        /// The value as it came.
+        /// The raw JSON value.
         value: Value,
     },
 }
@@ -77,7 +78,7 @@ impl ClaimObject {
     }
 }
 
-/// The value without the quotes of JSON.
+/// Prints the value, without JSON quotes around strings.
 impl fmt::Display for ClaimObject {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let value = self.value();
@@ -96,7 +97,7 @@ impl fmt::Display for ClaimObject {
 pub struct Claim {
     /// The id of the claim.
     pub id: String,
-    /// What it says.
+    /// The claim's value.
     pub object: ClaimObject,
     /// The unit of a number: `meta.unit`, else that of the predicate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -110,26 +111,26 @@ pub struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub stated_predicate: Option<String>,
-    /// The confidence of its authors, 0 to 1.
+    /// The authors' confidence in the claim, 0 to 1.
     #[schema(value_type = f64)]
     pub confidence: Decimal,
     /// The tier that the claim declares.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("community"))]
     pub source_class: Option<Word>,
-    /// The tier of the source that it cites, if known.
+    /// The tier of the cited source, if known.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("community"))]
     pub source_tier: Option<Word>,
-    /// The strongest tier that its authors may use (the weakest of these, with several authors);
-    /// omitted if they may use every tier.
+    /// The strongest tier that all of the claim's authors may use; omitted if they may use every
+    /// tier.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("community"))]
     pub granted_tier: Option<Word>,
     /// The tier that counts: the weakest of `source_class`, `source_tier` and `granted_tier`.
     #[schema(value_type = String, examples("community"))]
     pub effective_tier: Word,
-    /// The trust in its least trusted author, 0 to 1.
+    /// The trust in the claim's least trusted author, 0 to 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub trust: Option<Decimal>,
@@ -145,15 +146,15 @@ pub struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub weight: Option<Decimal>,
-    /// The index of its value in `values`.
+    /// The index of the claim's value in `values`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub value_row: Option<usize>,
-    /// Whether it is `supporting` or `opposing` the winner.
+    /// Whether the claim is `supporting` or `opposing` the winner.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("supporting"))]
     pub stance: Option<Word>,
-    /// Under `evidence`, the learned reliability of its most reliable author.
+    /// Under `evidence`, the learned reliability of the claim's most reliable author.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub reliability: Option<ShownReliability>,
@@ -166,11 +167,12 @@ pub struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("proposed"))]
     pub lifecycle: Option<Word>,
-    /// Its authors, ascending.
+    /// The public keys of the claim's authors, ascending.
     pub authors: Vec<String>,
     /// When its authors made the claim, by their own account, in milliseconds since the Unix epoch.
     pub timestamp: u64,
-    /// If an edition confirms it. `timestamp` and `source_hash` are then those of the edition.
+    /// Present if an edition confirms the claim. `timestamp` and `source_hash` then come from the
+    /// edition.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub confirmed: Option<ShownConfirmation>,
@@ -178,39 +180,40 @@ pub struct Claim {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub timestamp_counted: Option<u64>,
-    /// When a node accepted it: `<ms>.<counter>`.
+    /// When a node accepted the claim: `<ms>.<counter>`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub received_at: Option<String>,
-    /// The first moment at which it holds, as signed: a small number may be a day code.
+    /// The start of the claim's validity, as signed. A small number may be a day code.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub valid_from: Option<i64>,
-    /// The first moment at which it no longer holds, as signed.
+    /// The exclusive end of the claim's validity, as signed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub valid_to: Option<i64>,
-    /// When it holds, in true dates. Before lens version 6 only with `statements=true`.
+    /// The claim's validity period, with day codes decoded to dates. Before lens version 6, present
+    /// only with `statements=true`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
-    /// The claim it follows.
+    /// The id of the claim that this one follows.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub parent_hash: Option<String>,
-    /// The source it cites.
+    /// The id of the cited source.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub source_hash: Option<String>,
-    /// True if none of its authors signed that source: the claim is their word, not the source's.
-    /// Before lens version 6 only with `statements=true`.
+    /// True if none of the claim's authors signed the cited source, so the claim is second-hand.
+    /// Before lens version 6, present only with `statements=true`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cites: bool,
-    /// The epoch it belongs to.
+    /// The id of the claim's epoch.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub epoch: Option<String>,
-    /// The image it is about.
+    /// The hash of the image that the claim is about.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub visual_hash: Option<String>,
@@ -219,7 +222,7 @@ pub struct Claim {
     pub meta: BTreeMap<String, String>,
 }
 
-/// The edition that confirms a claim, and what the claim itself signs.
+/// The edition that confirms a claim, with the claim's original timestamp and source.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ShownConfirmation {
     /// The id of the edition.
@@ -233,7 +236,7 @@ pub struct ShownConfirmation {
 }
 
 impl Claim {
-    /// Who says what, when, how sure, and how much it counts for.
+    /// Keeps only the fields for `detail=brief`, such as the value, authors, time and weight.
     pub fn in_brief(self) -> Self {
         let Self {
             id,

@@ -13,41 +13,41 @@ use utoipa::ToSchema;
 pub struct ContestedList {
     /// The questions, and how many there are.
     pub result: ContestedResult,
-    /// What names them, and where the list goes on.
+    /// Metadata of the result, including the cursor for the next page.
     pub meta: ContestedMeta,
 }
 
 /// Contested questions, and their number.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ContestedResult<A = Answer> {
-    /// Conflicts of substance first, and of each kind the most contested.
+    /// The questions: conflicts of substance first, and within each kind the most contested first.
     #[schema(value_type = Vec<ListedConflict>)]
     pub questions: Vec<ListedConflict<A>>,
-    /// How many there are on all pages.
+    /// The number of contested questions on all pages.
     pub total: u64,
-    /// How many there are with each `kind`.
+    /// The number of contested questions by `kind`.
     pub counts: ConflictCounts,
 }
 
 /// How many questions have a conflict of each kind.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ConflictCounts {
-    /// The claims say different things.
+    /// Questions whose claims state different things.
     pub substance: u64,
-    /// They state numbers that are close.
+    /// Questions whose claims state numbers that are close.
     pub near_numbers: u64,
-    /// They spell one value differently.
+    /// Questions whose claims spell one value differently.
     pub spelling: u64,
 }
 
 /// A question on which claims differ.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ListedConflict<A = Answer> {
-    /// What the question is about.
+    /// The subject of the question.
     pub subject: String,
     /// The predicate.
     pub predicate: String,
-    /// The most contested period, unless that is of claims without one.
+    /// The most contested period; omitted if the claims in it have no validity period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
@@ -71,30 +71,30 @@ pub struct ListedConflict<A = Answer> {
     pub answer: A,
     /// The answer of the default lens.
     pub holds: HeldAnswer,
-    /// The first 100 values with their support under that lens, as `/v1/query` gives them.
+    /// The first 100 values with their support under the default lens, as `/v1/query` gives them.
     #[serde(default)]
     pub values: Vec<SupportedValue>,
-    /// How many more values there are.
+    /// How many values were omitted from `values`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub values_left_out: Option<usize>,
-    /// With `role=decides`, that answer without the author's claims.
+    /// With `role=decides`, the default lens's answer without the author's claims.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub without: Option<HeldAnswer>,
 }
 
-/// What stands beside a page of contested questions.
+/// Metadata for a page of contested questions.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ContestedMeta {
-    /// The names, and the cursor.
+    /// The names of sources and authors, and the cursor.
     #[serde(flatten)]
     pub page: PageMeta,
     /// How complete the list is.
     pub survey: SurveyProgress,
 }
 
-/// What names the claims of a page, and where the next page begins.
+/// The names of a page's sources and authors, and the cursor for the next page.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct PageMeta {
     /// Where the next page begins; null on the last page.
@@ -104,31 +104,32 @@ pub struct PageMeta {
     pub sources: BTreeMap<String, Arc<NamedSource>>,
     /// With `names`, the self-declared names of the authors on this page, by id.
     pub agents: BTreeMap<String, String>,
-    /// True if a node has lost records, or if a token's write is out of reach.
+    /// True if a node has lost records, or a write named by the request's write token is
+    /// unreachable.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
 }
 
-/// How far the node's summary of all disputes is. Each request advances it.
+/// The progress of the survey, the node's summary of all disputes. Each request advances it.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
 pub struct SurveyProgress {
-    /// Whether it reflects all records. If not, ask again.
+    /// Whether the survey reflects all records. If not, repeat the request.
     pub complete: bool,
-    /// How often the node has gone over all questions.
+    /// How many passes over all questions the node has made.
     pub passes: u32,
-    /// How many questions it has read since the last pass began.
+    /// How many questions the node has read since the last pass began.
     pub questions_checked: u64,
-    /// Whether there are more disputes or authors than the node keeps, or a question was not read
-    /// whole.
+    /// Whether there are more disputes or authors than the node keeps, or a question was only
+    /// partly read.
     pub truncated: bool,
 }
 
 /// One page of the authors.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct AuthorList {
-    /// By learned weight, then by the share of disputes won.
+    /// The authors, sorted by learned weight, then by the share of disputes won.
     pub authors: Vec<AuthorSummary>,
-    /// How many there are on all pages.
+    /// The number of authors on all pages.
     pub total: u64,
     /// Where the next page begins; null on the last page.
     pub cursor: Option<String>,
@@ -136,66 +137,68 @@ pub struct AuthorList {
     pub survey: SurveyProgress,
 }
 
-/// How an author fares.
+/// An author's reliability and results in disputes.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct AuthorSummary {
-    /// Its key.
+    /// The author's public key.
     pub agent_id: String,
-    /// What it calls itself. Anybody can take any name.
+    /// The author's self-declared name. Anybody can take any name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub name: Option<String>,
-    /// A source that it signed, and cites.
+    /// A source that the author both signed and cites.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub source: Option<CitedSource>,
-    /// What was learned of it; omitted before any learning.
+    /// The author's learned reliability; omitted before any learning.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub reliability: Option<ShownReliability>,
-    /// On how many disputed questions it supports the answer.
+    /// The number of disputed questions on which the author supports the answer.
     pub wins: u64,
-    /// The disputes in which its value ties with an opposing one. They are neither won nor lost.
+    /// The number of disputes in which the author's value ties with an opposing one. They are
+    /// neither won nor lost.
     #[serde(default)]
     pub ties: u64,
-    /// On how many it opposes the answer.
+    /// The number of disputed questions on which the author opposes the answer.
     pub losses: u64,
-    /// How many answers would be another without it, of those on which authors differ.
+    /// The number of disputed questions whose answer would change without this author.
     pub decides: u64,
-    /// How many questions only it answers.
+    /// The number of questions that only this author answers.
     pub alone: u64,
 }
 
 /// A source, with its id.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct CitedSource {
-    /// The id of its record.
+    /// The id of the source record.
     pub id: String,
-    /// Its title, address and tier.
+    /// The source's title, URL and tier.
     #[serde(flatten)]
     pub named: NamedSource,
 }
 
-/// One author, and those that side with it.
+/// An author, and the other authors who tend to agree with it.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct AuthorProfile {
-    /// The author; null if the survey has not come to it yet.
+    /// The author; null if the survey has not reached it yet.
     pub author: Option<AuthorSummary>,
-    /// Up to ten others: those that share the most losing values with it first.
+    /// Up to ten other authors, sorted by how many losing values they share with this author.
     pub resembles: Vec<SimilarAuthor>,
     /// How complete the figures are.
     pub survey: SurveyProgress,
 }
 
-/// An author that meets another in disputes.
+/// An author who has claims on the same disputed questions as the profiled author.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct SimilarAuthor {
     /// The author.
     pub author: AuthorSummary,
-    /// On how many disputed questions both have a claim.
+    /// The number of disputed questions on which both authors have a claim.
     pub shared: u64,
-    /// On how many of these they agree.
+    /// The number of shared questions on which the two authors agree.
     pub agreed: u64,
-    /// On how many they agree on a value that loses, which independent sources rarely do.
+    /// The number of shared questions on which both state the same losing value, which independent
+    /// sources rarely do.
     pub agreed_losing: u64,
 }

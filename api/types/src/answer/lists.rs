@@ -1,43 +1,44 @@
-//! Lists in an answer: the order of the values that hold, and the statements that compete.
+//! List-valued answers: the order of the winning values, and the competing statements.
 
 use super::{Claim, ClaimObject, Decided, Decimal, Tier};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The order of the values that hold. Before lens version 6 only with `statements=true`.
+/// The order of the winning values. Before lens version 6, present only with `statements=true`.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct HeldList {
-    /// The claims that hold, in the order of their list and with its repeats. Omitted if they are
-    /// just `winner`, then `beside`.
+    /// The winning claims in list order, including duplicates. Omitted if they equal `winner`
+    /// followed by `beside`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub held: Option<Vec<Claim>>,
-    /// True if the order counts: the same values in another order are another answer.
+    /// True if order matters: the same values in another order are a different answer.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ordered: bool,
 }
 
-/// All that some authors state on a question.
+/// A complete list of values that one or more authors state on a question.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ShownStatement {
-    /// The values in the order of their list, with its repeats: the first thousand.
+    /// The first 1,000 values in list order, including duplicates.
     pub values: Vec<ListedValue>,
-    /// How many more there are.
+    /// How many values were omitted from `values`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub values_left_out: Option<usize>,
-    /// True if the order counts.
+    /// True if the order of the values matters.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub ordered: bool,
-    /// The weighted share of authors that state it, 0 to 1; null if no author has any weight.
+    /// The weighted share of authors who make this statement, 0 to 1; null if no author has any
+    /// weight.
     #[schema(value_type = Option<f64>)]
     pub share: Option<Decimal>,
-    /// The sum of its authors' weights.
+    /// The total weight of the statement's authors.
     #[schema(value_type = f64)]
     pub weight: Decimal,
-    /// The authors that state it, ascending.
+    /// The authors who make this statement, ascending.
     pub authors: Vec<String>,
-    /// The ids of their claims, list by list.
+    /// The ids of the authors' claims, one list after another.
     pub claims: Vec<String>,
 }
 
@@ -46,7 +47,7 @@ pub struct ShownStatement {
 pub struct ListedValue {
     /// The value.
     pub object: ClaimObject,
-    /// The unit of a number: that of its claim, else that of the predicate.
+    /// The unit of a number, from its claim or else from the predicate's definition.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("kg"))]
     pub unit: Option<String>,
@@ -66,14 +67,14 @@ impl HeldList {
 }
 
 impl Decided {
-    /// The claims that hold, in the order of their list and with its repeats.
+    /// The winning claims in list order, including duplicates.
     pub fn held(&self) -> impl Iterator<Item = &Claim> + Clone {
         self.list.or(self.winner.as_ref(), &self.beside)
     }
 }
 
 impl Tier {
-    /// The claims that hold in the tier, in the order of their list and with its repeats.
+    /// The tier's winning claims in list order, including duplicates.
     pub fn held(&self) -> impl Iterator<Item = &Claim> + Clone {
         self.list.or(Some(&self.winner), &self.beside)
     }

@@ -1,4 +1,4 @@
-//! What a node answers to clients. A field that a released node does not send has a default.
+//! Response types of the client API. Fields that an older node does not send have defaults.
 
 mod aliases;
 mod claim;

@@ -9,14 +9,14 @@ use utoipa::ToSchema;
 pub struct AnswerHistory {
     /// The steps.
     pub result: HistoryResult,
-    /// What names their claims, and where the history goes on.
+    /// The names of sources and authors, and the cursor for the next page.
     pub meta: PageMeta,
 }
 
 /// Steps of a history.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct HistoryResult {
-    /// The latest first.
+    /// The steps, latest first.
     pub steps: Vec<HistoryStep>,
     /// True if the question has more than 100,000 claims or 32 MiB, so that steps may be missing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -26,19 +26,20 @@ pub struct HistoryResult {
 /// A moment at which a question got a statement or a retraction, or its answer changed.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct HistoryStep {
-    /// When that was accepted, `<ms>.<counter>`: a query with this `as_of` gives the answer.
+    /// When the step was accepted, `<ms>.<counter>`. A query with this `as_of` gives its answer.
     #[schema(examples("1785000000000.0"))]
     pub as_of: String,
-    /// Whether other values hold than just before.
+    /// Whether this step changed the winning values.
     pub changed: bool,
-    /// The answer from then on.
+    /// The answer after this step.
     pub holds: HeldAnswer,
-    /// `claim`, `retraction`, or `other`: a vote, learning, a ruling, the end of a period.
+    /// The cause of the step: `claim`, `retraction`, or `other` (a vote, learning, a ruling or the
+    /// end of a period).
     #[schema(value_type = String, examples("claim"))]
     pub cause: Word,
     /// The first twenty claims that were made or retracted.
     pub claims: Vec<StepClaim>,
-    /// How many more there were.
+    /// How many claims were omitted from `claims`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub claims_left_out: Option<usize>,
@@ -49,21 +50,21 @@ pub struct HistoryStep {
 pub struct StepClaim {
     /// The id of the claim.
     pub id: String,
-    /// What it says.
+    /// The claim's value.
     pub object: ClaimObject,
     /// The unit of a number.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("kg"))]
     pub unit: Option<String>,
-    /// Its authors, ascending.
+    /// The public keys of the claim's authors, ascending.
     pub authors: Vec<String>,
-    /// When they made it, by their own account, in milliseconds since the Unix epoch.
+    /// The timestamp that the authors signed, in milliseconds since the Unix epoch.
     pub timestamp: u64,
-    /// The source that it cites.
+    /// The id of the cited source.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub source_hash: Option<String>,
-    /// True if none of its authors signed that source.
+    /// True if none of the claim's authors signed the cited source.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cites: bool,
 }
@@ -73,21 +74,21 @@ pub struct StepClaim {
 pub struct AnswerChanges {
     /// The changes.
     pub result: ChangesResult,
-    /// Between which times, and where the list goes on.
+    /// The two times compared, and the cursor for the next page.
     pub meta: ChangesMeta,
 }
 
 /// Changed answers, and their number on this page.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct ChangesResult {
-    /// In the order of subject and predicate.
+    /// The changes, sorted by subject and predicate.
     pub changes: Vec<ChangedAnswer>,
-    /// How many of each kind.
+    /// The number of changes of each kind.
     pub counts: ChangeCounts,
-    /// Without `valid_at`, the changes in other periods than the present one, in the same order.
+    /// Without `valid_at`, the changes in periods other than the present, sorted like `changes`.
     #[serde(default)]
     pub periods: Vec<ChangedAnswer>,
-    /// How many of these are of each kind.
+    /// The number of changes of each kind in `periods`.
     #[serde(default)]
     pub period_counts: ChangeCounts,
     /// How many questions were compared for this page.
@@ -97,11 +98,11 @@ pub struct ChangesResult {
 /// How many answers changed in each way.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ChangeCounts {
-    /// Nothing held before.
+    /// Questions that had no answer before.
     pub new: u64,
-    /// Other values hold.
+    /// Questions whose winning values changed.
     pub changed: u64,
-    /// Nothing holds any more.
+    /// Questions that no longer have an answer.
     pub gone: u64,
     /// How many of the compared answers are ties at the later time; omitted if none is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -122,23 +123,23 @@ impl std::ops::AddAssign for ChangeCounts {
     }
 }
 
-/// The answer of `GET /v1/changes/count`.
+/// The response of `GET /v1/changes/count`.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct CountedChanges {
-    /// The counts on the subjects of this page. Each period of a question counts.
+    /// The counts for this page's subjects. Each period of a question is counted separately.
     pub result: ChangeCounts,
-    /// The later time, and where the next page begins.
+    /// The later of the two times compared, and the cursor for the next page.
     pub meta: super::TableMeta,
 }
 
-/// An answer at two times.
+/// The answer to a question before and after a change.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ChangedAnswer {
-    /// What the question is about.
+    /// The subject of the question.
     pub subject: String,
     /// The predicate.
     pub predicate: String,
-    /// In `periods`, the one in which it changed.
+    /// For an entry of `periods`, the period in which the answer changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
@@ -151,7 +152,7 @@ pub struct ChangedAnswer {
     pub after: HeldAnswer,
 }
 
-/// What stands beside a page of changes.
+/// Metadata for a page of changes.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ChangesMeta {
     /// The earlier time, `<ms>.<counter>`.
@@ -160,18 +161,18 @@ pub struct ChangesMeta {
     pub to: String,
     /// Where the next page begins; null on the last page. A page before that may be empty.
     pub cursor: Option<String>,
-    /// True if records are lost, damaged, out of reach or too many on a question, or if a search
-    /// index lacks the latest claims.
+    /// True if records are lost, damaged or unreachable, a question has too many claims, or a
+    /// search index lacks the latest claims.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
 }
 
-/// What holds on a question, and why.
+/// The winning values of a question, with an explanation.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct HeldAnswer {
-    /// The first 100 values that hold, in the order of their list; empty if nothing holds.
+    /// The first 100 winning values, in list order; empty if there is no answer.
     pub values: Vec<ClaimObject>,
-    /// How many more hold.
+    /// How many winning values were omitted from `values`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub values_left_out: Option<usize>,

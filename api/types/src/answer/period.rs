@@ -1,4 +1,4 @@
-//! A period of validity as clients are told it.
+//! A validity period, as shown to clients.
 
 use crate::time::{period, valid_time, valid_time_text};
 use model::ValidTime;
@@ -10,24 +10,24 @@ use utoipa::ToSchema;
 /// A period of validity. Clients show its label, and send its other fields back as they are.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ShownPeriod {
-    /// For people: as a source wrote it, else its year or its ends.
+    /// A human-readable label: the source's name for the period, or else its year or its bounds.
     #[schema(examples("2019"))]
     pub label: String,
-    /// Its first moment, in milliseconds since the Unix epoch; omitted if it has no beginning.
+    /// The start of the period, in milliseconds since the Unix epoch; omitted if unbounded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub valid_from: Option<i64>,
-    /// The first moment after it; omitted if it has no end.
+    /// The exclusive end of the period; omitted if unbounded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub valid_to: Option<i64>,
-    /// A moment in it, as the parameter `valid_at` takes one.
+    /// A time within the period, in the format of the `valid_at` parameter.
     #[schema(examples("2019-01-01T00:00:00Z"))]
     pub valid_at: String,
 }
 
 impl ShownPeriod {
-    /// A validity under the name that a source gave it, if one did. Nothing for all time.
+    /// Describes a validity period, labelled `name` if given. Returns `None` if it is unbounded.
     pub fn of(validity: Validity, name: Option<&str>) -> Option<Self> {
         Some(Self {
             valid_at: moment_text(validity)?,
@@ -37,7 +37,8 @@ impl ShownPeriod {
         })
     }
 
-    /// The inverse of [`ShownPeriod::of`]; nothing if it is empty, or an end is out of range.
+    /// The inverse of [`ShownPeriod::of`]; `None` if the period is empty or a bound is out of
+    /// range.
     pub fn validity(&self) -> Option<Validity> {
         let end = |ms: Option<i64>| ms.map_or(Some(None), |ms| ValidTime::from_ms(ms).map(Some));
         Validity::new(end(self.valid_from)?, end(self.valid_to)?).ok()
@@ -46,7 +47,7 @@ impl ShownPeriod {
 
 fn label(validity: Validity) -> String {
     let text = |time| valid_time_text(time).replace("T00:00:00Z", "");
-    // A `valid_from` of 0 is the first day code, and was meant as no beginning.
+    // A signed `valid_from` of 0 decodes as the earliest day code, but was meant as unbounded.
     let from = validity.from().filter(|from| *from > ValidTime::MIN);
     match (from.map(text), validity.to().map(text)) {
         (None, None) => "always".to_owned(),
@@ -59,8 +60,8 @@ fn label(validity: Validity) -> String {
     }
 }
 
-/// A text that `valid_at` reads as a moment of the period. It reads the first twelve minutes of
-/// 1970 as day codes, so a moment beside them is taken where there is one.
+/// Formats a time within the period for `valid_at`. That parameter interprets the first twelve
+/// minutes of 1970 as day codes, so they are avoided if possible.
 fn moment_text(validity: Validity) -> Option<String> {
     let moment = validity.moment()?;
     let mut texts = [moment, ValidTime::EPOCH, AFTER_DAY_CODES]

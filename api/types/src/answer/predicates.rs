@@ -7,7 +7,7 @@ use utoipa::ToSchema;
 /// The predicates that curators defined.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Predicates {
-    /// In the order of their names.
+    /// The definitions, sorted by predicate name.
     pub predicates: Vec<PredicateShape>,
 }
 
@@ -21,18 +21,18 @@ pub struct PredicateShape {
     /// retracted.
     #[schema(value_type = String, examples("many"))]
     pub cardinality: Word,
-    /// What it means.
+    /// A description of the predicate's meaning.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub description: String,
-    /// The type of its values: `Text`, `Number`, `Boolean` or `Reference`.
+    /// The type of the predicate's values: `Text`, `Number`, `Boolean` or `Reference`.
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("Number"))]
     pub object_type: Option<Word>,
-    /// The unit of its values.
+    /// The unit of the predicate's values.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schema(examples("mg"))]
     pub unit: String,
-    /// The lens of queries that name none.
+    /// The lens to use when a query specifies none.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("recency"))]
     pub lens: Option<Word>,
@@ -48,8 +48,8 @@ pub struct PredicateShape {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("median"))]
     pub aggregate: Option<Word>,
-    /// The record that says so.
+    /// The id of the definition's record.
     pub id: String,
-    /// Who signed it.
+    /// The agents who signed the definition.
     pub authors: Vec<String>,
 }

@@ -1,4 +1,4 @@
-//! The answer to a write.
+//! The response to a write.
 
 use super::Word;
 use crate::admin::AckScope;
@@ -17,7 +17,7 @@ pub struct Receipt {
     pub status: Word,
     /// A lower bound on the number of distinct nodes on which the record is durable.
     pub copies: u16,
-    /// Where these copies are; absent in a cluster with one zone.
+    /// How the copies are spread over zones; absent in a cluster with one zone.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ack: Option<AckScope>,
@@ -26,8 +26,9 @@ pub struct Receipt {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("1785000000000.0"))]
     pub received_at: Option<String>,
-    /// Send it as the header `stemedb-write-token`, and any node shows this write. Of many lines
-    /// only some have one, which also stands for all lines before. The last accepted line has one.
+    /// Send this token in the header `stemedb-write-token` to read this write from any node. In a
+    /// batch, only some lines have a token, which also covers all earlier lines. The last accepted
+    /// line always has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub write_token: Option<String>,
@@ -50,11 +51,11 @@ pub struct Receipt {
 #[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Effect)]
 pub struct WriteEffect {
-    /// Whether it counts in answers; for a claim, in those about its own period.
+    /// Whether the record counts in answers. For a claim, this refers to its own validity period.
     pub counts: bool,
     /// A human-readable explanation.
     pub explanation: String,
-    /// The author's earlier claims that it replaces, up to about 20.
+    /// The author's earlier claims that the record replaces, up to about 20.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub replaces: Vec<ReplacedClaim>,
     /// For a claim with the meta key `decision`: whether a curator signed it. If not, it is an
@@ -68,7 +69,7 @@ pub struct WriteEffect {
 pub struct ReplacedClaim {
     /// The id of the claim.
     pub id: String,
-    /// Its value, as human-readable text.
+    /// The claim's value, as human-readable text.
     pub value: String,
     /// When the claim was made, in milliseconds since the Unix epoch.
     pub timestamp: u64,
@@ -103,7 +104,7 @@ impl From<StorageProof> for NodeSignature {
 }
 
 impl Receipt {
-    /// The receipt with the effect of its record, and the signatures of the nodes that store it.
+    /// Adds the record's effect, and the signatures of the nodes that store it.
     pub fn with(self, effect: Option<WriteEffect>, proofs: Vec<StorageProof>) -> Self {
         Self {
             effect,
@@ -124,7 +125,7 @@ impl WriteEffect {
         }
     }
 
-    /// No effect, for this reason.
+    /// Describes a record that has no effect, for the given reason.
     pub fn none(because: impl std::fmt::Display) -> Self {
         Self::of(false, format!("Recorded, without effect: {because}."))
     }

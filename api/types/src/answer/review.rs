@@ -14,21 +14,22 @@ use utoipa::ToSchema;
 pub struct ReviewAnswer {
     /// The questions, the estimate and the proposals.
     pub result: ReviewResult,
-    /// How the table was read, and what it lacks.
+    /// Metadata of the table scan, including any gaps.
     pub meta: TableMeta,
 }
 
-/// What to judge, and what has come of it.
+/// The next questions to judge, and the results of the review so far.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReviewResult {
     /// The next questions, in the order in which to judge them.
     pub questions: Vec<ReviewQuestion>,
-    /// How many more were drawn that cannot be judged: they have too many claims or choices, or a
+    /// How many sampled questions were skipped, because they have too many claims or choices, or a
     /// decision would also overrule a shorter period.
     pub questions_left_out: u64,
-    /// How often the answers are right.
+    /// The estimated accuracy of the answers.
     pub estimate: ReviewEstimate,
-    /// `judge_more`, `enough` if more would hardly narrow the interval, or `nothing_left`.
+    /// The next step: `judge_more`, `enough` (more judgements would barely narrow the interval) or
+    /// `nothing_left`.
     #[schema(value_type = String, examples("judge_more"))]
     pub advice: Word,
     /// The estimate and the advice, for people.
@@ -37,96 +38,97 @@ pub struct ReviewResult {
     pub proposals: Vec<ReviewProposal>,
 }
 
-/// A question that was drawn at random. To judge it, carry out the act `decide` for its period, and
-/// give each claim its `sample` in `meta`.
+/// A randomly sampled question. To judge it, perform the act `decide` for its period, and copy
+/// `sample` into each claim's `meta`.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReviewQuestion {
     /// The subject, under its preferred name.
     pub subject: String,
     /// The predicate.
     pub predicate: String,
-    /// Omitted for all time.
+    /// The validity period; omitted if it is unbounded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
-    /// Names the cells that it was drawn from: `review` for all.
+    /// Identifies the set of cells that the question was sampled from; `review` means all cells.
     #[schema(examples("review"))]
     pub sample: String,
-    /// True if its predicate has many values, or a source states a list.
+    /// True if the predicate has many values, or a source states a list.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub list: bool,
-    /// A few other cells of its row, by which a person can tell what the subject is.
+    /// A few other cells of the same row, to help a person identify the subject.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub about: BTreeMap<String, ResolvedCell>,
-    /// What its sources state, each a value or a list. So as not to sway the judge, nothing tells
-    /// who states a choice, or which one holds.
+    /// The values or lists that the sources state. To avoid bias, neither their sources nor the
+    /// current winner are shown.
     pub choices: Vec<Vec<RequestedValue>>,
 }
 
-/// How often the answers of a table are right.
+/// The estimated accuracy of a table's answers.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReviewEstimate {
-    /// Of all cells; omitted until both strata have a judgement.
+    /// The accuracy over all cells; omitted until both strata have a judgement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub accuracy: Option<ShownAccuracy>,
     /// The cells on which sources disagree.
     pub contested: ShownStratum,
-    /// The other cells.
+    /// The cells on which sources do not disagree.
     pub uncontested: ShownStratum,
     /// How many cells curators have decided. They count as right.
     pub decided: u64,
-    /// How many of these were not read, since there are too many. The rest is a random sample.
+    /// How many decided cells were not read because there are too many. The rest are a random
+    /// sample.
     pub decided_left_out: u64,
     /// How many judgements do not count: they may have shaped the present rules or weights, or were
     /// drawn from other cells.
     pub earlier_judgements: u64,
 }
 
-/// A class of cells, and its sample.
+/// A stratum of cells (contested or uncontested), and the results of its sample.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ShownStratum {
-    /// How many of its cells no curator has decided.
+    /// How many of the stratum's cells no curator has decided.
     pub open: u64,
-    /// How many judgements count.
+    /// How many judgements are used for the estimate.
     pub judged: u64,
-    /// In how many of them the answer would have been right by itself.
+    /// How many judgements found that the answer was already right.
     pub right: u64,
-    /// Of the open cells; omitted without any, or without a judgement.
+    /// The accuracy of the undecided cells; omitted if there are none, or no judgements.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub accuracy: Option<ShownAccuracy>,
 }
 
-/// A share of right answers, from 0 to 1.
+/// The estimated share of correct answers, from 0 to 1, with its confidence interval.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ShownAccuracy {
-    /// The likeliest.
+    /// The point estimate.
     #[schema(value_type = f64)]
     pub estimate: Decimal,
-    /// The lower end of its 95 % confidence interval.
+    /// The lower end of the 95 % confidence interval.
     #[schema(value_type = f64)]
     pub low: Decimal,
-    /// The upper end.
+    /// The upper end of the 95 % confidence interval.
     #[schema(value_type = f64)]
     pub high: Decimal,
 }
 
-/// A rule or a tolerance.
+/// A rule or tolerance that the review's judgements suggest.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ReviewProposal {
-    /// Its predicate.
+    /// The predicate that the proposal applies to.
     pub predicate: String,
-    /// What it says and why, for people.
+    /// A human-readable description of the proposal and its reason.
     pub explanation: String,
-    /// To accept it, a curator adds `authors` and `timestamp` to this record, and signs it. It
-    /// keeps what the present rule or definition says of other things.
+    /// To accept the proposal, a curator adds `authors` and `timestamp` to this record, and signs
+    /// it. The record keeps the other settings of the current rule or definition.
     #[schema(value_type = Object)]
     pub record: Map<String, Value>,
 }
 
 impl ReviewEstimate {
-    /// Of a tally in which all decided cells were read, and all judgements count.
+    /// Builds the estimate from a tally, assuming that no decided cell or judgement was skipped.
     pub fn of(tally: ReviewTally) -> Self {
         let stratum = |tally: StratumTally| ShownStratum {
             open: tally.open,
@@ -168,9 +170,9 @@ pub struct DecisionList {
 /// The decisions of a page.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct DecisionsResult {
-    /// The newest first.
+    /// The decisions, newest first.
     pub decisions: Vec<ListedDecision>,
-    /// How many there are on all pages.
+    /// The number of decisions on all pages.
     pub total: u64,
 }
 
@@ -181,26 +183,26 @@ pub struct ListedDecision {
     pub subject: String,
     /// The predicate.
     pub predicate: String,
-    /// Omitted for all time.
+    /// The validity period; omitted if it is unbounded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
-    /// What holds by it.
+    /// The answer that results from the decision.
     pub holds: HeldAnswer,
     /// Who decided, and why.
     pub decision: ShownDecision,
-    /// When it was accepted, in milliseconds since the Unix epoch.
+    /// When the decision was accepted, in milliseconds since the Unix epoch.
     pub decided_at: u64,
-    /// Retract all of these to undo it.
+    /// The decision's records. Retract all of them to undo it.
     pub records: Vec<DecidingRecord>,
 }
 
 /// A claim or a gold standard that is part of a decision.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct DecidingRecord {
-    /// Its id.
+    /// The record's id.
     pub id: String,
-    /// The subject that its retraction names; omitted for a gold standard.
+    /// The subject to name when retracting the record; omitted for a gold standard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub subject: Option<String>,

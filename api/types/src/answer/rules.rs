@@ -5,10 +5,10 @@ use model::lens::KnownRule;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The rules that count.
+/// The rules in force.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct RuleList {
-    /// By predicate, and then by prefix.
+    /// The rules, sorted by predicate and then by prefix.
     pub rules: Vec<ShownRule>,
 }
 
@@ -19,11 +19,11 @@ pub struct ShownRule {
     pub id: String,
     /// The predicate.
     pub predicate: String,
-    /// The subject on which, and below which, it applies; omitted for all subjects.
+    /// The rule applies to this subject and those below it; omitted for all subjects.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub prefix: Option<String>,
-    /// The keys of the authors to believe, the best first.
+    /// The public keys of the preferred authors, best first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<String>,
     /// The value to take where `sources` do not decide: `newest`, `largest`, `smallest` or
@@ -31,24 +31,24 @@ pub struct ShownRule {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("newest"))]
     pub fallback: Option<Word>,
-    /// `strict` if sources and fallback go before the evidence; omitted if they only break ties.
+    /// `strict` if `sources` and `fallback` override the evidence; omitted if they only break ties.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("strict"))]
     pub order: Option<Word>,
-    /// Sets of values that mean the same, each with the one to show first.
+    /// Sets of equivalent values. The first value of each set is the one shown.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub synonyms: Vec<Vec<String>>,
-    /// Other predicates whose values come from the same source as that of this one.
+    /// Other predicates whose values are taken from the same source as this predicate's.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub together: Vec<String>,
-    /// The id of a rule under a better name of the predicate, which applies in its place wherever
+    /// The id of a rule on a preferred alias of the predicate. It overrides this rule wherever
     /// aliases are followed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub shadowed_by: Option<String>,
-    /// Who signed it.
+    /// The agents who signed the rule.
     pub authors: Vec<String>,
-    /// When they did, in milliseconds since 1970.
+    /// When the rule was signed, in milliseconds since the Unix epoch.
     pub timestamp: u64,
 }
 

@@ -1,4 +1,4 @@
-//! The answers to searches, and the lists of names in use.
+//! Search responses, and the lists of names in use.
 
 use super::{Answer, Decimal, NamedSource, Word};
 use serde::{Deserialize, Serialize};
@@ -6,53 +6,54 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
-/// What was found.
+/// The response to a search.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct SearchAnswer {
     /// One page of hits.
     pub result: SearchResult,
-    /// How they were found.
+    /// Metadata of the search, including the cursor for the next page.
     pub meta: SearchMeta,
 }
 
-/// Some of what was found.
+/// One page of search hits.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct SearchResult<A = Answer> {
-    /// Best first; newest first if the search has no words.
+    /// The hits, best first; newest first if the search has no words.
     #[schema(value_type = Vec<SearchHit>)]
     pub hits: Vec<SearchHit<A>>,
 }
 
-/// A question on which a claim was found.
+/// A question with a claim that matches the search.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct SearchHit<A = Answer> {
-    /// How well its best claim matches, relative to the other hits of this search.
+    /// How well the best claim matches, relative to the other hits of this search.
     #[schema(value_type = f64)]
     pub score: Decimal,
-    /// Whether that claim matches every search word, exactly or by a variant of it.
+    /// Whether the best claim matches every search word, exactly or by a variant.
     pub all_words: bool,
-    /// True if it matches a word only as the beginning of a longer one, or as misspelt.
+    /// True if a search word matched only as a prefix or after spelling correction.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub guessed: bool,
-    /// With `vector`, its cosine with that claim's vector, if the claim has one.
+    /// With `vector`, the cosine similarity to the best claim's vector, if the claim has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub similarity: Option<Decimal>,
-    /// The id of that claim. It counts in the answer, though another one may have won.
+    /// The id of the best-matching claim. It counts in the answer, though another may have won.
     pub claim: String,
     /// The question with its answer, as `GET /v1/query` gives it.
     #[schema(value_type = Answer)]
     pub answer: A,
-    /// If the answer lists only its strongest claims: where a query continues each list.
+    /// If the answer lists only its strongest claims: the `claims_from` with which a query gets
+    /// more.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub claims_from: Option<usize>,
 }
 
-/// How it was found.
+/// Metadata for a page of search hits.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct SearchMeta {
-    /// How contradictions were resolved.
+    /// The lens that resolved the answers.
     #[schema(value_type = String, examples("authority"))]
     pub lens: Word,
     /// The names of the sources that claims on this page cite (`source_hash`), by id.
@@ -62,30 +63,30 @@ pub struct SearchMeta {
     /// With `names`, the self-declared names of the authors on this page, by id.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub agents: BTreeMap<String, String>,
-    /// True if a node has lost records that this answer may depend on, until other nodes have sent
-    /// them back or an operator has accepted the loss; or if a token's write is out of reach.
+    /// True if a write named by the request's write token is unreachable, or if a node has lost
+    /// records that this answer may depend on. A loss counts until it is repaired or accepted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
     /// True if the latest claims may be missing, because an index or a node has not caught up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub index_behind: bool,
-    /// The words that no claim has, and that were taken as beginnings or as misspelt.
+    /// The search words that occur in no claim, and were treated as prefixes or misspellings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub guessed_words: Vec<String>,
     /// Where the next page begins; null on the last page. A page may be short, or even empty.
     pub cursor: Option<String>,
 }
 
-/// The names in use.
+/// One page of the subjects, predicates, agents or sources in use.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Terms {
-    /// What the claims were grouped by.
+    /// The field by which the claims were grouped.
     #[schema(value_type = String, examples("predicate"))]
     pub by: Word,
-    /// In byte order.
+    /// The names with their counts, in byte order.
     pub terms: Vec<CountedTerm>,
-    /// True if a node has lost records that this answer may depend on, until other nodes have sent
-    /// them back or an operator has accepted the loss; or if a token's write is out of reach.
+    /// True if a write named by the request's write token is unreachable, or if a node has lost
+    /// records that this answer may depend on. A loss counts until it is repaired or accepted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
     /// True if the latest claims may be missing, because an index or a node has not caught up.
@@ -100,13 +101,13 @@ pub struct Terms {
 pub struct CountedTerm {
     /// A subject, a predicate, or the id of an agent or a source.
     pub name: String,
-    /// How many claims have it, including replaced ones.
+    /// How many claims use the name, including replaced ones.
     pub claims: u64,
     /// The title of a source.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub title: Option<String>,
-    /// Where a source was found.
+    /// The URL of a source.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub url: Option<String>,

@@ -1,29 +1,29 @@
-//! How bad a conflict is, by which disputes are sorted. It depends on the conflict alone, so nodes
-//! and commands give the same order.
+//! The severity of a conflict, by which disputes are sorted. It depends only on the conflict, so
+//! nodes and commands agree on the order.
 
 use super::{ClaimObject, Conflict, Decimal, Position};
 use model::comparison::{ConflictKind, UNIT_META_KEY};
 use model::units::{UnitConversion, WrittenUnit};
 use std::collections::BTreeSet;
 
-/// More than any conflict weighs within its kind.
+/// The weight step between conflict kinds; larger than any weight within one kind.
 const KIND_WEIGHT: u64 = 2_000_000_000;
-/// The distance of values that have nothing in common and cannot be measured. Such texts are often
-/// two names of one thing, so numbers that lie more than 6 % apart come before them.
+/// The distance assigned to non-numeric values that have nothing in common. Such texts are often
+/// two names for one thing, so numbers more than 6 % apart rank as more severe.
 const UNMEASURED_DISTANCE: f64 = 0.7;
-/// Numbers are as far apart as can be from so many units of their last digit on.
+/// Numbers reach the maximum distance once they differ by this many units of their last digit.
 const FAR_DIGIT_STEPS: f64 = 100.0;
-/// Over so many powers of ten below 100 %, a spread falls to no distance.
+/// A relative spread this many powers of ten below 100 % counts as almost no distance.
 const SPREAD_DECADES: f64 = 4.0;
-/// Texts share so many of their letter triples by chance.
+/// The share of trigrams that unrelated texts have in common by chance.
 const CHANCE_SIMILARITY: f64 = 0.2;
-/// How many values are compared as texts, and how many characters of each.
+/// Limits on text comparison: the number of values, and the characters used from each.
 const TEXTS_MAX: usize = 4;
 const TEXT_CHARS_MAX: usize = 200;
 
 impl Conflict {
-    /// Its place in a list, the greatest first: by its kind, and then by its score times the
-    /// distance of its values.
+    /// Returns the conflict's sort key, where greater is more severe: first by kind, then by the
+    /// score times the distance between the values.
     #[expect(clippy::cast_possible_truncation, reason = "both factors are 0 to 1")]
     pub fn weight(&self, kind: ConflictKind) -> u64 {
         let weaker_kinds = ConflictKind::ALL.iter().filter(|other| **other < kind);
@@ -37,7 +37,7 @@ impl Conflict {
         self.numbers().map_or(1.0, |numbers| spread(&numbers))
     }
 
-    /// From 0 to 1.
+    /// How different the conflicting values are, from 0 to 1.
     fn distance(&self) -> f64 {
         if let Some(numbers) = self.numbers() {
             return number_distance(&numbers);
@@ -57,7 +57,8 @@ impl Conflict {
         UNMEASURED_DISTANCE * texts.map_or(1.0, |texts| text_distance(&texts))
     }
 
-    /// All values and their variants in one unit, if they are numbers that convert to it.
+    /// Converts all values and their variants to one unit; `None` unless all are convertible
+    /// numbers.
     fn numbers(&self) -> Option<Vec<f64>> {
         let common = unit_of(self.values.first()?);
         let converted = |(object, unit): (&ClaimObject, &str)| {
@@ -78,13 +79,13 @@ impl Conflict {
     }
 }
 
-/// Under lens version 4, only the `meta` of its claims tells the unit of a value.
+/// Returns a value's unit. Under lens version 4, it is only in the `meta` of the value's claims.
 fn unit_of(value: &Position) -> &str {
     let stated = || value.claims.first()?.meta.get(UNIT_META_KEY);
     (value.unit.as_ref().or_else(stated)).map_or("", String::as_str)
 }
 
-/// From the least to the greatest.
+/// The difference between the largest and the smallest number.
 fn range(numbers: &[f64]) -> f64 {
     let numbers = numbers.iter().copied();
     numbers.clone().fold(f64::NEG_INFINITY, f64::max) - numbers.fold(f64::INFINITY, f64::min)
@@ -98,8 +99,8 @@ fn spread(numbers: &[f64]) -> f64 {
     (range(numbers) / largest).min(1.0)
 }
 
-/// Numbers are far apart if they are so for their size, and also for their digits: elevations of 0
-/// and 5 differ by all of their size, and yet hardly.
+/// The distance between numbers, from 0 to 1. It is large only if they differ both relatively and
+/// by many units of their last digit: elevations of 0 and 5 differ by 100 %, yet are close.
 fn number_distance(numbers: &[f64]) -> f64 {
     let decimals = |number: &f64| {
         let text = number.to_string();
@@ -113,7 +114,7 @@ fn number_distance(numbers: &[f64]) -> f64 {
     for_size.min(for_digits)
 }
 
-/// Of the two that differ most, by Dice's coefficient of their letter triples.
+/// The distance between the two least similar texts, by the Dice coefficient of their trigrams.
 fn text_distance(texts: &[&str]) -> f64 {
     let triples = |text: &&str| {
         let letters = text

@@ -13,11 +13,12 @@ use std::fmt;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
-/// One of a set of words, like a tier. A node borrows it; a reader also takes the words of later
-/// releases.
+/// An enum value as a string, such as a tier. Nodes borrow a static name; clients also accept names
+/// added by later releases.
 pub type Word = Cow<'static, str>;
 
-/// A number as RFC 8785 prints it wherever that is an integer: `11051600`, not `11051600.0`.
+/// A number that prints without a fraction if it is an integer, as in RFC 8785: `11051600`, not
+/// `11051600.0`.
 #[derive(Debug, Clone, Copy, PartialEq, Deserialize)]
 pub struct Decimal(pub f64);
 
@@ -34,7 +35,7 @@ impl Decimal {
         Self(millionths as f64 / 1e6)
     }
 
-    /// The same below zero.
+    /// Converts millionths that may be negative to a decimal.
     #[expect(
         clippy::cast_precision_loss,
         reason = "sums of votes are far below 2^53"
@@ -43,7 +44,7 @@ impl Decimal {
         Self(millionths as f64 / 1e6)
     }
 
-    /// A count as it is.
+    /// Converts a count to a decimal, without scaling.
     #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^53")]
     pub fn of_count(count: u64) -> Self {
         Self(count as f64)
@@ -121,12 +122,12 @@ pub struct Meta {
     /// Questions of this page that are not answered, because a claim on them is damaged on this
     /// node's disk.
     pub damaged: Vec<Unanswered>,
-    /// True if a node has lost records that this answer may depend on, until other nodes have sent
-    /// them back or an operator has accepted the loss; or if a token's write is out of reach.
+    /// True if a write named by the request's write token is unreachable, or if a node has lost
+    /// records that this answer may depend on. A loss counts until it is repaired or accepted.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_be_incomplete: bool,
-    /// True if the node's zone is cut off from the others: their writes of the last `freshness_ms`
-    /// may be missing.
+    /// True if the node's zone is cut off, so other zones' writes from the last `freshness_ms` may
+    /// be missing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stale: bool,
     /// Questions on this page with more claims than one answer can take: only their newest claims
@@ -160,15 +161,15 @@ pub struct Meta {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Source)]
 pub struct NamedSource {
-    /// Its title.
+    /// The source's title.
     pub title: String,
-    /// Where it was found.
+    /// The source's URL.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub url: String,
     /// The tier of the source: no claim that cites it has a stronger one.
     #[schema(value_type = String, examples("expert"))]
     pub source_class: Word,
-    /// Who signed the source. It is never sent: the node checks by it who may see the name.
+    /// The source's signers. Never serialised: the node uses them to decide who may see the name.
     #[serde(skip)]
     pub authors: Vec<AgentId>,
 }
@@ -176,7 +177,7 @@ pub struct NamedSource {
 /// A question on which there are more claims than the answer shows.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct MoreClaims {
-    /// What the question is about.
+    /// The subject of the question.
     pub subject: String,
     /// The predicate.
     pub predicate: String,
@@ -193,12 +194,12 @@ pub struct MoreClaims {
 /// A question with more claims than one answer can take: at most 100,000 claims, or 24 MiB of them.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Abridged {
-    /// What the question is about.
+    /// The subject of the question.
     pub subject: String,
     /// The predicate.
     pub predicate: String,
-    /// How many of its claims do not count. They are the oldest claims of the most prolific
-    /// authors; an earlier `as_of` finds them.
+    /// How many of the question's claims were ignored. They are the oldest claims of the most
+    /// prolific authors; an earlier `as_of` finds them.
     pub claims_left_out: u64,
 }
 
@@ -206,7 +207,7 @@ pub struct Abridged {
 /// without that claim.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Unanswered {
-    /// What the question is about.
+    /// The subject of the question.
     pub subject: String,
     /// The predicate.
     pub predicate: String,
@@ -244,7 +245,7 @@ impl Answer {
         }
     }
 
-    /// The period, if `valid_at` left it to the question.
+    /// The period that `valid_at=each` or `latest` chose, if any.
     pub fn period(&self) -> Option<&ShownPeriod> {
         match self {
             Self::Candidates(answer) => answer.period.as_ref(),
@@ -295,7 +296,7 @@ impl Answer {
 /// All candidates, with no winner chosen.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Candidates {
-    /// What the question is about.
+    /// The subject of the question.
     pub subject: String,
     /// The predicate.
     pub predicate: String,
@@ -303,7 +304,7 @@ pub struct Candidates {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
-    /// Newest first, then by id.
+    /// The candidate claims, newest first and then by id.
     pub candidates: Vec<Claim>,
     /// The claims that were not candidates.
     pub excluded: Vec<Excluded>,
@@ -312,7 +313,7 @@ pub struct Candidates {
 /// The claim that won, and why.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Decided {
-    /// What the question is about.
+    /// The subject of the question.
     pub subject: String,
     /// The predicate.
     pub predicate: String,
@@ -320,7 +321,7 @@ pub struct Decided {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
-    /// The lens that resolved it.
+    /// The lens that resolved the question.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("evidence"))]
     pub lens: Option<Word>,
@@ -334,7 +335,7 @@ pub struct Decided {
     pub reason: Option<Word>,
     /// A human-readable explanation.
     pub explanation: String,
-    /// Who supports it, and who opposes it.
+    /// The support for and opposition to the winner.
     #[serde(flatten)]
     pub support: AnswerSupport,
     /// Other values that hold alongside the winner's without contradicting it, each shown by its
@@ -343,7 +344,7 @@ pub struct Decided {
     #[serde(default)]
     #[schema(required = true)]
     pub beside: Vec<Claim>,
-    /// The order of the values that hold.
+    /// The order of the winning values.
     #[serde(flatten)]
     pub list: HeldList,
     /// The other candidates, best first: those that support the winner, and those that oppose it.
@@ -355,7 +356,7 @@ pub struct Decided {
 /// How contested a question is.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Contested {
-    /// What the question is about.
+    /// The subject of the question.
     pub subject: String,
     /// The predicate.
     pub predicate: String,
@@ -363,7 +364,7 @@ pub struct Contested {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
-    /// With `open=questions`, in how many other periods the question has such a conflict.
+    /// With `open=questions`, the number of other periods in which the question is also contested.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub other_periods: Option<usize>,
@@ -380,7 +381,7 @@ pub struct Contested {
 /// The answer tier by tier.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Layered {
-    /// What the question is about.
+    /// The subject of the question.
     pub subject: String,
     /// The predicate.
     pub predicate: String,
@@ -398,13 +399,13 @@ pub struct Layered {
     pub excluded: Vec<Excluded>,
 }
 
-/// What one tier says.
+/// The answer according to the claims of one tier.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Tier {
     /// The tier.
     #[schema(value_type = String, examples("regulatory"))]
     pub tier: Word,
-    /// Its winner.
+    /// The tier's winning claim.
     pub winner: Claim,
     /// The lens's confidence in the winner, 0 to 1.
     #[schema(value_type = f64)]
@@ -418,7 +419,7 @@ pub struct Tier {
     #[serde(default)]
     #[schema(required = true)]
     pub beside: Vec<Claim>,
-    /// The order of the values that hold.
+    /// The order of the winning values.
     #[serde(flatten)]
     pub list: HeldList,
     /// The other candidates of the tier, best first.
@@ -427,10 +428,10 @@ pub struct Tier {
     pub conflict: Conflict,
 }
 
-/// Values that hold side by side.
+/// The answer of the lens `constraints`: all stated values apply, and none is the winner.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Ruled {
-    /// What the question is about.
+    /// The subject of the question.
     pub subject: String,
     /// The predicate.
     pub predicate: String,
@@ -449,7 +450,7 @@ pub struct Ruled {
 pub struct ConstraintsAnswer {
     /// Depends only on the records: identical on every node for the same parameters and `as_of`.
     pub result: Constraints,
-    /// How this node produced the result; with several questions, what holds for all of them.
+    /// How this node produced the result, combined over all the questions read.
     pub meta: Meta,
 }
 
@@ -459,15 +460,15 @@ pub struct ConstraintsAnswer {
 pub struct Constraints {
     /// The subject that the agent is about to act on.
     pub context: String,
-    /// What must be used: strongest tier first, then nearest to the context.
+    /// The required values: strongest tier first, then nearest to the context.
     pub must_use: Vec<Binding>,
-    /// What must not be used, in the same order.
+    /// The forbidden values, sorted like `must_use`.
     pub forbidden: Vec<Binding>,
     /// Claims that would be binding rules, but are excluded.
     pub excluded: Vec<Unbinding>,
 }
 
-/// One rule.
+/// A rule that requires or forbids one value.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Binding {
     /// The subject of the rule: the context, or a subject above it.
@@ -496,22 +497,22 @@ pub struct Unbinding {
 pub struct Constraint {
     /// The value.
     pub object: ClaimObject,
-    /// The unit of a number: that of its claim, else that of the predicate.
+    /// The unit of a number, from its claim or else from the predicate's definition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("kg"))]
     pub unit: Option<String>,
-    /// The strongest tier that states it.
+    /// The strongest tier that states the value.
     #[schema(value_type = String, examples("regulatory"))]
     pub tier: Word,
-    /// Who states it, as a human-readable sentence.
+    /// A human-readable sentence that says who states the value.
     pub explanation: String,
-    /// The authors that state it, ascending.
+    /// The authors that state the value, ascending.
     pub authors: Vec<String>,
-    /// The claims that state it, strongest first.
+    /// The claims that state the value, strongest first.
     pub claims: Vec<Claim>,
 }
 
-/// Who holds what, and how far they disagree.
+/// The competing values of a question, their authors, and the degree of disagreement.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Conflict {
     /// `silent`, `unanimous`, `agreed` or `contested`.
@@ -525,8 +526,8 @@ pub struct Conflict {
     /// different value, and all have equal weight); null if no author has any weight.
     #[schema(value_type = Option<f64>)]
     pub score: Option<Decimal>,
-    /// Sorts conflicts as `/v1/contested` does, the worst greatest; omitted without a `kind`.
-    /// Before lens version 6 only with `statements=true`.
+    /// The sort key that `/v1/contested` uses, where greater is worse; omitted without a `kind`.
+    /// Before lens version 6, present only with `statements=true`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub severity: Option<u64>,
@@ -534,36 +535,37 @@ pub struct Conflict {
     pub explanation: String,
     /// One row per value, largest share first.
     pub values: Vec<Position>,
-    /// The whole statements that compete, heaviest first; omitted if each is one value or the
-    /// predicate has many. Before lens version 6 only with `statements=true`.
+    /// The competing statements, by descending weight; omitted if each is a single value or the
+    /// predicate has many. Before lens version 6, present only with `statements=true`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub statements: Vec<ShownStatement>,
 }
 
-/// One value and who holds it.
+/// One of the competing values, and the authors who state it.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Position {
     /// The value.
     pub object: ClaimObject,
-    /// The unit of a number: that of its claim, else that of the predicate.
+    /// The unit of a number, from its claim or else from the predicate's definition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("kg"))]
     pub unit: Option<String>,
-    /// Its other spellings, or the numbers within the tolerance.
+    /// Other spellings of the value, or numbers within the tolerance.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variants: Vec<ClaimObject>,
-    /// The unit of each variant, empty for none; omitted if all have that of the value.
+    /// The unit of each variant, empty for none; omitted if all have the value's unit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variant_units: Vec<String>,
-    /// The weighted share of authors that state it, 0 to 1; null if no author has any weight.
+    /// The weighted share of authors that state the value, 0 to 1; null if no author has any
+    /// weight.
     #[schema(value_type = Option<f64>)]
     pub share: Option<Decimal>,
-    /// The sum of its authors' weights.
+    /// The total weight of the authors that state the value.
     #[schema(value_type = f64)]
     pub weight: Decimal,
-    /// The authors that hold it, ascending.
+    /// The authors that state the value, ascending.
     pub authors: Vec<String>,
-    /// The claims that state it and count, newest first.
+    /// The claims that state the value and count, newest first.
     pub claims: Vec<Claim>,
 }
 
@@ -584,16 +586,17 @@ pub struct Excluded {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub retraction_reason: Option<String>,
-    /// The claim that supersedes it, or the epoch that supersedes its own.
+    /// The claim that supersedes this claim, or the epoch that supersedes its epoch.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub superseded_by: Option<String>,
-    /// For an outdated claim, what its authors have stated since.
+    /// For an outdated claim, the newer claim by the same authors.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub outdated_by: Option<String>,
-    /// With `detail=brief` and without `claims`, only the ten newest outdated claims are listed,
-    /// and the ten newest that are not valid. On the oldest of each, how many more there are.
+    /// How many older claims were omitted; set on the oldest one listed. With `detail=brief` and
+    /// without `claims`, only the ten newest `outdated` and ten newest `not_valid` claims are
+    /// listed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub older_left_out: Option<usize>,

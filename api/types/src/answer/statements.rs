@@ -1,47 +1,48 @@
-//! The answer of `GET /v1/statements`.
+//! The response of `GET /v1/statements`.
 
 use super::{CellValue, TableMeta};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// One page of what authors say last.
+/// One page of the authors' latest statements.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct StatementList {
     /// The statements.
     pub result: StatementsResult,
-    /// Their time, and where the next page begins.
+    /// The time of the read, and the cursor for the next page.
     pub meta: TableMeta,
 }
 
 /// The statements on consecutive subjects.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct StatementsResult {
-    /// In the order of their subjects.
+    /// The statements, sorted by subject.
     pub statements: Vec<ListedStatement>,
-    /// Whether an edition can be made from this list: editions count, and it hides no subject.
+    /// Whether an edition can be based on this list: editions are enabled, and no subject is
+    /// hidden.
     pub takes_editions: bool,
 }
 
-/// The cells of a subject in which one author's last claims have the same dates and sources.
+/// The cells of a subject in which one author's latest claims have the same dates and sources.
 #[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ListedStatement {
     /// The subject.
     pub subject: String,
-    /// Who signed the claims, alone.
+    /// The sole author of the claims.
     pub author: String,
-    /// The timestamp that they sign.
+    /// The claims' signed timestamp.
     pub timestamp: u64,
-    /// Their date, which an edition may have changed.
+    /// The claims' effective date, which an edition may have changed.
     pub date: u64,
-    /// The source that they rest on, likewise.
+    /// The claims' effective source, which an edition may have changed.
     pub source_hash: Option<String>,
-    /// Whether they name another one.
+    /// Whether the claims, as signed, cite a source other than `source_hash`.
     pub names_other_source: bool,
     /// The cells.
     pub cells: Vec<ListedCell>,
 }
 
-/// What an author says on one predicate, for one named period or for none.
+/// A summary of an author's claims on one predicate, for one named period or for none.
 #[derive(Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ListedCell {
     /// The predicate.
@@ -49,11 +50,12 @@ pub struct ListedCell {
     /// The name of the period.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub period: String,
-    /// How many of the author's claims there count, or would without its later ones.
+    /// How many of the author's claims in this cell count, or would count without its later claims.
     pub claims: u64,
-    /// How many of its last ones a curator has retracted, quarantined or superseded.
+    /// How many of the author's latest claims a curator has retracted, quarantined or superseded.
     pub overruled: u64,
-    /// A digest of what its last ones say; null unless they are all that it says for their time.
+    /// A digest of the author's latest claims; null if the author also has other claims that apply
+    /// to their period.
     pub digest: Option<String>,
     /// With `values=true`: the claim's text, number or Boolean.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -62,14 +64,15 @@ pub struct ListedCell {
     /// With `values=true`: the unit that the claim states, if any.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub unit: String,
-    /// With `values=true`: true if the claim calls itself a decision.
+    /// With `values=true`: true if the claim is marked as a decision.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub decision: bool,
-    /// With `values=true`: its first moment, in milliseconds since the Unix epoch, if it has one.
+    /// With `values=true`: the start of the claim's validity, if any, in milliseconds since the
+    /// Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub valid_from: Option<i64>,
-    /// Likewise, the first moment after it.
+    /// With `values=true`: the exclusive end of the claim's validity, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub valid_to: Option<i64>,

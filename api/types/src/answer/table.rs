@@ -16,49 +16,49 @@ use utoipa::ToSchema;
 pub struct TableAnswer {
     /// The rows.
     pub result: TableResult,
-    /// How they were read, and what they lack.
+    /// Metadata of the page, including any gaps.
     pub meta: TableMeta,
 }
 
 /// The rows of a page.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct TableResult {
-    /// In the order that was asked for, then by subject and period.
+    /// The rows in the requested order, then by subject and period.
     pub rows: Vec<ResolvedRow>,
 }
 
-/// What holds of a subject in one period.
+/// The resolved values of a subject in one period.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ResolvedRow {
     /// The subject, under its preferred name if aliases are followed.
     pub subject: String,
-    /// Omitted if the row holds wherever no other row of the subject does.
+    /// The row's period; omitted if the row applies whenever no other row of the subject does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub period: Option<ShownPeriod>,
-    /// By predicate. One for which no value holds is omitted.
+    /// The cells by predicate. Predicates without a winning value are omitted.
     pub cells: BTreeMap<String, ResolvedCell>,
 }
 
-/// What holds for a predicate.
+/// The resolved value of one predicate in a row.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ResolvedCell {
     /// A text, a number or a Boolean; an array of them if several hold.
     #[schema(value_type = Value)]
     pub value: CellValue,
-    /// The unit of all its values.
+    /// The unit, if all the cell's values have the same one.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub unit: String,
     /// The unit of each value, if they differ.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub units: Vec<String>,
-    /// True if its texts are references to subjects.
+    /// True if the cell's texts are references to subjects.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub reference: bool,
     /// True if different spellings count as different values.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub exact: bool,
-    /// True if its row has a period and it has none: other rows may repeat it.
+    /// True if the row has a period but this value has none, so other rows may repeat it.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub undated: bool,
     /// True if an opposing value has as much support.
@@ -67,15 +67,16 @@ pub struct ResolvedCell {
     /// With `marks=true`: true if `/v1/contested` would list the question for this period.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub contested: bool,
-    /// With `marks=true`, if a curator's decision or gold standard holds: when that was accepted,
+    /// With `marks=true`, when the winning decision or gold standard was accepted, if there is one,
     /// in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub decided_at: Option<u64>,
-    /// With `sources=true`, the first twenty that support it: by title, or else by agent id.
+    /// With `sources=true`, the first twenty sources that support the value, by title or else by
+    /// agent id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<String>,
-    /// How many more support it.
+    /// How many supporting sources were omitted from `sources`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub sources_left_out: Option<usize>,
@@ -91,11 +92,11 @@ pub enum CellValue {
     Number(Decimal),
     /// True or false.
     Boolean(bool),
-    /// Several of these.
+    /// A list of values.
     List(Vec<Self>),
 }
 
-/// How rows were read.
+/// Metadata for a page of rows: its time, cursor, freshness and gaps.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct TableMeta {
     /// The rows reflect the records accepted up to this time, on all pages.
@@ -103,9 +104,9 @@ pub struct TableMeta {
     pub as_of: String,
     /// Where the next page begins; null on the last one. A page may be short or empty before that.
     pub cursor: Option<String>,
-    /// As in the answer to a query.
+    /// How stale the rows may be, as in a query's `meta.freshness_ms`.
     pub freshness_ms: Option<u64>,
-    /// As in the answer to a query.
+    /// The stable time, as in a query's `meta.stable_at`.
     pub stable_at: Option<String>,
     /// True if a node has lost records that the rows may depend on.
     #[serde(default, skip_serializing_if = "Not::not")]
@@ -113,10 +114,11 @@ pub struct TableMeta {
     /// True if the node's zone is cut off from the others.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub stale: bool,
-    /// What is left out. Add the counts of all pages.
+    /// The rows or questions missing from this page, counted by reason. Sum the counts of all
+    /// pages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gaps: Vec<CountedGap>,
-    /// The predicates of the request for which this page met no value. One that every page lists
+    /// The requested predicates that have no value on this page. A predicate that every page lists
     /// may be misspelt.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub absent: Vec<String>,
@@ -126,52 +128,53 @@ pub struct TableMeta {
     pub read_all: bool,
 }
 
-/// Some rows or questions that a table lacks for one reason.
+/// A count of the rows or questions that a table omits for one reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct CountedGap {
     /// `incomparable`, `undecided`, `damaged`, `abridged` or `too_many_names`.
     pub reason: String,
-    /// How many there are.
+    /// The number of rows or questions affected.
     pub count: u64,
-    /// What is counted, for people.
+    /// A human-readable description of what is counted.
     pub explanation: String,
 }
 
-/// How many rows there are.
+/// The response to a request to count rows.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct RowCountAnswer {
     /// The counts.
     pub result: RowCounts,
-    /// How the rows were read, and what they lack.
+    /// Metadata of the table scan, including any gaps.
     pub meta: TableMeta,
 }
 
-/// The number of rows, in all and by the values of a column.
+/// The number of rows, in total and grouped by the values of a column.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct RowCounts {
     /// How many rows meet the conditions.
     pub rows: u64,
-    /// With `group`, the most frequent value first. A row counts for each value of its list.
+    /// With `group`, the row count for each value, most frequent first. A row with a list counts
+    /// once for each of its values.
     pub groups: Vec<RowGroup>,
-    /// How many more values there are than `limit`.
+    /// How many groups were omitted because of `limit`.
     pub groups_left_out: usize,
 }
 
 /// The rows that share a value.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct RowGroup {
-    /// As the first of them spells it; null for the rows without any.
+    /// The value as the group's first row spells it; null for the rows without a value.
     #[schema(value_type = Value)]
     pub value: Option<CellValue>,
     /// The unit of a number.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub unit: String,
-    /// How many they are.
+    /// The number of rows in the group.
     pub rows: u64,
 }
 
 impl ResolvedRow {
-    /// What it has in a column.
+    /// Returns the row's values in a column.
     pub fn view(&self, column: &TableColumn) -> CellView<'_> {
         let value = match column {
             TableColumn::Subject => Some(ClaimValue::Reference(&self.subject)),
@@ -192,7 +195,7 @@ impl ResolvedRow {
 }
 
 impl ResolvedCell {
-    /// Each of its values, with its unit.
+    /// Iterates over the cell's values with their units.
     pub fn quantities(&self) -> impl Iterator<Item = Quantity<'_>> {
         let items = match &self.value {
             CellValue::List(items) => items,
@@ -226,7 +229,7 @@ impl ResolvedCell {
 }
 
 impl TableMeta {
-    /// Makes it speak of the next page too. By default it speaks of none.
+    /// Merges in the metadata of the next page. Start from `Default`, which covers no page.
     pub fn append(&mut self, mut next: Self) {
         if !self.as_of.is_empty() {
             next.freshness_ms = next
@@ -246,7 +249,7 @@ impl TableMeta {
         *self = next;
     }
 
-    /// What the rows lack, a sentence each.
+    /// Returns a warning sentence for each way in which the rows are incomplete or stale.
     pub fn warnings(&self) -> Vec<String> {
         let gaps = self
             .gaps
@@ -263,7 +266,7 @@ impl TableMeta {
         warnings
     }
 
-    /// What people are told of a predicate for which a whole table has no value.
+    /// The warning for a predicate that has no value anywhere in the table.
     pub fn warning_of_absence(predicate: &str) -> String {
         format!("No value holds for {predicate}.")
     }
@@ -279,7 +282,7 @@ impl From<ClaimValue<'_>> for CellValue {
     }
 }
 
-/// By hand: the derived one makes an error for each variant that it tries, in every cell.
+/// Implemented by hand for speed: the derived code builds an error for each variant that it tries.
 impl<'de> Deserialize<'de> for CellValue {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(CellVisitor)

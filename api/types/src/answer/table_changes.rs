@@ -9,45 +9,46 @@ use utoipa::ToSchema;
 /// One batch of changes. Apply them in order, and store the cursor in the same transaction.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct TableChanges {
-    /// True if the copy must be emptied first. The whole table follows.
+    /// True if the client must clear its copy of the table first. The whole table follows.
     #[serde(default, skip_serializing_if = "Not::not")]
     pub reset: bool,
-    /// There may be none.
+    /// The changed subjects; may be empty.
     pub changes: Vec<ChangedSubject>,
-    /// Where to go on, at any node.
+    /// The position from which to resume, valid on any node.
     pub cursor: String,
-    /// No row of the copy is older than this.
+    /// Every row of the client's copy is current at least up to this time.
     pub stable_at: String,
-    /// True once the copy has all that was written before the request, or before the last reset.
+    /// True once the client's copy includes every write from before the request, or before the last
+    /// reset.
     pub current: bool,
-    /// The reasons of the gaps in the rows that were compared, as on a page of the table; also
+    /// The reasons for gaps in the compared rows, as in a table page's `gaps`, plus
     /// `may_be_incomplete`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub gaps: BTreeSet<String>,
-    /// The predicates of the request for which the stream has met no value, once it is current and
-    /// has read the whole table. They may be misspelt.
+    /// The requested predicates that have no value, reported once the stream is current and has
+    /// read the whole table. They may be misspelt.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub absent: BTreeSet<String>,
-    /// Why the stream ends here. Go on from the cursor.
+    /// The error that ends the stream. Resume from the cursor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub error: Option<String>,
 }
 
-/// The rows that replace all those of a subject.
+/// A subject's new rows, which replace all its previous rows.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ChangedSubject {
-    /// As in its rows.
+    /// The subject, named as in its rows.
     pub subject: String,
-    /// None if it has left the table.
+    /// The new rows; empty if the subject has left the table.
     pub rows: Vec<ResolvedRow>,
-    /// Those that the copy had. Null if the subject changed just before the stream was resumed:
-    /// its rows may then be a repeat.
+    /// The subject's previous rows. Null if the subject changed just before the stream was resumed;
+    /// `rows` may then have been sent before.
     pub before: Option<Vec<ResolvedRow>>,
 }
 
 impl TableChanges {
-    /// Takes in what some rows lack.
+    /// Adds the gaps that a page of rows reports to this batch.
     pub fn note(&mut self, meta: TableMeta) {
         self.gaps
             .extend(meta.gaps.into_iter().map(|gap| gap.reason));

@@ -1,4 +1,4 @@
-//! Answers that hold records as they were signed: traces and gold standards.
+//! Responses that contain signed records: traces and gold standards.
 
 use super::Word;
 use crate::schema::AnyEnvelope;
@@ -12,7 +12,7 @@ pub struct SignedRecord {
     /// The id of the record: the BLAKE3 hash of the canonical bytes of the envelope without
     /// `signatures`.
     pub id: String,
-    /// When a node accepted it: `<ms>.<counter>`. Not signed.
+    /// When a node accepted the record: `<ms>.<counter>`. Not signed.
     pub received_at: String,
     /// The record, verifiable offline.
     #[schema(value_type = AnyEnvelope)]
@@ -30,7 +30,7 @@ pub struct SignedRecord {
 /// A record that refers to another record.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Judgement {
-    /// Whether it counts: an author of the other record, or a curator, signed it.
+    /// Whether the judgement counts, because a curator or an author of its target signed it.
     pub counts: bool,
     /// The record.
     #[serde(flatten)]
@@ -54,32 +54,32 @@ pub struct Named {
 pub struct TraceShape {
     /// The record.
     pub record: SignedRecord,
-    /// The claims that it follows, the nearest first.
+    /// The claims that the record follows, nearest first.
     pub ancestry: Vec<SignedRecord>,
-    /// What precedes the last listed ancestor: `nothing`, `unknown` (not known here, or erased) or
-    /// `more` (request its trace).
+    /// The end of the ancestry: `nothing` precedes the last listed ancestor, its parent is
+    /// `unknown` (not known here, or erased), or there are `more` (request its trace).
     #[schema(value_type = String, examples("nothing"))]
     pub beyond: Word,
     /// The id of the record that precedes the last listed ancestor.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub beyond_id: Option<String>,
-    /// The newest votes on it, newest first.
+    /// The latest votes on the record, newest first.
     pub votes: Vec<SignedRecord>,
     /// How many votes count: each voter's newest vote on the question.
     pub votes_in_all: u32,
     /// The retractions of the record.
     pub retractions: Vec<Judgement>,
-    /// The source that it rests on.
+    /// The source that the record cites.
     pub source: Option<Named>,
-    /// The epoch that it belongs to.
+    /// The epoch that the record belongs to.
     pub epoch: Option<Named>,
 }
 
 /// A page of gold standards.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct GoldStandards {
-    /// The earliest first.
+    /// The gold standards, earliest first.
     pub gold_standards: Vec<SignedRecord>,
     /// Where the next page begins, if there may be one.
     pub cursor: Option<String>,

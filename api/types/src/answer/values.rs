@@ -1,4 +1,4 @@
-//! An answer value by value: the shapes of rows, decisions and spreads, and how they are filled.
+//! The per-value details of an answer: support, decisions, spreads and reliability.
 
 use super::{ClaimObject, Decimal, Word};
 use model::learning::{AuthorRecord, GoldRecord};
@@ -9,8 +9,9 @@ use utoipa::ToSchema;
 /// Who supports the winner and who opposes it. Omitted if `meta.lens_version` is 4.
 #[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct AnswerSupport {
-    /// What `confidence` means: the winner's `share` of all support, a `probability` calibrated by
-    /// gold standards, what its authors `stated`, or 1 because a curator `decided`.
+    /// The meaning of `confidence`: the winner's `share` of all support, a `probability` calibrated
+    /// by gold standards, the confidence that its authors `stated`, or 1 because a curator
+    /// `decided`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false, examples("share"))]
     pub confidence_kind: Option<Word>,
@@ -54,26 +55,26 @@ pub struct AnswerSupport {
 pub struct SupportedValue {
     /// The value, as its best claim states it.
     pub object: ClaimObject,
-    /// The unit of a number: that of its claim, else that of the predicate.
+    /// The unit of a number, from its claim or else from the predicate's definition.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, examples("kg"))]
     pub unit: Option<String>,
     /// `winner`, `beside` or `opposed`.
     #[schema(value_type = String, examples("winner"))]
     pub stance: Word,
-    /// Its other spellings, or the numbers within the tolerance.
+    /// Other spellings of the value, or numbers within the tolerance.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variants: Vec<ClaimObject>,
-    /// The unit of each variant, empty for none; omitted if all have that of the value.
+    /// The unit of each variant, empty for none; omitted if all have the value's unit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub variant_units: Vec<String>,
-    /// How many sources state it; authors who repeat one source count once.
+    /// How many sources state the value; authors who repeat one source count once.
     pub sources: usize,
     /// Under `evidence`, the sum of confidence times reliability in the deciding tier.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub weight: Option<Decimal>,
-    /// That weight as a share of the weight of all sources in the tier, 0 to 1.
+    /// `weight` as a share of the weight of all sources in the tier, 0 to 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<f64>, nullable = false)]
     pub share: Option<Decimal>,
@@ -89,16 +90,16 @@ pub struct ShownDecision {
     pub kind: Word,
     /// The reason that the curators gave.
     pub reason: String,
-    /// Who signed it.
+    /// The curators who signed the decision.
     pub curators: Vec<String>,
-    /// Whether a claim that disagrees came after it.
+    /// Whether a conflicting claim arrived after the decision.
     pub challenged: bool,
 }
 
 /// The spread of the numbers claimed for a question.
 #[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct ShownSpread {
-    /// The smallest.
+    /// The smallest number.
     #[schema(value_type = f64)]
     pub min: Decimal,
     /// The weighted lower quartile.
@@ -107,7 +108,7 @@ pub struct ShownSpread {
     /// The weighted upper quartile.
     #[schema(value_type = f64)]
     pub upper_quartile: Decimal,
-    /// The largest.
+    /// The largest number.
     #[schema(value_type = f64)]
     pub max: Decimal,
 }
@@ -118,9 +119,9 @@ pub struct ShownReliability {
     /// On how many questions the author agrees with the gold standard or, without one, with the
     /// winner. Agreement is not truth: see `checked`.
     pub right: u32,
-    /// Out of how many questions.
+    /// How many of the author's questions were compared.
     pub of: u32,
-    /// Those of the questions that have a gold standard; absent if there is none.
+    /// The author's track record on questions with a gold standard; absent if there are none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub checked: Option<ShownGoldRecord>,
     /// The weight of the author's claims.
@@ -133,7 +134,7 @@ pub struct ShownReliability {
 pub struct ShownGoldRecord {
     /// On how many questions the author stated the true value.
     pub right: u32,
-    /// Out of how many questions with a gold standard.
+    /// How many of the author's questions have a gold standard.
     pub of: u32,
 }
 

@@ -10,7 +10,7 @@ use model::{InputRefusal, RecordKind, Timestamp};
 
 const CARDINALITIES: &str = "`one` or `many`";
 
-/// Those that were met.
+/// The fields of a predicate definition that have been parsed so far.
 #[derive(Default)]
 pub(super) struct DefinitionFields {
     cardinality: Option<Cardinality>,
@@ -24,8 +24,8 @@ pub(super) struct DefinitionFields {
 }
 
 impl DefinitionFields {
-    /// Reads the member `key`; `None` if it is none of these, and then nothing was read. Each word
-    /// has one spelling, since it is signed.
+    /// Parses the value of the field `key`. Returns `None`, consuming nothing, if `key` is not one
+    /// of this struct's fields. Only canonical spellings are accepted, since the text is signed.
     pub(super) fn read(
         &mut self,
         reader: &mut JsonReader<'_>,
@@ -80,7 +80,7 @@ impl DefinitionFields {
         })
     }
 
-    /// Refuses these fields in a record of another kind.
+    /// Fails if any of these fields is present and `kind` is not a predicate definition.
     pub(super) fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
         let fields = [
             ("cardinality", self.cardinality.is_some()),
@@ -96,7 +96,7 @@ impl DefinitionFields {
         refuse_foreign(fields.map(|(name, is_present)| (name, is_present, belongs)))
     }
 
-    /// The definition, with the fields that other kinds have too.
+    /// Builds the definition from these fields and the common record fields.
     pub(super) fn finish(
         self,
         authors: Authors,

@@ -13,7 +13,7 @@ const NAMES: &str = "at least one string, each once, in the order of their bytes
 const EXCEPT: &str = "1 to 4,096 keys of cells, each once, ascending";
 const PREFIX: &str = "a prefix that ends with `/`, `:` or `#`";
 
-/// Those that were met.
+/// The fields of an edition that have been parsed so far.
 #[derive(Default)]
 pub(super) struct EditionFields {
     date: Option<Timestamp>,
@@ -23,7 +23,8 @@ pub(super) struct EditionFields {
 }
 
 impl EditionFields {
-    /// Reads the member `key`; `None` if it is none of these, and then nothing was read.
+    /// Parses the value of the field `key`. Returns `None`, consuming nothing, if `key` is not one
+    /// of this struct's fields.
     pub(super) fn read(
         &mut self,
         reader: &mut JsonReader<'_>,
@@ -53,7 +54,7 @@ impl EditionFields {
         })
     }
 
-    /// Refuses a field of another kind.
+    /// Fails if any of these fields is present and `kind` is not an edition.
     pub(super) fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
         let is_edition = kind == RecordKind::Edition;
         refuse_foreign([
@@ -88,7 +89,7 @@ impl EditionFields {
     }
 }
 
-/// A set that is not empty. It is signed as it is written, so it must be in order.
+/// Parses a non-empty set. It is signed as written, so it must already be strictly ascending.
 fn ascending<T: Ord>(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,

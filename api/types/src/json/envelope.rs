@@ -1,8 +1,7 @@
-//! From a JSON object to an envelope.
+//! Parses a JSON object into an envelope.
 //!
-//! Members may stand in any order, so every field of every kind is read as it comes and the kind
-//! decides at the end which of them belong. Nothing is verified: a bad signature is still a
-//! signature.
+//! Fields may appear in any order, so the parser reads the fields of every record kind, and checks
+//! at the end that they belong to this record's kind. Signatures are not verified.
 
 use super::definition::DefinitionFields;
 use super::edition::EditionFields;
@@ -51,13 +50,14 @@ pub fn submit_path(kind: RecordKind) -> &'static str {
 
 /// Reads one envelope: the body's fields and `signatures`.
 ///
-/// `kind` says what the caller expects; then `kind` may be left out of the text, else it must be
-/// there. `v` and `authors` may be left out. One pass without a tree, about 1 ns a byte. No limit
-/// on `bytes` but the caller's.
+/// If the caller passes the expected `kind`, the text may omit its `kind` field. `v` and `authors`
+/// may always be omitted. Parses in one pass without a tree, at about 1 ns per byte. The caller
+/// must limit the size of `bytes`.
 ///
 /// # Errors
 ///
-/// A [`InputRefusal`] that names the first rule broken and the field, as a path in the text.
+/// Fails if the text is not a well-formed envelope. The [`InputRefusal`] names the first broken
+/// rule and the path of the field.
 pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope, InputRefusal> {
     let (body, signatures) = parse_record(bytes, kind, |fields| {
         signed(fields.authors.take(), fields.signatures.take())
@@ -65,11 +65,11 @@ pub fn parse_envelope(bytes: &[u8], kind: Option<RecordKind>) -> Result<Envelope
     Envelope::new(body, signatures)
 }
 
-/// Reads a record that is yet to be signed. It names its `kind` and its `authors`.
+/// Parses an unsigned record, which must include `kind` and `authors`.
 ///
 /// # Errors
 ///
-/// Those of [`parse_envelope`].
+/// Fails on malformed input, like [`parse_envelope`], or if `signatures` is present.
 pub fn parse_body(bytes: &[u8]) -> Result<RecordBody, InputRefusal> {
     let (body, _) = parse_record(bytes, None, |fields| {
         refuse_foreign([("signatures", fields.signatures.is_some(), false)])?;
@@ -164,7 +164,7 @@ fn parse_record(
             RecordBody::Opaque(Box::new(edition.into_opaque()))
         }
     };
-    // A body has one spelling, so `v` is 2 only where 1 would mean something else.
+    // Each body has one canonical form, so `v` may be 2 only if version 1 cannot express it.
     if version
         != body
             .assertion()
@@ -175,7 +175,7 @@ fn parse_record(
     Ok((body, signatures))
 }
 
-/// Every field of every kind, as far as it was met.
+/// The fields parsed so far, for every record kind.
 #[derive(Default)]
 struct EnvelopeFields {
     version: Option<u64>,
@@ -217,13 +217,13 @@ struct EnvelopeFields {
     edition: EditionFields,
     rule: RuleFields,
     learned: LearnedFields,
-    /// The refusal of the first key that no kind has. Raised last, so that a kind not taken here is
-    /// named as such.
+    /// The error for the first unknown key. It is deferred, so that an unsupported `kind` is
+    /// reported in preference to its fields.
     unknown: Option<InputRefusal>,
 }
 
 impl EnvelopeFields {
-    /// Reads the member `key`.
+    /// Parses the value of the field `key`.
     fn read(&mut self, reader: &mut JsonReader<'_>, key: &str) -> Result<(), InputRefusal> {
         let path = JsonPath::Field(key);
         match key {
@@ -311,7 +311,8 @@ impl EnvelopeFields {
         }
     }
 
-    /// The kind that the text names and the caller expects, whichever there is.
+    /// Determines the record's kind from the text or from `expected`. If both are given, they must
+    /// agree.
     fn kind(&self, expected: Option<RecordKind>) -> Result<RecordKind, InputRefusal> {
         let refuse = |code, phrase: String| Err(JsonPath::Field("kind").refuse(code, phrase));
         match (self.kind.as_deref(), expected) {
@@ -327,7 +328,7 @@ impl EnvelopeFields {
         }
     }
 
-    /// Refuses a field of another kind.
+    /// Fails if a field is present that does not belong to `kind`.
     fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
         use RecordKind::{
             Alias, Assertion, DistinctPredicates, DistinctSubjects, Edition, Epoch, GoldStandard,

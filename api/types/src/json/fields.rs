@@ -14,7 +14,7 @@ pub(super) const HEX_64: &str = "64 lower-case hex digits";
 pub(super) const TIME: &str = "whole milliseconds since the Unix epoch, 0 to 2^53 - 1";
 pub(super) const TYPES: &str = "one of `Text`, `Number`, `Boolean`, `Reference`";
 
-/// Fills `slot` with what `read` reads, unless it is filled already.
+/// Fills `slot` with the result of `read`. Fails with a duplicate-key error if it is already set.
 pub(super) fn once<T>(
     slot: &mut Option<T>,
     path: JsonPath<'_>,
@@ -122,7 +122,7 @@ pub(super) fn epochs(
     Ok(epochs)
 }
 
-/// A subject under another name than `subject`.
+/// Parses a subject in a field not called `subject`, reporting errors at `path`.
 pub(super) fn subject(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
@@ -205,8 +205,8 @@ pub(super) fn meta(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<Me
     Meta::new(pairs)
 }
 
-/// Refuses the first field that is present and does not belong to the kind of the record. Each is
-/// given by its name, whether it is present, and whether it belongs.
+/// Fails on the first field that is present but does not belong to the record's kind. Each item is
+/// `(name, is_present, belongs)`.
 pub(super) fn refuse_foreign(
     fields: impl IntoIterator<Item = (&'static str, bool, bool)>,
 ) -> Result<(), InputRefusal> {
@@ -238,7 +238,8 @@ pub(super) fn hex<T>(
     parse(&reader.string(path)?).ok_or_else(|| path.refuse(RefusalCode::BadHex, expected))
 }
 
-/// Refuses the element at `position` of a list that may have `max`, before it is read.
+/// Fails if an element at `position` would exceed the list's `max` length. Call it before parsing
+/// the element.
 pub(super) fn check_count(
     position: usize,
     max: usize,
@@ -252,7 +253,7 @@ pub(super) fn check_count(
     }
 }
 
-/// A predicate under another name than `predicate`.
+/// Parses a predicate in a field not called `predicate`, reporting errors at `path`.
 pub(super) fn predicate(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,
@@ -260,7 +261,7 @@ pub(super) fn predicate(
     Predicate::new(reader.string(path)?).map_err(|refusal| path.relocate(refusal))
 }
 
-/// An array that is not empty: an empty one is not signed, but left out.
+/// Parses a non-empty array. The canonical form omits empty arrays, so they are refused.
 pub(super) fn list<T>(
     reader: &mut JsonReader<'_>,
     path: JsonPath<'_>,

@@ -1,4 +1,4 @@
-//! The fields that only the records of learning have.
+//! The fields that only the records of a learned model have.
 
 use super::fields::{
     HEX_64, TIME, brief, check_count, hex, once, refuse_foreign, required, subject, time,
@@ -13,13 +13,13 @@ const COUNT: &str = "a whole number, 0 to 2^53 - 1";
 const DATA: &str = "1 to 49,152 bytes in lower-case hex";
 const PARTS: &str = "1 to 1,024 ids of parts";
 
-/// Those that were met.
+/// The fields of a learned run or part that have been parsed so far.
 #[derive(Default)]
 pub(super) struct LearnedFields {
     data: Option<Vec<u8>>,
     as_of: Option<Stamp>,
     method: Option<Brief>,
-    /// An edition and a rule have one, too.
+    /// The subject prefix. Editions and rules use this field too.
     pub(super) prefix: Option<Subject>,
     parts: Option<Vec<RecordId>>,
     memory_bytes_max: Option<u64>,
@@ -30,7 +30,8 @@ pub(super) struct LearnedFields {
 }
 
 impl LearnedFields {
-    /// Reads the member `key`; `None` if it is none of these, and then nothing was read.
+    /// Parses the value of the field `key`. Returns `None`, consuming nothing, if `key` is not one
+    /// of this struct's fields.
     pub(super) fn read(
         &mut self,
         reader: &mut JsonReader<'_>,
@@ -57,7 +58,7 @@ impl LearnedFields {
         })
     }
 
-    /// Refuses a field of another kind.
+    /// Fails if a field is present that does not belong to `kind`.
     pub(super) fn all_belong_to(
         &self,
         kind: RecordKind,
@@ -111,7 +112,7 @@ impl LearnedFields {
     }
 }
 
-/// A count has the range of a time.
+/// Parses a count, which has the same range as a timestamp.
 fn count(reader: &mut JsonReader<'_>, path: JsonPath<'_>) -> Result<u64, InputRefusal> {
     let read = time(reader, path).map(Timestamp::ms);
     read.map_err(|refusal| path.refuse(refusal.code, COUNT))

@@ -1,7 +1,7 @@
-//! The JSON rim: bytes in, well-formed envelopes out, and back.
+//! Converts between JSON bytes and well-formed envelopes.
 //!
-//! This module refuses the errors that a body's types cannot catch: invalid JSON, duplicate or
-//! unknown keys, wrong types, other spellings of bytes. It does not verify signatures.
+//! This module rejects the errors that a body's types cannot catch: invalid JSON, duplicate or
+//! unknown keys, wrong types and non-canonical encodings. It does not verify signatures.
 
 mod definition;
 mod edition;

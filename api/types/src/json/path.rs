@@ -1,15 +1,15 @@
 //! The position of a value in a JSON text, for people: `object.value`, `signatures[1].agent_id`.
 //!
-//! A path is a chain of borrowed links and is never printed on the way to success.
+//! A path is a chain of borrowed links, and is formatted only when there is an error.
 
 use model::{InputRefusal, RefusalCode};
 use std::borrow::Cow;
 use std::fmt;
 
-/// The most characters of a key that a path shows.
+/// Maximum number of characters of a key that a path shows.
 const KEY_CHARS_SHOWN: usize = 64;
 
-/// One link of the chain, the last one first.
+/// A path into a JSON text: its last segment, which links to its parent.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum JsonPath<'p> {
     /// The whole text.
@@ -23,7 +23,7 @@ pub(crate) enum JsonPath<'p> {
 }
 
 impl JsonPath<'_> {
-    /// A refusal of the value that stands here.
+    /// Creates an error for the value at this path.
     #[cold]
     pub(crate) fn refuse(
         &self,
@@ -33,7 +33,7 @@ impl JsonPath<'_> {
         InputRefusal::new(code, self.to_string(), expected)
     }
 
-    /// The same refusal, of the value that stands here.
+    /// Replaces the field named in `refusal` with this path.
     #[cold]
     pub(crate) fn relocate(&self, refusal: InputRefusal) -> InputRefusal {
         InputRefusal {

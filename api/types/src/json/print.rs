@@ -1,4 +1,4 @@
-//! From an envelope to JSON: the body's canonical bytes with `signatures` as the last member.
+//! Prints an envelope as JSON: the body's canonical bytes with `signatures` as the last member.
 //!
 //! [`super::parse_envelope`] reads back the same envelope, and printing that gives the same bytes.
 //! So one node imports another node's export byte for byte.

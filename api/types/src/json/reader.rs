@@ -1,4 +1,4 @@
-//! A strict JSON reader that is asked for one value after the other.
+//! A strict pull parser for JSON.
 //!
 //! It builds no tree and never guesses. It refuses text that is not JSON by RFC 8259, duplicate
 //! keys, nesting beyond [`DEPTH_MAX`] and lone surrogates. One pass, about 1 ns a byte.
@@ -8,11 +8,11 @@ use model::{InputRefusal, RefusalCode};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 
-/// How deep arrays and objects may be nested, the outermost counted; no record needs more than
+/// Maximum nesting depth of arrays and objects, counting the outermost. No record needs more than
 /// three.
 pub const DEPTH_MAX: usize = 8;
 
-/// The text, and how far it is read. The text is UTF-8 already.
+/// A cursor over JSON text that has been validated as UTF-8.
 #[derive(Debug)]
 pub(crate) struct JsonReader<'a> {
     text: &'a str,
@@ -52,8 +52,8 @@ impl<'a> JsonReader<'a> {
         }
     }
 
-    /// Reads an object: `member` is called for each key and must read its value. It must refuse a
-    /// key that stands twice.
+    /// Reads an object. `member` is called for each key; it must read the value and reject
+    /// duplicate keys.
     pub(crate) fn object(
         &mut self,
         path: JsonPath<'_>,
@@ -122,7 +122,7 @@ impl<'a> JsonReader<'a> {
         }
     }
 
-    /// Reads a value of any type for nothing but its well-formedness.
+    /// Skips a value of any type, checking only that it is well formed.
     pub(crate) fn skip(&mut self, path: JsonPath<'_>) -> Result<(), InputRefusal> {
         match self.peek() {
             Some(b'{') => {
@@ -147,7 +147,7 @@ impl<'a> JsonReader<'a> {
         }
     }
 
-    /// The refusal of a value of another type; of no value at all, if there is none.
+    /// Builds the error for a value of the wrong type, or a syntax error if the value is malformed.
     #[cold]
     fn wrong_type(&mut self, path: JsonPath<'_>, expected: &'static str) -> InputRefusal {
         let before = self.at;
@@ -166,7 +166,7 @@ impl<'a> JsonReader<'a> {
         }
     }
 
-    /// The refusal of what is not JSON.
+    /// Builds a syntax error at the current position.
     #[cold]
     fn malformed(&self, expected: &str) -> InputRefusal {
         JsonPath::Body.refuse(
@@ -196,8 +196,8 @@ impl<'a> JsonReader<'a> {
         Ok(())
     }
 
-    /// Before a member or an element: whether the bracket closes instead. Otherwise a comma has
-    /// been read, unless it is the first.
+    /// Consumes the closing bracket and returns `true`, if it is next. Otherwise consumes the comma
+    /// before the next item, unless `is_first`.
     pub(crate) fn ends(&mut self, bracket: u8, is_first: bool) -> Result<bool, InputRefusal> {
         match self.peek() {
             Some(b',') if !is_first => {

@@ -11,7 +11,7 @@ const SOURCES: &str = "1 to 64 public keys";
 const SYNONYMS: &str = "at least one set of values";
 const TOGETHER: &str = "1 to 7 predicates";
 
-/// Those that were met.
+/// The fields of a predicate rule that have been parsed so far.
 #[derive(Default)]
 pub(super) struct RuleFields {
     sources: Option<Vec<AgentId>>,
@@ -22,7 +22,8 @@ pub(super) struct RuleFields {
 }
 
 impl RuleFields {
-    /// Reads the member `key`; `None` if it is none of these, and then nothing was read.
+    /// Parses the value of the field `key`. Returns `None`, consuming nothing, if `key` is not one
+    /// of this struct's fields.
     pub(super) fn read(
         &mut self,
         reader: &mut JsonReader<'_>,
@@ -60,7 +61,7 @@ impl RuleFields {
         })
     }
 
-    /// Refuses these fields in a record of another kind.
+    /// Fails if any of these fields is present and `kind` is not a predicate rule.
     pub(super) fn all_belong_to(&self, kind: RecordKind) -> Result<(), InputRefusal> {
         let is_rule = kind == RecordKind::PredicateRule;
         refuse_foreign([

@@ -8,7 +8,7 @@ use model::{AgentId, InputRefusal, RefusalCode, Signature};
 
 const HEX_128: &str = "128 lower-case hex digits";
 
-/// Brings authors and signatures together. Authors that are not given are those who signed.
+/// Pairs each author with a signature. If `authors` is omitted, the signers are the authors.
 pub(super) fn signed(
     authors: Option<Authors>,
     signatures: Option<Vec<(AgentId, Signature)>>,

@@ -63,7 +63,7 @@ fn every_record_in_the_vectors_is_read_under_its_id() {
     }
 }
 
-/// A vote that is refused for nothing, with one part replaced.
+/// Parses a valid vote after replacing `from` with `to` in its text.
 fn vote(from: &str, to: &str) -> Result<Envelope, InputRefusal> {
     let text = format!(
         concat!(

@@ -14,7 +14,7 @@ use utoipa::ToSchema;
 
 const NODE: &str = "the name of a node: 16 lower-case hex digits";
 
-/// A change of the cluster.
+/// A request to change the cluster's members, rebalancing or active version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = ChangeShape)]
@@ -26,7 +26,7 @@ pub struct ChangeRequest {
     #[schema(value_type = String)]
     #[schema(pattern = "^(join|drain|keep|remove|replace|pause|resume|activate)$")]
     pub change: ChangeKind,
-    /// Which node; not for `pause`, `resume` and `activate`.
+    /// The node to change; not for `pause`, `resume` and `activate`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, pattern = "^[0-9a-f]{16}$")]
     pub node: Option<String>,
@@ -59,7 +59,7 @@ pub enum ChangeKind {
 }
 
 impl ChangeRequest {
-    /// A change of that kind, of `node` if it concerns one.
+    /// Creates a request for `change`. Pass `node` if the change concerns one.
     pub fn new(change: ChangeKind, node: Option<String>) -> Self {
         Self {
             change,
@@ -152,7 +152,8 @@ pub struct SettingsChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub ack: Option<AckScope>,
-    /// How many nodes must have synced a write before it is acknowledged, if as many store it.
+    /// How many nodes must have synced a write before it is acknowledged, capped at the number of
+    /// nodes that store it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, minimum = 2, maximum = 7)]
     pub ack_copies: Option<u8>,

@@ -41,7 +41,7 @@ impl RequestBody for ErasureRequest {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SubjectErasureRequest {
-    /// Exactly this subject, and none below it.
+    /// The subject to erase. Subjects below it are not affected.
     #[schema(min_length = 1, examples("hr://team-a/ada"))]
     pub subject: String,
     /// Only reports what would be erased.
@@ -66,7 +66,7 @@ impl RequestBody for SubjectErasureRequest {
     }
 }
 
-/// What to learn from, and what to do with the result.
+/// A request to learn the reliability of authors.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct LearningRequest {
@@ -74,7 +74,7 @@ pub struct LearningRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, min_length = 1, examples("geo://"))]
     pub prefix: Option<String>,
-    /// Stores nothing.
+    /// Reports the result without storing it.
     #[serde(default)]
     pub dry_run: bool,
     /// Repeats the run that is in force for the prefix, as of its time, and compares the results.

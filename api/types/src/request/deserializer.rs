@@ -1,8 +1,8 @@
 //! Lets serde read a type through the strict [`JsonReader`], so that a refusal has a code and names
 //! its field.
 //!
-//! It reads what request bodies consist of: structs, lists, strings, booleans, numbers, values and
-//! enums without data. It refuses unknown fields whatever the type says, and `null` except for an
+//! It supports the types used in request bodies: structs, lists, strings, booleans, numbers, claim
+//! values and unit enums. It always refuses unknown fields, and refuses `null` except for an
 //! `Option<Option<_>>`.
 
 use crate::json::path::JsonPath;
@@ -49,7 +49,7 @@ enum ValueError {
     /// The value that is being read breaks a rule.
     #[error("{1}")]
     Invalid(RefusalCode, String),
-    /// One of its members does.
+    /// A field of the object being read is missing or duplicated.
     #[error("{1}: {2}")]
     Member(RefusalCode, &'static str, &'static str),
 }
@@ -76,7 +76,7 @@ impl de::Error for ValueError {
     }
 }
 
-/// Lists names as alternatives.
+/// Formats names as a list of alternatives: "a, b or c".
 fn one_of(names: &[&str]) -> String {
     match names.split_last() {
         Some((last, others @ [_, ..])) => format!("`{}` or `{last}`", others.join("`, `")),
@@ -84,11 +84,11 @@ fn one_of(names: &[&str]) -> String {
     }
 }
 
-/// The next value of a reader.
+/// A serde deserialiser for the reader's next value.
 struct StrictValue<'r, 'de> {
     reader: &'r mut JsonReader<'de>,
     path: JsonPath<'r>,
-    /// Whether the type has been an `Option` already, which stands for an omitted field.
+    /// Whether `null` is allowed. True inside an outer `Option`, which stands for an omitted field.
     is_nullable: bool,
 }
 
@@ -106,7 +106,7 @@ macro_rules! whole_numbers {
 impl<'de> de::Deserializer<'de> for StrictValue<'_, 'de> {
     type Error = ValueError;
 
-    /// Reads what the text has, as the value of a claim needs it.
+    /// Infers the type from the text. Claim values need this.
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ValueError> {
         match self.reader.peek() {
             Some(b'{') => visitor.visit_map(StrictObject::open(self, None)?),
@@ -198,7 +198,7 @@ impl<'de> de::SeqAccess<'de> for StrictArray<'_, 'de> {
 
 struct StrictObject<'r, 'de> {
     object: StrictValue<'r, 'de>,
-    /// Those of its struct, if it is one.
+    /// The allowed field names; `None` if the target is not a struct.
     fields: Option<&'static [&'static str]>,
     /// The key that was read last.
     key: Option<Cow<'de, str>>,

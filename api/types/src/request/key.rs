@@ -9,11 +9,11 @@ use model::RefusalCode::{BadHex, OutOfRange, UnknownValue};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The longest name of a key, in bytes.
+/// Maximum length of a key's name, in bytes.
 const NAME_BYTES_MAX: usize = 64;
-/// The most scopes of one key.
+/// Maximum number of scopes per key.
 const SCOPES_MAX: usize = 32;
-/// The fields of all requests about keys.
+/// The expected value of each field in key requests, for error messages.
 const KEY_FIELDS: &[(&str, &str)] = &[
     ("id", "the id of a key: 16 lower-case hex digits"),
     (
@@ -36,11 +36,11 @@ pub struct NewKeyRequest {
     /// The name of the key, for people.
     #[schema(min_length = 1, max_length = 64)]
     pub name: String,
-    /// What it allows: `read PREFIX`, `write PREFIX` (`*` for all subjects), `sign AGENT`,
+    /// The key's permissions: `read PREFIX`, `write PREFIX` (`*` for all subjects), `sign AGENT`,
     /// `enrol NUMBER`, `feed`, `export`, `audit`, `metrics`, `operate` or `root`.
     #[schema(min_items = 1, max_items = 32, examples(json!(["read geo://", "feed"])))]
     pub scopes: Vec<String>,
-    /// Its limits; none by default.
+    /// The key's usage limits; none by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<KeyLimits>,
     /// When the key expires, in milliseconds since the Unix epoch.
@@ -78,12 +78,12 @@ pub struct KeyChange {
     /// The id of the key.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     pub id: String,
-    /// Replaces all its scopes.
+    /// Replaces all of the key's scopes.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false, min_items = 1, max_items = 32)]
     #[schema(examples(json!(["read geo://", "feed"])))]
     pub scopes: Option<Vec<String>>,
-    /// Replaces all its limits; `{}` lifts them.
+    /// Replaces all of the key's limits; `{}` removes them.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub limits: Option<KeyLimits>,
@@ -133,7 +133,7 @@ impl RequestBody for KeyRotation {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = EndingKey)]
 pub struct KeyRevocation {
-    /// The record's id.
+    /// The id of the key.
     #[schema(pattern = "^[0-9a-f]{16}$")]
     pub id: String,
     /// How long the key remains valid, in milliseconds.

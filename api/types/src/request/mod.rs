@@ -26,21 +26,21 @@ pub trait RequestBody: DeserializeOwned {
     /// The request once its values are checked.
     type Checked;
 
-    /// What a refusal says that a field should be, by field.
+    /// Pairs of a field name and a description of its expected value, for error messages.
     const EXPECTED: &[(&str, &str)] = &[];
 
     /// Checks the rules that the types of the fields do not express.
     ///
     /// # Errors
     ///
-    /// An [`InputRefusal`] that names a broken rule and its field.
+    /// Returns an [`InputRefusal`] naming the field if a value is invalid.
     fn check(self) -> Result<Self::Checked, InputRefusal>;
 
     /// Reads and checks a body.
     ///
     /// # Errors
     ///
-    /// An [`InputRefusal`] that names a broken rule and its field.
+    /// Returns an [`InputRefusal`] naming the field if the JSON is malformed or a value is invalid.
     fn parse(bytes: &[u8]) -> Result<Self::Checked, InputRefusal> {
         let explain = |refusal: InputRefusal| {
             if [RefusalCode::MissingField, RefusalCode::OutOfRange].contains(&refusal.code) {
@@ -52,7 +52,7 @@ pub trait RequestBody: DeserializeOwned {
         deserialize::<Self>(bytes).map_err(explain)?.check()
     }
 
-    /// The refusal of a field, or of a value within it.
+    /// Builds the error for the value at `path`, using its top-level field's entry in `EXPECTED`.
     fn refuse(code: RefusalCode, path: &str) -> InputRefusal {
         let field = path.split(['.', '[']).next();
         let entry = Self::EXPECTED.iter().find(|entry| Some(entry.0) == field);

@@ -1,4 +1,4 @@
-//! From `{"subject":"a","vector":[1,0.5]}` to the query string that says the same.
+//! Converts JSON parameters such as `{"subject":"a","vector":[1,0.5]}` to a query string.
 
 use crate::json::path::JsonPath;
 use crate::json::reader::JsonReader;
@@ -6,13 +6,13 @@ use model::{InputRefusal, RefusalCode};
 
 const EXPECTED: &str = "a string, a number, or an array of numbers";
 
-/// Reads an object whose members are parameters: strings, numbers as they are written, and arrays
-/// of numbers.
+/// Converts a JSON object of parameters to a query string. Values may be strings, numbers (kept as
+/// written) or arrays of numbers.
 ///
 /// # Errors
 ///
-/// A [`InputRefusal`] that names the first rule broken and the field. Which parameters there are is
-/// for others to say.
+/// Returns an [`InputRefusal`] if the JSON is malformed or a value has another type. Parameter
+/// names are not checked here.
 pub fn parse_question(bytes: &[u8]) -> Result<String, InputRefusal> {
     let mut query = String::new();
     let mut reader = JsonReader::new(bytes)?;

@@ -13,7 +13,7 @@ use model::{AgentId, InputRefusal, SubjectPrefix};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// The most prefixes of one curator.
+/// Maximum number of prefixes per curator.
 const PREFIXES_MAX: usize = 16;
 
 /// A ruling on an agent's authority.
@@ -22,9 +22,9 @@ const PREFIXES_MAX: usize = 16;
 #[schema(as = RulingShape)]
 pub struct RulingRequest {
     /// `appoint` makes the agent a curator, and `dismiss` undoes that; `grant` allows its claims
-    /// tiers up to `tier`, and `revoke` undoes that; `admit` makes its records count where only
-    /// those of admitted agents do, and `expel` undoes that; `block` excludes everything that it
-    /// sends after `since`, and `unblock` undoes that.
+    /// tiers up to `tier`, and `revoke` undoes that; `admit` makes its records count in a cluster
+    /// that requires admission, and `expel` undoes that; `block` excludes everything that it sends
+    /// after `since`, and `unblock` undoes that.
     #[schema(value_type = String)]
     #[schema(pattern = "^(appoint|dismiss|grant|revoke|admit|expel|block|unblock)$")]
     pub ruling: RulingKind,

@@ -35,7 +35,7 @@ use terminal::time_flags;
 
 /// How many questions are listed unless `--limit` says otherwise.
 const LIMIT_DEFAULT: usize = 20;
-/// The most values of a question that are shown.
+/// Maximum number of values shown per question.
 const VALUES_MAX: usize = 4;
 
 /// Lists the questions on which sources disagree.
@@ -51,7 +51,7 @@ pub struct ContestedCommand {
     /// even where the values agree
     #[arg(long, value_parser = parse_kind)]
     pub kind: Option<ConflictKind>,
-    /// Which values agree.
+    /// Options that control when two values count as equal.
     #[command(flatten)]
     pub comparison: ComparisonTerms,
     /// Only questions on which an identity of this machine has a claim
@@ -80,22 +80,21 @@ pub struct ContestedCommand {
     pub cursor: Option<ContestedCursor>,
 }
 
-/// Where a page ended.
+/// A pagination cursor: the listing's time and the last question shown.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ContestedCursor {
     as_of: String,
     last: QuestionRank,
 }
 
-/// The place of a question: by its kind and its weight in billionths, the greatest first; then by
-/// subject and predicate.
+/// A question's sort key: its conflict weight, descending, then its subject and predicate.
 type QuestionRank = (Reverse<u64>, String, String);
 
-/// The most contested questions behind a cursor.
+/// One page of contested questions, the most contested first.
 #[derive(Default)]
 struct ContestedPage {
     top: Vec<ContestedQuestion>,
-    /// How many there are on all pages.
+    /// The number of contested questions on all pages.
     count: u64,
     /// Where the next page begins, if there is one.
     cursor: Option<String>,
@@ -105,7 +104,7 @@ struct ContestedPage {
 struct ContestedQuestion {
     kind: ConflictKind,
     score: f64,
-    /// How far numbers lie apart, next to the largest; 1 for texts.
+    /// The range of the numbers, as a share of the largest; 1 for texts.
     spread: f64,
     rank: QuestionRank,
     /// When the values are valid; empty if they have no period.
@@ -113,12 +112,12 @@ struct ContestedQuestion {
     /// In how many other periods the question is contested.
     other_periods: usize,
     answer: Contested,
-    /// As it came.
+    /// The answer's raw JSON, as the node sent it.
     json: Value,
 }
 
 impl ContestedQuestion {
-    /// Nothing if all say the same.
+    /// Ranks an answer's conflict. Returns `None` if its claims do not differ.
     fn of((answer, json): SurveyedAnswer) -> Option<Self> {
         let period = answer
             .period()
@@ -148,7 +147,7 @@ impl ContestedQuestion {
         self.kind != ConflictKind::Spelling && values.all(|it| it.object.number().is_some())
     }
 
-    /// Whether one of these agents claims something there.
+    /// Whether any of these agents has a claim on the question.
     fn has_any(&self, agents: &BTreeMap<String, String>) -> bool {
         let values = self.answer.conflict.values.iter();
         let mut authors = values
@@ -170,7 +169,7 @@ impl ContestedQuestion {
         self.json
     }
 
-    /// The cursor of the page that it ends.
+    /// Builds the cursor for a page that ends with this question.
     fn cursor(&self, as_of: String) -> String {
         let last = self.rank.clone();
         URL_SAFE_NO_PAD.encode(json!(ContestedCursor { as_of, last }).to_string())
@@ -191,7 +190,7 @@ fn parse_kind(word: &str) -> Result<ConflictKind, String> {
     kind.ok_or_else(|| "expected spelling, near_numbers or substance".to_owned())
 }
 
-/// The kind that the node names. Under lens version 4 it names none: the values tell it.
+/// Returns the conflict's kind. Lens version 4 reports none, so it is then derived from the values.
 fn kind(conflict: &Conflict) -> Option<ConflictKind> {
     let named = conflict.kind.as_deref().and_then(ConflictKind::from_word);
     named.or_else(|| {
@@ -203,7 +202,7 @@ fn kind(conflict: &Conflict) -> Option<ConflictKind> {
     })
 }
 
-/// Whether a claim disagrees that came after the decision; nothing if there is no decision.
+/// Whether a conflicting claim arrived after the decision; `None` if there is no decision.
 fn is_challenged(answer: &Contested) -> Option<bool> {
     answer.decision.as_ref().map(|decision| decision.challenged)
 }
@@ -213,7 +212,7 @@ impl ContestedCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses the question or does not answer.
+    /// Returns a [`CommandFailure`] if the node rejects the query or does not respond.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -345,7 +344,7 @@ impl ContestedCommand {
         QuestionSurvey::new(client, "/v1/skeptic", terms, self.moment())
     }
 
-    /// The conflicts among some answers. `names` has the keys of this machine.
+    /// Picks the conflicts out of `answers`. `names` holds this machine's identities, for `--mine`.
     fn conflicts(
         &self,
         answers: Vec<SurveyedAnswer>,
@@ -357,7 +356,8 @@ impl ContestedCommand {
             .collect()
     }
 
-    /// The question as it is listed. With `--mine`, only periods with a claim of ours count.
+    /// Applies `--mine` to a question: returns its worst period in which a local identity has a
+    /// claim, if any. Without `--mine`, returns `worst`.
     fn listed(
         &self,
         client: &NodeClient,
@@ -381,7 +381,7 @@ impl ContestedCommand {
         }))
     }
 
-    /// Goes over all questions, and keeps the most contested behind the cursor, each in its worst
+    /// Scans all questions and keeps the most contested ones after the cursor, each in its worst
     /// period.
     fn page(
         &self,
@@ -452,7 +452,7 @@ impl ContestedCommand {
     }
 }
 
-/// The values or lists with the largest shares, and who holds each.
+/// Formats the best-supported values or lists with their authors, one per line.
 fn values(conflict: &Conflict, show: &ShowOptions<'_, '_>) -> String {
     if conflict.statements.iter().any(|one| one.ordered) {
         let lists = with_claims(conflict)

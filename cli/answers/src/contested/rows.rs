@@ -26,10 +26,10 @@ const COLUMNS: [(&str, ColumnType); 12] = [
     ("share", ColumnType::Number),
     ("who", ColumnType::Label),
 ];
-/// The bytes before the rows of an entry: its weight, and its number among those found.
+/// Size of the sort key that precedes an entry's rows: its weight and its sequence number.
 const KEY_BYTES: usize = 16;
 
-/// Takes questions in any order; beyond a few megabytes they wait in a temporary file.
+/// Sorts the rows of contested questions, spilling to a temporary file beyond a few megabytes.
 #[derive(Default)]
 pub(super) struct ContestedRows {
     sorter: EntrySorter,

@@ -1,4 +1,4 @@
-//! The first page from the node's own list, which spares reading all questions.
+//! Fetches the first page from the node's presorted list, to avoid scanning all questions.
 
 use super::{ContestedCommand, ContestedPage, ContestedQuestion, LIMIT_DEFAULT};
 use crate::survey::QuestionSurvey;
@@ -9,14 +9,14 @@ use stemedb_client::NodeClient;
 use stemedb_client::typed::understood;
 use terminal::failure::CommandFailure;
 
-/// The most questions on a page of the node.
+/// The node's maximum page size for `/v1/contested`.
 const NODE_LIMIT_MAX: usize = 100;
-/// How often the node may stand still or begin anew before the command reads for itself.
+/// How often the node's survey may stall or restart before the command falls back to a scan.
 const SETBACKS_MAX: u32 = 2;
 
 impl ContestedCommand {
-    /// Nothing if the node has no such list: for other terms than the default ones, or among so
-    /// many writes that it does not catch up.
+    /// Fetches the node's presorted list. Returns `None` if the list does not support the options,
+    /// or is incomplete, for example under heavy writes.
     pub(super) fn sorted_by_node(
         &self,
         client: &NodeClient,
@@ -30,7 +30,7 @@ impl ContestedCommand {
         if !is_plain {
             return Ok(None);
         }
-        // A part is read faster than the node would go over all.
+        // Scanning a filtered subset is faster than waiting for the node to survey everything.
         let is_part = self.prefix.is_some() || self.predicate.is_some();
         let terms = [
             ("prefix", self.prefix.as_deref().map(composed)),
@@ -59,7 +59,7 @@ impl ContestedCommand {
         Ok(None)
     }
 
-    /// The questions of the node's list, judged as those of any other page.
+    /// Builds a page from the node's list, querying each question so that it ranks as in a scan.
     pub(super) fn page_of(
         sorted: ContestedResult,
         survey: &mut QuestionSurvey<'_>,
