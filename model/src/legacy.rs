@@ -1,6 +1,6 @@
-//! How records spell what formats 1 and 2 have no type for.
+//! Legacy encodings for data that formats 1 and 2 have no type for.
 //!
-//! Signed records never change, and released clients still send these spellings, so every release
+//! Signed records never change, and released clients still send these encodings, so every release
 //! reads them. They are written only for a cluster in which [`TYPED_SINCE`] is not active.
 //!
 //! | what | spelling |
@@ -13,16 +13,16 @@
 
 use crate::time::{Timestamp, ValidTime};
 
-/// The format version that has a type for each of these.
+/// The first format version with proper types for dates before 1970 and for quarantines.
 pub const TYPED_SINCE: u16 = 3;
 
-/// The first moment whose milliseconds are no day code.
+/// The first moment after 1970-01-01 whose millisecond value is too large to be a day code.
 pub const AFTER_DAY_CODES: ValidTime = ValidTime(-ValidTime::MIN.0 / DAY_MS + 1);
 
 const DAY_MS: i64 = 86_400_000;
 const QUARANTINE: &str = "quarantine: ";
 
-/// The moment that a number stands for: a day code, or else milliseconds.
+/// Decodes a legacy validity bound: small numbers are day codes, and all others are milliseconds.
 pub fn decode_time(number: ValidTime) -> ValidTime {
     match (ValidTime::EPOCH..AFTER_DAY_CODES).contains(&number) {
         true => ValidTime(ValidTime::MIN.0 + number.0 * DAY_MS),
@@ -30,8 +30,7 @@ pub fn decode_time(number: ValidTime) -> ValidTime {
     }
 }
 
-/// The unsigned number that [`decode_time`] reads as this moment; `None` for an early moment at
-/// which no day begins.
+/// The inverse of [`decode_time`]; `None` if the time needs a day code but is not at midnight.
 pub fn encode_time(time: ValidTime) -> Option<Timestamp> {
     let number = match time < AFTER_DAY_CODES {
         true => (time.0 % DAY_MS == 0).then_some((time.0 - ValidTime::MIN.0) / DAY_MS)?,
@@ -40,7 +39,7 @@ pub fn encode_time(time: ValidTime) -> Option<Timestamp> {
     Timestamp::from_ms(number.cast_unsigned())
 }
 
-/// Why a claim is quarantined, if the reason of a plain retraction says that it is.
+/// Extracts the quarantine reason from a legacy retraction's reason; `None` if it is no quarantine.
 pub(crate) fn decode_quarantine(reason: &str) -> Option<&str> {
     reason.strip_prefix(QUARANTINE)
 }

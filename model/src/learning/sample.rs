@@ -162,22 +162,22 @@ impl QuestionSample {
 }
 
 impl SampledQuestion {
-    /// The claims that are right or wrong together: a voice's list, or else a single one.
+    /// Groups the claims that are judged together: a voice's whole list, or else a single claim.
     pub(super) fn statements(&self) -> impl Iterator<Item = &[SampledClaim]> {
         (self.claims).chunk_by(|a, b| self.many && a.voice == b.voice)
     }
 
-    /// Whether it says anything about its authors.
+    /// Whether this question can check its authors, against gold or against each other.
     pub(super) fn checks(&self) -> bool {
         self.compared || !self.gold.is_empty()
     }
 
-    /// Whether agreement on it weighs its authors.
+    /// Whether agreement on this question contributes to its authors' weights.
     pub(super) fn weighs(&self) -> bool {
         self.compared && self.is_of_crowd
     }
 
-    /// Whether it has several voices, too few for that.
+    /// Whether the question has several voices, but too few authors to weigh them by agreement.
     pub(super) fn is_among_few(&self) -> bool {
         self.compared && !self.is_of_crowd
     }

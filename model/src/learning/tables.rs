@@ -1,4 +1,5 @@
-//! For a predicate with few values: what each author says when each of them is true.
+//! Confusion tables for predicates with few values (labels): how likely each author is to state
+//! each label, given the true one.
 //!
 //! This is the model of Dawid and Skene with a prior. Probabilities are kept as costs, `-log2` in
 //! 256ths, so that weighing only adds.
@@ -9,36 +10,38 @@ use super::sample::{SampledPredicate, SampledQuestion};
 use super::vote::{count, footing};
 use crate::lens::{Millionths, WHOLE};
 
-/// A predicate with more values has no tables.
+/// Maximum number of distinct values in a predicate with confusion tables.
 pub(super) const LABELS_MAX: usize = 16;
-/// Nor has one with fewer compared questions for each of its values.
+/// Minimum number of compared questions per label for a predicate to get confusion tables.
 const QUESTIONS_PER_LABEL_MIN: usize = 10;
-/// Nor one whose tables would have more cells for each claim.
+/// A predicate gets no confusion tables if they would have more cells per claim than this.
 const CELLS_PER_CLAIM_MAX: usize = 16;
 const ROUNDS: usize = 10;
 const GOLD_ROUNDS: usize = 3;
-/// A question with gold counts like so many without.
+/// Weight of a question with a gold standard, relative to one without.
 const GOLD_WEIGHT: u64 = 5;
-/// What an author's accuracy predicts counts like so many claims in each row of its table.
+/// Strength, in claims per table row, of the prior derived from the author's overall accuracy.
 const PRIOR_ROW: u64 = 3;
-/// Everybody's accuracy counts like so many claims of the author's own.
+/// Strength, in claims, of the prior that an author has the average accuracy.
 const PRIOR_ACCURACY: u64 = 4;
-/// Authors err together, so the product of their probabilities is too sure: shares take its root.
+/// Softmax temperature for shares. Authors' errors are correlated, so the plain product of their
+/// probabilities is overconfident.
 const TEMPERATURE: u64 = 2;
 
 /// A number for each label.
 type LabelNumbers = [u64; LABELS_MAX];
 
-/// The tables of one predicate.
+/// The confusion tables of one predicate's authors.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ConfusionTables {
     /// The comparison keys of the values.
     pub(super) labels: Vec<String>,
-    /// The cost of each label being true.
+    /// The prior of each label, as a cost: `-log2` of its probability.
     pub(super) prior: Vec<u16>,
     /// The ascending numbers of the authors that have a table.
     pub(super) authors: Vec<u32>,
-    /// Their tables, then one for all others: for each label said, the cost under each true one.
+    /// One table per author, then a default table. Each holds costs by stated label, then true
+    /// label.
     pub(super) costs: Vec<u16>,
 }
 
@@ -48,19 +51,19 @@ pub(super) struct TableLearner<'a> {
     pub(super) tables: ConfusionTables,
     questions: Vec<&'a SampledQuestion>,
     footings: &'a [AuthorFooting],
-    /// Author, question and label of each claim, ascending.
+    /// The author, question and label of each claim, sorted.
     claims: Vec<(u32, u32, u8)>,
-    /// How often each label is said, and once more.
+    /// How often each label is stated, plus one for smoothing.
     said: LabelNumbers,
-    /// For each question, how likely each label is true.
+    /// For each question, the probability that each label is true.
     beliefs: Vec<LabelNumbers>,
 }
 
 impl ConfusionTables {
-    /// The cost of each label being true, in millionths of the unit.
+    /// Computes each label's cost (negative log probability), scaled by a million.
     ///
-    /// The testimonies have labels for values and confidences for weights; `authors` has the
-    /// number of the author of each. Only the ratios of confidences matter.
+    /// In each testimony, `value` is a label and `weight` a confidence; `authors` yields its
+    /// author's number. Only the ratios of confidences matter.
     pub(super) fn costs(
         &self,
         testimonies: &mut [CountedTestimony],
@@ -121,7 +124,7 @@ pub(super) fn odds(pro: u64, contra: u64) -> i64 {
 }
 
 impl<'a> TableLearner<'a> {
-    /// Learns from agreement alone, if the predicate is fit for tables.
+    /// Learns confusion tables from agreement alone; `None` if the predicate is unsuitable.
     pub(super) fn learn(
         predicate: &'a SampledPredicate,
         footings: &'a [AuthorFooting],
@@ -173,7 +176,7 @@ impl<'a> TableLearner<'a> {
         Some(learner)
     }
 
-    /// Goes on with the gold in place of what was believed of its questions.
+    /// Runs further rounds in which gold standards replace the beliefs about their questions.
     pub(super) fn heed_gold(&mut self) {
         if self.questions.iter().any(|q| !q.gold.is_empty()) {
             for _ in 0..GOLD_ROUNDS {
@@ -183,7 +186,7 @@ impl<'a> TableLearner<'a> {
         }
     }
 
-    /// As [`ConfusionTables::supports`].
+    /// Computes [`ConfusionTables::supports`] for a sampled question.
     pub(super) fn supports(&self, question: &SampledQuestion) -> (Vec<Millionths>, i64) {
         let mut labels = vec![None; question.values];
         for claim in &question.claims {
@@ -226,7 +229,7 @@ impl<'a> TableLearner<'a> {
         self.beliefs = beliefs;
     }
 
-    /// Makes the tables from the beliefs.
+    /// Re-estimates the tables from the current beliefs (the M step of EM).
     fn estimate(&mut self) {
         let labels = self.tables.labels.len();
         let mut common = [WHOLE; LABELS_MAX];
@@ -307,7 +310,7 @@ fn normalised(numbers: LabelNumbers) -> LabelNumbers {
     })
 }
 
-/// The cost of a probability, at most 20 bits.
+/// `-log2(part / total)` in 256ths of a bit, capped at 20 bits.
 fn cost(part: u64, total: u64) -> u16 {
     let cost = logarithm(total).saturating_sub(logarithm(part));
     u16::try_from(cost.min(20 * BIT)).unwrap_or(u16::MAX)

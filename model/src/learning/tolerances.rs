@@ -9,17 +9,17 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-/// What can be proposed, ascending.
+/// The tolerances that can be proposed, in ascending order.
 static STEPS: LazyLock<Vec<Tolerance>> = LazyLock::new(|| {
     let words = ["0.1%", "0.2%", "0.5%", "1%", "2%", "5%"];
     words.into_iter().filter_map(Tolerance::from_word).collect()
 });
-/// Fewer questions with near numbers propose nothing.
+/// Minimum number of questions with near numbers needed to propose a tolerance.
 const NEAR_MIN: usize = 5;
-/// Whole numbers that all have one length, of so many digits, are years or codes.
+/// Integers that all have the same number of digits, in this range, are treated as years or codes.
 const CODE_DIGITS: std::ops::RangeInclusive<u8> = 4..=6;
-/// A predicate with one of these words in its name is no amount, so a percentage of it means
-/// nothing.
+/// Words in a predicate's name that show it is not an amount, so a relative tolerance is
+/// meaningless.
 const NAMING_WORDS: [&str; 19] = [
     "lat",
     "latitude",
@@ -42,12 +42,12 @@ const NAMING_WORDS: [&str; 19] = [
     "timestamp",
 ];
 
-/// How the two most stated numbers of a question look.
+/// How a question's two most often stated numbers relate to each other.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NumberShape {
-    /// The first step within which they agree.
+    /// Index of the smallest tolerance in `STEPS` within which they agree; `None` if there is none.
     step: Option<u8>,
-    /// Their digits, if both are whole and have equally many.
+    /// The number of digits, if both numbers are integers of the same length.
     digits: Option<u8>,
 }
 
@@ -83,7 +83,8 @@ impl NumberShape {
     }
 }
 
-/// The least step that covers half of the near disagreements, if a quarter of all are near.
+/// Proposes the smallest tolerance that covers half of the near disagreements, provided that at
+/// least a quarter of all disagreements are near.
 pub(super) fn propose(name: &str, predicate: &SampledPredicate) -> Option<Tolerance> {
     let shapes = || predicate.questions.iter().filter_map(|q| q.numbers);
     let mut near: Vec<_> = shapes().filter_map(|shape| shape.step).collect();

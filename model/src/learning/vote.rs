@@ -1,4 +1,4 @@
-//! A vote weighted by each author's record, repeated until the records settle.
+//! A vote weighted by each author's track record, iterated so that the weights settle.
 
 use super::arithmetic::{entry, scaled, times};
 use super::pools::{AuthorFooting, CountedTestimony, pool, sums};
@@ -8,35 +8,36 @@ use crate::lens::{Millionths, WHOLE};
 use std::collections::{BTreeMap, BTreeSet};
 
 const ROUNDS: usize = 10;
-/// Everybody's error rate counts like so many statements of the author's own.
+/// Strength, in statements, of the prior that an author has the mean error rate.
 const PRIOR_STATEMENTS: u64 = 10;
-/// What was estimated without some gold counts like so many statements that it judged.
+/// Strength, in statements, of the previous error estimate when gold standards update it.
 const PRIOR_GOLD: u64 = 4;
-/// Gold moves the weight of an author outside a crowd once it has judged so many statements.
+/// Minimum number of gold-checked statements before they affect an author outside a crowd.
 const GOLD_STATEMENTS_MIN: u64 = 5;
-/// No author is taken to be surer, or to be more surely wrong.
+/// Error rates are clamped to stay at least this far from 0 and from 1.
 const ERROR_MIN: Millionths = 1000;
 
-/// Statements, and how many of them were right.
+/// A count of statements, and of how many were right.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct StatementTally {
     pub(super) right: Millionths,
     pub(super) of: u64,
 }
 
-/// A tally for each author that has one.
+/// Tallies by author number.
 pub(super) type AuthorTallies = BTreeMap<u32, StatementTally>;
 
 /// The error rates of all authors.
 #[derive(Debug)]
 pub(super) struct WeightedVote<'a> {
     pub(super) footings: &'a [AuthorFooting],
-    /// By agreement alone.
+    /// Each author's error rate, estimated from agreement alone.
     errors: Vec<Millionths>,
     mean_error: Millionths,
-    /// Against the gold of all predicates.
+    /// Each author's results against the gold standards of all predicates.
     pub(super) gold: AuthorTallies,
-    /// The authors that neither a crowd nor enough gold tells apart. They all weigh the same.
+    /// The authors that are in no crowd and have too little gold to be ranked. They all weigh the
+    /// same.
     unranked: BTreeSet<u32>,
 }
 
@@ -46,7 +47,7 @@ impl StatementTally {
         self.of += 1;
     }
 
-    /// The error rate, drawn towards `prior` as if by so many statements.
+    /// The error rate, smoothed towards `prior` with a pseudo-count of `statements`.
     fn error(self, prior: Millionths, statements: u64) -> Millionths {
         ((self.of * WHOLE).saturating_sub(self.right) + statements * prior) / (self.of + statements)
     }
@@ -80,7 +81,8 @@ impl<'a> WeightedVote<'a> {
         weight(self.mean_error, AuthorFooting::default())
     }
 
-    /// An author's weight, with the gold of one predicate if given, and without `left_out`.
+    /// An author's weight. `predicate` adds its gold results on one predicate, and `left_out`
+    /// subtracts held-out results.
     pub(super) fn weight(
         &self,
         author: u32,
@@ -121,7 +123,7 @@ impl<'a> WeightedVote<'a> {
     }
 }
 
-/// The authors who are compared only with a few others, and whom gold has hardly judged.
+/// Finds the authors that are in no crowd and have too few gold-checked statements.
 fn unranked(sample: &QuestionSample, gold: &AuthorTallies) -> BTreeSet<u32> {
     let authors_of = |is_wanted: fn(&SampledQuestion) -> bool| {
         let questions = sample
@@ -137,7 +139,7 @@ fn unranked(sample: &QuestionSample, gold: &AuthorTallies) -> BTreeSet<u32> {
     authors
 }
 
-/// The testimonies of a question, each by its confidence and its author's weight, pooled.
+/// Weighs a question's testimonies by confidence times author weight, and pools dependent authors.
 pub(super) fn count(
     question: &SampledQuestion,
     footings: &[AuthorFooting],
@@ -153,7 +155,7 @@ pub(super) fn count(
     counted
 }
 
-/// How the authors did against the gold of these questions.
+/// Tallies each author's results against the gold standards of these questions.
 pub(super) fn judge<'q>(questions: impl IntoIterator<Item = &'q SampledQuestion>) -> AuthorTallies {
     let mut tallies = AuthorTallies::new();
     for question in questions {
@@ -166,13 +168,14 @@ pub(super) fn judge<'q>(questions: impl IntoIterator<Item = &'q SampledQuestion>
     tallies
 }
 
-/// For each value 1 or 0, if the question has gold.
+/// Returns 1 for each gold value and 0 for the others; `None` if the question has no gold.
 pub(super) fn known_truth(question: &SampledQuestion) -> Option<Vec<Millionths>> {
     let truth = |value| WHOLE * u64::from(question.gold.contains(&value));
     (!question.gold.is_empty()).then(|| (0..question.values).map(truth).collect())
 }
 
-/// For each value its share, or in a list 1 if it stands and else 0.
+/// Converts weight sums to beliefs: each value's share or, for a list, 1 if the value is included
+/// and 0 if not.
 pub(super) fn beliefs(question: &SampledQuestion, mut sums: Vec<Millionths>) -> Vec<Millionths> {
     let best = sums.iter().copied().max().unwrap_or(0);
     let total = sums.iter().sum();
@@ -186,7 +189,7 @@ pub(super) fn beliefs(question: &SampledQuestion, mut sums: Vec<Millionths>) -> 
     sums
 }
 
-/// How right each statement is, with its author. A list is as right as it overlaps the true one.
+/// Yields each statement's author and score. A list is scored by its overlap with the true list.
 pub(super) fn credits(
     question: &SampledQuestion,
     truth: &[Millionths],

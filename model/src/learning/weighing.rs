@@ -1,4 +1,4 @@
-//! What speaks for each value of a question.
+//! Weighs the evidence for each value of a question.
 
 use super::arithmetic::{scaled, times};
 use super::pools::{AuthorFooting, CountedTestimony, pool, sums};
@@ -11,20 +11,22 @@ use crate::lens::{Millionths, TRUST_AT_START, WHOLE};
 /// The evidence on one question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WeighedValues {
-    /// For each value. The greatest wins, and equal ones tie. In a vote, and so in every list,
-    /// these are the sums of the weights.
+    /// The support for each value. The greatest wins, and equal ones tie. Under a weighted vote,
+    /// which lists always use, it is the sum of the value's weights.
     pub supports: Vec<Millionths>,
-    /// For each testimony: confidence times reliability, less for fresh keys and copiers.
+    /// The weight of each testimony: confidence times reliability, reduced for new keys and
+    /// copiers.
     pub weights: Vec<Millionths>,
-    /// The best value's part of all support.
+    /// The best value's share of the total support.
     pub share: Millionths,
-    /// How likely the best value is true, where gold has calibrated that.
+    /// The probability that the best value is true; `None` unless gold standards have calibrated
+    /// it.
     pub probability: Option<Millionths>,
 }
 
 /// Weighs the values of a question. Its gold and its subject play no part.
 ///
-/// Trust counts for the authors that the model does not know, and without a model for all.
+/// Trust applies only to authors that the model does not know, or to all if there is no model.
 pub fn weigh(model: Option<&ReliabilityModel>, question: &ObservedQuestion<'_>) -> WeighedValues {
     let testimonies = &question.testimonies;
     let Some(model) = model else {
@@ -52,7 +54,7 @@ pub fn weigh(model: Option<&ReliabilityModel>, question: &ObservedQuestion<'_>) 
     weighed(supports, &counted, probability)
 }
 
-/// What a testimony on a predicate would weigh if it were the only one.
+/// The weight that a testimony on `predicate` would have if it were the only one.
 pub(crate) fn weigh_alone(
     model: Option<&ReliabilityModel>,
     predicate: &str,
@@ -65,7 +67,7 @@ pub(crate) fn weigh_alone(
     reliable(model, model.predicates.get(predicate), testimony, author).weight
 }
 
-/// Whether a value of a list stands beside the best one, by the sums of their weights.
+/// Whether a list value has enough weight to hold along with the best: more than a third of it.
 pub fn stands(value: Millionths, best: Millionths) -> bool {
     value.saturating_mul(3) > best
 }
@@ -96,7 +98,7 @@ pub(super) fn vote_odds(
 
 type KnownAuthor<'a> = Option<(u32, &'a LearnedAuthor)>;
 
-/// A testimony by its confidence, and by trust if its author is unknown.
+/// Weighs a testimony by its confidence, and also by trust if the model does not know its author.
 fn unweighed(testimony: &VoiceTestimony, author: KnownAuthor<'_>) -> CountedTestimony {
     let trust = author.map_or(testimony.trust, |_| TRUST_AT_START);
     CountedTestimony {
@@ -106,7 +108,7 @@ fn unweighed(testimony: &VoiceTestimony, author: KnownAuthor<'_>) -> CountedTest
     }
 }
 
-/// The same times the reliability of its author.
+/// Weighs a testimony like `unweighed`, then multiplies by its author's learned reliability.
 fn reliable(
     model: &ReliabilityModel,
     predicate: Option<&LearnedPredicate>,
@@ -122,7 +124,8 @@ fn reliable(
     counted
 }
 
-/// `None` unless each stated value is a label of its own, and somebody has any confidence.
+/// Computes supports and odds from confusion tables. `None` unless each stated value maps to a
+/// distinct label and some testimony has a non-zero weight.
 fn by_tables(
     tables: &ConfusionTables,
     question: &ObservedQuestion<'_>,

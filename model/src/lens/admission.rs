@@ -11,13 +11,13 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Which agents' records count. By default all do.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AgentAdmission {
-    /// Of each blocked agent, until when its word counts: not what a node accepted later.
+    /// For each blocked agent, the stamp after which its records no longer count.
     pub blocked: BTreeMap<AgentId, Stamp>,
     /// Whether only the admitted agents count.
     pub is_closed: bool,
     /// The admitted agents.
     pub admitted: BTreeSet<AgentId>,
-    /// How many decisions led to this: it tells any two states of one cluster apart.
+    /// Number of admission decisions so far. It serves as a version of this state within a cluster.
     pub decisions: u32,
 }
 
@@ -27,8 +27,7 @@ impl AgentAdmission {
         !self.is_closed && self.blocked.is_empty()
     }
 
-    /// Why a record does not count that these signed and a node accepted at `received_at`, if that
-    /// is so.
+    /// Why a record by `signers`, accepted at `received_at`, is excluded; `None` if it counts.
     pub fn bar<Signer>(&self, signers: &[Signer], received_at: Stamp) -> Option<ExclusionReason>
     where
         for<'a> AgentId: From<&'a Signer>,

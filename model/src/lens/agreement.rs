@@ -1,8 +1,8 @@
-//! Tells each candidate which others agree with it. The groups are the same for every lens.
+//! Groups the candidates whose values agree. The groups are the same for every lens.
 //!
-//! Values are grouped by their spelling. Version 6 then joins groups by synonyms and by what their
-//! values mean, and parts them by the order of lists. Most questions need none of that, and pay for
-//! none.
+//! Values are first grouped by spelling. Version 6 then merges groups by synonyms and by meaning,
+//! and splits them by list order. These steps are skipped for the many questions that do not need
+//! them.
 
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, number_units};
@@ -13,7 +13,7 @@ use crate::comparison::{ComparedValue, MeaningRules, ValueComparison, ValueGroup
 use crate::learning::{add_at, weigh_alone};
 use std::cmp::Reverse;
 
-/// Groups the candidates, which stand newest first.
+/// Groups the candidates by agreement. They must be sorted newest first.
 pub(super) fn group(
     candidates: &mut [OrderedClaim<'_, '_>],
     comparison: ValueComparison,
@@ -93,7 +93,7 @@ fn compared<'c>(candidate: &OrderedClaim<'c, '_>, weight: Millionths) -> Compare
     }
 }
 
-/// What each candidate adds to its value in its tier: confidence times trust, once for each voice.
+/// Each candidate's weight: confidence times trust, counted once per voice, value and tier.
 fn weights(
     candidates: &[OrderedClaim<'_, '_>],
     decay: WeightDecay,

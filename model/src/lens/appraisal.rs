@@ -1,32 +1,32 @@
 //! Appraises a claim by its context: tier, trust and votes.
 //!
-//! The same for every lens, whether it asks for them or not. Nothing here compares claims.
+//! The appraisal is the same for every lens, even one that does not use it. Nothing here compares
+//! claims.
 
 use super::trust::TRUST_AT_START;
 use super::{LensContext, Millionths, StoredClaim, VotePoll, WHOLE};
 use crate::id::AgentId;
 use crate::record::SourceClass;
 
-/// What a claim counts for by what is known beside it.
+/// A claim's effective tier, trust and votes, as derived from its context.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClaimAppraisal {
-    /// The tier that counts: the weakest of the one it claims, `source_tier` and `granted_tier`.
+    /// The effective tier: the weakest of the claim's own tier, `source_tier` and `granted_tier`.
     pub tier: SourceClass,
-    /// The class of the source that it rests on, if that is known.
+    /// The tier of the claim's source, if the source is known.
     pub source_tier: Option<SourceClass>,
-    /// The strongest tier that is open to its authors, of several the weakest; none if nothing
-    /// bounds them.
+    /// The weakest tier limit among the claim's authors; `None` if no author is limited.
     pub granted_tier: Option<SourceClass>,
-    /// The trust in the least trusted of its authors, in millionths.
+    /// The lowest trust among the claim's authors, in millionths.
     pub trust: Millionths,
-    /// How it was voted on.
+    /// The votes on the claim.
     pub votes: VotePoll,
-    /// Whether it names a source that none of its authors signed.
+    /// Whether the claim cites a source that none of its authors signed.
     pub cites: bool,
 }
 
 impl ClaimAppraisal {
-    /// Of a gold standard, where it is shown as a claim.
+    /// The appraisal of a gold standard that an answer shows as a claim.
     pub(super) const OF_GOLD: Self = Self {
         tier: SourceClass::Regulatory,
         source_tier: None,
@@ -39,7 +39,7 @@ impl ClaimAppraisal {
         },
     };
 
-    /// What `claim` counts for. Cost: O(authors), with one look into each table of the context.
+    /// Appraises `claim`. Cost: O(authors) lookups in the context.
     pub(super) fn of(claim: &StoredClaim<'_>, context: &LensContext) -> Self {
         let authors = || claim.authors.iter().map(AgentId::from);
         let source_tier = claim

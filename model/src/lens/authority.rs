@@ -1,8 +1,9 @@
-//! The strongest populated tier decides, however many speak below it.
+//! The `authority` lens: the strongest populated tier decides, however many weaker claims there
+//! are.
 //!
-//! Inside the tier the claim of the highest confidence times trust wins, after decay, in millionths
-//! (halves up: a smaller difference is a tie); ties as in [`super::order`]. A count of claims
-//! matters only there.
+//! Within that tier, the highest confidence times trust wins, after decay. Weights are rounded half
+//! up to millionths, so smaller differences tie. Ties are broken as in [`super::order`], the only
+//! place where the number of claims matters.
 
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, tie};
@@ -11,7 +12,7 @@ use super::statements::{PartingRules, WeighedClaim, WeighedClaims};
 use super::{Millionths, RankedClaim, WHOLE};
 use std::cmp::Reverse;
 
-/// A candidate with what it weighs inside its tier.
+/// A candidate with its weight within its tier.
 pub(super) struct ScoredCandidate<'s, 'c, 'a> {
     pub weight: Millionths,
     pub candidate: &'s OrderedClaim<'c, 'a>,
@@ -23,7 +24,7 @@ impl ScoredCandidate<'_, '_, '_> {
     }
 }
 
-/// The most authoritative of the candidates, which stand newest first.
+/// Picks the most authoritative candidate. The candidates must be sorted newest first.
 pub(super) fn decide(
     candidates: &[OrderedClaim<'_, '_>],
     decay: WeightDecay,
@@ -36,7 +37,7 @@ pub(super) fn decide(
     Some(decided.decision(decay, |next| reason(winner, *next)))
 }
 
-/// The candidates, which stand newest first, by tier and then by weight.
+/// Sorts the candidates by tier and then by weight. They must come newest first, to break ties.
 pub(super) fn strongest_first<'s, 'c, 'a>(
     candidates: &'s [OrderedClaim<'c, 'a>],
     decay: WeightDecay,

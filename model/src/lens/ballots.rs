@@ -12,23 +12,23 @@ use crate::time::{Stamp, Timestamp};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-/// A stored vote as it is counted: borrowed from the archive, nothing decoded.
+/// A zero-copy view of a stored vote, for counting.
 #[derive(Clone, Copy, Debug)]
 pub struct StoredBallot<'a> {
-    /// Its name.
+    /// The id of the vote.
     pub id: RecordId,
-    /// Who votes, ascending.
+    /// The agents that signed the vote, in ascending order.
     pub voters: &'a [rkyv::Archived<AgentId>],
-    /// When it counts as cast.
+    /// The vote's timestamp, clamped so that it cannot be far in the future.
     pub clamped: Timestamp,
     /// The claim voted on.
     pub target: RecordId,
-    /// How far they agree, -1,000,000 to 1,000,000.
+    /// The rating, from -1,000,000 (against) to 1,000,000 (for).
     pub weight: i32,
 }
 
 impl<'a> StoredBallot<'a> {
-    /// The view of a stored vote whose name is `id` and which a node accepted at `received_at`.
+    /// Creates the view of the stored vote `id`, which a node accepted at `received_at`.
     pub fn of(id: RecordId, received_at: Stamp, archived: &'a ArchivedStoredBody<Vote>) -> Self {
         let vote = &archived.body;
         Self {
@@ -41,20 +41,20 @@ impl<'a> StoredBallot<'a> {
     }
 }
 
-/// The votes on one question, taken one by one.
+/// An incremental count of the votes on one question.
 ///
-/// The polls depend on the set of votes alone, never on the order in which they were taken or on
-/// how often. Nothing is ever taken back: where a vote was erased or got another stamp, begin anew.
-/// Memory: about 150 bytes an agent that voted.
+/// The totals depend only on the set of votes, not on their order or on duplicates. Votes cannot be
+/// removed: if one is erased or gets another stamp, rebuild the count. Memory: about 150 bytes per
+/// voter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VoteCount {
-    /// The vote that counts of each agent.
+    /// Each agent's current vote.
     cast: BTreeMap<AgentId, CastVote>,
-    /// Their sums; a claim without votes is not here.
+    /// The vote totals by claim. Claims without votes are absent.
     polls: BTreeMap<RecordId, VotePoll>,
 }
 
-/// A vote that counts, as far as it is needed to tell whether another one takes its place.
+/// An agent's current vote, with the fields needed to replace it by a newer one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct CastVote {
     clamped: Timestamp,
@@ -64,8 +64,8 @@ struct CastVote {
 }
 
 impl VoteCount {
-    /// Takes one vote on a claim of this question, whose authors are `authors`. Cost: O(log n) for
-    /// each voter.
+    /// Adds a vote. `authors` are those of the claim voted on, whose own votes are ignored. Cost:
+    /// O(log n) per voter.
     pub fn take(&mut self, ballot: &StoredBallot<'_>, authors: &[rkyv::Archived<AgentId>]) {
         let StoredBallot {
             id,
@@ -91,7 +91,7 @@ impl VoteCount {
         }
     }
 
-    /// How each claim was voted on; those without votes are left out.
+    /// The vote totals by claim. Claims without votes are absent.
     pub fn polls(&self) -> &BTreeMap<RecordId, VotePoll> {
         &self.polls
     }

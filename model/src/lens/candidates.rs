@@ -1,16 +1,15 @@
 //! Selects the claims that may win, and gives the reason for excluding each of the others.
 //!
-//! A claim accepted after `as_of` is not seen at all. One by an agent whose word does not count is
-//! excluded, and changes nothing for others. Of those seen, a retracted one is excluded, then one
-//! that a curator has set aside, then one whose source was withdrawn, then a superseded one, then,
-//! if the lens is epoch-aware, one of a superseded epoch, then an inactive one (unless asked for),
-//! then one that does not hold at `valid_at`, then one whose authors have said something else since
-//! ([`super::statements`]). Nothing here weighs a claim.
+//! A claim accepted after `as_of` is invisible. A claim by a blocked or unadmitted agent is
+//! excluded and has no effect on others. Any other claim is excluded for the first reason that
+//! applies: it is retracted, quarantined, from a withdrawn source, superseded, in a superseded
+//! epoch (if the lens is epoch-aware), inactive (unless requested), not valid at `valid_at`, or
+//! replaced by its authors' newer statement ([`super::statements`]). Nothing here weighs a claim.
 //!
-//! Supersession is a fact of the record set at `as_of` and asks nothing else of the successor. An
-//! author who replaced a claim has moved on from it, also when the replacement is itself retracted
-//! or `rejected`, or holds at another time. Otherwise withdrawing a claim would bring back the one
-//! it had replaced. For the same reason the links of a chain are all superseded but the last.
+//! A claim stays superseded even if its successor is retracted, `rejected` or valid at another
+//! time; the successor only has to exist at `as_of`. Otherwise retracting a claim would bring back
+//! the one that it superseded. For the same reason, all claims in a chain are superseded except the
+//! last.
 
 use super::context::signed_by_any;
 use super::order::{OrderedClaim, newest_first};
@@ -24,21 +23,21 @@ use crate::comparison::{unit_in_force, unit_key};
 use crate::id::RecordId;
 use crate::record::Lifecycle;
 
-/// The claims on one question, sifted.
+/// The claims on one question, split into candidates and exclusions.
 #[derive(Debug)]
 pub(super) struct SiftedClaims<'c, 'a> {
-    /// Those that may win, newest first, then by id.
+    /// The claims that may win, sorted newest first and then by id.
     pub candidates: Vec<OrderedClaim<'c, 'a>>,
-    /// Those that may not, by id.
+    /// The excluded claims, sorted by id.
     pub excluded: Vec<ExcludedClaim>,
 }
 
 /// The claims on one question, each with its appraisal, and what decides which of them may win.
 #[derive(Clone, Copy)]
 pub(super) struct QuestionClaims<'c, 'a> {
-    /// In any order, with distinct ids.
+    /// The claims, in any order and with distinct ids.
     pub claims: &'c [StoredClaim<'a>],
-    /// One a claim, in the same order.
+    /// The appraisal of each claim, in the same order.
     pub appraisals: &'c [ClaimAppraisal],
     pub terms: &'c LensTerms,
     pub context: &'c LensContext,
@@ -48,8 +47,8 @@ pub(super) struct QuestionClaims<'c, 'a> {
 }
 
 impl<'c, 'a> QuestionClaims<'c, 'a> {
-    /// Sifts the claims. A claim that is not `chosen` supersedes as ever, but is neither candidate
-    /// nor excluded. Cost: O(n log n).
+    /// Splits the claims into candidates and exclusions. A claim that is not `chosen` appears in
+    /// neither, but still supersedes others. Cost: O(n log n).
     pub(super) fn sift(&self, chosen: &dyn Fn(&StoredClaim<'_>) -> bool) -> SiftedClaims<'c, 'a> {
         let overruled = OverrulingRecords::by(self);
         let mut remaining = Vec::with_capacity(self.claims.len());
@@ -70,7 +69,8 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         }
         for claim in self.seen() {
             match self.exclusion(claim.claim, &overruled) {
-                // It says that a value holds no longer.
+                // An inactive claim cannot win, but it still ends its author's earlier claim of the
+                // value.
                 Some(reason @ ExclusionReason::Inactive(_)) if self.is_valid(claim.claim) => {
                     exclude(&claim, reason);
                     remaining.push(claim);
@@ -104,7 +104,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         }
     }
 
-    /// The claims that were there at `as_of`, of those whose word counts.
+    /// The claims accepted by `as_of`, except those of blocked or unadmitted agents.
     fn seen(&self) -> impl Iterator<Item = OrderedClaim<'c, 'a>> {
         let question = *self;
         self.accepted()
@@ -116,7 +116,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
         admission.bar(claim.authors, claim.received_at)
     }
 
-    /// The claims that were there at `as_of`.
+    /// The claims accepted at or before `as_of`.
     fn accepted(&self) -> impl Iterator<Item = OrderedClaim<'c, 'a>> {
         let as_of = self.terms.as_of;
         let defined = self.context.unit.as_str();
@@ -139,7 +139,7 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
             })
     }
 
-    /// The first reason that holds.
+    /// The first reason to exclude `claim`; `None` if there is none.
     fn exclusion(
         &self,
         claim: &StoredClaim<'_>,
@@ -184,15 +184,15 @@ impl<'c, 'a> QuestionClaims<'c, 'a> {
     }
 }
 
-/// What overrules claims, by the claim. Whether it counts is asked of its signers when the claim is
-/// known.
+/// Retractions and superseding claims, indexed by target. Their signers' authority is checked at
+/// lookup.
 ///
-/// One step is looked up, never a chain, so claims that (against all hashing) named each other
-/// could not make it loop.
+/// Lookups never follow a chain, so even a cycle of claims, which hashing rules out, could not make
+/// them loop.
 struct OverrulingRecords<'c, 'a> {
-    /// By target, then by id.
+    /// Retractions, sorted by target and then by id.
     retractions: Vec<(RecordId, &'c ClaimRetraction)>,
-    /// By the claim they follow, then newest first.
+    /// Claims that have a parent, sorted by parent and then newest first.
     successors: Vec<(RecordId, OrderedClaim<'c, 'a>)>,
 }
 
@@ -218,8 +218,8 @@ impl<'c, 'a> OverrulingRecords<'c, 'a> {
         }
     }
 
-    /// What takes a claim back: the retraction of the smallest id that counts, or without one the
-    /// first that only sets it aside.
+    /// Finds the claim's effective retraction with the smallest id or, failing that, its first
+    /// quarantine.
     fn retraction_of(
         &self,
         claim: &StoredClaim<'_>,
@@ -254,7 +254,7 @@ impl<'c, 'a> OverrulingRecords<'c, 'a> {
     }
 }
 
-/// What stands beside an id, in its order.
+/// Yields the entries of a sorted slice whose key is `id`.
 fn about<T>(id: RecordId, sorted: &[(RecordId, T)]) -> impl Iterator<Item = &T> {
     let start = sorted.partition_point(|(target, _)| *target < id);
     sorted

@@ -1,7 +1,7 @@
 //! A stored claim as a lens sees it.
 //!
-//! A [`StoredClaim`] borrows from the archive: texts and authors stay where they are, and only
-//! words of fixed size are read out. It never decodes a record and never checks one again.
+//! A [`StoredClaim`] borrows texts and authors from the archive, and copies only fixed-size fields.
+//! It never deserialises or revalidates a record.
 
 use super::lists::{ADDED_META_KEY, ANY_ORDER, ORDER_META_KEY, POSITION_META_KEY};
 use crate::comparison::{Quantity, UNIT_META_KEY};
@@ -15,21 +15,19 @@ use crate::units::{WRITTEN_UNIT_META_KEY, WRITTEN_VALUE_META_KEY};
 use icu_normalizer::ComposingNormalizerBorrowed;
 use std::cmp::Ordering;
 
-/// How far ahead of its acceptance a claim may date itself and be believed, in milliseconds: 5
-/// minutes.
+/// How far a claim's timestamp may be ahead of its acceptance before it is clamped: 5 minutes.
 pub const TIMESTAMP_LEAD_MS_MAX: u64 = 5 * 60 * 1000;
 
-/// When a claim or a vote counts as made: at its timestamp, but at most [`TIMESTAMP_LEAD_MS_MAX`]
-/// after it was accepted, so that no author wins by claiming the future.
+/// The effective timestamp of a claim or vote: its own, capped at [`TIMESTAMP_LEAD_MS_MAX`] after
+/// its acceptance, so that no author can win with a future date.
 pub fn clamped(timestamp: Timestamp, received_at: Stamp) -> Timestamp {
     let latest = Timestamp::from_ms(received_at.ms() + TIMESTAMP_LEAD_MS_MAX);
     latest.map_or(timestamp, |latest| timestamp.min(latest))
 }
 
-/// What a claim says, in place.
+/// The borrowed value of a claim.
 ///
-/// Two values are equal if people read them as the same: texts in Unicode's composed form (NFC) and
-/// without blanks around them, numbers by their value.
+/// Texts are compared after trimming and Unicode normalisation (NFC), and numbers by value.
 #[derive(Clone, Copy, Debug)]
 pub enum ClaimValue<'a> {
     /// A text.
@@ -43,12 +41,12 @@ pub enum ClaimValue<'a> {
 }
 
 impl<'a> ClaimValue<'a> {
-    /// Whether it is a number. No other value has a unit.
+    /// Whether the value is a number. Only numbers have units.
     pub fn is_number(&self) -> bool {
         matches!(self, Self::Number(_))
     }
 
-    /// The value as somebody types it.
+    /// Formats the value as a user would type it.
     pub fn typed(self) -> String {
         match self {
             Self::Text(text) | Self::Reference(text) => text.trim().to_owned(),
@@ -57,13 +55,14 @@ impl<'a> ClaimValue<'a> {
         }
     }
 
-    /// Whether it is ordered by [`Self::key`] among others that are.
+    /// Whether the value needs no normalisation. Such values can be compared by [`Self::key`]
+    /// alone.
     pub(crate) fn is_plain(&self) -> bool {
         let (.., text) = self.key();
         text.is_empty() || is_plain(text)
     }
 
-    /// Its type, and its number or its text as written.
+    /// A raw sort key: the type tag, the number's bits and the unnormalised text.
     pub(crate) fn key(&self) -> (u8, u64, &'a str) {
         match *self {
             Self::Text(text) => (0, 0, text),
@@ -75,7 +74,7 @@ impl<'a> ClaimValue<'a> {
     }
 }
 
-/// An order that groups equal values and means nothing else.
+/// An arbitrary total order, used only to group equal values.
 ///
 /// Cost: one pass over both texts; some 10 ns a letter more where one is not ASCII.
 impl Ord for ClaimValue<'_> {
@@ -102,7 +101,7 @@ impl PartialEq for ClaimValue<'_> {
     }
 }
 
-/// Compares two texts in their composed forms, without blanks around them.
+/// Compares two texts after trimming them and normalising them to NFC.
 fn cmp_texts(one: &str, other: &str) -> Ordering {
     if is_plain(one) && is_plain(other) {
         return one.cmp(other);
@@ -118,7 +117,7 @@ fn cmp_texts(one: &str, other: &str) -> Ordering {
         .cmp(composer.normalize_iter(other.chars()))
 }
 
-/// Whether a text is ASCII and has no blanks around it, as most have.
+/// Whether a text is ASCII without surrounding whitespace, which is the common case.
 fn is_plain(text: &str) -> bool {
     let ends = text.as_bytes().first().zip(text.as_bytes().last());
     ends.is_some_and(|(first, last)| *first > b' ' && *last > b' ') && text.is_ascii()
@@ -149,45 +148,44 @@ impl<'a> From<&'a Object> for ClaimValue<'a> {
 /// A stored claim as a lens sees it: borrowed from the archive, nothing decoded.
 #[derive(Clone, Copy, Debug)]
 pub struct StoredClaim<'a> {
-    /// Its name.
+    /// The id of the claim.
     pub id: RecordId,
-    /// When a node accepted it.
+    /// When a node accepted the claim.
     pub received_at: Stamp,
-    /// Its authors, ascending.
+    /// The claim's authors, in ascending order.
     pub authors: &'a [rkyv::Archived<crate::id::AgentId>],
-    /// When they claim it.
+    /// When the authors say they made the claim.
     pub timestamp: Timestamp,
-    /// What they say.
+    /// The claimed value.
     pub value: ClaimValue<'a>,
-    /// The unit that its `meta` names, if the value is a number; else empty.
+    /// The unit from the claim's `meta` if the value is a number; otherwise empty.
     pub unit: &'a str,
-    /// The number and the unit that an import has converted it from.
+    /// The original number and unit, if an import converted the value.
     pub written: Option<Quantity<'a>>,
-    /// Its place in a list.
+    /// The claim's position in its list, if it has one.
     pub position: Option<u64>,
-    /// When it joined a list that was there, in milliseconds.
+    /// When the claim was appended to an existing list, in milliseconds.
     pub added: Option<u64>,
-    /// Whether its list says that its order means nothing.
+    /// True if the claim belongs to an unordered list.
     pub is_of_a_set: bool,
-    /// How sure they are, 0 to 1,000,000.
+    /// The authors' confidence, from 0 to 1,000,000.
     pub confidence: u32,
-    /// The class that the claim gives itself.
+    /// The tier that the claim declares for itself.
     pub source_class: SourceClass,
-    /// Where it stands in its life.
+    /// The claim's lifecycle state.
     pub lifecycle: Lifecycle,
-    /// The claim it follows.
+    /// The earlier claim that this one follows, and may supersede.
     pub parent: Option<RecordId>,
-    /// The source it rests on.
+    /// The source on which the claim rests.
     pub source: Option<RecordId>,
-    /// The epoch it belongs to.
+    /// The epoch to which the claim belongs.
     pub epoch: Option<RecordId>,
-    /// When it holds.
+    /// The period in which the claim is valid.
     pub validity: Validity,
 }
 
 impl<'a> StoredClaim<'a> {
-    /// The view of a stored assertion whose name is `id` and which a node accepted at
-    /// `received_at`.
+    /// Creates the view of the stored claim `id`, which a node accepted at `received_at`.
     ///
     /// Cost: a few loads, and one pass over the keys of `meta`. No allocation; the same
     /// for every length of text and every number of authors.
@@ -223,7 +221,7 @@ impl<'a> StoredClaim<'a> {
         claim
     }
 
-    /// Anybody may write anything under these keys; what cannot be read counts as absent.
+    /// Reads the well-known `meta` keys. Their values are free text, so malformed ones are ignored.
     fn read_meta(&mut self, pairs: impl Iterator<Item = (&'a str, &'a str)>) {
         let mut written_number = None;
         let mut written_unit = None;
@@ -249,13 +247,13 @@ impl<'a> StoredClaim<'a> {
             });
     }
 
-    /// Sorts the claims of one author into a list. A claim without a position is the value to which
-    /// the others were added.
+    /// The sort key for one author's list. A claim without a position comes first: it is the value
+    /// to which the others were added.
     pub fn list_order(&self) -> (Timestamp, Option<u64>, Option<u64>) {
         (self.timestamp, self.position, self.added)
     }
 
-    /// When the claim counts as made.
+    /// The claim's timestamp, capped at five minutes after its acceptance.
     pub fn clamped_timestamp(&self) -> Timestamp {
         clamped(self.timestamp, self.received_at)
     }

@@ -1,7 +1,7 @@
-//! The claim whose authors are surest wins, taken at their word or times the trust in them.
+//! The lenses in which the highest confidence wins, either as stated or multiplied by trust.
 //!
-//! After decay, in millionths (halves up: a smaller difference is a tie); ties as in
-//! [`super::order`]. No tier ever matters.
+//! Weights are decayed and rounded half up to millionths, so smaller differences tie. Ties are
+//! broken as in [`super::order`]. Tiers do not rank the claims.
 
 use super::Millionths;
 use super::authority::weight;
@@ -11,7 +11,7 @@ use super::resolution::{DecidingReason, WinningClaim};
 use super::statements::{PartingRules, WeighedClaims};
 use std::cmp::Reverse;
 
-/// The surest of the candidates, which stand newest first.
+/// Picks the candidate with the highest confidence. The candidates must be sorted newest first.
 pub(super) fn decide(
     candidates: &[OrderedClaim<'_, '_>],
     decay: WeightDecay,
@@ -25,7 +25,7 @@ pub(super) fn decide(
     )
 }
 
-/// The one of the highest confidence times trust, of candidates that stand newest first.
+/// Picks the highest confidence times trust. The candidates must be sorted newest first.
 pub(super) fn decide_by_trust(
     candidates: &[OrderedClaim<'_, '_>],
     decay: WeightDecay,

@@ -1,4 +1,4 @@
-//! How far voices disagree.
+//! Measures the disagreement between voices.
 //!
 //! A voice states one value or several, each with a weight; [`between`] groups them by value and
 //! measures the disagreement **between** voices, never inside one. It does not ask why a voice
@@ -21,10 +21,10 @@ use super::{Cardinality, Millionths, WHOLE};
 use crate::id::ArchivedAgentId;
 use std::num::NonZeroU64;
 
-/// The score from which a question counts as contested.
+/// The minimum conflict score of a contested question.
 const CONTESTED_FROM: Millionths = WHOLE / 2;
-/// By how much weights are scaled before they are spread over values. A power of two, so that
-/// logarithms of whole weights keep their fractions.
+/// Scale factor applied to weights before they are divided among values. A power of two, so that
+/// the fractional parts of their logarithms are unchanged.
 const SPREAD: u64 = 1 << 16;
 
 /// A value that a voice states.
@@ -32,27 +32,27 @@ const SPREAD: u64 = 1 << 16;
 pub(super) struct StatedValue<'c, 'a> {
     /// The number of the voice.
     pub voice: usize,
-    /// Where the claim stands among those that are newest first.
+    /// The claim's index among the candidates, which are sorted newest first.
     pub rank: usize,
     /// The claim.
     pub candidate: OrderedClaim<'c, 'a>,
-    /// Those who say it with this voice.
+    /// The authors who state the value through this voice.
     pub authors: &'a [ArchivedAgentId],
-    /// What the voice weighs here, at most 1,000,000.
+    /// The voice's weight for this value, at most 1,000,000.
     pub weight: Millionths,
 }
 
-/// What a voice states of one value: the heaviest of its claims.
+/// One voice's weight for one value, taken from its heaviest claim of that value.
 #[derive(Clone, Copy, Debug)]
 struct VoicedValue {
     voice: usize,
-    /// The number of the value.
+    /// The index of the value.
     value: usize,
     weight: Millionths,
 }
 
-/// The conflict between voices, whose values stand in any order. Cost: O(n log n), and two
-/// allocations a distinct value.
+/// Measures the conflict between voices. `stated` may be in any order. Cost: O(n log n), and two
+/// allocations per distinct value.
 pub(super) fn between(
     mut stated: Vec<StatedValue<'_, '_>>,
     cardinality: Cardinality,
@@ -104,12 +104,12 @@ pub(super) fn between(
     }
 }
 
-/// What a voice weighs: as much as what it states most surely.
+/// The weight of a voice, which is that of its heaviest value.
 fn heaviest(voice: &[VoicedValue]) -> Millionths {
     voice.iter().map(|voiced| voiced.weight).max().unwrap_or(0)
 }
 
-/// One row, from what is stated of one value in the order of ranks.
+/// Builds the result row for one value from its statements, which are sorted by rank.
 fn row(group: &[StatedValue<'_, '_>], weight: Millionths, total: Millionths) -> HeldValue {
     let mut claims: Vec<_> = group.iter().map(|stated| stated.candidate.at).collect();
     claims.dedup();
@@ -121,7 +121,7 @@ fn row(group: &[StatedValue<'_, '_>], weight: Millionths, total: Millionths) -> 
     }
 }
 
-/// `weight` of `total` in millionths, rounded down; `None` if there is no total.
+/// `weight / total` in millionths, rounded down; `None` if `total` is 0.
 pub(super) fn part(weight: u64, total: u64) -> Option<Millionths> {
     let scaled = u128::from(weight) * u128::from(WHOLE);
     scaled
@@ -185,7 +185,7 @@ fn score(
     Some(u64::try_from(rounded).unwrap_or(WHOLE).min(WHOLE))
 }
 
-/// The weight of a voice, spread over its values by how sure it is of each.
+/// Divides a voice's weight among its values, in proportion to its confidence in each.
 fn spread(voice: &[VoicedValue]) -> Vec<(usize, u64)> {
     let whole = u128::from(heaviest(voice) * SPREAD);
     let sure: u128 = voice.iter().map(|voiced| u128::from(voiced.weight)).sum();

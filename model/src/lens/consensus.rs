@@ -1,12 +1,12 @@
 //! The value that has most support wins, shown by its newest claim.
 //!
-//! Support is the number of voices, counted as in [`super::voices`] and never weighed; for the
-//! vote-aware lens it is that in millionths, and the sum of the votes on the claims by which they
-//! are counted, together never below 0. A value's representative is the newest of the claims by
-//! which it is held (ties to the smaller id); between values of equal support the newer
-//! representative decides, then the one of the smaller id. A value stands beside the winner's if
-//! every voice that holds the winner's holds it as well. A candidate by which no voice counts stays
-//! a runner-up, behind those of its value that are held.
+//! Support is the unweighted number of voices, counted as in [`super::voices`]. The vote-aware lens
+//! scales it to millionths and adds the votes on the counted claims, with a floor of 0.
+//!
+//! A value is represented by its newest counted claim. Between values of equal support, the newer
+//! representative wins. Both ties go to the smaller id. Another value also holds if every voice for
+//! the winner states it too. A candidate through which no voice counts is a runner-up, after the
+//! counted claims of its value.
 
 use super::conflict::part;
 use super::order::{OrderedClaim, tie};
@@ -15,31 +15,32 @@ use super::voices::held;
 use super::{Cardinality, LensContext, Millionths, RankedClaim, WHOLE};
 use std::cmp::Reverse;
 
-/// What counts as support.
+/// How the support for a value is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SupportRule {
-    /// Each voice, as one.
+    /// Each voice counts 1.
     Authors,
-    /// Each voice, as a million, and the votes in millionths.
+    /// Each voice counts 1,000,000, and votes are added in millionths.
     AuthorsAndVotes,
 }
 
-/// A candidate, and the voices that count by it.
+/// A candidate, with the voices that are counted through it.
 struct SupportedCandidate<'s, 'c, 'a> {
     rank: usize,
     candidate: &'s OrderedClaim<'c, 'a>,
     voices: Vec<usize>,
 }
 
-/// The candidates of one value: those that are held first, each kind newest first.
+/// The candidates of one value: first those through which a voice counts, then the rest, each
+/// newest first.
 struct ValueCamp<'m, 's, 'c, 'a> {
     members: &'m [SupportedCandidate<'s, 'c, 'a>],
-    /// Who holds it, ascending.
+    /// The voices that state the value, in ascending order.
     voices: Vec<usize>,
     support: Millionths,
 }
 
-/// The representative of the value that has most support; the candidates stand newest first.
+/// Picks a claim of the best-supported value. The candidates must be sorted newest first.
 pub(super) fn decide(
     candidates: &[OrderedClaim<'_, '_>],
     support: SupportRule,

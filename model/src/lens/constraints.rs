@@ -1,9 +1,9 @@
-//! Rules that hold side by side: the lens shows every stated value and picks no winner.
+//! The `constraints` lens, which shows every stated value and picks no winner.
 //!
-//! Made for predicates such as `must_use` and `forbidden`, where a second value does not contradict
-//! the first: there an author's rules stand until it supersedes or retracts them, as where a
-//! predicate has many values. Values stand in the order of their strongest claims, and these in
-//! that of [`super::authority`].
+//! It is meant for predicates such as `must_use` and `forbidden`, where a second value does not
+//! contradict the first. There an author's values hold until it supersedes or retracts them, as
+//! with cardinality `many`. Values are sorted by their strongest claims, as ranked by
+//! [`super::authority`].
 
 use super::authority::{ScoredCandidate, strongest_first};
 use super::decay::WeightDecay;
@@ -11,7 +11,7 @@ use super::order::OrderedClaim;
 use super::resolution::RuleValue;
 use super::voices::distinct;
 
-/// A row per distinct value of the candidates, which stand newest first.
+/// Builds one row per distinct value. The candidates must be sorted newest first.
 pub(super) fn rows(candidates: &[OrderedClaim<'_, '_>], decay: WeightDecay) -> Vec<RuleValue> {
     let strongest_first = strongest_first(candidates, decay);
     let mut members: Vec<_> = strongest_first.iter().enumerate().collect();
@@ -28,7 +28,7 @@ pub(super) fn rows(candidates: &[OrderedClaim<'_, '_>], decay: WeightDecay) -> V
     groups.into_iter().map(row).collect()
 }
 
-/// A claim and its place among the strongest.
+/// A claim with its rank by authority.
 type StrongestClaim<'m, 's, 'c, 'a> = (usize, &'m ScoredCandidate<'s, 'c, 'a>);
 
 fn row(group: &[StrongestClaim<'_, '_, '_, '_>]) -> RuleValue {

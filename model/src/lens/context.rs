@@ -18,22 +18,23 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What is known beside the claims on a question. Empty: nothing is.
+/// Everything that a lens needs besides the claims: definitions, retractions, votes, trust and so
+/// on. The default is empty.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct LensContext {
     /// The predicate of the question.
     pub predicate: String,
-    /// What its definition says about lenses.
+    /// The lens settings from the predicate's definition.
     pub policy: PredicatePolicy,
-    /// The unit that its definition names; may be empty.
+    /// The unit from the predicate's definition; may be empty.
     pub unit: String,
     /// The curators' rule for the predicate on this subject. There is none before version 6.
     pub rule: Option<Arc<KnownRule>>,
-    /// The rule that takes it from the same source as other predicates, if there is one.
+    /// The rule that makes this predicate share its source with other predicates, if any.
     pub joint: Option<JointRule>,
-    /// The claims that call themselves decisions. One counts as such if a curator signed it.
+    /// The claims marked as decisions. The mark only counts if a curator signed the claim.
     pub decisions: BTreeSet<RecordId>,
-    /// Those of them that say that their question was drawn at random.
+    /// The decisions that are marked as part of a random review sample.
     pub sampled: BTreeSet<RecordId>,
     /// The curators' gold standards on the question. A resolution numbers them after the claims.
     pub gold: Vec<KnownGold>,
@@ -41,10 +42,10 @@ pub struct LensContext {
     pub reliability: Option<Arc<ReliabilityModel>>,
     /// Whether an author's newer statement replaces its older ones.
     pub cardinality: Cardinality,
-    /// Whose word counts for more.
+    /// The curators, tier grants and admission in force.
     pub standing: AuthorStanding,
-    /// Retractions of claims on the question, and of these retractions. Whether one counts is
-    /// decided with its target.
+    /// Retractions of the question's claims, and of those retractions. The lens checks whether
+    /// their signers are authorised.
     pub retractions: Vec<ClaimRetraction>,
     /// The sources that the claims rest on, as far as they are known.
     pub sources: BTreeMap<RecordId, KnownSource>,
@@ -53,16 +54,13 @@ pub struct LensContext {
     pub confirmations: BTreeMap<RecordId, Confirmation>,
     /// The claims that name a source which none of their authors signed.
     pub citations: BTreeSet<RecordId>,
-    /// For subjects that claims refer to and that have aliases, a name that is equal for those of
-    /// one thing.
+    /// The canonical name of each referenced subject that has aliases.
     pub referents: BTreeMap<String, String>,
     /// Epochs that were superseded, each with one that supersedes it.
     pub superseded_epochs: BTreeMap<RecordId, RecordId>,
-    /// How far agents are trusted, where outcomes changed it: what [`trust`](fn@super::trust) makes
-    /// of them.
+    /// The trust of each agent that has outcomes, as computed by [`trust`](fn@super::trust).
     pub trust: BTreeMap<AgentId, Millionths>,
-    /// How claims on the question were voted on: what [`VoteCount`](super::VoteCount) make of the
-    /// votes.
+    /// The vote totals by claim, as computed by [`VoteCount`](super::VoteCount).
     pub polls: BTreeMap<RecordId, VotePoll>,
 }
 
@@ -72,7 +70,7 @@ impl LensContext {
         terms.comparison.over(self.policy.comparison)
     }
 
-    /// A reference by the name that stands for all its aliases; any other value as it is.
+    /// Replaces a reference with its subject's canonical name. Other values are unchanged.
     pub(crate) fn referent<'s>(&'s self, value: ClaimValue<'s>) -> ClaimValue<'s> {
         if let ClaimValue::Reference(subject) = value
             && let Some(name) = self.referents.get(subject)
@@ -82,7 +80,7 @@ impl LensContext {
         value
     }
 
-    /// What the curators' rule says, if there is one.
+    /// The terms of the curators' rule, if there is one.
     pub(super) fn rule_terms(&self) -> Option<&RuleTerms> {
         self.rule.as_ref().map(|known| &known.rule.terms)
     }
@@ -92,7 +90,7 @@ impl LensContext {
         self.rule.as_ref()?.synonym(quantity)
     }
 
-    /// Whether the rules of version 6 are in force. No request brings them forward.
+    /// Whether lens version 6 is in force. A request cannot opt in to it early.
     pub(super) fn has_version_6(&self) -> bool {
         self.standing.lenses.version >= LensVersion::V6
     }
@@ -101,15 +99,15 @@ impl LensContext {
 /// How many values an author may hold on a question, over time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cardinality {
-    /// Those of one statement: a newer statement replaces the older ones.
+    /// Only the values of the author's newest statement count.
     #[default]
     One,
-    /// As many as it ever stated: each value stands until it is retracted or superseded.
+    /// Every value counts until it is retracted or superseded.
     Many,
 }
 
 impl Cardinality {
-    /// The word that stands for it in records and answers.
+    /// The cardinality's name in records and answers.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::One => "one",
@@ -125,21 +123,21 @@ impl Cardinality {
     }
 }
 
-/// Whose word counts for more, by decision of the cluster's operators.
+/// The operators' rulings that lenses apply: curators, tier grants, admission and lens settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AuthorStanding {
-    /// Who may retract what others claim, and judge their claims.
+    /// The agents that may retract and judge the claims of others.
     pub curators: BTreeSet<AgentId>,
-    /// Who may do so on some subjects only. They count for nothing until [`AuthorStanding::on`] has
-    /// made them curators.
+    /// The curators that are limited to subject prefixes. They have no effect until
+    /// [`AuthorStanding::on`] adds them to `curators`.
     pub prefix_curators: BTreeMap<AgentId, BTreeSet<SubjectPrefix>>,
     /// The strongest tier that an agent's claims can have.
     pub tiers: BTreeMap<AgentId, SourceClass>,
     /// Whether agents without a grant have the tier that they claim; else they are anecdotal.
     pub tiers_open: bool,
-    /// Whose word counts at all.
+    /// Which agents' records count at all.
     pub admission: AgentAdmission,
-    /// The rules in force, and the default lens.
+    /// The lens version in force, and the default lens.
     pub lenses: LensSettings,
 }
 
@@ -157,8 +155,8 @@ impl Default for AuthorStanding {
 }
 
 impl AuthorStanding {
-    /// The standing for what concerns all of these subjects: the curators whose prefixes cover each
-    /// of them count like those of every subject.
+    /// Returns the standing for these subjects: a prefix curator becomes a full curator if its
+    /// prefixes cover all of them.
     pub fn on(&self, subjects: &[&str]) -> Cow<'_, Self> {
         let covers = |prefixes: &BTreeSet<SubjectPrefix>| {
             let is_covered = |subject: &&str| prefixes.iter().any(|one| one.covers(subject));
@@ -173,13 +171,12 @@ impl AuthorStanding {
         standing
     }
 
-    /// The curators of any subject.
+    /// All curators, including those limited to prefixes.
     pub fn all_curators(&self) -> impl Iterator<Item = &AgentId> + Clone {
         self.curators.iter().chain(self.prefix_curators.keys())
     }
 
-    /// Whether a statement by `signers` on a record counts: one of them is an author of it, or a
-    /// curator.
+    /// Whether `signers` may retract or supersede a record: one must be its author or a curator.
     pub fn may_judge<Signer, Author>(&self, signers: &[Signer], authors: &[Author]) -> bool
     where
         for<'a> AgentId: From<&'a Signer> + From<&'a Author>,
@@ -189,8 +186,8 @@ impl AuthorStanding {
         self.has_curator(signers) || signers.iter().map(AgentId::from).any(is_author)
     }
 
-    /// Whether `signers` may take a retraction back: any of its signers may, and so may a curator
-    /// unless an author of the claim signed it. Only authors can say that they still stand by their
+    /// Whether `signers` may undo a retraction. Any of its signers may. A curator may too, unless
+    /// an author of the claim signed it, because only authors can say that they stand by their
     /// claim.
     pub fn may_undo<Author>(
         &self,
@@ -216,7 +213,7 @@ impl AuthorStanding {
                 .any(|signer| self.curators.contains(&AgentId::from(signer)))
     }
 
-    /// The strongest tier that a claim of `agent` can have; none if it is as strong as it says.
+    /// The strongest tier that a claim of `agent` can have; `None` if there is no limit.
     pub fn granted(&self, agent: &AgentId) -> Option<SourceClass> {
         let ungranted = (!self.tiers_open).then_some(SourceClass::Anecdotal);
         self.tiers.get(agent).copied().or(ungranted)
@@ -234,28 +231,26 @@ where
 }
 
 /// A retraction of a claim, or of such a retraction. It counts if [`AuthorStanding::may_judge`]
-/// says so of its signers and the authors of the claim, and if no authorised agent has taken it
-/// back.
+/// authorises its signers, and no authorised agent has retracted it in turn.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClaimRetraction {
-    /// The claim.
+    /// The id of the retracted claim or retraction.
     pub target: RecordId,
-    /// The retraction.
+    /// The id of this retraction.
     pub by: RecordId,
-    /// Who signed it.
+    /// The agents that signed the retraction.
     pub signers: Vec<AgentId>,
-    /// Whether a curator only sets the claim aside with it. An author takes it back all the same.
+    /// True for a quarantine. If an author of the claim signs one, it acts as a plain retraction.
     pub is_quarantine: bool,
 }
 
-/// Tells one source from another: the BLAKE3 hash of its address, without one of its title, whose
-/// case and blanks do not matter. Two records of one public file have the same, so those who import
-/// it speak with one voice.
+/// Identifies a source across records: the BLAKE3 hash of its URL or, without one, of its title
+/// with case and spacing normalised. Agents that import the same public file thus form one voice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SourceIdentity(pub [u8; 32]);
 
 impl SourceIdentity {
-    /// Of a source with this name and these texts.
+    /// Computes a source's identity. Falls back to its record id if it has neither URL nor title.
     pub fn of(id: &RecordId, url: &str, title: &str) -> Self {
         let title: Vec<_> = title.split_whitespace().collect();
         let title = title.join(" ").to_lowercase();
@@ -271,20 +266,19 @@ impl SourceIdentity {
 /// A source that claims rest on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KnownSource {
-    /// No claim that rests on it has a stronger tier.
+    /// The source's tier, which caps the tier of the claims that rest on it.
     pub class: SourceClass,
     /// The source's identity, the same for every agent that describes it: [`SourceIdentity::of`].
     pub identity: SourceIdentity,
-    /// The retraction that withdrew it, if one counts.
+    /// The effective retraction of the source, if there is one.
     pub withdrawn_by: Option<RecordId>,
 }
 
-/// How a claim was voted on. Each voter counts once on a question, by its newest vote on any claim
-/// there.
+/// The vote total of a claim. Only each voter's newest vote on the whole question counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct VotePoll {
     /// The sum of the votes, in millionths of a voter.
     pub weight: i64,
-    /// How many voted on it.
+    /// Number of agents whose vote on this claim counts.
     pub voters: u32,
 }

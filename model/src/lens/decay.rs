@@ -8,7 +8,7 @@ use super::order::OrderedClaim;
 use super::{HalfLife, LensTerms, Millionths};
 use crate::time::{Duration, Stamp};
 
-/// The decay that the terms ask for.
+/// The decay of weights with age, as a query requests it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct WeightDecay {
     as_of: Stamp,
@@ -28,7 +28,7 @@ impl WeightDecay {
         self.apply(u64::from(candidate.claim.confidence), candidate)
     }
 
-    /// What is left of `weight`.
+    /// Decays `weight` by the candidate's age, using the half life of its tier.
     pub(super) fn apply(&self, weight: Millionths, candidate: &OrderedClaim<'_, '_>) -> Millionths {
         let Some(half_life) = self.half_life.of(candidate.tier()) else {
             return weight;
@@ -41,8 +41,7 @@ impl WeightDecay {
     }
 }
 
-/// What is left of `weight` (below 2^64 millionths) after `age_ms`, rounded to the nearest
-/// millionth, halves up.
+/// Decays `weight` over `age_ms`, rounding half up to millionths.
 pub(super) fn faded(weight: Millionths, age_ms: u64, half_life: Duration) -> Millionths {
     let product = u128::from(weight) * u128::from(exp2_neg(age_ms, half_life.ms()));
     let one = u128::from(EXP2_ONE);

@@ -18,14 +18,14 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The meta key that makes a curator's claim a decision. Its value is the reason.
 pub const DECISION_META_KEY: &str = "decision";
 
-/// A gold standard on the question that a curator signed, and that stands.
+/// A curator's unretracted gold standard on the question.
 #[derive(Clone, Debug, PartialEq)]
 pub struct KnownGold {
     /// The id of the record.
     pub id: RecordId,
-    /// When a node accepted it.
+    /// When a node accepted the gold standard.
     pub received_at: Stamp,
-    /// What it says.
+    /// The body of the gold standard.
     pub standard: GoldStandard,
 }
 
@@ -33,16 +33,16 @@ pub struct KnownGold {
 #[derive(Debug)]
 pub(super) struct DecidedQuestion {
     pub decision: CuratorDecision,
-    /// Each once, newest first. Never empty.
+    /// The distinct decided values, newest first. Never empty.
     pub values: Vec<DecidedValue>,
 }
 
 /// A value that a curator decided on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DecidedValue {
-    /// The candidate of this rank states it.
+    /// The candidate at this index states the value.
     Claimed(usize),
-    /// No candidate states it; the gold standard at this place in the context does.
+    /// Only a gold standard states the value. Holds its index in the context.
     Unclaimed(usize),
 }
 
@@ -102,8 +102,8 @@ pub(super) fn implied_units(
         .collect()
 }
 
-/// The units of the numbers that a curator decides between: from version 6 on, of the strongest
-/// tier that states any.
+/// The units of the numbers that a curator decides between. From version 6 on, only the strongest
+/// tier with numbers is considered.
 fn claimed_units<'s, 'c: 's, 'a: 'c>(
     candidates: impl Iterator<Item = &'s OrderedClaim<'c, 'a>> + Clone,
     context: &LensContext,
@@ -116,7 +116,7 @@ fn claimed_units<'s, 'c: 's, 'a: 'c>(
     number_units(candidates.filter(move |one| strongest.is_none_or(|tier| one.tier() == tier)))
 }
 
-/// The decision among the candidates, whose values are grouped, and the gold of the context.
+/// Finds the effective decision among the grouped candidates and the context's gold standards.
 pub(super) fn find(
     candidates: &[OrderedClaim<'_, '_>],
     comparison: ValueComparison,
@@ -185,7 +185,7 @@ pub(super) fn find(
     Some(DecidedQuestion { decision, values })
 }
 
-/// The statements that count, newest first.
+/// The decisions and gold standards in force, newest first.
 fn counting<'s>(
     candidates: &'s [OrderedClaim<'_, '_>],
     context: &'s LensContext,

@@ -1,11 +1,13 @@
-//! The strongest populated tier decides; inside it, all voices of a value add up.
+//! The `evidence` lens: within the strongest populated tier, the weights of a value's voices add
+//! up.
 //!
-//! [`weigh`] says what each voice and each value weighs. The value with the most support wins,
-//! shown by its heaviest spelling; of equal support the newer one does, and the answer is a tie.
-//! A curator's decision takes precedence, then a strict rule, then the weighted median where the
-//! predicate asks for it. Other rules break ties. A further value stands beside the winner by its
-//! own weight: that of all its voices where a predicate has many values, else of those that state
-//! it together with the winner.
+//! [`weigh`] computes the weights. The value with the most support wins, shown in its heaviest
+//! spelling. With equal support the newer value wins, and the answer is marked as a tie. A
+//! curator's decision takes precedence, then a strict rule, then the weighted median if the
+//! predicate asks for it. Other rules break ties.
+//!
+//! A further value also holds if it has enough weight. With cardinality `many` all of its voices
+//! count; otherwise only those that state it together with the winner.
 
 use super::agreement::has_several_units;
 use super::conflict::part;
@@ -28,33 +30,33 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) struct WeighedEvidence {
     pub decision: WinningClaim,
     pub confidence_kind: ConfidenceKind,
-    /// How many opposing values are as good as the winner's.
+    /// Number of opposing values that tie with the winner.
     pub tied: usize,
     pub spread: Option<NumberSpread>,
-    /// For each group of values; none if the deciding tier does not state it.
+    /// The weight of each group of values; `None` if the deciding tier does not state it.
     pub weights: Vec<Option<ValueWeight>>,
 }
 
-/// The candidates of a question, and what the deciding tier makes of them.
+/// The candidates of a question, weighed by the testimonies of the deciding tier.
 pub(super) struct EvidenceScale<'s, 'c, 'a> {
     candidates: &'s [OrderedClaim<'c, 'a>],
     heard: HeardQuestion<'s, 'c, 'a>,
     weighed: WeighedValues,
-    /// By the rank of a candidate: the weight of its testimonies.
+    /// The total testimony weight of each candidate, indexed by rank.
     claim_weights: Vec<Millionths>,
-    /// By group: the weight of its testimonies.
+    /// The total testimony weight of each group of values.
     value_weights: Vec<Millionths>,
-    /// The weight of all voices, each by its heaviest testimony.
+    /// The total weight of all voices, counting each voice's heaviest testimony.
     total: Millionths,
-    /// The ranks of the claims by the source that a rule puts first. With any, tiers are void.
+    /// The ranks of the claims from a rule's preferred source. If there are any, tiers are ignored.
     preferred: BTreeSet<usize>,
     ranking: RuleRanking,
-    /// The ranks of the candidates: value by value, best first.
+    /// The candidates' ranks, grouped by value, best first.
     order: Vec<usize>,
 }
 
 impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
-    /// Weighs the candidates, which stand newest first and have `groups` values.
+    /// Weighs the candidates, which are sorted newest first and form `groups` groups of values.
     pub(super) fn new(
         candidates: &'s [OrderedClaim<'c, 'a>],
         (mut held, groups): (Vec<HeldClaim<'s, 'c, 'a>>, usize),
@@ -71,7 +73,8 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         let may_span_tiers =
             context.has_version_6() && !candidates.iter().all(decides) && has_spoken_twice();
         held.retain(|held| decides(held.candidate));
-        // Its authors may state the same value in a weaker tier as well, and count by that claim.
+        // An author in the deciding tier may have been counted through a weaker claim of the same
+        // value.
         if held.is_empty() || may_span_tiers {
             held = held_among(candidates, decides, context);
         }
@@ -107,8 +110,8 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         scale
     }
 
-    /// The answer; none without a candidate. A gold standard that no candidate agrees with is
-    /// numbered from `claims` on.
+    /// Picks the winner; `None` if there is no candidate. Gold standards that no candidate agrees
+    /// with are numbered from `claims` on.
     pub(super) fn decide(
         &self,
         decided: Option<&DecidedQuestion>,
@@ -162,14 +165,14 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         }
     }
 
-    /// The support of a group of values; none if the deciding tier does not state it.
+    /// The support for a group of values; `None` if the deciding tier does not state it.
     fn support(&self, group: usize) -> Option<Millionths> {
         let place = (*self.heard.places.get(group)?)?;
         self.weighed.supports.get(place).copied()
     }
 
-    /// The ranks by the support of their values and by the rule, then by their forms, the weight of
-    /// their spellings and their own.
+    /// Sorts the candidates' ranks: values by rule and support, and the claims of one value by
+    /// form, the weight of their spelling and their own weight.
     fn best_first(&self, context: &LensContext) -> Vec<usize> {
         let mut strongest = vec![None; self.value_weights.len()];
         let mut variant_weights = vec![0; self.candidates.len()];
@@ -236,7 +239,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
             _ if support < self.weighed.supports.iter().copied().max() => {
                 self.share_of(winner.group)
             }
-            // The values of one list are no rivals, so each voice counts once.
+            // The values of one list do not compete, so each voice counts once.
             None if has_lists && context.has_version_6() => self.share_of(winner.group),
             Some(probability) => (probability, ConfidenceKind::Probability),
             None => (self.weighed.share, ConfidenceKind::Share),
@@ -277,13 +280,13 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         self.answer(ranked.collect(), confidence, reason)
     }
 
-    /// A value's part of the weight of all voices.
+    /// A value's share of the total weight of all voices.
     fn share_of(&self, group: usize) -> (Millionths, ConfidenceKind) {
         let share = part(at(&self.value_weights, group), self.total);
         (share.unwrap_or(0), ConfidenceKind::Share)
     }
 
-    /// For each group of values, whether it stands beside the winner's.
+    /// For each group of values, whether it holds along with the winner.
     fn standing_beside(&self, winner: usize, cardinality: Cardinality) -> Vec<bool> {
         let mut weights = vec![None; self.value_weights.len()];
         let winning = self
@@ -304,7 +307,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         (weights.into_iter().map(|sum| sum.is_some_and(is_enough))).collect()
     }
 
-    /// The numbers with their weights and ranks, by their common units.
+    /// The claimed numbers with their weights and ranks, grouped by common unit.
     fn numbers<'u>(&'u self, mut units: CommonUnits<'u>) -> BTreeMap<&'u str, Vec<WeighedNumber>> {
         let mut numbers = BTreeMap::<_, Vec<_>>::new();
         let mut stated: Vec<_> = self
@@ -345,7 +348,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
                 (!defined.is_empty() && *unit == unit_key(defined), weight)
             })?;
         let (rank, mut spread) = weighted_median(numbers)?;
-        // The spread is shown beside the winner, and so in its unit.
+        // The spread is shown next to the winner, so convert it to the winner's unit.
         let shown = self.candidates.get(rank)?.unit;
         if shown != unit {
             let numbers = self
@@ -374,7 +377,7 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
         self.answer(ranked.collect(), confidence, DecidingReason::Decided)
     }
 
-    /// The answer whose winner is the first of `chosen`, with the others beside it.
+    /// Builds an answer in which the first of `chosen` wins and the rest also hold.
     fn answer(
         &self,
         chosen: Vec<RankedClaim>,
@@ -413,8 +416,8 @@ impl<'s, 'c, 'a> EvidenceScale<'s, 'c, 'a> {
     }
 }
 
-/// How well a claim shows the value that it agrees on, the best greatest: by the finest date, the
-/// predicate's unit, and a number that no import has converted. Before version 6 all are alike.
+/// Ranks how well a claim represents its group; greater is better. Prefers the finest date, the
+/// predicate's unit, and a number that no import has converted. Constant before version 6.
 fn form_rank(
     candidate: &OrderedClaim<'_, '_>,
     context: &LensContext,

@@ -1,4 +1,4 @@
-//! Measures values for the fallback of a curator's rule.
+//! Scores values for the fallback of a curator's rule, such as newest or largest.
 
 use super::order::OrderedClaim;
 use super::{ClaimValue, LensContext};
@@ -6,23 +6,23 @@ use crate::comparison::{CommonUnits, DatePrecision, WrittenDate};
 use crate::record::RuleFallback;
 use std::collections::BTreeMap;
 
-/// What values are compared on.
+/// A scale on which values are comparable: dates, or amounts in one unit.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ValueScale<'a> {
     Dates,
     Unit(&'a str),
 }
 
-/// A claim on a scale.
+/// A claim's magnitude, as a fallback measures it.
 struct MeasuredClaim {
     group: usize,
-    /// Of the dates that agree, the finest tells where they lie.
+    /// The precision, for a date. The finest date in a group determines the group's score.
     precision: Option<DatePrecision>,
     size: f64,
 }
 
-/// By group of values, a number that is greater where the fallback prefers it. Groups that it
-/// cannot measure are left out.
+/// Scores each group of values; the fallback prefers higher scores. Groups that it cannot measure
+/// are omitted.
 #[expect(
     clippy::cast_precision_loss,
     reason = "times and lengths are below 2^53"
@@ -59,12 +59,12 @@ pub(super) fn merits(
             .cmp(&b.precision)
             .then(a.size.total_cmp(&b.size))
     });
-    // The last of each group stays.
+    // Collecting into a map keeps the last entry of each group.
     measured.iter().map(|one| (one.group, one.size)).collect()
 }
 
-/// The claims on the scale that most of them are on, so that a stray date or currency neither wins
-/// nor hinders. None unless there is one such scale, with two claims on it.
+/// Measures the claims on the most common scale, so that a stray date or currency is ignored. Empty
+/// if scales tie, or if none has two claims.
 #[expect(clippy::cast_precision_loss, reason = "seconds are below 2^53")]
 fn on_common_scale(
     candidates: &[OrderedClaim<'_, '_>],

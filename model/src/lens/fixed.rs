@@ -7,9 +7,9 @@
 
 use std::num::NonZeroU64;
 
-/// One, in the unit of [`exp2_neg`].
+/// The value 1 in the fixed-point format of [`exp2_neg`].
 pub const EXP2_ONE: u64 = 1 << 63;
-/// One, in the unit of [`log2`].
+/// The value 1 in the fixed-point format of [`log2`].
 pub const LOG2_ONE: u64 = 1 << 32;
 
 /// `log2(x)` in units of 2^-32, rounded down.

@@ -23,9 +23,9 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The candidates of a question, each with the group of the values that agree with its own.
+/// The candidates of a question, grouped by agreement of their values.
 pub(super) struct GroupedCandidates<'c, 'a> {
-    /// Newest first.
+    /// The candidates, newest first.
     candidates: Vec<OrderedClaim<'c, 'a>>,
     /// How many claims the lens was given.
     claims: usize,
@@ -40,7 +40,8 @@ pub(super) struct GroupedCandidates<'c, 'a> {
 }
 
 impl<'c, 'a> GroupedCandidates<'c, 'a> {
-    /// Groups the candidates among `claims` claims, which stand newest first.
+    /// Groups the candidates, which must be sorted newest first. `claims` is the total number of
+    /// claims, including excluded ones.
     pub(super) fn new(
         (mut candidates, claims): (Vec<OrderedClaim<'c, 'a>>, usize),
         version: LensVersion,
@@ -68,7 +69,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         }
     }
 
-    /// What the rule makes of them, and from version 5 on the summary of that.
+    /// Applies a lens rule. Returns its outcome and, from version 5 on, a summary.
     pub(super) fn resolve(mut self, rule: Rule) -> (LensOutcome, Option<ValueSummary>) {
         if self.version == LensVersion::V4 {
             return (self.listed(self.outcome(rule)), None);
@@ -129,7 +130,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         let Some((first, others)) = self.candidates.split_first() else {
             return false;
         };
-        // Most questions have no list, which shows without an allocation.
+        // Most questions have no list; rule that out first, without allocating.
         let is_by_first = |one: &OrderedClaim<'_, '_>| {
             one.claim
                 .authors
@@ -142,7 +143,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
                 .all(|values| values.len() == self.groups)
     }
 
-    /// An outcome with the values that hold in the order of their list.
+    /// Adds the list order of the winning values to an outcome.
     fn listed(&self, mut outcome: LensOutcome) -> LensOutcome {
         if let LensOutcome::Decision(Some(decision)) = &mut outcome {
             decision.list = lists::held(decision, &self.candidates, self.context);
@@ -219,7 +220,7 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         Some((evidence.decision, support))
     }
 
-    /// For each claim, the record of its most reliable author.
+    /// For each claim, the track record of its most reliable author.
     fn records(&self) -> Vec<Option<AuthorRecord>> {
         let Some(model) = &self.context.reliability else {
             return Vec::new();
@@ -235,8 +236,9 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
         records
     }
 
-    /// The outcome of a rule that ends in a lot: of claims of one moment, the one whose value more
-    /// voices state stands first. Where tiers decide, only the voices of its own tier count.
+    /// Applies a rule with an extra tie-break before the id: between claims with the same
+    /// timestamp, the value with more voices wins. If the rule ranks by tier, only voices in the
+    /// claim's tier count.
     fn with_ties_broken(&mut self, rule: Rule) -> (LensOutcome, Option<WinnerSupport>) {
         let held = held(&self.candidates, self.context);
         let voices = VoiceCounts::of(&held, self.groups, anywhere);
@@ -350,12 +352,12 @@ impl<'c, 'a> GroupedCandidates<'c, 'a> {
     }
 }
 
-/// The place at which the voices of a candidate's value are counted, whatever its tier.
+/// The slot in which a candidate's voices are counted: one per value, across all tiers.
 fn anywhere(candidate: &OrderedClaim<'_, '_>) -> usize {
     candidate.group
 }
 
-/// The same inside its tier.
+/// The slot in which a candidate's voices are counted: one per value and tier.
 fn in_tier(candidate: &OrderedClaim<'_, '_>) -> usize {
     candidate.group * SourceClass::ALL.len() + candidate.tier() as usize
 }

@@ -14,9 +14,9 @@ use std::sync::Arc;
 /// A rule by which a predicate comes from the same source as others.
 #[derive(Clone, Debug, PartialEq)]
 pub struct JointRule {
-    /// That of the first of these predicates.
+    /// The rule of the first predicate in the group.
     pub known: Arc<KnownRule>,
-    /// For each period that claims state. Empty where there is nothing to choose.
+    /// The chosen source for each claimed period. Empty if there is nothing to choose.
     pub choices: Vec<JointChoice>,
 }
 
@@ -25,22 +25,23 @@ pub struct JointRule {
 pub struct JointChoice {
     /// The period.
     pub validity: Validity,
-    /// The source.
+    /// The author chosen as the source.
     pub author: AgentId,
-    /// The sources whose values are as good, be they the same or others.
+    /// The sources that tie with the chosen one, whether or not they state the same values.
     pub equals: BTreeSet<AgentId>,
 }
 
-/// What the chosen source states on one question.
+/// The chosen source's claims on one question.
 pub(super) struct JointClaims {
-    /// The ranks of its claims.
+    /// The candidate ranks of the source's claims.
     pub ranks: BTreeSet<usize>,
-    /// The groups of the other values that its equals state.
+    /// The groups of other values stated by sources that tie with the chosen one.
     pub tied_groups: BTreeSet<usize>,
 }
 
 impl JointClaims {
-    /// `None` if the answer that the question has by itself is right as it is.
+    /// Finds the jointly chosen source's claims; `None` if they would not change the answer
+    /// `alone`.
     pub(super) fn overruling(
         alone: &WeighedEvidence,
         candidates: &[OrderedClaim<'_, '_>],
@@ -63,7 +64,7 @@ impl JointClaims {
         let equal = stated_by(&|author| choice.equals.contains(&author));
         let equal_groups = BTreeSet::from_iter(equal.iter().map(|(_, it)| it.group));
         let tied_groups = &equal_groups - &own_groups;
-        // A text may be shown in a better spelling. A near number is another source's.
+        // A text may be shown in another spelling, but a number must be exactly the source's.
         let value = |it: &OrderedClaim<'_, '_>| {
             (it.group, it.claim.value.is_number().then_some(it.variant))
         };

@@ -12,16 +12,16 @@ use std::collections::BTreeMap;
 /// A rule, with its synonyms indexed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KnownRule {
-    /// The id of its record.
+    /// The id of the rule's record.
     pub id: RecordId,
-    /// What it says.
+    /// The body of the rule.
     pub rule: PredicateRule,
-    /// By the comparison key of a value, the number of its set.
+    /// Maps a value's comparison key to the index of its synonym set.
     synonym_sets: BTreeMap<String, usize>,
 }
 
 impl KnownRule {
-    /// Of a rule that is signed, or yet to be.
+    /// Indexes a rule, which need not be signed yet.
     pub fn new(rule: PredicateRule) -> Self {
         let mut synonym_sets = BTreeMap::new();
         for (number, set) in rule.terms.synonyms.iter().enumerate() {
@@ -37,18 +37,18 @@ impl KnownRule {
         }
     }
 
-    /// Its prefix; empty if it applies to all subjects.
+    /// The rule's subject prefix; empty if it applies to all subjects.
     pub fn prefix(&self) -> &str {
         self.rule.prefix.as_ref().map_or("", Subject::as_str)
     }
 
-    /// Whether its prefix covers a subject.
+    /// Whether the rule applies to `subject`.
     pub fn covers(&self, subject: &str) -> bool {
         SubjectPrefix::text_covers(self.prefix(), subject)
     }
 
-    /// The first of a value's synonyms, if it has any. Tables give `1` and `true` a type of their
-    /// own, so such a value is looked up as it is typed.
+    /// The first entry of a value's synonym set, if it has one. Imports turn `1` and `true` into a
+    /// number and a boolean, so such values are looked up by their text.
     pub(super) fn synonym(&self, quantity: Quantity<'_>) -> Option<&str> {
         if self.synonym_sets.is_empty() {
             return None;

@@ -1,9 +1,9 @@
-//! The answer tier by tier.
+//! The `layered` lens, which gives one answer per tier.
 //!
-//! Each populated tier is resolved for itself, as if there were no other: its winner by
-//! [`super::authority`], its conflict by [`super::skeptic`]. Between tiers each winner is one
-//! voice, with what stands beside it, all its authors together, and the weight it won by. From
-//! version 6 on, no tier changes which values agree in a stronger one.
+//! Each populated tier is resolved on its own: its winner by [`super::authority`], its conflict by
+//! [`super::skeptic`]. In the conflict between tiers, each tier is one voice that states its
+//! winning values with their weights. From version 6 on, no tier changes which values agree in a
+//! stronger one.
 
 use super::conflict::{StatedValue, between};
 use super::decay::WeightDecay;
@@ -11,7 +11,7 @@ use super::order::{OrderedClaim, newest_first};
 use super::resolution::{TierAnswer, TierAnswers};
 use super::{LensContext, LensVersion, authority, lists, skeptic};
 
-/// The layers of the candidates, which stand newest first.
+/// Resolves each tier separately. The candidates must be sorted newest first.
 pub(super) fn layers(
     mut candidates: Vec<OrderedClaim<'_, '_>>,
     decay: WeightDecay,
@@ -57,7 +57,7 @@ pub(super) fn layers(
     }
 }
 
-/// What the candidates of one tier say.
+/// Resolves the candidates of one tier.
 fn layer(
     tier: &[OrderedClaim<'_, '_>],
     decay: WeightDecay,

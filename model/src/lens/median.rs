@@ -4,27 +4,27 @@
 
 use super::Millionths;
 
-/// How far the numbers of a question lie apart.
+/// The range and weighted quartiles of the numbers on a question.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct NumberSpread {
-    /// The smallest.
+    /// The smallest claimed number.
     pub min: f64,
-    /// The smallest number up to which a quarter of the weight lies.
+    /// The smallest number at which the cumulative weight reaches one quarter.
     pub lower_quartile: f64,
-    /// The same for three quarters.
+    /// The smallest number at which the cumulative weight reaches three quarters.
     pub upper_quartile: f64,
-    /// The largest.
+    /// The largest claimed number.
     pub max: f64,
 }
 
-/// Claimed numbers are finite.
+/// `Eq` is valid because claimed numbers are never NaN.
 impl Eq for NumberSpread {}
 
 /// A number, its weight, and the rank of its claim.
 pub(super) type WeighedNumber = (f64, Millionths, usize);
 
-/// Of numbers with their weights and ranks: the rank of the smallest number up to which half of
-/// the weight lies, and the spread. Without any weight, all count alike.
+/// Returns the claim rank of the lower weighted median, and the spread. If all weights are 0, the
+/// numbers count equally.
 pub(super) fn weighted_median(mut numbers: Vec<WeighedNumber>) -> Option<(usize, NumberSpread)> {
     numbers.sort_unstable_by(|a, b| a.0.total_cmp(&b.0).then(a.2.cmp(&b.2)));
     if numbers.iter().all(|(_, weight, _)| *weight == 0) {

@@ -4,15 +4,16 @@
 //! floats, reads a clock or depends on the order of its input. Weights and shares are integers in
 //! millionths.
 //!
-//! The way of a claim: [`StoredClaim::of`] views it in place, `appraisal` says what it counts for,
-//! `candidates` sifts it, with `statements`, which finds what its authors have said since. `voices`
-//! counts authors, and those who repeat one source as one. `agreement` groups the values, a file
-//! per rule ranks the claims, `lists` orders what holds, and `summary` tells support from
-//! opposition.
-//! Records that judge claims enter a context as follows: outcomes through [`trust`](fn@trust),
-//! votes through [`VoteCount`]. Invariants: each claim seen at `as_of` is either a candidate or
-//! excluded with a reason; an excluded claim changes nothing but the list of exclusions; ties go to
-//! the newer claim, then to the value of more authors, then to the smaller id.
+//! The pipeline: [`StoredClaim::of`] views a claim in place, and `appraisal` derives its tier,
+//! trust and votes. `candidates` filters the claims, using `statements` to find those that their
+//! authors have replaced. `voices` counts authors, merging those who repeat one source. `agreement`
+//! groups the values, one module per lens ranks the claims, `lists` orders the winners, and
+//! `summary` separates support from opposition. Outcomes enter the context through
+//! [`trust`](fn@trust), and votes through [`VoteCount`].
+//!
+//! Invariants: each claim seen at `as_of` is either a candidate or excluded with a reason; an
+//! excluded claim changes nothing but the list of exclusions; ties go to the newer claim, then to
+//! the value with more authors, then to the smaller id.
 
 mod admission;
 mod agreement;
@@ -92,18 +93,18 @@ use crate::record::RuleTerms;
 use candidates::{QuestionClaims, SiftedClaims};
 use grouped::GroupedCandidates;
 
-/// One part in a million.
+/// A fixed-point number in units of one millionth.
 pub type Millionths = u64;
 
-/// The whole, in millionths.
+/// The value 1, in millionths.
 pub(crate) const WHOLE: Millionths = 1_000_000;
 
 /// Resolves the claims on one question: all of one subject and predicate, in any order, with
 /// distinct ids.
 ///
-/// The answer depends on the set of claims and on what `context` says alone; only the positions in
-/// it follow the slice. Defined for no claim and for one. Cost: O(n log n) for n claims with their
-/// authors; no allocation per claim.
+/// The answer depends only on the set of claims, the terms and `context`; the slice's order affects
+/// only the indices in it. `claims` may be empty. Cost: O(n log n) for n claims with their authors;
+/// no allocation per claim.
 pub fn resolve(
     lens: Lens,
     claims: &[StoredClaim<'_>],
@@ -113,9 +114,8 @@ pub fn resolve(
     resolve_chosen(lens, claims, terms, context, &|_| true)
 }
 
-/// [`resolve`] among the `chosen` claims only: the others are neither candidates nor excluded, and
-/// yet the claims that they supersede stay superseded. A filter narrows an answer; it never brings
-/// back what its author has left behind.
+/// Like [`resolve`], but only among the `chosen` claims. The others are neither candidates nor
+/// excluded, but they still supersede claims, so a filter never revives a replaced claim.
 pub fn resolve_chosen(
     lens: Lens,
     claims: &[StoredClaim<'_>],
@@ -123,7 +123,7 @@ pub fn resolve_chosen(
     context: &LensContext,
     chosen: &dyn Fn(&StoredClaim<'_>) -> bool,
 ) -> Resolution {
-    // Earlier releases refuse these requests, so no answer of theirs has to be matched.
+    // Earlier releases refuse these requests, so there are no old answers to stay compatible with.
     let is_new = lens.rule == Rule::Evidence || terms.comparison != RequestedComparison::default();
     let version = match is_new {
         true => context.standing.lenses.version.max(LensVersion::V5),
@@ -183,7 +183,7 @@ pub fn resolve_by_default(
     resolve_chosen(lens, claims, terms, context, chosen)
 }
 
-/// The claims on one question as learning sees them: those that count, value by value.
+/// Prepares a question for learning: the claims that count, grouped by value.
 pub fn observe<'a>(
     subject: &'a str,
     predicate: &'a str,

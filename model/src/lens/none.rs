@@ -1,6 +1,6 @@
-//! No lens: every candidate is shown.
+//! The `none` lens, which shows every candidate.
 //!
-//! It never decides.
+//! It never picks a winner.
 
 use super::order::OrderedClaim;
 

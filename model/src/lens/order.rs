@@ -1,8 +1,8 @@
-//! The order in which candidates stand, and what a tie means.
+//! The order of candidates, and how ties are broken.
 //!
-//! Newer first, by the clamped timestamp, then the smaller id; a lens that ends in a lot gets the
-//! value of more voices before that. Every lens is handed its candidates in this order and sorts
-//! them stably by what it compares, so ties end the same way everywhere.
+//! Candidates are sorted by clamped timestamp, newest first, and then by id. Lenses that rank
+//! claims prefer the value with more voices before they fall back on the id. Every lens receives
+//! its candidates in this order and sorts them stably, so ties end the same way everywhere.
 
 use super::resolution::DecidingReason;
 use super::{ClaimAppraisal, Millionths, RankedClaim, StoredClaim};
@@ -11,35 +11,35 @@ use crate::record::SourceClass;
 use crate::time::Timestamp;
 use std::cmp::Ordering;
 
-/// A claim with what the order needs.
+/// A claim, with the derived fields that lenses sort and group by.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OrderedClaim<'c, 'a> {
-    /// Its position in the slice that the lens was given.
+    /// The claim's index in the slice that the lens was given.
     pub at: usize,
     /// The claim.
     pub claim: &'c StoredClaim<'a>,
-    /// What it counts for.
+    /// The claim's effective tier, trust and votes.
     pub appraisal: &'c ClaimAppraisal,
-    /// Its clamped timestamp; of a candidate that an edition confirms, the date of that.
+    /// The claim's clamped timestamp, or the date of the edition that confirms it.
     pub clamped: Timestamp,
     /// The [key](crate::comparison::unit_key) of its number's unit; empty under version 4.
     pub unit: &'c str,
-    /// The number of the values that agree with its own, once the candidates are grouped.
+    /// Index of the claim's group of agreeing values. Set when the candidates are grouped.
     pub group: usize,
-    /// The number of its exact value, from then on.
+    /// Index of the claim's exact value. Set when the candidates are grouped.
     pub variant: usize,
-    /// How many voices state its value, where that breaks a tie; else 0.
+    /// Number of voices that state the claim's value, if the lens breaks ties by it; otherwise 0.
     pub voices: usize,
 }
 
 impl<'c> OrderedClaim<'c, '_> {
-    /// When the claim counts as made, and when it says so: of two that date themselves too far
-    /// ahead the later is the newer.
+    /// The clamped and the signed timestamp. The second orders claims that were clamped to the same
+    /// time.
     pub(super) fn moment(&self) -> (Timestamp, Timestamp) {
         (self.clamped, self.claim.timestamp)
     }
 
-    /// What it says: equal only for equal values in one unit.
+    /// The claim's value with its unit.
     pub(super) fn quantity(&self) -> Quantity<'c> {
         Quantity {
             value: self.claim.value,
@@ -47,12 +47,12 @@ impl<'c> OrderedClaim<'c, '_> {
         }
     }
 
-    /// The tier that counts.
+    /// The claim's effective tier.
     pub(super) fn tier(&self) -> SourceClass {
         self.appraisal.tier
     }
 
-    /// The candidate placed by `weight`.
+    /// Pairs the claim's index with `weight`, for use in an answer.
     pub(super) fn ranked(&self, weight: Millionths) -> RankedClaim {
         RankedClaim {
             claim: self.at,
@@ -69,14 +69,14 @@ pub(super) fn number_units<'s, 'c: 's, 'a: 'c>(
     numbers.map(|candidate| candidate.unit)
 }
 
-/// Newer first, then the smaller id: total, as ids are distinct.
+/// Orders claims newest first, then by id. The order is total, because ids are distinct.
 pub(super) fn newest_first(a: &OrderedClaim<'_, '_>, b: &OrderedClaim<'_, '_>) -> Ordering {
     b.clamped
         .cmp(&a.clamped)
         .then_with(|| a.claim.id.cmp(&b.claim.id))
 }
 
-/// Why `first` stands before `second` when a lens finds nothing between them.
+/// The tie-break that ranks `first` above `second` when the lens rates them equally.
 pub(super) fn tie(first: &OrderedClaim<'_, '_>, second: &OrderedClaim<'_, '_>) -> DecidingReason {
     if first.clamped != second.clamped {
         DecidingReason::TieNewer

@@ -1,4 +1,4 @@
-//! What learning may claim of a few sources.
+//! Tests of what learning may conclude when there are only a few sources.
 
 use super::*;
 

@@ -6,7 +6,7 @@ use crate::lens::{ClaimValue, TRUST_AT_START, WHOLE};
 use expect_test::expect;
 use std::ops::Range;
 
-/// A question whose values are numbers, with who said which.
+/// A test question with numeric values, and the value that each author states.
 #[derive(Clone)]
 struct MadeQuestion {
     subject: String,
@@ -73,7 +73,7 @@ impl MadeQuestion {
         }
     }
 
-    /// A tie is wrong.
+    /// Whether the model picks the true values. A tie counts as wrong.
     fn is_right(&self, model: Option<&ReliabilityModel>) -> bool {
         let question = self.observed();
         let supports = weigh(model, &question).supports;
@@ -106,13 +106,14 @@ fn learn(questions: &[MadeQuestion]) -> ReliabilityModel {
     learn_within(usize::MAX, questions).model
 }
 
-/// Per cent right among the questions without gold.
+/// Percentage of the questions without gold that the model answers correctly.
 fn accuracy(model: Option<&ReliabilityModel>, questions: &[MadeQuestion]) -> usize {
     let scored = || questions.iter().filter(|question| !question.gold);
     100 * scored().filter(|q| q.is_right(model)).count() / scored().count()
 }
 
-/// Author `n` is right in `skills[n]` per cent, and else says one of three wrong values.
+/// Generates questions on which author `n` is right `skills[n]` per cent of the time, and otherwise
+/// states one of three wrong values.
 fn sources(seed: u64, questions: u32, skills: &[u32]) -> Vec<MadeQuestion> {
     let mut dice = SeededDice(seed);
     let question = |number| {
@@ -126,7 +127,7 @@ fn sources(seed: u64, questions: u32, skills: &[u32]) -> Vec<MadeQuestion> {
     (0..questions).map(question).collect()
 }
 
-/// Yes or no. Three authors are right in 85 per cent; six say no to most of what is true.
+/// Generates yes/no questions. Three authors are 85 % accurate; six say no even to most true ones.
 fn labellers(seed: u64, questions: u32) -> Vec<MadeQuestion> {
     let mut dice = SeededDice(seed);
     let question = |number| {
@@ -320,7 +321,7 @@ fn fifty_fresh_keys_weigh_little_before_and_after_learning() {
         let said = all_say(0..2, number * 10).chain(all_say(100..150, number * 10 + 1));
         MadeQuestion::new(number, number * 10, said)
     };
-    // In hundredths of the weight of one proven author.
+    // The attackers' support, as a percentage of one proven author's weight.
     let gain = |model: &ReliabilityModel| {
         let supports = weigh(Some(model), &attack(500).observed()).supports;
         200 * supports[1] / supports[0]
@@ -382,7 +383,7 @@ fn keys_earn_no_record_by_agreeing_among_themselves() {
 
 #[test]
 fn copiers_gain_little_unless_they_hide() {
-    // Copiers repeat author 5, and go their own way in so many per cent of their claims.
+    // Copiers repeat author 5, except in `departures` per cent of their claims.
     let run = |copiers: u32, departures: u32| {
         let mut dice = SeededDice(13);
         let mut questions = sources(14, 500, &[80, 80, 80, 80, 80, 40]);
@@ -459,7 +460,7 @@ fn a_model_has_fixed_bytes_and_no_others_are_read() {
     assert!(model.predicates["value"].tables.is_some());
     assert!(model.predicates["other"].curve.is_some());
     let bytes = model.encode();
-    // Whoever changes a hash has changed a method or its format, and names a new method.
+    // A changed hash means that a method or its format changed. Add a new method instead.
     expect!["6fa10ac88b1ff7f5eec242c68c4c4d3a68a346085892e0030874dcd041ed860e"]
         .assert_eq(&blake3::hash(&released.encode()).to_hex());
     expect!["2f2868833a2b29f0d3fb5ca84757d68632ea55062699764b8cfd4276819f8929"]

@@ -1,4 +1,4 @@
-//! Puts the values that hold in order. It never changes which values hold.
+//! Puts the winning values in list order. It never changes which values win.
 //!
 //! A lens names the best claim of each value, and these may be of different authors. One list gives
 //! the order and the repeats: a curator's decision, else the fullest of the strongest tier. The
@@ -10,7 +10,7 @@ use crate::lens::{DecidingReason, LensContext, ListedClaims, WinningClaim};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The list of what holds by a decision among the candidates. Cost: O(n log n).
+/// Orders the winning values of `decision` as a list. Cost: O(n log n).
 pub(in crate::lens) fn held(
     decision: &WinningClaim,
     candidates: &[OrderedClaim<'_, '_>],
@@ -35,7 +35,7 @@ pub(in crate::lens) fn held(
     if !lists.iter().any(AuthorList::has_positions) {
         return ListedClaims::default();
     }
-    // Repeats that only an outvoted value kept apart are one.
+    // Merge repeats that were separated only by an outvoted value.
     let outvoted = candidates
         .iter()
         .filter(|one| !unlisted.contains_key(&one.group));
@@ -43,7 +43,7 @@ pub(in crate::lens) fn held(
     for AuthorList(own) in &mut lists {
         own.dedup_by(|next, one| next.group == one.group && outvoted.contains(&one.claim.authors));
     }
-    // Where one value holds, or a curator's choice, only the winner's own list can repeat it.
+    // With a single winning value, or a curator's choice, the winner's own list must stay first.
     let chosen = [
         DecidingReason::Decided,
         DecidingReason::PreferredSource,
@@ -69,7 +69,7 @@ pub(in crate::lens) fn held(
     ListedClaims { claims, is_ordered }
 }
 
-/// The lists of claims that stand best first, in the order of their best claims.
+/// Groups claims, given best first, into one list per author, ordered by each list's best claim.
 fn by_author<'s, 'c, 'a>(
     claims: impl Iterator<Item = &'s OrderedClaim<'c, 'a>>,
 ) -> Vec<AuthorList<'s, 'c, 'a>> {
@@ -82,13 +82,15 @@ fn by_author<'s, 'c, 'a>(
     lists.into_values().map(AuthorList::new).collect()
 }
 
-/// Appends the values of a list that are not listed yet, each by its best claim, and their repeats.
+/// Appends the values of `list` that are still unlisted, with their repeats. Each value is
+/// represented by its best claim.
 fn append(
     list: &AuthorList<'_, '_, '_>,
     unlisted: &mut BTreeMap<usize, &OrderedClaim<'_, '_>>,
     claims: &mut Vec<usize>,
 ) {
-    // For each value, the claim whose place the best one takes: that of its position, or the first.
+    // For each value, find the entry that its best claim replaces: the one at the same position, or
+    // else the first.
     let mut places = BTreeMap::new();
     for one in &list.0 {
         if let Some(best) = unlisted.get(&one.group)

@@ -16,16 +16,16 @@ use super::order::OrderedClaim;
 use super::{Cardinality, LensContext};
 use std::collections::BTreeSet;
 
-/// The meta key of a claim's place in its list, from 0.
+/// The meta key for a claim's zero-based position in its list.
 pub const POSITION_META_KEY: &str = "position";
-/// The meta key of the time at which a claim joined a list that was there, in milliseconds.
+/// The meta key for the time at which a claim was appended to an existing list, in milliseconds.
 pub const ADDED_META_KEY: &str = "added";
-/// The meta key under which the claims of a list may say [`ANY_ORDER`].
+/// The meta key that marks a list as unordered when set to [`ANY_ORDER`].
 pub const ORDER_META_KEY: &str = "order";
-/// Makes a list a set: its positions only say how to show it.
+/// The `order` value that makes a list a set, whose positions only affect display.
 pub const ANY_ORDER: &str = "any";
 
-/// Whether any of the candidates is of a list.
+/// Whether any candidate has a list position.
 pub(super) fn has_positions(candidates: &[OrderedClaim<'_, '_>]) -> bool {
     candidates.iter().any(|one| one.claim.position.is_some())
 }
@@ -34,8 +34,8 @@ pub(super) fn has_positions(candidates: &[OrderedClaim<'_, '_>]) -> bool {
 struct AuthorList<'s, 'c, 'a>(Vec<&'s OrderedClaim<'c, 'a>>);
 
 impl<'s, 'c, 'a> AuthorList<'s, 'c, 'a> {
-    /// Of claims that stand best first. A value at one position counts once: two writers have added
-    /// it at the same time.
+    /// Builds a list from claims sorted best first. Drops duplicates of a value at the same
+    /// position, which come from concurrent additions.
     fn new(mut claims: Vec<&'s OrderedClaim<'c, 'a>>) -> Self {
         let mut seen = BTreeSet::new();
         claims.retain(|one| seen.insert((one.group, one.claim.position)));
@@ -52,7 +52,7 @@ impl<'s, 'c, 'a> AuthorList<'s, 'c, 'a> {
         let mut pairs = self.0.array_windows();
         let share_one =
             self.0.len() > 1 && pairs.all(|[a, b]| a.claim.position == b.claim.position);
-        // A value that joins a set has a position, and gives the others no order.
+        // A value appended to a set has a position, but that does not make the set ordered.
         let unplaced = self.0.iter().filter(|one| one.claim.position.is_none());
         context.cardinality == Cardinality::One
             && self.has_positions()

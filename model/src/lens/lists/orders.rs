@@ -1,9 +1,8 @@
-//! Parts the values of lists that contradict each other by their order.
+//! Splits value groups, so that lists with the same values in different orders conflict.
 //!
-//! Of the lists that have the same values, one order leads: the heaviest of the strongest tier.
-//! Sets of these values support it. Each other order gets groups of its own, so that every lens
-//! finds it opposed. So does each list of numbers: two points that share a coordinate do not agree
-//! in part.
+//! Among lists with the same values, the heaviest order in the strongest tier leads, and unordered
+//! sets support it. Every other order gets its own groups, so that all lenses see a conflict. So
+//! does each list of numbers: two points that share a coordinate do not partly agree.
 
 use super::AuthorList;
 use crate::comparison::{ConflictKind, ValueGroups};
@@ -13,19 +12,19 @@ use crate::record::SourceClass;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What some authors state at one moment, in one tier.
+/// The claims that share their authors, timestamp and tier.
 struct SequencedStatement {
-    /// Those of its claims among the candidates.
+    /// The candidate ranks of the statement's claims.
     ranks: Vec<usize>,
-    /// The groups of its values in their order; none for a set.
+    /// The groups of the statement's values, in list order; `None` for an unordered set.
     order: Option<Vec<usize>>,
     is_point: bool,
     tier: SourceClass,
     weight: Millionths,
 }
 
-/// Parts the `groups` of the candidates, which stand newest first and have these `weights`.
-/// Cost: O(n log n).
+/// Splits `groups` where lists differ in order. The candidates must be sorted newest first, and
+/// `weights` must parallel them. Cost: O(n log n).
 pub(in crate::lens) fn part_by_order(
     candidates: &[OrderedClaim<'_, '_>],
     weights: &[Millionths],
@@ -40,7 +39,7 @@ pub(in crate::lens) fn part_by_order(
         let Some(leader) = leader(statements) else {
             continue;
         };
-        // A point does not change how a set of a stronger tier counts.
+        // A list of numbers must not change how a set in a stronger tier counts.
         let is_point = leader.is_point && statements.iter().all(|one| one.tier >= leader.tier);
         for statement in statements {
             let order = statement.order.as_ref().or(leader.order.as_ref());
@@ -63,7 +62,7 @@ pub(in crate::lens) fn part_by_order(
     }
 }
 
-/// The statements of the candidates, by the groups of their values.
+/// Collects the candidates into statements, keyed by their sets of value groups.
 fn by_values(
     candidates: &[OrderedClaim<'_, '_>],
     weights: &[Millionths],
@@ -98,7 +97,7 @@ fn by_values(
     alike
 }
 
-/// A statement in the leading order; of orders that weigh the same, in the newer.
+/// Picks a statement with the leading order: by strongest tier, then weight, then recency.
 fn leader(statements: &[SequencedStatement]) -> Option<&SequencedStatement> {
     let ordered = || statements.iter().filter(|one| one.order.is_some());
     let mut weights = BTreeMap::<_, Millionths>::new();

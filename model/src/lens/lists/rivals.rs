@@ -13,15 +13,15 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The authors who state the same values.
 #[derive(Default)]
 struct StatementCamp<'s, 'c, 'a> {
-    /// Each with the rank of its newest claim.
+    /// Each author's list, with the rank of its newest claim.
     lists: Vec<(usize, AuthorList<'s, 'c, 'a>)>,
     authors: Vec<&'a ArchivedAgentId>,
-    /// By voice.
+    /// The weight of each voice.
     weights: BTreeMap<usize, Millionths>,
 }
 
-/// The statements of the authors who hold these claims, heaviest first, then newest; none if each
-/// is one value. Cost: O(n log n), and no allocation if there are none.
+/// Lists the competing statements, heaviest first and then newest. Empty if each has only one
+/// value. Cost: O(n log n), and no allocation if there are no lists.
 pub(in crate::lens) fn rivals<'s, 'c, 'a>(
     candidates: &'s [OrderedClaim<'c, 'a>],
     held: &[HeldClaim<'s, 'c, 'a>],
@@ -33,7 +33,7 @@ pub(in crate::lens) fn rivals<'s, 'c, 'a>(
     if context.cardinality == Cardinality::Many || !has_lists {
         return Vec::new();
     }
-    // What is held names each value once, so repeats are only among the candidates.
+    // `held` has each value once per author, so take repeats from the candidates.
     let mut stated = BTreeMap::<_, Vec<_>>::new();
     for one in candidates {
         for author in one.claim.authors {
