@@ -65,7 +65,7 @@ pub struct NodeGeneration(pub u64);
 pub struct Millis(pub u64);
 
 impl From<Duration> for Millis {
-    /// In whole milliseconds, rounded down.
+    /// Rounds down to whole milliseconds.
     fn from(time: Duration) -> Self {
         Self(u64::try_from(time.as_millis()).unwrap_or(u64::MAX))
     }

@@ -3,15 +3,16 @@
 //! Each step of [`BackgroundWork`] is followed by a pause that grows with the duration of the step,
 //! so slow disks and busy cores slow all of it down.
 //!
-//! Transferred records are also limited in bytes per second. That is a leaky bucket: stored bytes
-//! drain at a fixed rate, and the next step waits until earlier ones have drained (Turner, IEEE
-//! Communications Magazine 24(10), 1986). Their pause depends on how many nodes receive homes at
-//! the same time: see [`rest_percent`].
+//! Transferred records are also limited in bytes per second, by a leaky bucket: stored bytes drain
+//! at a fixed rate, and the next step waits until earlier ones have drained (Turner, IEEE
+//! Communications Magazine 24(10), 1986). The pause between transfers depends on how many nodes
+//! receive partitions at the same time: see [`rest_percent`].
 
 use crate::id::Millis;
 use std::time::Duration;
 
-/// The most concurrent receivers that count: with many small shares, transfers would take for ever.
+/// The cap on the number of receivers in `rest_percent`. Without it, each would get so small a
+/// share that transfers would take for ever.
 const TAKERS_MAX: usize = 4;
 /// A step counts for no longer than this. It keeps a short stall of the machine from causing a long
 /// pause, and lets transfers finish even if clients use all capacity.
@@ -20,18 +21,18 @@ const REST_MAX: Duration = Duration::from_millis(250);
 /// Work that clients do not wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackgroundWork {
-    /// Records are brought to where a copy is missing: half of the time is work.
+    /// Transferring records to a node that lacks them. Runs half of the time.
     Repair,
-    /// This node and its peers compare their records: the peers can wait a little longer.
+    /// Comparing records with peers, which can wait a little longer than repair.
     Comparison,
-    /// A segment is written anew. One of 64 MiB takes some ten seconds.
+    /// Rewriting a log segment. One of 64 MiB takes about ten seconds.
     Compaction,
-    /// The index is compared with the log, damaged records are looked for. After a crash that is
-    /// just when a node has most records to fetch.
+    /// Checking the index against the log, and scanning for damaged records. After a crash, this
+    /// runs just when the node has the most records to fetch.
     Maintenance,
-    /// Segments are copied into a backup: each piece slows down the writes beside it.
+    /// Copying segments into a backup, which slows down concurrent writes.
     Backup,
-    /// The text index is made anew after a start. Its threads yield to all others.
+    /// Rebuilding the text index after a start. Its threads yield to all others.
     TextIndex,
 }
 
@@ -52,7 +53,7 @@ impl BackgroundWork {
 /// Records that were stored in one step.
 #[derive(Clone, Copy, Debug)]
 pub struct StoredStep {
-    /// Their total size.
+    /// The total size of the records.
     pub bytes: u64,
     /// How long the step took.
     pub took: Duration,
@@ -60,9 +61,9 @@ pub struct StoredStep {
     pub rest_percent: u32,
 }
 
-/// The pause after a step, in percent of its duration. `takers` is the number of nodes that receive
-/// homes now. They all receive from the same nodes, which have clients, too. So all receivers
-/// together work half of the time, like a single node that was only away. A single receiver that
+/// Returns the pause after a step, in percent of its duration. `takers` is the number of nodes that
+/// are receiving partitions. They share the same senders, which also serve clients, so all
+/// receivers together work half of the time, like a single returning node. A single receiver that
 /// restores `missing` copies works two thirds of the time.
 pub fn rest_percent(takers: usize, missing: bool) -> u32 {
     match u32::try_from(takers.min(TAKERS_MAX)).unwrap_or(1) {
@@ -72,7 +73,7 @@ pub fn rest_percent(takers: usize, missing: bool) -> u32 {
     }
 }
 
-/// The store rate of one node, over all its sessions.
+/// Limits the rate at which a node stores transferred records, across all its sessions.
 #[derive(Clone, Debug)]
 pub struct StorePace {
     bytes_per_second: u64,
@@ -89,7 +90,7 @@ impl StorePace {
         }
     }
 
-    /// The most bytes per second.
+    /// The current limit in bytes per second.
     pub fn bytes_per_second(&self) -> u64 {
         self.bytes_per_second
     }

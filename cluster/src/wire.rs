@@ -13,7 +13,7 @@ pub enum WireError {
     /// A release that this node does not know wrote the bytes. Upgrade this node.
     #[error("version {0:?} is not known here")]
     Version(Option<u8>),
-    /// The bytes are truncated, have a surplus, or break a rule of their type.
+    /// The encoding is truncated, has trailing bytes, or breaks a rule of its type.
     #[error("damaged or not of this kind")]
     Bytes,
 }

@@ -1,7 +1,7 @@
-//! The service that clients get now: how many homes can be read, and how many take writes.
+//! Current availability: how many partitions can be read, and how many accept writes.
 //!
-//! It follows from the members that answer, from their reports, and from the placement table. It
-//! promises nothing for the next moment.
+//! It is derived from the responding members, their reports, and the placement table, and may be
+//! outdated a moment later.
 
 use super::{ClusterFacts, Code, Finding, MemberFacts, MemberReport};
 use crate::id::NodeId;
@@ -24,19 +24,19 @@ const UNWRITABLE: [Code; 4] = [
     Code::DiskFull,
 ];
 
-/// How many homes can be read and written.
+/// Counts of the partitions that can be read and written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HomeAvailability {
-    /// The number of all homes.
+    /// Total number of partitions.
     pub homes: u16,
-    /// Homes with an owner that answers reads.
+    /// Number of partitions with an owner that serves reads.
     pub reads: u16,
-    /// Homes that take writes with the default number of copies.
+    /// Number of partitions that accept writes with the default number of copies.
     pub writes: u16,
 }
 
 impl HomeAvailability {
-    /// Counts the homes by the members that answer.
+    /// Computes the availability from the members that respond.
     pub(super) fn of(facts: ClusterFacts<'_>) -> Self {
         let readable = able(facts, &UNREADABLE);
         let is_read = |home: &_| {
@@ -46,8 +46,8 @@ impl HomeAvailability {
                 .any(|reader| readable.contains(&reader))
         };
         let count = |homes: usize| u16::try_from(homes).unwrap_or(u16::MAX);
-        // Any node can stand in for an owner that is away, so either all homes take writes or none
-        // does.
+        // Any node can stand in for an owner that is down, so either all partitions accept writes
+        // or none does.
         let takes_writes = writable(facts).len() >= synced(facts);
         let all = count(homes().count());
         Self {

@@ -14,14 +14,14 @@ fn codes(findings: &[Finding]) -> Vec<&str> {
         .collect()
 }
 
-/// Three nodes with two copies of each home, as A sees them; each owns two thirds.
+/// Returns A's findings for three nodes with two copies of each partition, after applying `change`.
 fn judged(
     change: impl FnOnce(&mut BTreeMap<NodeId, MemberFacts>),
 ) -> (Vec<Finding>, HomeAvailability) {
     judged_in("aaa", change)
 }
 
-/// The same with the nodes in the zones that these letters name.
+/// Like `judged`, with each node in the zone that its letter in `zones` names.
 fn judged_in(
     zones: &str,
     change: impl FnOnce(&mut BTreeMap<NodeId, MemberFacts>),
@@ -287,7 +287,7 @@ fn the_most_severe_finding_comes_first() {
     );
 }
 
-/// The table in docs/findings.md, and the runbooks that it names.
+/// Checks the table in docs/findings.md, and that the runbooks it names exist.
 #[test]
 fn the_document_has_a_row_for_every_code_and_every_runbook_exists() {
     let docs = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");

@@ -14,8 +14,8 @@ const VERSION: u8 = 1;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FoundingList(BTreeSet<NodeId>);
 
-/// The state on disk. It only moves down this list, and neither a list nor a cluster ever changes.
-/// A node that has promised to found never joins.
+/// A node's founding state on disk. It only advances to later variants, and its list or cluster
+/// never changes. A node that has promised to found a cluster never joins another.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum FoundingPromise {
     /// Nothing: the node is fresh.
@@ -29,8 +29,9 @@ pub enum FoundingPromise {
 }
 
 impl ClusterId {
-    /// The cluster that these nodes found, in any order: the first 16 bytes of BLAKE3 over a tag
-    /// and their ids, ascending, 8 bytes big-endian each. Frozen: a cluster's name never changes.
+    /// Derives the cluster id from its founders, given in any order: the first 16 bytes of BLAKE3
+    /// over a tag and their ids, ascending, 8 bytes big-endian each. This derivation must never
+    /// change.
     pub fn of(nodes: impl IntoIterator<Item = NodeId>) -> Self {
         let nodes: BTreeSet<_> = nodes.into_iter().collect();
         let mut hasher = blake3::Hasher::new();
@@ -50,7 +51,7 @@ impl FoundingList {
         Self(nodes)
     }
 
-    /// The id of the cluster that they found.
+    /// The id of the cluster that these nodes found.
     pub fn cluster(&self) -> ClusterId {
         ClusterId::of(self.nodes())
     }
@@ -76,7 +77,7 @@ impl fmt::Display for FoundingList {
 }
 
 impl FoundingPromise {
-    /// The list, if there is one.
+    /// The promised founding list; `None` for a fresh node or one that joined later.
     pub fn list(&self) -> Option<&FoundingList> {
         match self {
             Self::Nothing | Self::Joined(_) => None,
@@ -84,7 +85,7 @@ impl FoundingPromise {
         }
     }
 
-    /// The cluster that the node belongs to.
+    /// The cluster that the node belongs to; `None` until it has founded or joined one.
     pub fn cluster(&self) -> Option<ClusterId> {
         match self {
             Self::Nothing | Self::Promise(_) => None,
@@ -93,7 +94,7 @@ impl FoundingPromise {
         }
     }
 
-    /// Its bytes: a version, then postcard.
+    /// Encodes the state: a version byte, then postcard.
     pub fn encode(&self) -> Vec<u8> {
         wire::encode(VERSION, self)
     }
@@ -102,8 +103,8 @@ impl FoundingPromise {
     ///
     /// # Errors
     ///
-    /// [`WireError`] for bytes that `encode` of this release cannot have made. A node with such
-    /// bytes on disk must not found.
+    /// [`WireError`] if the bytes are malformed or have an unknown version. A node with such bytes
+    /// on disk must not found a cluster.
     pub fn decode(bytes: &[u8]) -> Result<Self, WireError> {
         wire::decode(VERSION, bytes)
     }

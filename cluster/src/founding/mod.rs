@@ -27,7 +27,7 @@ use crate::id::{ClusterId, Millis, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most nodes that one founding remembers. Messages from further nodes are ignored.
+/// Maximum number of peers that a founding tracks. Messages from further nodes are ignored.
 pub const RECEIVED_MAX: usize = 256;
 
 /// The settings of a founding.
@@ -36,8 +36,8 @@ pub struct Settings {
     /// How many nodes found a cluster together. With 1 a node founds alone: only without seeds, key
     /// and cluster id. With 0 it founds nothing, and waits to be admitted to a cluster.
     pub bootstrap_expect: usize,
-    /// How often the node asks all others for their states, and decides again. A node that waits
-    /// for an operator to admit it lets that time pass once for each node that it knows.
+    /// How often the node polls the others for their states, and decides again. A node that waits
+    /// to be admitted multiplies this by the number of nodes that it knows.
     pub ask_every: Millis,
     /// How long exactly the expected number of nodes must be visible before a promise, so that a
     /// surplus node has time to appear.
@@ -48,33 +48,33 @@ pub struct Settings {
     pub silence_max: Millis,
 }
 
-/// The state of a node's founding, as it reports it to the others. It only moves down this list.
+/// A node's founding state, as it reports it to the others. It only advances to later variants.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum FoundingState {
-    /// It belongs to no cluster, and has promised nothing.
+    /// The node belongs to no cluster, and has promised nothing.
     Fresh {
-        /// How many founders it expects, itself included; 0 if it only joins.
+        /// Number of founders that the node expects, including itself; 0 if it only joins.
         expect: usize,
     },
-    /// It has promised to found with exactly these nodes.
+    /// The node has promised to found a cluster with exactly these nodes.
     Promised(FoundingList),
-    /// It belongs to this cluster.
+    /// The node belongs to this cluster.
     Founded(ClusterId),
 }
 
 /// An event for a founding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// A node reported its state, in a request or in an answer.
+    /// A node reported its state, in a request or in a response.
     Received {
-        /// The node.
+        /// The sender.
         from: NodeId,
-        /// Its state.
+        /// The sender's founding state.
         standing: FoundingState,
     },
     /// A member of this cluster reports that this node is a member, too.
     Admitted(ClusterId),
-    /// Another node knows this node, so it is worth asking.
+    /// A peer mentioned the given node, so it is worth polling.
     Named(NodeId),
     /// The last [`Output::Persist`] is on disk.
     Persisted,
@@ -82,25 +82,25 @@ pub enum Input {
     Tick,
 }
 
-/// An action for the caller. Actions are carried out in this order.
+/// An action for the caller. Actions must be carried out in the order emitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Write and sync this in the place of the state before, then hand in [`Input::Persisted`].
+    /// Replace the state on disk with this one, sync it, then pass in [`Input::Persisted`].
     Persist(FoundingPromise),
     /// Ask all nodes at the configured seeds for their states, and report the state of this node.
     AskSeeds,
-    /// The same for one node that is known.
+    /// Ask one known node for its state, and report the state of this node.
     Ask(NodeId),
     /// Start Raft with exactly this list. It is repeated after every restart; doing it twice is
     /// harmless.
     Start(FoundingList),
     /// Join this cluster, whose Raft others have started. It is repeated after every restart.
     Join(ClusterId),
-    /// The reason why the founding does not go on has changed, and the operator should know.
+    /// The founding is blocked for a new reason, which the operator should be told.
     Trouble(FoundingTrouble),
 }
 
-/// The state machine of one node's founding. See the module.
+/// The state machine by which a fresh node founds or joins a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Founding {
     me: NodeId,
@@ -112,7 +112,7 @@ pub struct Founding {
     received: BTreeMap<NodeId, (FoundingState, Millis)>,
     /// Nodes that others know.
     named: BTreeSet<NodeId>,
-    /// Since when it is in its state, but at most since the process started.
+    /// When the node entered its current state, or when the process started if that is later.
     since: Millis,
     ask_at: Millis,
     /// The visible fresh nodes, and since when this set is unchanged.
@@ -172,7 +172,7 @@ impl Founding {
         known.into_iter().filter(|node| *node != self.me)
     }
 
-    /// Why the founding does not go on, if the operator should know.
+    /// Why the founding is blocked; `None` if there is nothing to tell the operator.
     pub fn trouble(&self) -> Option<&FoundingTrouble> {
         self.trouble.as_ref()
     }
@@ -182,7 +182,7 @@ impl Founding {
         (!self.is_over()).then_some(self.ask_at)
     }
 
-    /// Takes one step. `now` never goes back.
+    /// Handles one event and appends the resulting actions to `out`. `now` must never decrease.
     pub fn handle(&mut self, input: Input, now: Millis, out: &mut Vec<Output>) {
         match input {
             Input::Received { from, standing } => self.receive(from, standing, now),

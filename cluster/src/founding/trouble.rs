@@ -1,4 +1,4 @@
-//! The reasons why a founding does not go on, worded for operators. It decides nothing.
+//! The reasons why a founding is blocked, worded for operators.
 
 use super::FoundingList;
 use crate::id::{ClusterId, NodeId};
@@ -38,7 +38,7 @@ pub enum FoundingTrouble {
     LeftOut {
         /// `bootstrap_expect` of this node.
         expect: usize,
-        /// Their list.
+        /// The list that the other nodes promised.
         list: FoundingList,
     },
     /// Two lists were promised among nodes that see each other. Wipe the nodes of one list and
@@ -126,7 +126,7 @@ impl fmt::Display for FoundingTrouble {
     }
 }
 
-/// Ids, separated by commas.
+/// Writes comma-separated node ids.
 pub(super) fn names(nodes: &BTreeSet<NodeId>, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     nodes
         .iter()

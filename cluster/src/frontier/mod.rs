@@ -1,19 +1,21 @@
-//! Tracks the stable time of each home: up to when its set of records will never change again.
+//! Tracks the stable time of each partition: the time up to which its set of records will never
+//! change again.
 //!
 //! It closes, compares and sends nothing itself. It derives stable times from the results of
 //! comparisons.
 //!
 //! The rule: an owner that has **closed** a time F accepts records at or below F only from other
-//! owners of the home. F is **stable** once every owner, at some moment after it closed F, had the
-//! same set at or below F. The moments need not be the same: sets only grow, stamps only fall, and
-//! after its moment an owner accepts such records only from owners, none of which had any others.
-//! So the first owner to differ would have had to get the difference from one that differed before.
+//! owners of the partition. F is **stable** once every owner, at some moment after it closed F, had
+//! the same set at or below F. The moments need not be the same: sets only grow, stamps only fall,
+//! and after its moment an owner accepts such records only from owners, none of which had any
+//! others. So the first owner to differ would have had to get the difference from one that differed
+//! before.
 //!
-//! While a home is in transit, a leaving node still is an owner. A **joining** node may hold
-//! records from an earlier time as an owner, and late writes with stamps that the others have
+//! While a partition is in transit, a leaving node still counts as an owner. A **joining** node may
+//! hold records from an earlier time as an owner, and late writes with stamps that the others have
 //! closed. So the others treat it like a client: a record that only it has gets a new stamp. The
 //! joining node follows the readers instead: at or below a reader's closed time, it copies the
-//! reader's records exactly. It is an owner like any other only once it had the same set
+//! reader's records exactly. It becomes a full owner only once its set has matched theirs
 //! ([`crate::anti_entropy::catch_up`]). A node that only keeps a copy of [`Home::GLOBAL`] follows
 //! the owners in the same way.
 //!
@@ -21,9 +23,9 @@
 //! damaged log. The node then forgets which times are stable ([`FrontierTracker::forget`]), so that
 //! lost records come back from an owner with their old stamps.
 //!
-//! Invariants: the stable time of a home only rises while this node keeps a copy of the home and
-//! its index; it never exceeds the time that any owner had closed before it summed its set; records
-//! at or below it are not changed ([`FrontierTracker::take`]).
+//! Invariants: a partition's stable time never falls while this node keeps its copy and its index.
+//! It never exceeds the time that any owner had closed before summing its set. Records at or below
+//! it are not changed ([`FrontierTracker::take`]).
 
 #[cfg(test)]
 mod tests;
@@ -34,38 +36,39 @@ use model::set::SetSum;
 use model::{Home, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most cutoffs of a home that are remembered until all owners were compared at one of them.
+/// Maximum number of cutoffs remembered per partition while waiting for all owners to be compared
+/// at the same one.
 const CUTOFFS_MAX: usize = 8;
 
-/// A home in which this node and a peer had the same set at or below a cutoff.
+/// A partition in which this node and a peer had the same set at or below a cutoff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EqualHome {
-    /// The sum of that set.
+    /// The set sum on both nodes.
     pub sum: SetSum,
-    /// The stable time of the home as the peer knows it, if it does.
+    /// The partition's stable time on the peer; `None` if the peer does not know it.
     pub stable: Option<Stamp>,
 }
 
 /// How to accept a record that a peer has and that this node lacks or has in another form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordAdmission {
-    /// As one owner from another: keep the smaller stamp and the smaller signatures, but do not
+    /// Merge, as between owners: keep the smaller stamp and the smaller signatures, but do not
     /// change records that this node has at or below `settled`.
     Merge {
-        /// The stable time of the home on this node.
+        /// The partition's stable time on this node, if known.
         settled: Option<Stamp>,
     },
-    /// As a joining node from a reader: copy the record exactly if either node has it at or below
-    /// `until`. Otherwise merge.
+    /// Follow a reader, as a joining node does: copy the record exactly if either node has it at or
+    /// below `until`. Otherwise merge.
     Follow {
         /// The closed time of the peer.
         until: Stamp,
     },
-    /// As a new record from a client.
+    /// Treat the record like a new write from a client.
     AsFromAnyone,
 }
 
-/// The stable times of the homes that one node keeps. See the module.
+/// Tracks the stable times of the partitions that one node stores.
 #[derive(Clone, Debug)]
 pub struct FrontierTracker {
     me: NodeId,
@@ -76,13 +79,13 @@ pub struct FrontierTracker {
     homes: BTreeMap<Home, HomeFrontier>,
 }
 
-/// The state of one home.
+/// The stable time of one partition, and the comparisons that may advance it.
 #[derive(Clone, Debug, Default)]
 struct HomeFrontier {
-    /// The other owners. They and this node are all owners, unless this node only keeps a copy.
+    /// The other nodes that hold the partition, including joining and leaving ones.
     others: BTreeSet<NodeId>,
     is_owner: bool,
-    /// The readers among them. The rest are joining.
+    /// The readers in `others`. The rest are joining.
     readers: BTreeSet<NodeId>,
     is_reader: bool,
     stable: Option<Stamp>,
@@ -168,9 +171,9 @@ impl FrontierTracker {
         }
     }
 
-    /// Records that this node and `peer` had the same sets of these homes at or below `cutoff`, by
-    /// the current table. Both had closed `closed` before they summed their sets; it may lie below
-    /// `cutoff`.
+    /// Records that these partitions were equal on this node and on `peer` at or below `cutoff`,
+    /// under the current table. `closed` is a time that both had closed before summing their sets;
+    /// it may lie below `cutoff`.
     pub fn compared(
         &mut self,
         peer: NodeId,

@@ -1,5 +1,5 @@
-//! Explores small clusters: owners accept, close, exchange and compare in every order, while a home
-//! moves between them.
+//! Explores small clusters: owners accept, close, exchange and compare in every order, while a
+//! partition moves between them.
 
 use super::*;
 use crate::anti_entropy::catch_up::CatchUp;
@@ -10,7 +10,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 const KEY: SetKey = SetKey::new([3; 32]);
-/// Not the global home, of which every node keeps a copy.
+/// The partition under test. It is not the global one, of which every node keeps a copy.
 const HOME: u16 = 7;
 const NODES: [NodeId; 4] = [NodeId(1), NodeId(2), NodeId(3), NodeId(4)];
 /// The cutoff of all comparisons.
@@ -43,7 +43,7 @@ fn table(epoch: u64, owners: &[usize]) -> PlacementTable {
     PlacementTable::new(TableEpoch(epoch), homes().map(of).collect()).unwrap()
 }
 
-/// A table in which the home moves from one list of owners to another.
+/// A table in which the partition moves from one list of owners to another.
 fn in_transit(epoch: u64, before: &[usize], after: &[usize]) -> PlacementTable {
     let without = |these: &[usize], those: &[usize]| {
         ids(these)
@@ -60,7 +60,7 @@ fn in_transit(epoch: u64, before: &[usize], after: &[usize]) -> PlacementTable {
         .unwrap()
 }
 
-/// By record, its stamp and its signatures.
+/// Maps each record to its stamp and signatures.
 type RecordSet = BTreeMap<u8, (u8, u8)>;
 
 fn below(set: &RecordSet, time: u8) -> RecordSet {
@@ -87,10 +87,11 @@ struct FrontierNode {
     closed: u8,
     frontier: FrontierTracker,
     catch_up: CatchUp,
-    /// The nodes of which it had all records, which once was the condition for the end of a move.
+    /// The peers whose records this node had in full. Under `JoinRule::IsAnOwner`, that ends a
+    /// move.
     in_sync: BTreeSet<NodeId>,
-    /// Its index was rebuilt from a damaged log and it was not in sync since, so it serves no
-    /// reads.
+    /// The node rebuilt its index from a damaged log and has not been in sync since, so it serves
+    /// no reads.
     is_ineligible: bool,
 }
 
@@ -102,7 +103,7 @@ impl FrontierNode {
     }
 }
 
-/// What an owner reports of its set: a message in flight.
+/// A message in flight, in which an owner reports its set.
 #[derive(Clone, Debug, Hash)]
 struct SetSummary {
     from: usize,
@@ -116,10 +117,10 @@ struct SetSummary {
 /// The rule for joining nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum JoinRule {
-    /// The rule of this release.
+    /// The implemented rule: a joining node copies the readers' records exactly.
     Follows,
-    /// An earlier rule: a joining node is an owner like any other, and a move ends once the new
-    /// owners have all records.
+    /// A naive rule: a joining node is an owner like any other, and a move ends once the new owners
+    /// have all records.
     IsAnOwner,
 }
 
@@ -253,7 +254,7 @@ impl FrontierWorld {
         worlds
     }
 
-    /// The home begins its move, or ends it.
+    /// Begins or ends the partition's move.
     fn go_on(&mut self) -> Option<()> {
         let (before, after) = self.moves.clone()?;
         let next = match self.table.epoch() {
@@ -473,8 +474,8 @@ impl FrontierWorld {
         Ok(())
     }
 
-    /// All nodes close the time and exchange their records, over and over. In the end all must have
-    /// the same records, which are stable, and a home in transit must have arrived.
+    /// Has all nodes close the time and exchange records repeatedly. In the end all must have the
+    /// same, stable records, and any move must have finished.
     fn comes_to_rest(&mut self) -> Result<(), String> {
         for _ in 0..12 {
             let holders = self.holders();
@@ -569,8 +570,8 @@ fn records_lost_to_a_damaged_log_come_back_as_they_were() {
     assert!(promising > 50, "{}, {promising}", known.len());
 }
 
-/// Moves of a home, each with the owners before and after: one more owner, one replaced, and all
-/// replaced.
+/// Moves of a partition, each with the owners before and after: one more owner, one replaced, and
+/// all replaced.
 const MOVES: [(&[usize], &[usize]); 4] = [
     (&[0], &[0, 1]),
     (&[0, 1], &[0, 1, 2]),
@@ -578,8 +579,8 @@ const MOVES: [(&[usize], &[usize]); 4] = [
     (&[0, 1], &[2, 3]),
 ];
 
-/// The state when the home begins its move: the time `stable` is stable, and each new owner has a
-/// record from an earlier time as an owner.
+/// The state when the partition begins its move: the time `stable` is stable, and each new owner
+/// has a record from an earlier time as an owner.
 fn setting_out(rule: JoinRule, before: &[usize], after: &[usize], stable: u8) -> FrontierWorld {
     let mut world = FrontierWorld::new(rule, before, Some(after));
     for node in before {

@@ -1,4 +1,4 @@
-//! A stream of random numbers from a seed, so that a run with the same seed is the same run.
+//! Seeded random numbers, which make a run reproducible.
 //!
 //! It never draws from the system: the seed is passed in. Source: BLAKE3 as an extendable output
 //! function, keyed with the seed; as unpredictable as the seed is.

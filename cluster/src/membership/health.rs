@@ -15,7 +15,7 @@ pub(super) struct LocalHealth {
     score_max: u8,
     /// The node that is being probed.
     probed: Option<NodeId>,
-    /// Whether helpers probe it, too.
+    /// Whether the probe was repeated indirectly, through other nodes.
     helped: bool,
     /// Whether any other node was heard during the probe.
     others_received: bool,
@@ -44,12 +44,12 @@ impl LocalHealth {
         u64::from(self.score.max(1))
     }
 
-    /// The node stalled. This counts twice, since it cannot be chance.
+    /// Notes that this node stalled. That counts twice, since packet loss cannot explain it.
     pub(super) fn stood_still(&mut self) {
         self.worsen(2);
     }
 
-    /// The node had to refute a suspicion.
+    /// Notes that this node had to refute a suspicion.
     pub(super) fn was_suspected(&mut self) {
         self.worsen(1);
     }
@@ -58,17 +58,17 @@ impl LocalHealth {
         self.score = self.score.saturating_add(by).min(self.score_max);
     }
 
-    /// The probe is repeated through helpers.
+    /// Notes that the probe is being repeated indirectly, through other nodes.
     pub(super) fn goes_round(&mut self) {
         self.helped = true;
     }
 
-    /// A packet from `node` arrived.
+    /// Notes that a packet from `node` arrived.
     pub(super) fn received(&mut self, node: NodeId) {
         self.others_received |= self.probed != Some(node);
     }
 
-    /// A probe has ended, and one of `next` begins.
+    /// Scores the probe that has just ended, and starts tracking the probe of `next`.
     pub(super) fn probed(&mut self, failed: bool, next: NodeId) {
         if !failed {
             self.score = self.score.saturating_sub(1);

@@ -9,13 +9,13 @@ use std::net::SocketAddr;
 pub struct MemberIdentity {
     /// The node. Never 0, which stands for an unknown node at an address.
     pub id: NodeId,
-    /// Its generation. Of two identities of one node, the one with the higher generation counts.
+    /// The node's generation. If a node has two identities, the higher generation wins.
     pub generation: NodeGeneration,
-    /// Its address for gossip, by UDP.
+    /// The node's UDP address for gossip.
     pub gossip: SocketAddr,
-    /// Its address for calls from other nodes.
+    /// The node's address for calls from other nodes.
     pub rpc: SocketAddr,
-    /// Its address for clients.
+    /// The node's address for clients.
     pub api: SocketAddr,
 }
 
@@ -23,8 +23,7 @@ pub struct MemberIdentity {
 const ANYBODY: NodeId = NodeId(0);
 
 impl MemberIdentity {
-    /// The unknown node that takes gossip at `gossip`. Nothing else is known of a seed before it
-    /// has answered.
+    /// A placeholder identity for the node at `gossip`, used for a seed that has not responded yet.
     pub(super) fn anybody_at(gossip: SocketAddr) -> Self {
         Self {
             id: ANYBODY,
@@ -35,7 +34,7 @@ impl MemberIdentity {
         }
     }
 
-    /// Whether it stands for an unknown node.
+    /// Whether this identity is a placeholder for an unknown node.
     pub(super) fn is_anybody(&self) -> bool {
         self.id == ANYBODY
     }

@@ -10,7 +10,7 @@
 //!
 //! - Time in which the node stalled does not count; a timer that fires late reveals the stall.
 //!   Pending timers are postponed by that time, so that the node first reads the packets that
-//!   arrived meanwhile. It also greets the others, and so learns at once if they gave it up.
+//!   arrived meanwhile. It also greets the others, and so learns at once if they declared it down.
 //! - Suspected nodes get more time to answer ([`Settings::health_max`]) after stalls, after
 //!   suspicions that this node had to refute, and after probes that failed while no other node was
 //!   heard.
@@ -61,19 +61,19 @@ use timers::{DueTimer, GossipTimers};
 pub enum Input<'a> {
     /// A datagram arrived.
     Datagram {
-        /// The source address that it claims.
+        /// The datagram's unverified source address.
         from: SocketAddr,
-        /// Its content. Anything longer than [`PACKET_BYTES_MAX`] is refused, so a buffer of one
-        /// byte more is enough.
+        /// The datagram's content. Anything longer than [`PACKET_BYTES_MAX`] is refused, so a
+        /// buffer of one byte more is enough.
         bytes: &'a [u8],
     },
-    /// A seed. It is greeted now, and regularly while no live member has that address.
+    /// Adds a seed address. It is greeted now, and regularly while no live member has that address.
     Announce(SocketAddr),
     /// The time of [`Membership::wake_at`] has come.
     Tick,
 }
 
-/// An action for the caller, or news on the members.
+/// An action for the caller, or a membership change to report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Send a datagram.
@@ -85,12 +85,12 @@ pub enum Output {
     },
     /// A node is up that was not up before.
     Up(MemberIdentity),
-    /// A live node has restarted, was given up by mistake, or has changed its address.
+    /// A live node has restarted, was wrongly declared down, or has changed its address.
     Changed(MemberIdentity),
     /// A node is down, as far as is known.
     Down(NodeId),
-    /// This node continues under a later generation: the others had given it up, it heard none of
-    /// them any more, or its address changed.
+    /// This node continues under a later generation: the others had declared it down, it lost
+    /// contact with all of them, or its address changed.
     Renewed(MemberIdentity),
 }
 
@@ -119,7 +119,7 @@ pub struct Membership {
     seeds: BTreeSet<SocketAddr>,
     /// The gossip addresses of the cluster's members, from the control plane.
     members: BTreeMap<NodeId, SocketAddr>,
-    /// The nodes that are down and no members, and since when they are both.
+    /// The non-members that are down, each with the time when that was first noticed.
     departed: BTreeMap<NodeId, Millis>,
     pace: GossipPace,
     /// Nodes that were known before this node reset its view, and were not heard of since.
@@ -200,7 +200,7 @@ impl Membership {
         })
     }
 
-    /// Takes one step. `now` is monotonic.
+    /// Handles one event and appends the resulting outputs to `out`. `now` is monotonic.
     pub fn handle(&mut self, input: Input<'_>, now: Millis, out: &mut Vec<Output>) {
         self.notice_stall(now, out);
         match input {
@@ -277,7 +277,7 @@ impl Membership {
         members.filter(|(node, _)| !self.is_alive(*node))
     }
 
-    /// Sets what later timers follow.
+    /// Sets the pace, which lengthens the timers that are scheduled from now on.
     pub fn set_pace(&mut self, pace: GossipPace) {
         self.pace = pace;
     }

@@ -8,18 +8,18 @@
 use super::identity::MemberIdentity;
 use foca::{Header, Member, Message};
 
-/// An opened packet.
+/// A decrypted gossip packet.
 #[derive(Debug)]
 pub(super) struct GossipPacket {
     /// The sender, the receiver and the message.
     pub(super) header: Header<MemberIdentity>,
-    /// The members that it mentions.
+    /// The members that the packet mentions.
     pub(super) members: Vec<Member<MemberIdentity>>,
     plain: Vec<u8>,
 }
 
 impl GossipPacket {
-    /// Reads an opened packet that reached `own`. `None` if it is malformed.
+    /// Parses a decrypted packet that `own` received. `None` if it is malformed.
     pub(super) fn read(plain: Vec<u8>, own: &MemberIdentity) -> Option<Self> {
         let (mut header, rest) =
             postcard::take_from_bytes::<Header<MemberIdentity>>(&plain).ok()?;
@@ -46,7 +46,7 @@ impl GossipPacket {
         &self.plain
     }
 
-    /// Every identity that it mentions as a member, its sender first.
+    /// The packet's sender, followed by every member that the packet mentions.
     pub(super) fn names(&self) -> impl Iterator<Item = &MemberIdentity> {
         std::iter::once(&self.header.src).chain(self.members.iter().map(Member::id))
     }

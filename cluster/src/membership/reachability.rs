@@ -18,7 +18,7 @@ const LATE_MIN: u32 = 5;
 /// Which path between this node and a member is blocked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlockedPath {
-    /// Nothing, as far as is known.
+    /// No path is known to be blocked.
     Nothing,
     /// The member answers calls, but its gossip does not arrive.
     Gossip,
@@ -43,21 +43,21 @@ pub struct Reachability(BTreeMap<NodeId, CallHistory>);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct CallHistory {
-    /// Since when all calls were answered, and the time of the last one; `None` if the last call
-    /// was not answered.
+    /// The times of the first and last call in the current run of successful calls; `None` if the
+    /// last call failed.
     answered: Option<(Millis, Millis)>,
-    /// Since when no call was answered.
+    /// When the current run of failed calls began; `None` if the last call succeeded.
     unanswered: Option<Millis>,
-    /// When it last answered a call.
+    /// When the member last responded to a call.
     last_answer: Option<Millis>,
-    /// Whether it may be [quiet](crate::timing), and call seldom.
+    /// Whether the member may be [quiet](crate::timing), and so call less often.
     may_be_quiet: bool,
-    /// When it last called this node.
+    /// When the member last called this node.
     came: Option<Millis>,
     /// A bit for each of the last sixteen reports, set if the report was late although the member
     /// answered other calls.
     late: u16,
-    /// Whether the last call ran into its deadline, and was not refused.
+    /// Whether the last call timed out, as opposed to being refused.
     is_overdue: bool,
 }
 
@@ -86,20 +86,20 @@ impl Reachability {
         }
     }
 
-    /// Records that a call ran into its deadline.
+    /// Records that a call to a member timed out.
     pub fn timed_out(&mut self, node: NodeId, now: Millis) {
         self.called(node, false, now);
         self.0.entry(node).or_default().is_overdue = true;
     }
 
-    /// Whether the last call to a member ran into its deadline. The port of a process that has
-    /// ended refuses at once.
+    /// Whether the last call to a member timed out. A process that has exited would refuse the
+    /// connection at once instead.
     pub fn is_overdue(&self, node: NodeId) -> bool {
         self.0.get(&node).is_some_and(|calls| calls.is_overdue)
     }
 
-    /// Whether a member has called this node within the time that one may take for that before
-    /// `at`, or since. If so, the address that this node advertises is right.
+    /// Whether any member called this node shortly before `at`, or since. If so, the address that
+    /// this node advertises is right.
     pub fn was_reached_around(&self, at: Millis) -> bool {
         (self.0.values()).any(|calls| {
             calls
@@ -121,14 +121,15 @@ impl Reachability {
             .is_some_and(|calls| calls.late.count_ones() >= LATE_MIN)
     }
 
-    /// Whether a member left the last call without an answer.
+    /// Whether the last call to a member got no response.
     pub fn is_silent(&self, node: NodeId) -> bool {
         self.0
             .get(&node)
             .is_some_and(|calls| calls.unanswered.is_some())
     }
 
-    /// Since when none of these members has answered, if each left its last call without an answer.
+    /// Returns the time since which none of `nodes` has responded. `None` unless the last call to
+    /// each of them failed.
     pub fn all_silent_since(&self, nodes: impl IntoIterator<Item = NodeId>) -> Option<Millis> {
         nodes.into_iter().try_fold(None, |latest, node| {
             let calls = self.0.get(&node)?;

@@ -14,17 +14,18 @@ pub enum DropReason {
     NoPacket,
     /// Longer than a packet may be.
     TooLong,
-    /// Of a version that this release does not speak.
+    /// The packet has a version that this release does not support.
     OtherVersion,
-    /// It cannot be decrypted: sealed with another cluster key, or changed on the way.
+    /// The packet cannot be decrypted: it was sealed with another cluster key, or modified in
+    /// transit.
     OtherKey,
-    /// Of another founded cluster that has the same key.
+    /// The packet comes from another cluster that has the same key.
     OtherCluster,
-    /// It was decrypted, but its content is malformed.
+    /// The packet was decrypted, but its content is malformed.
     Malformed,
-    /// It came from this node itself.
+    /// The packet carries this node's own id as its sender.
     Ourselves,
-    /// It mentions more nodes than this one keeps.
+    /// The packet would raise the number of known nodes above `members_max`.
     Full,
 }
 
@@ -46,9 +47,9 @@ impl fmt::Display for DropReason {
 /// The packets dropped for one reason.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DroppedPackets {
-    /// How many since the node started.
+    /// Number of packets dropped since the node started.
     pub packets: u64,
-    /// Where the last one claimed to come from.
+    /// The unverified source address of the last dropped packet.
     pub last_from: SocketAddr,
 }
 
@@ -67,7 +68,7 @@ impl DropCounts {
         refused.last_from = from;
     }
 
-    /// All of them.
+    /// The dropped packets, by reason.
     pub(super) fn all(&self) -> &BTreeMap<DropReason, DroppedPackets> {
         &self.0
     }

@@ -1,5 +1,5 @@
-//! The seal of gossip packets: without the cluster key a packet can be neither read nor made nor
-//! changed.
+//! Seals gossip packets with authenticated encryption: without the cluster key, a packet cannot be
+//! read, forged or changed.
 //!
 //! It never decides what a packet means. It does not prevent the replay of an old packet.
 //! Generations and incarnations make a replay harmless: its content is either outranked or still
@@ -29,7 +29,7 @@ impl fmt::Debug for ClusterKey {
 pub struct ClusterKeys {
     /// The key that this node uses.
     pub key: ClusterKey,
-    /// The other key that it accepts from its peers.
+    /// A second key that this node accepts from its peers during a rotation.
     pub also: Option<ClusterKey>,
 }
 
@@ -89,7 +89,7 @@ impl PacketSeal {
         self.cluster = Some(cluster);
     }
 
-    /// The packet that carries `plain`.
+    /// Encrypts `plain` into a packet.
     pub(super) fn seal(&mut self, plain: &[u8]) -> Vec<u8> {
         let nonce: [u8; NONCE] = self.nonces.bytes();
         let mut packet = Vec::with_capacity(SEAL_BYTES + plain.len());
@@ -198,7 +198,7 @@ mod tests {
             };
             PacketSeal::new(&keys, HERE, SeededRng::new(&[9; 32], "nonces"))
         };
-        // Each step of a rotation beside the one before it.
+        // Pair each step of a key rotation with the next one.
         let steps = [
             holding(&old, None),
             holding(&old, Some(&new)),

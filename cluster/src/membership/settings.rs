@@ -16,20 +16,20 @@ pub const PACKET_BYTES_MAX: usize = 1400;
 pub struct Settings {
     /// How often one of the others is probed. Default 350 ms.
     pub probe_period: Millis,
-    /// How long a probe waits for an answer before helpers repeat it. Less than half of
+    /// How long a direct probe waits for a response before other nodes repeat it. Less than half of
     /// `probe_period`. Default 150 ms.
     pub probe_rtt: Millis,
-    /// How many helpers repeat a probe. Default 3.
+    /// Number of nodes that are asked to repeat an unanswered probe. Default 3.
     pub indirect_probes: NonZeroUsize,
     /// How long a suspected node has to answer, if the node that suspects it is healthy. Default
     /// 1,500 ms.
     pub suspicion: Millis,
     /// How often updates are gossiped while there are any. Default 200 ms.
     pub gossip_period: Millis,
-    /// To how many members updates are sent each time. Default 3.
+    /// Number of members that receive updates in each gossip round. Default 3.
     pub gossip_members: NonZeroUsize,
-    /// In how many packets one update is sent. Default 30: as many as a node of three sends while a
-    /// suspected node has time to answer.
+    /// Number of packets that carry each update. Default 30: as many as a node in a cluster of
+    /// three sends during the suspicion timeout.
     pub transmissions: NonZeroU8,
     /// How often nodes that are down, and seeds that are not members, are greeted. Default 2 s.
     pub announce_period: Millis,
@@ -38,12 +38,13 @@ pub struct Settings {
     /// The worst score of the node's own health. Suspected nodes get up to this many times as long
     /// to answer. Default 3.
     pub health_max: u8,
-    /// How long a node is kept that is down and no member. The news of its death must have died
-    /// away, or it would spread again. Default 1 min.
+    /// How long a non-member that is down is remembered. Gossip about its failure must have stopped
+    /// by then, or it would spread again. Default 1 min.
     pub forget_after: Millis,
-    /// The most other nodes that are kept, those that are down included. Default 1,024.
+    /// Maximum number of other nodes that are tracked, including those that are down. Default
+    /// 1,024.
     pub members_max: usize,
-    /// The most seeds that are kept. Default 64.
+    /// Maximum number of seeds. Default 64.
     pub seeds_max: usize,
 }
 
@@ -83,7 +84,7 @@ impl Settings {
     ///
     /// # Errors
     ///
-    /// The first invalid setting.
+    /// Fails if a period is zero, or `probe_rtt` is not less than half of `probe_period`.
     pub fn check(&self) -> Result<(), SettingsError> {
         if self.probe_rtt.0 == 0 || self.probe_rtt.0 * 2 >= self.probe_period.0 {
             return Err(SettingsError::ProbeTooLong);
@@ -100,7 +101,8 @@ impl Settings {
         }
     }
 
-    /// The same settings for foca, whose packets may be `packet_bytes_max` long.
+    /// Converts the settings to a foca configuration with packets of at most `packet_bytes_max`
+    /// bytes.
     ///
     /// foca forgets a node that is down only when it is told to. Memory is bounded by the number of
     /// nodes.

@@ -1,4 +1,4 @@
-//! Notices when this node's own process stood still: paused, swapped out, or starved of CPU time.
+//! Detects stalls of this node's own process: it was paused, swapped out, or starved of CPU time.
 //!
 //! A regular tick that comes late reveals the stall. A deadline that passed meanwhile says nothing
 //! about other nodes or about the network, and only the node itself can know that.
@@ -8,18 +8,19 @@ use std::collections::VecDeque;
 
 /// How often [`StallWatch::tick`] is to be called.
 pub const STALL_TICK: Millis = Millis(100);
-/// The longest time between two ticks that is no stall.
+/// A longer gap than this between two ticks is a stall.
 const GAP_MAX: Millis = Millis(400);
 /// How long a stall counts after its end. With [`GAP_MAX`] this limits how many are kept.
 const COUNTS_FOR: Millis = Millis(15_000);
-/// A node is slow if it stalled this often, and for this long in all. One stall is an accident.
+/// The number and total length of recent stalls from which a node counts as slow. A single stall is
+/// not enough.
 const SLOW_FROM: (usize, Millis) = (2, Millis(1_500));
 
 /// The recent stalls of this process.
 #[derive(Clone, Debug, Default)]
 pub struct StallWatch {
     last_tick: Option<Millis>,
-    /// The end and the length of each, the oldest first.
+    /// The end time and length of each stall, oldest first.
     stalls: VecDeque<(Millis, Millis)>,
 }
 
@@ -31,12 +32,13 @@ impl StallWatch {
         self.last_tick = Some(now);
     }
 
-    /// Whether the process stood still at some time since `at`, which lies seconds back at most.
+    /// Whether the process has stalled since `at`, which must be at most a few seconds ago.
     pub fn has_stalled_since(&self, at: Millis, now: Millis) -> bool {
         self.recent(now).any(|(end, _)| end >= at)
     }
 
-    /// How often and for how long the process stood still lately, if that makes it slow.
+    /// The number and total length of recent stalls; `None` if they are too few or short to call
+    /// the node slow.
     pub fn slowness(&self, now: Millis) -> Option<(usize, Millis)> {
         let times = self.recent(now).count();
         let length = self.recent(now).fold(Millis(0), |sum, stall| sum + stall.1);
@@ -47,7 +49,8 @@ impl StallWatch {
         self.stalls.iter().copied().chain(self.unnoted(now))
     }
 
-    /// The stall that has just ended: other tasks may run before the next tick does.
+    /// Returns a stall that has just ended and is not recorded yet: other tasks may run before the
+    /// next tick does.
     fn unnoted(&self, now: Millis) -> Option<(Millis, Millis)> {
         let gap = now - self.last_tick?;
         (gap > GAP_MAX).then_some((now, gap))

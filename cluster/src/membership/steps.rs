@@ -165,8 +165,8 @@ impl Membership {
         });
     }
 
-    /// Forgets the nodes that have been down and no members for a while: removed ones, and those
-    /// that never joined. One that comes back is heard again, and so learns of its removal.
+    /// Forgets non-members that have been down for a while: removed nodes, and those that never
+    /// joined. One that comes back is heard again, and so learns of its removal.
     fn forget_departed(&mut self, now: Millis, out: &mut Vec<Output>) {
         let is_stranger = |node: &_| !self.members.is_empty() && !self.members.contains_key(node);
         let since = |node| (node, self.departed.get(&node).copied().unwrap_or(now));
@@ -385,7 +385,8 @@ struct StepResult {
     suspects: bool,
 }
 
-/// What the pace adds to a timer of foca, whose own periods cannot change while it runs.
+/// The extra delay that `pace` adds to a foca timer. foca's own periods cannot change while it
+/// runs.
 fn delay(timer: &Timer<MemberIdentity>, pace: GossipPace) -> Millis {
     match timer {
         Timer::ProbeRandomMember(_) => pace.probe_delay(),

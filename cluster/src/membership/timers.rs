@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 pub(super) enum DueTimer {
     /// A timer of foca.
     Foca(Timer<MemberIdentity>),
-    /// The time of a suspected node to answer is over.
+    /// The suspicion timeout of a node has expired.
     Verdict(SuspicionEnd),
     /// Greet the seeds and members that are not up.
     Announce,
@@ -25,11 +25,11 @@ pub(super) enum DueTimer {
 pub(super) struct SuspicionEnd {
     /// The suspected node.
     pub(super) member: MemberIdentity,
-    /// Its incarnation; an answer has a higher one.
+    /// The suspected incarnation; a refutation carries a higher one.
     pub(super) incarnation: Incarnation,
     /// foca's token of the timer.
     pub(super) token: TimerToken,
-    /// Since when, without the stalls of this node.
+    /// When the suspicion began, shifted forward by any stalls of this node.
     pub(super) since: Millis,
 }
 
@@ -75,18 +75,18 @@ impl GossipTimers {
         self.pending.insert((at, self.set), due);
     }
 
-    /// When the next is due.
+    /// When the next timer is due; `None` if no timer is pending.
     pub(super) fn next(&self) -> Option<Millis> {
         self.pending.first_key_value().map(|((at, _), _)| *at)
     }
 
-    /// Takes the next, if it is due.
+    /// Removes and returns the next timer, if it is due.
     pub(super) fn take(&mut self, now: Millis) -> Option<DueTimer> {
         self.next().filter(|at| *at <= now)?;
         self.pending.pop_first().map(|(_, due)| due)
     }
 
-    /// Postpones all timers by the time that does not count.
+    /// Postpones all timers after a stall of this node.
     pub(super) fn shift(&mut self, by: Millis) {
         self.pending = std::mem::take(&mut self.pending)
             .into_iter()

@@ -1,12 +1,12 @@
-//! Decides which nodes store which home, and which ones stand in for an owner that is away.
+//! Decides which nodes store which partition, and which ones stand in for an unreachable owner.
 //!
 //! Values and pure functions: nothing here knows which nodes are alive, and nothing moves a record.
 //! The control plane holds the one [`PlacementTable`] that is in force; [`plan`] only proposes the
 //! next.
 //!
-//! Invariants: a table lists every home with at least one owner and none twice; equal tables have
-//! equal bytes; a plan is a function of its arguments as sets, whatever their order; every node of
-//! every release computes the same [`stand_ins`].
+//! Invariants: a table gives every partition at least one owner, and no owner twice; equal tables
+//! have equal bytes; a plan does not depend on the order of its inputs; every node of every release
+//! computes the same [`stand_ins`].
 
 mod flow;
 mod plan;
@@ -19,7 +19,7 @@ pub use table::{HomeMove, PlacementTable, TableError};
 
 use model::Home;
 
-/// Every home, by number.
+/// Iterates over all partitions in ascending order.
 pub fn homes() -> impl DoubleEndedIterator<Item = Home> {
     (0..Home::COUNT).filter_map(Home::from_number)
 }

@@ -1,4 +1,4 @@
-//! The nodes that the records of a home are sent to: its owners and their stand-ins.
+//! The nodes that a partition's records are sent to: its owners and their stand-ins.
 
 use super::PlacementTable;
 use crate::id::NodeId;
@@ -6,16 +6,16 @@ use model::Home;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-/// The targets of a record: the owners of its home, the nodes that are leaving the home, then all
-/// other members in the order in which they stand in.
+/// The targets of a record: the owners of its partition, the nodes that are leaving the partition,
+/// then all other members in the order in which they stand in.
 ///
-/// No node occurs twice. Homes with equal routes can share one write.
+/// No node occurs twice. Partitions with equal routes can share one write.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HomeRoute {
-    /// The owners of the home, the preferred first.
+    /// The partition's owners, in order of preference.
     pub owners: Vec<NodeId>,
-    /// Nodes that are leaving the home. They get the record so that it can be read there, and do
-    /// not count as copies.
+    /// Nodes that are leaving the partition. They get the record so that it can be read there, and
+    /// do not count as copies.
     pub leaving: Vec<NodeId>,
     /// Nodes that keep a hint if an owner cannot store the record, in the order in which they are
     /// asked.
@@ -39,9 +39,9 @@ impl HomeRoute {
 /// The members that do not hold `home`, in the order in which they stand in for an owner. `holders`
 /// are those that do.
 ///
-/// Source: Thaler and Ravishankar, IEEE/ACM Transactions on Networking 6(1), 1998. If a member
-/// leaves, the others keep their order, and different homes rely on different nodes. Every node of
-/// every release must agree. Cost: a hash per member.
+/// This is rendezvous hashing (Thaler and Ravishankar, IEEE/ACM Transactions on Networking 6(1),
+/// 1998). If a member leaves, the others keep their order, and different partitions rely on
+/// different nodes. Every node of every release must agree. Cost: a hash per member.
 pub fn stand_ins(home: Home, holders: &[NodeId], members: &BTreeSet<NodeId>) -> Vec<NodeId> {
     let others = members
         .iter()
@@ -59,8 +59,8 @@ pub(super) fn by_preference(home: Home, nodes: impl Iterator<Item = NodeId>) -> 
     ranked.into_iter().map(|(_, node)| node).collect()
 }
 
-/// The first 8 bytes, big-endian, of BLAKE3 over the home's number (2 bytes, big-endian) and the
-/// node's id (8, likewise).
+/// The first 8 bytes of BLAKE3 over the partition number (2 bytes) and the node id (8 bytes), all
+/// big-endian.
 fn weight(home: Home, node: NodeId) -> u64 {
     let mut hasher = blake3::Hasher::new();
     hasher

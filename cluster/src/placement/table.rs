@@ -1,4 +1,4 @@
-//! The placement table: the owners of every home, under one epoch.
+//! The placement table: the owners of every partition in one epoch.
 
 use super::homes;
 use crate::id::{NodeId, TableEpoch};
@@ -10,15 +10,16 @@ use std::sync::Arc;
 /// The first byte of an encoded table.
 const VERSION: u8 = 1;
 
-/// Which nodes store which home.
+/// The assignment of partitions to nodes.
 ///
-/// The owners of a home are distinct and in the order in which it prefers them. Equal tables have
-/// equal bytes. A clone is cheap.
+/// A partition's owners are distinct and in order of preference. Equal tables have equal bytes.
+/// Cloning is cheap.
 ///
-/// A home **in transit** has *joining* owners, *leaving* nodes, or both. Joining owners get its
-/// writes, and are not read until they have all other records as well. Leaving nodes hold all of
-/// it, are read and written to, and do not count as copies. So a write that is acknowledged during
-/// the move is on the right nodes when the move is over, and can be read at any time.
+/// A partition **in transit** has *joining* owners, *leaving* nodes, or both. Joining owners get
+/// its writes, and serve no reads until they have all its other records as well. Leaving nodes have
+/// a complete copy, serve reads and get writes, but do not count as copies. So a write that is
+/// acknowledged during the move is on the right nodes when the move is over, and can be read at any
+/// time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "TableWire", try_from = "TableWire")]
 pub struct PlacementTable {
@@ -28,7 +29,7 @@ pub struct PlacementTable {
     moves: Arc<BTreeMap<Home, HomeMove>>,
 }
 
-/// The nodes that join and leave a home in transit. At least one of the lists is not empty.
+/// The nodes that join and leave a partition in transit. At least one of the sets is not empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HomeMove {
     /// Owners that may lack records.
@@ -43,20 +44,20 @@ pub enum TableError {
     /// The bytes are of a later release, or are not a table.
     #[error("not a placement table of version {VERSION}")]
     Version,
-    /// The bytes are truncated, have a surplus, or hold an impossible number.
+    /// The encoding is truncated, has trailing bytes, or holds an impossible number.
     #[error("placement table cannot be decoded")]
     Bytes,
-    /// Epoch 0 stands for no table yet.
+    /// The table has epoch 0, which is reserved for "no table yet".
     #[error("placement table has epoch 0")]
     Epoch,
-    /// There are 257 homes, no more and no fewer.
+    /// The table does not have exactly 257 partitions.
     #[error("placement table has {0} partitions, not {count}", count = Home::COUNT)]
     Homes(usize),
-    /// A home without an owner, or with the same one twice.
+    /// A partition has no owner, or lists the same owner twice.
     #[error("partition {0} has no owner, or a duplicate owner")]
     Owners(Home),
-    /// A home in transit in which a node joins that is not an owner, an owner leaves, or no node
-    /// may be read.
+    /// A partition's move is invalid: it is empty, a joining node is not an owner, a leaving node
+    /// is one, or no reader remains.
     #[error("partition {0} has an invalid transit state")]
     Move(Home),
     /// The list of nodes is unsorted, or names one that owns nothing: this is not the one valid
@@ -66,7 +67,7 @@ pub enum TableError {
 }
 
 impl PlacementTable {
-    /// A table of `owners`, with one list per home, by number.
+    /// Builds a table from `owners`, which has one list per partition, indexed by partition number.
     ///
     /// # Errors
     ///
@@ -92,12 +93,12 @@ impl PlacementTable {
         }
     }
 
-    /// The same table with these homes in transit.
+    /// Returns this table with the given partitions in transit.
     ///
     /// # Errors
     ///
-    /// [`TableError::Move`] unless each home has a node that joins or leaves, every joining node is
-    /// an owner, no leaving node is one, and some node holds all of the home.
+    /// [`TableError::Move`] unless each move has a node that joins or leaves, every joining node is
+    /// an owner, no leaving node is one, and some node has a complete copy of the partition.
     pub fn in_transit(mut self, moves: BTreeMap<Home, HomeMove>) -> Result<Self, TableError> {
         for (home, HomeMove { joining, leaving }) in &moves {
             let owners = self.owners(*home);
@@ -112,7 +113,7 @@ impl PlacementTable {
         Ok(self)
     }
 
-    /// Its epoch.
+    /// The table's epoch, which rises with each new table.
     pub fn epoch(&self) -> TableEpoch {
         self.epoch
     }
@@ -129,12 +130,12 @@ impl PlacementTable {
         self.moves.get(&home)
     }
 
-    /// The homes in transit.
+    /// The partitions in transit.
     pub fn moves(&self) -> &BTreeMap<Home, HomeMove> {
         &self.moves
     }
 
-    /// How many nodes are joining homes.
+    /// Number of distinct nodes that are joining a partition.
     pub fn takers(&self) -> usize {
         self.moves
             .values()
@@ -143,7 +144,7 @@ impl PlacementTable {
             .len()
     }
 
-    /// Whether some of the homes in transit have fewer copies until their move is over.
+    /// Whether some partition in transit is short of copies until its move is over.
     pub fn lacks_copies(&self) -> bool {
         self.moves
             .values()
@@ -174,7 +175,7 @@ impl PlacementTable {
         self.owners(home).iter().chain(leaving).copied()
     }
 
-    /// Whether `node` may be read about `home`.
+    /// Whether `node` is a reader of `home`: by this table, it has a complete copy.
     pub fn reads(&self, node: NodeId, home: Home) -> bool {
         self.readers(home).any(|reader| reader == node)
     }
@@ -189,17 +190,17 @@ impl PlacementTable {
         self.owners(home).contains(&node)
     }
 
-    /// The homes that `node` owns, by number.
+    /// The partitions that `node` owns, in ascending order.
     pub fn homes_of(&self, node: NodeId) -> impl Iterator<Item = Home> {
         homes().filter(move |home| self.owns(node, *home))
     }
 
-    /// The homes whose records are written to both nodes, by number.
+    /// The partitions whose records are written to both nodes, in ascending order.
     pub fn shared(&self, one: NodeId, other: NodeId) -> impl Iterator<Item = Home> {
         homes().filter(move |home| self.holds(one, *home) && self.holds(other, *home))
     }
 
-    /// Every node that owns a home or is leaving one.
+    /// Every node that owns a partition or is leaving one.
     pub fn nodes(&self) -> BTreeSet<NodeId> {
         let leaving = self.moves.values().flat_map(|transit| &transit.leaving);
         self.owners
@@ -210,8 +211,7 @@ impl PlacementTable {
             .collect()
     }
 
-    /// How many copies this table has that `before` has not: what must be sent to get from `before`
-    /// to this table.
+    /// Number of partition copies that must be transferred to get from `before` to this table.
     pub fn moves_from(&self, before: &Self) -> usize {
         homes()
             .map(|home| {
@@ -223,7 +223,8 @@ impl PlacementTable {
             .sum()
     }
 
-    /// Its encoding: a version byte, then postcard. About 3 bytes per home and 9 per node.
+    /// Encodes the table: a version byte, then postcard. About 3 bytes per partition and 9 per
+    /// node.
     pub fn encode(&self) -> Vec<u8> {
         crate::wire::encode(VERSION, self)
     }
@@ -232,7 +233,8 @@ impl PlacementTable {
     ///
     /// # Errors
     ///
-    /// [`TableError`] for bytes that `encode` cannot have made.
+    /// [`TableError`] if the bytes have an unknown version, or are not the canonical encoding of a
+    /// valid table.
     pub fn decode(bytes: &[u8]) -> Result<Self, TableError> {
         crate::wire::decode(VERSION, bytes).map_err(|error| {
             if error.is_version() {
@@ -245,7 +247,7 @@ impl PlacementTable {
 }
 
 /// An encoded table: each node once, ascending, and everything else as indexes into that list. The
-/// homes in transit are ascending, and so are the nodes that join and leave each.
+/// partitions in transit are ascending, and so are the nodes that join and leave each.
 #[derive(Serialize, Deserialize)]
 struct TableWire {
     epoch: TableEpoch,
@@ -338,7 +340,7 @@ mod tests {
 
     const ALL: usize = Home::COUNT as usize;
 
-    /// Home 3 is owned by 0 and 8, home 4 by 1 and 7, home 5 by 2 and 8.
+    /// Partition 3 is owned by nodes 0 and 8, partition 4 by 1 and 7, and partition 5 by 2 and 8.
     fn table() -> PlacementTable {
         let owners = (0..ALL)
             .map(|home| vec![NodeId(home as u64 % 3), NodeId(7 + home as u64 % 2)])

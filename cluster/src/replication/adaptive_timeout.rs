@@ -2,28 +2,28 @@
 //! take.
 //!
 //! It is computed like the retransmission timeout of TCP (RFC 6298): the mean response time plus
-//! four times the mean deviation. So few answers are late, and a client hardly notices one slow
+//! four times the mean deviation. So few responses are late, and a client hardly notices one slow
 //! node (Dean and Barroso, The Tail at Scale, CACM 56(2), 2013). If several owners are often late,
-//! the cause is load, not a node. To ask more nodes would only add load, so the longest timeout
-//! applies to all.
+//! the cause is load, not a node. Asking more nodes would only add load, so the longest timeout
+//! then applies to all.
 
 use crate::id::NodeId;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// About how many answers the averages cover. They are enough that a node which is slow for some
-/// seconds still counts as late.
+/// The approximate number of responses that the averages cover. It is large enough that a node
+/// which is slow for some seconds still counts as late.
 const ANSWERS_MAX: u32 = 8_192;
-/// The fewest answers that show what is usual.
+/// Number of responses needed before the averages are used.
 const ANSWERS_MIN: u32 = 256;
 /// How many mean deviations are added to the mean.
 const DEVIATIONS: u32 = 4;
 /// The shortest timeout: to replace an owner earlier would gain a client little.
 const SHORTEST: Duration = Duration::from_millis(5);
-/// The most late answers among the last ones, in thousandths, without those of the owner that is
-/// late most often. If there are more, the longest timeout applies.
+/// The share of recent responses that may be late, in thousandths, not counting the owner that is
+/// late most often. Above it, the longest timeout applies.
 const LATE_MAX: u32 = 125;
-/// About how many answers count as the last ones.
+/// The approximate number of responses that count as recent.
 const LAST: u32 = 64;
 
 /// Moving averages of the response times of owners.
@@ -33,13 +33,14 @@ pub struct AdaptiveTimeout {
     mean: Duration,
     /// The mean deviation from the mean.
     deviation: Duration,
-    /// How many of the last answers were late, in thousandths, by the owner that gave them. An
-    /// owner without such an answer has no entry.
+    /// Each owner's late responses, in thousandths of all recent responses. An owner with none has
+    /// no entry.
     late: BTreeMap<NodeId, u32>,
 }
 
 impl AdaptiveTimeout {
-    /// Records how long an owner took to sync a write, or after what time it was given up.
+    /// Records how long an owner took to sync a write, or how long the coordinator waited before
+    /// giving up.
     pub fn took(&mut self, owner: NodeId, took: Duration) {
         self.late.retain(|_, late| {
             *late = *late * (LAST - 1) / LAST;
@@ -67,7 +68,8 @@ impl AdaptiveTimeout {
         }
     }
 
-    /// One owner alone is no sign of load: of three nodes it gives a third of all answers.
+    /// Whether several owners are often late. The worst one is ignored: in a cluster of three, a
+    /// single slow node sends a third of all responses.
     fn is_under_load(&self) -> bool {
         let most = self.late.values().max().unwrap_or(&0);
         self.late.values().sum::<u32>() - most > LATE_MAX
@@ -90,7 +92,7 @@ mod tests {
         timeout
     }
 
-    /// Three owners give the answers in turn.
+    /// Records the response times, assigning them to three owners in turn.
     fn take(timeout: &mut AdaptiveTimeout, answers: impl IntoIterator<Item = u64>) {
         for (ms, owner) in answers.into_iter().zip([1, 2, 3].into_iter().cycle()) {
             timeout.took(NodeId(owner), Duration::from_millis(ms));

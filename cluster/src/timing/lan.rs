@@ -11,9 +11,9 @@ pub const CONNECT_DEADLINE: Duration = Duration::from_secs(1);
 /// How often a connection is checked with a ping, and how long the reply may take. Without it, a
 /// connection that was cut would stay silent for ever.
 pub const KEEP_ALIVE: Duration = Duration::from_secs(1);
-/// How long a caller may take to answer a ping. After that, what it holds is released.
+/// How long a caller may take to answer a ping before its connection's resources are released.
 pub const CALLER_PING_DEADLINE: Duration = Duration::from_secs(5);
-/// How long a caller may take for TLS: a round trip, and a packet that is sent again.
+/// The timeout of a caller's TLS handshake: a round trip plus one retransmission.
 pub const TLS_HANDSHAKE_DEADLINE: Duration = Duration::from_secs(2);
 /// How long a caller's connection may be silent before it is pinged. Only those from other zones
 /// are ever silent for long, and each ping costs three packets.
@@ -28,14 +28,15 @@ pub const GREET_EVERY: Duration = Duration::from_secs(5);
 /// How soon other nodes are greeted again after one refused a call: this node may have been
 /// removed.
 pub const GREET_AFTER_REFUSAL: Duration = Duration::from_millis(500);
-/// How long this node may take to hear of a node that waits to join: a round of greetings and the
-/// answers. Another member may have heard of that node earlier, and told the operator.
+/// How long this node may take to learn of a node that waits to join: one round of greetings and
+/// responses. Another member may have learnt of that node earlier, and told the operator.
 pub const KNOWN_BY_GREETING_DEADLINE: Duration = Duration::from_secs(6);
 /// How long a member may take to send its report: half a period, so that rounds stay regular.
 pub const REPORT_DEADLINE: Duration = Duration::from_millis(500);
-/// How often members are asked for their reports. Quotas are shared by them, and count in seconds.
+/// How often members are asked for their reports. Reports carry quota usage, which is counted per
+/// second.
 pub const REPORT_EVERY: Duration = Duration::from_secs(1);
-/// How long the report of a member counts. Members are asked every second, and may be slow under
+/// How long a member's report stays valid. Members are asked every second, and may be slow under
 /// load.
 pub const REPORT_LASTS: Millis = Millis(5_000);
 /// How long a member that gossips may leave calls unanswered before its path counts as blocked.
@@ -64,22 +65,23 @@ pub const PROPOSE_DEADLINE: Duration = Duration::from_secs(2);
 pub const LEADER_DEADLINE: Duration = Duration::from_secs(5);
 /// How long a node may take to learn of a decision: the next append brings it.
 pub const DECISION_KNOWN_DEADLINE: Duration = Duration::from_secs(2);
-/// The least time between two time marks. The stable time advances no faster.
+/// The minimum interval between two time marks. The stable time advances no more often.
 pub const MARK_EVERY: Duration = Duration::from_secs(1);
 /// How long after a stall of its own a follower waits for its leader, which may have to connect
 /// again.
 pub const GRACE_AFTER_STALL: Millis = Millis(2_000);
-/// How long a leader and its quorum may not hear each other before that counts as waiting.
+/// How long a leader and its quorum may be out of contact before the control plane counts as making
+/// no progress.
 pub const QUORUM_UNHEARD_MAX: Duration = Duration::from_secs(3);
-/// A leader that was not heard for so long is gone: five of its rarest heartbeats.
+/// A leader that has been silent for this long is gone: five heartbeats at the longest interval.
 pub const LEADER_GONE_AFTER: Millis = Millis(5_000);
-/// How often the high-water mark of the control log is sent to its keepers. If a disk is rolled
-/// back, the loss of decisions that are more recent than this goes unnoticed.
+/// How often the control log's high-water mark is sent to the peers that remember it. If a disk is
+/// rolled back, the loss of more recent decisions goes unnoticed.
 pub const HIGH_WATER_EVERY: Duration = Duration::from_secs(1);
-/// How long a keeper may take to answer, which it does from memory.
+/// The timeout for exchanging a high-water mark. The peer responds from memory.
 pub const HIGH_WATER_DEADLINE: Duration = Duration::from_millis(500);
-/// How long a start waits until half of the keepers have answered. They usually answer at once;
-/// where all nodes start together, none has a mark yet.
+/// How long a starting node waits for half of the peers that remember its high-water mark. They
+/// usually respond at once; if all nodes start together, none has a mark yet.
 pub const HIGH_WATER_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How often to retry the fetch of a newer placement table.
 pub const FETCH_TABLE_EVERY: Duration = Duration::from_millis(200);
@@ -92,7 +94,7 @@ pub const CONTROL_STATE_DEADLINE: Duration = Duration::from_secs(2);
 pub const COMPARE_EVERY: Millis = Millis(1_000);
 /// How long either side may take for the first message of a comparison. It may fetch a table first.
 pub const COMPARISON_OPENING_DEADLINE: Duration = Duration::from_secs(2);
-/// How long a page may take, with the rests that the receiver needs.
+/// The timeout for one page of a comparison, including the receiver's throttling pauses.
 pub const COMPARISON_DEADLINE: Duration = Duration::from_secs(5);
 /// How long a call for records by id may take.
 pub const BODIES_DEADLINE: Duration = Duration::from_secs(2);

@@ -1,5 +1,4 @@
-//! The times between nodes: deadlines of calls, periods of regular messages, and how both follow
-//! the network.
+//! Timeouts and intervals between nodes, and how they adapt to network latency.
 //!
 //! The constants are those of a LAN. A peer's **distance** is its measured round trip if that
 //! exceeds a LAN's, and zero otherwise; the functions here say what it adds to each. A peer in
@@ -14,9 +13,9 @@ pub use round_trip::RoundTripFilter;
 
 use crate::id::{Millis, NodeId};
 
-/// The timeouts of a LAN allow for round trips up to this.
+/// The longest round trip that the LAN timeouts allow for.
 pub const LAN_ROUND_TRIP_MAX: Millis = Millis(8);
-/// The longest round trip that timeouts follow: half way round the earth.
+/// The longest round trip that timeouts adapt to: half way round the earth.
 pub const ROUND_TRIP_MAX: Millis = Millis(300);
 /// From this distance on, a peer in another zone is remote. It exceeds twice a LAN's round trip, so
 /// if two nodes are remote from each other, every node has a peer at some distance. Each then knows
@@ -28,14 +27,16 @@ const _: () = assert!(REMOTE_FROM.0 > 2 * LAN_ROUND_TRIP_MAX.0);
 pub const ROUND_TRIPS_OF_A_CALL: u64 = 3;
 /// How often a leader with remote followers sends heartbeats. Clients never wait for an election.
 pub const REMOTE_HEARTBEAT_EVERY: Millis = Millis(1_000);
-/// After this long without an answer from any other zone, a zone is cut off: two reports are
-/// missed. It leaves a balancer half of five seconds to notice.
+/// A zone is cut off after this long without a response from any other zone: two missed reports.
+/// That leaves a load balancer another 2.5 s to react within five seconds.
 pub const ZONE_SILENCE_MAX: Millis = Millis(2_500);
 /// How long a connection to another zone may be silent during a call before it is pinged, and how
-/// long the reply may take. It exceeds the period of heartbeats, which so need no ping.
+/// long the reply may take. It exceeds the heartbeat interval, so connections with heartbeats need
+/// no pings.
 pub const ZONE_KEEP_ALIVE: Millis = Millis(2_000);
 
-/// A node is quiet this long after its last request. Its last write has been compared by then.
+/// A node becomes quiet this long after its last client request. Its last write has been compared
+/// by then.
 pub const QUIET_AFTER: Millis = Millis(4_000);
 /// How often a quiet node asks a remote member for its report.
 pub const QUIET_REPORT_EVERY: Millis = Millis(10_000);
@@ -52,13 +53,13 @@ const LEADERLESS_TERMS_FREE: u32 = 4;
 const ELECTION_BACKOFF_MIN: Millis = Millis(250);
 const ELECTION_BACKOFF_DOUBLINGS_MAX: u32 = 5;
 
-/// What a peer's distance adds to the deadline of a call.
+/// The extra time that a call's deadline gets for a peer at this distance.
 pub fn call_allowance(distance: Millis) -> Millis {
     distance * ROUND_TRIPS_OF_A_CALL
 }
 
-/// What it adds to the wait before another node is asked as well, for a read or as a stand-in. The
-/// second round trip is for jitter.
+/// The extra wait for a peer at this distance before another node is asked as well, for a read or
+/// as a stand-in: one round trip, and a second for jitter.
 pub fn hedge_allowance(distance: Millis) -> Millis {
     distance * 2
 }
@@ -78,9 +79,9 @@ pub fn election_time(farthest: Millis, node: NodeId, term: u64) -> Millis {
     farthest * 2 + Millis(farthest.0 * u64::from(draw) / 64)
 }
 
-/// What is added to that after so many terms without a leader. A candidate with a shorter log
-/// cannot win, but its term deposes each new leader. If its timeouts are shorter than theirs, as on
-/// a faster disk, the others never overtake that term unless it waits.
+/// The extra wait before the next election after this many terms without a leader. A candidate with
+/// a shorter log cannot win, but its term deposes each new leader. If its timeouts are shorter, as
+/// on a faster disk, the others never overtake that term unless it waits.
 pub fn election_backoff(leaderless_terms: u32) -> Millis {
     let doublings = leaderless_terms.checked_sub(LEADERLESS_TERMS_FREE + 1);
     doublings.map_or(Millis(0), |doublings| {
@@ -88,7 +89,7 @@ pub fn election_backoff(leaderless_terms: u32) -> Millis {
     })
 }
 
-/// What the timers of gossip follow.
+/// The conditions that lengthen the gossip timers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GossipPace {
     /// The distance of the farthest member.
@@ -98,13 +99,14 @@ pub struct GossipPace {
 }
 
 impl GossipPace {
-    /// What is added to the period of probes: one round trip for the direct probe, and two for that
-    /// through helpers.
+    /// The extra time in each probe period: one round trip for the direct probe, two for the
+    /// indirect one, and more if the node is quiet.
     pub(crate) fn probe_delay(self) -> Millis {
         self.farthest * 3 + QUIET_PROBE_DELAY * u64::from(self.is_quiet)
     }
 
-    /// What is added to a suspicion, so that it still outlasts the probes of two other members.
+    /// The extra suspicion time, so that a suspicion still outlasts the probes of two other
+    /// members.
     pub(crate) fn suspicion_delay(self) -> Millis {
         self.probe_delay() * 2
     }

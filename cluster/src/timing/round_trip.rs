@@ -6,12 +6,13 @@
 use super::{LAN_ROUND_TRIP_MAX, ROUND_TRIP_MAX};
 use crate::id::Millis;
 
-/// Samples count for between one and two such periods.
+/// The length of a sampling window. A sample counts for one to two windows.
 const PERIOD: Millis = Millis(2_500);
-/// An estimate is current for this long after its last sample: two of the rarest reports.
+/// How long an estimate stays current after its last sample. It covers two reports at the longest
+/// interval.
 const CURRENT_FOR: Millis = Millis(25_000);
 
-/// The round trip to one peer.
+/// Estimates the round-trip time to one peer.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RoundTripFilter {
     /// The start of the present period, and its shortest sample.
@@ -29,7 +30,7 @@ impl RoundTripFilter {
         }
     }
 
-    /// The last estimate, however old.
+    /// The latest estimate, however old; `None` before the first sample.
     pub fn estimate(&self) -> Option<Millis> {
         let (_, shortest) = self.present?;
         Some(shortest.min(self.previous.unwrap_or(shortest)))

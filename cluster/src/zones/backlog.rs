@@ -3,7 +3,7 @@
 use crate::id::Millis;
 use std::collections::BTreeMap;
 
-/// The most bytes of such writes that a coordinator keeps, to send them again.
+/// Maximum bytes of locally acknowledged writes that a coordinator keeps for resending.
 const BYTES_MAX: usize = 64 << 20;
 
 /// A write in a [`ZoneBacklog`].

@@ -3,8 +3,8 @@
 //! It never looks at load or at which nodes are alive, and it moves nothing; an executor carries
 //! out the plan.
 //!
-//! A plan is the cheapest flow from homes to nodes, where keeping a copy costs nothing and moving
-//! one costs 1:
+//! A plan is the minimum-cost flow from partitions to nodes, where keeping a copy costs nothing and
+//! moving one costs 1:
 //!
 //! ```text
 //! home --copies--> zone of that home --at most what the spread allows--> node --share--> end
@@ -18,26 +18,26 @@ use model::Home;
 use std::collections::BTreeMap;
 use std::num::NonZeroU8;
 
-/// The most copies of a home that a table can have.
+/// Maximum number of copies of a partition.
 pub const COPIES_MAX: u8 = 15;
 
-/// The most nodes that one table can name.
+/// Maximum number of nodes in a placement table.
 pub const NODES_MAX: usize = 1_024;
 
-/// A node that can store homes.
+/// A node that can store partitions.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StorageNode {
-    /// Its id.
+    /// The node's id.
     pub id: NodeId,
-    /// What fails together with it, such as a rack or a building. Nodes with equal texts share a
+    /// The node's failure domain, such as a rack or a building. Nodes with the same value share a
     /// zone.
     pub zone: String,
 }
 
-/// Why there is no plan.
+/// Why no placement can be planned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlanError {
-    /// There is no node that could own a home.
+    /// There is no node that could own a partition.
     #[error("no node to store anything on")]
     NoNodes,
     /// The same id was given twice.
@@ -51,18 +51,18 @@ pub enum PlanError {
     Copies(u8),
 }
 
-/// Plans which nodes store which home.
+/// Plans which nodes store which partition.
 ///
-/// The first goal is to have as few copies of a home in one zone as the zones allow. The second is
-/// balance: two nodes of one zone differ by at most one home, and so do two nodes whose zones do
-/// not limit them. The third is to move the fewest copies from `current`. Owners that stay keep
-/// their order. A fresh plan follows the preference of each home, so that each node shares its
-/// homes with all the others. The plan's epoch is the next one after `current`, or 1.
+/// The first goal is to put as few copies of a partition in one zone as the zones allow. The second
+/// is balance: two nodes of one zone differ by at most one partition, and so do two nodes whose
+/// zones do not limit them. The third is to move the fewest copies from `current`. Owners that stay
+/// keep their order. A fresh plan follows each partition's preference order, so that each node
+/// shares partitions with all the others. The plan's epoch is the next one after `current`, or 1.
 ///
-/// `nodes` come in any order; `copies` counts the first. Each home gets `min(copies, nodes.len())`
-/// distinct nodes. Ties go to the node that the home prefers (see [`super::stand_ins`]), then to
-/// the lower id. Cost: of the order of 257 times the nodes for each copy that moves; three nodes
-/// take a few milliseconds.
+/// `nodes` may be in any order; `copies` is the replication factor. Each partition gets
+/// `min(copies, nodes.len())` distinct nodes. Ties go to the node that the partition prefers (see
+/// [`super::stand_ins`]), then to the lower id. Cost: about 257 times the number of nodes for each
+/// copy that moves; three nodes take a few milliseconds.
 ///
 /// # Errors
 ///
@@ -82,7 +82,7 @@ pub fn plan(
     Ok(layout.table(TableEpoch(current.map_or(0, |table| table.epoch().0) + 1)))
 }
 
-/// A zone: its nodes, ascending, and the most copies of one home that it may hold.
+/// A zone's nodes, ascending, and the maximum number of copies of one partition that it may hold.
 struct ZoneNodes {
     nodes: Vec<NodeId>,
     copies_max: usize,
@@ -113,7 +113,7 @@ fn zones(nodes: &[StorageNode], copies: usize) -> Result<Vec<ZoneNodes>, PlanErr
         .collect())
 }
 
-/// The smallest limit on copies of a home per zone with which every home can have all its copies.
+/// The smallest per-zone limit on a partition's copies that still leaves room for all `copies`.
 fn spread(sizes: impl Iterator<Item = usize> + Clone, copies: usize) -> usize {
     let room = |most: usize| sizes.clone().map(|size| size.min(most)).sum::<usize>();
     (1..copies)
@@ -121,7 +121,8 @@ fn spread(sizes: impl Iterator<Item = usize> + Clone, copies: usize) -> usize {
         .unwrap_or(copies)
 }
 
-/// Nodes that share a number of copies evenly: each has `each`, and `more` of them one more.
+/// Nodes that share a number of copies evenly: every node has `each` copies, and `more` nodes have
+/// one extra.
 struct EvenShare {
     nodes: Vec<NodeId>,
     each: usize,
@@ -161,7 +162,8 @@ fn share<'a>(nodes: impl Iterator<Item = &'a NodeId>, copies: usize) -> EvenShar
     }
 }
 
-/// A copy that a home may have: its node, and the edges from the home to that node.
+/// A possible location for a partition's copy: the node, and the edges from the partition to that
+/// node.
 struct CopyChoice {
     node: NodeId,
     path: Vec<Edge>,
@@ -177,7 +179,7 @@ struct PlanLayout<'a> {
     /// not divide evenly.
     shares: BTreeMap<NodeId, [Vec<Edge>; 2]>,
     sources: Vec<Vertex>,
-    /// For each home every node, the preferred first.
+    /// For each partition, all nodes in order of preference.
     choices: Vec<Vec<CopyChoice>>,
 }
 
@@ -260,7 +262,7 @@ impl<'a> PlanLayout<'a> {
         }
     }
 
-    /// Gives every home the copies that it still lacks.
+    /// Gives every partition the copies that it still lacks.
     fn fill(&mut self) {
         for (source, choices) in self.sources.iter().zip(&self.choices) {
             for _ in self.taken(choices).count()..self.copies {
@@ -294,8 +296,8 @@ impl<'a> PlanLayout<'a> {
         choices.iter().filter(is_taken).map(|choice| choice.node)
     }
 
-    /// The owners that stay, in their order, then the new ones in the order in which the home
-    /// prefers them.
+    /// Returns the owners that stay, in their old order, then the new ones in the partition's order
+    /// of preference.
     fn owners(&self, home: Home, choices: &[CopyChoice]) -> Vec<NodeId> {
         let before = self.current.map_or(&[][..], |table| table.owners(home));
         let place = |node: &NodeId| {

@@ -32,7 +32,7 @@ fn loads(table: &PlacementTable, nodes: &[StorageNode]) -> Vec<usize> {
     nodes.iter().map(|node| load(table, node.id)).collect()
 }
 
-/// The most copies of any home in one zone.
+/// The largest number of copies that any partition has in one zone.
 fn crowding(table: &PlacementTable, nodes: &[StorageNode]) -> usize {
     let zone_of = |id: &NodeId| {
         nodes

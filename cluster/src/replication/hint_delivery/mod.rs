@@ -1,16 +1,15 @@
 //! Delivers hints: the records that this node holds for owners that were away.
 //!
 //! [`HintDelivery`] only decides: it never reads, sends or deletes a record itself. It scans all
-//! hints again and again, one window at a time. It asks every owner which ids it has synced, sends
-//! it the others, and discharges the hints whose records all owners have. If this node is an owner
-//! itself, it is asked like any other. Homes that moved away are handed over as a whole, by
-//! [`crate::anti_entropy::handover`].
+//! hints repeatedly, one window at a time. It asks every owner which ids it has synced, sends it
+//! the others, and discharges (drops) the hints whose records all owners have. If this node is an
+//! owner itself, it is asked like any other. Partitions that moved away are handed over as a whole,
+//! by [`crate::anti_entropy::handover`].
 //!
-//! An owner that is back compares with the other owners at once, and gets the records that they
-//! have from them. So this node first sends it only the records that no other owner has, and the
-//! rest after a while. Until it is in sync with another owner, it is not even asked about the
-//! records of that one. An owner that does not answer cannot supply others, so this node does not
-//! rely on it.
+//! A returning owner compares with the other owners at once, and fetches their records from them.
+//! So this node first sends it only the records that no other owner has, and the rest after a
+//! while. Until it is in sync, it is not even asked about records that another owner may have. This
+//! node does not rely on an unresponsive owner to supply others.
 //!
 //! Invariants: an id is discharged only once every owner in the newest table has confirmed it under
 //! that table; no owner is sent a record that it has confirmed, or more records than it accepts; at
@@ -27,21 +26,22 @@ use crate::replication::hint_delivery::node::{CallKind, DeliveryCall, HintOwner}
 use model::{Home, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The home and the id of a hint.
+/// The partition and record id of a hint.
 pub type HintPlace = (Home, RecordId);
 
 /// Limits on the cost of hint delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// The most hints in memory at a time; at least 1.
+    /// Maximum number of hints in memory at a time; at least 1.
     pub window: usize,
-    /// The most ids of one [`Output::Confirm`], at least 1.
+    /// Maximum number of ids in one [`Output::Confirm`]; at least 1.
     pub confirm_ids: usize,
-    /// The most records of one [`Output::Store`], at least 1, even if the receiver accepts more.
+    /// Maximum number of records in one [`Output::Store`], even if the receiver accepts more; at
+    /// least 1.
     pub store_records: usize,
     /// The timeout of a call.
     pub timeout: Millis,
-    /// After how long without an answer an owner counts as unable to supply others.
+    /// How long an owner may take to respond before it counts as unable to supply other owners.
     pub silent_after: Millis,
     /// The pause after a failed call, and before the next call to a receiver that accepts no
     /// records now. It doubles with each failure.
@@ -50,23 +50,23 @@ pub struct Settings {
     pub pause_max: Millis,
     /// The pause after a scan of all hints.
     pub rest: Millis,
-    /// How soon homes are scanned again if one of their owners was away, unless that owner is back
-    /// before.
+    /// The delay before rescanning partitions that have an unreachable owner, unless that owner
+    /// returns sooner.
     pub revisit: Millis,
-    /// The most ids per second that are scanned for such homes, at least 1. The more hints are
-    /// held, the rarer these scans are. So a node that stays away does not cost the others more
-    /// with every hour.
+    /// Maximum ids per second spent on rescanning partitions that have an unreachable owner; at
+    /// least 1. Rescans become rarer as hints pile up, so the cost of a long outage does not keep
+    /// growing.
     pub revisited_per_second: u64,
     /// How long after its return an owner is not sent records that another owner has.
     pub left_to_owners: Millis,
 }
 
-/// What has happened to a hint delivery.
+/// An event for the hint delivery state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The hints after the requested place, ascending.
+    /// The result of `Output::Read`: the hints after the requested position, ascending.
     Held {
-        /// At most as many as requested.
+        /// The hints, up to the requested limit.
         places: Vec<HintPlace>,
         /// Whether there are no more hints. Also true if they cannot be read now.
         last: bool,
@@ -76,21 +76,21 @@ pub enum Input {
     Confirmed {
         /// The number of the call.
         call: u64,
-        /// The node.
+        /// The responding node.
         by: NodeId,
-        /// These ids.
+        /// The ids that the node has synced or knows to be erased.
         synced: BTreeSet<RecordId>,
     },
     /// A node reports which of the records that it was sent it has synced, or knows to be erased.
     Stored {
         /// The number of the call.
         call: u64,
-        /// The node.
+        /// The responding node.
         by: NodeId,
-        /// These ids.
+        /// The ids that the node has synced or knows to be erased.
         synced: BTreeSet<RecordId>,
-        /// How many records the node accepts next; 0 means none for a while. This counts even if
-        /// the call does not any more.
+        /// Number of records that the node accepts next; 0 means none for a while. This applies
+        /// even if the call is obsolete.
         takes_next: usize,
     },
     /// A call failed, or was refused as a whole.
@@ -100,9 +100,9 @@ pub enum Input {
         /// The node that was called.
         by: NodeId,
     },
-    /// This node is believed to be back, so a call to it is due at once.
+    /// The given node appears to be back, so a call to it is due at once.
     Up(NodeId),
-    /// This node is in sync with another owner again, so its hints are checked at once.
+    /// The given node is in sync with another owner again, so its hints are checked at once.
     Same(NodeId),
     /// The last discharge is done, or is not possible now.
     Discharged,
@@ -110,19 +110,19 @@ pub enum Input {
     Tick,
 }
 
-/// What a hint delivery asks the outside world to do.
+/// An action that the caller performs for hint delivery.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
-    /// Read hints, in the order of home and id.
+    /// Read hints, ordered by partition and id.
     Read {
-        /// The place after which to continue; `None` to start at the beginning.
+        /// The hint after which to continue; `None` to start at the beginning.
         after: Option<HintPlace>,
-        /// The most hints to return.
+        /// Maximum number of hints to return.
         limit: usize,
-        /// Homes to leave out.
+        /// Partitions to skip.
         but: BTreeSet<Home>,
     },
-    /// Ask an owner which of these it has synced.
+    /// Ask an owner which of these records it has synced.
     Confirm {
         /// The number of the call.
         call: u64,
@@ -150,7 +150,7 @@ enum OwnerCopy {
     Unknown,
     Not,
     Synced,
-    /// The owner did not accept it.
+    /// The owner did not accept the record.
     Refused,
 }
 
@@ -161,7 +161,7 @@ enum DeliveryPhase {
     Working,
 }
 
-/// The state machine of the delivery. See the module.
+/// The state machine that delivers this node's hints to their owners.
 #[derive(Clone, Debug)]
 pub struct HintDelivery {
     settings: Settings,
@@ -174,12 +174,12 @@ pub struct HintDelivery {
     nodes: BTreeMap<NodeId, HintOwner>,
     /// Whether a discharge is in progress.
     discharging: bool,
-    /// Homes that this scan has not read in full yet, and in which it left hints for an owner that
-    /// is away.
+    /// Partitions that this scan has not finished, and in which it left hints for an unreachable
+    /// owner.
     left: BTreeSet<Home>,
-    /// Homes that are skipped for now, because an owner was away.
+    /// Partitions that are skipped for now, because an owner was unreachable.
     postponed: BTreeSet<Home>,
-    /// When the last scan of all homes began, and when the next one is due.
+    /// When the last scan of all partitions began, and when the next one is due.
     all_since: Millis,
     all_next: Millis,
     /// How many ids this scan has read.
@@ -240,7 +240,7 @@ impl HintDelivery {
         self.table.epoch()
     }
 
-    /// Takes one step. `now` never goes back.
+    /// Handles one event and appends the resulting actions to `out`. `now` must never decrease.
     pub fn handle(&mut self, input: Input, now: Millis, out: &mut Vec<Output>) {
         match input {
             Input::Held { places, last } => self.held(places, last),
@@ -283,8 +283,8 @@ impl HintDelivery {
         self.go_on(now, out);
     }
 
-    /// When the next [`Input::Tick`] is due at the latest; `None` if nothing is due before an
-    /// answer arrives.
+    /// The deadline for the next [`Input::Tick`]; `None` if nothing is due before a response
+    /// arrives.
     pub fn wake_at(&self) -> Option<Millis> {
         match self.phase {
             DeliveryPhase::Resting(until) => (!self.discharging).then_some(until),
@@ -297,8 +297,8 @@ impl HintDelivery {
         }
     }
 
-    /// The call in progress, if this is its answer. Other answers are late, or belong to an older
-    /// table.
+    /// Takes the outstanding call that a response belongs to. `None` if the response is late, or
+    /// belongs to an older table.
     fn answered(&mut self, by: NodeId, call: u64, now: Millis) -> Option<DeliveryCall> {
         let node = self.nodes.get_mut(&by)?;
         let done = node.take_call(call)?;
@@ -308,7 +308,7 @@ impl HintDelivery {
         Some(done)
     }
 
-    /// Notes that a node is back: homes that were skipped because of it are scanned again.
+    /// Notes that a node is back: partitions that were skipped because of it are scanned again.
     fn is_back(&mut self, node: NodeId, now: Millis) {
         self.nodes
             .entry(node)
@@ -540,10 +540,10 @@ impl HintDelivery {
         }
     }
 
-    /// Empties the window once its hints only wait for owners that are away, or that other owners
-    /// supply, and skips their homes for now. The home that this scan has not read in full is not
-    /// skipped, since a live owner may lack its next records. Hints that wait for a discharge are
-    /// kept.
+    /// Empties the window once its hints only wait for owners that are unreachable, or that other
+    /// owners supply, and skips their partitions for now. A partition that this scan has not
+    /// finished is not skipped, since a live owner may lack its next records. Hints that wait for a
+    /// discharge are kept.
     fn leave_window(&mut self, now: Millis) {
         if self.discharging {
             return;

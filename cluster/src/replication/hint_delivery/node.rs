@@ -17,7 +17,7 @@ pub(crate) enum CallKind {
 pub(crate) struct DeliveryCall {
     pub(crate) number: u64,
     pub(crate) places: BTreeSet<HintPlace>,
-    /// From when on the owner, if it has not answered, counts as unable to supply others.
+    /// If the owner has not responded by this time, it counts as unable to supply other owners.
     pub(crate) silent_from: Millis,
     /// When the call times out.
     pub(crate) until: Millis,
@@ -27,16 +27,16 @@ pub(crate) struct DeliveryCall {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct HintOwner {
     call: Option<DeliveryCall>,
-    /// How many records it last said that it accepts; `None` before the first store.
+    /// The batch size that the owner last offered to accept; `None` before the first store.
     takes: Option<usize>,
-    /// When it may be called again.
+    /// When the owner may be called again.
     not_before: Millis,
     /// How many calls in a row have failed.
     failures: u32,
-    /// Until when the other owners supply the records that it missed.
+    /// Until this time, the other owners are left to supply the records that this owner missed.
     caught_up_by: Millis,
-    /// Until when it is not asked about records that another owner may have, since it would lack
-    /// most of them.
+    /// Until this time, the owner is not asked about records that another owner may have, since it
+    /// would lack most of them.
     spared_until: Millis,
 }
 
@@ -65,12 +65,12 @@ impl HintOwner {
         self.call.is_none() && now >= self.not_before
     }
 
-    /// Whether its last call failed and the pause after that is not over.
+    /// Whether the last call to the owner failed and the backoff has not expired.
     pub(crate) fn is_away(&self, now: Millis) -> bool {
         self.is_failing() && self.call.is_none() && now < self.not_before
     }
 
-    /// Whether it does not answer, so that it cannot supply other owners.
+    /// Whether the owner is unresponsive, and so cannot supply other owners.
     pub(crate) fn is_silent(&self, now: Millis) -> bool {
         self.is_failing()
             || self
@@ -83,7 +83,8 @@ impl HintOwner {
         self.failures > 0
     }
 
-    /// How many records to send it now. If it accepts none or has not said yet, one is tried.
+    /// Number of records to send the owner now. If it accepts none or has not said yet, one is
+    /// tried.
     pub(crate) fn takes_now(&self) -> usize {
         self.takes.unwrap_or(1).max(1)
     }
@@ -111,12 +112,12 @@ impl HintOwner {
         self.spared_until = self.caught_up_by;
     }
 
-    /// Notes that it is in sync with another owner.
+    /// Notes that this owner is in sync with another one.
     pub(crate) fn is_same(&mut self) {
         self.spared_until = Millis(0);
     }
 
-    /// Whether it came back so recently that the other owners still supply it.
+    /// Whether the owner returned so recently that the other owners are still supplying it.
     pub(crate) fn is_catching_up(&self, now: Millis) -> bool {
         now < self.caught_up_by
     }

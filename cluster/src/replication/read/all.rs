@@ -7,14 +7,14 @@ use model::RecordId;
 use model::set::SetLeaf;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a read from all nodes asks the outside world to do, or reports.
+/// An action or the result of a read from all nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Ask this node for the records that it holds, as an owner or as hints.
     Ask(NodeId),
     /// Get the table of this epoch or a later one, and start the read again.
     Refetch(TableEpoch),
-    /// The last output: all nodes answered, or these did not.
+    /// The final output: `Ok` if all nodes responded, otherwise the nodes that did not.
     Reply(Result<(), BTreeSet<NodeId>>),
 }
 
@@ -49,7 +49,7 @@ impl ReadAll {
         read
     }
 
-    /// Takes one step. `now` never goes back.
+    /// Handles one event and appends the resulting outputs to `out`. `now` must never decrease.
     pub fn handle(&mut self, input: Input, now: Millis, out: &mut Vec<Output>) {
         if self.done {
             return;
@@ -67,7 +67,7 @@ impl ReadAll {
         self.reply(now, out);
     }
 
-    /// When the next [`Input::Tick`] is due; `None` once it has replied or has to be started again.
+    /// When the next [`Input::Tick`] is due; `None` once the read has replied or must be restarted.
     pub fn wake_at(&self) -> Option<Millis> {
         (!self.done).then_some(self.reply_by)
     }

@@ -1,4 +1,4 @@
-//! Finds a few owners that together hold all homes, for queries without a subject.
+//! Finds a few owners that together hold all partitions, for queries without a subject.
 
 use super::OTHER_ZONE_US;
 use crate::id::NodeId;
@@ -7,26 +7,25 @@ use model::Home;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Which nodes to ask about which homes.
+/// Which nodes to ask about which partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReadCover {
-    /// The homes that each node answers for; no home occurs twice.
+    /// The partitions to request from each node; no partition occurs twice.
     pub asks: BTreeMap<NodeId, BTreeSet<Home>>,
-    /// The homes that no node can answer for.
+    /// The partitions that no node can serve.
     pub left: BTreeSet<Home>,
 }
 
 /// Finds a few owners that together answer for all of `homes`.
 ///
-/// `eligibility` says whether an owner can be asked about a home: `Some(true)` if it is eligible,
-/// `Some(false)` if it is only a last resort, `None` if it cannot be asked. `latency_us` is the
-/// recent latency of calls to a node, 0 for the coordinator itself.
+/// `eligibility` says whether an owner can be asked about a partition: `Some(true)` if it is
+/// eligible, `Some(false)` if it is only a last resort, `None` if it cannot be asked. `latency_us`
+/// is the recent latency of calls to a node, 0 for the coordinator itself.
 ///
-/// Repeatedly takes the node that answers for the most homes left. The result is small, if not
+/// Repeatedly takes the node that serves the most remaining partitions. The result is small, if not
 /// always the smallest (Chvátal, "A Greedy Heuristic for the Set-Covering Problem", 1979). Ties go
-/// to the lower latency, then to the lower id. A home with an eligible owner never goes to another
-/// one, nor to another zone if that owner is in this one. Cost: homes times copies times nodes
-/// chosen.
+/// to the lower latency, then to the lower id. Eligible owners in this zone always come first, then
+/// eligible owners elsewhere, then the rest. Cost: partitions times copies times nodes chosen.
 pub fn cover(
     table: &PlacementTable,
     homes: impl IntoIterator<Item = Home>,

@@ -1,4 +1,4 @@
-//! Reads a home from one owner.
+//! Reads a partition from one owner.
 
 use super::{Input, ReadReplica};
 use crate::id::{Millis, NodeId, TableEpoch};
@@ -9,44 +9,43 @@ use std::collections::{BTreeMap, VecDeque};
 pub struct Settings {
     /// How long a node may be silent before the next eligible one is asked as well.
     pub hedge_after: Millis,
-    /// How long the eligible owners may be silent before one that is not eligible is asked. Also
-    /// how long all others may be silent before the answer of an owner that is not in sync counts.
+    /// How long to wait for eligible owners before asking an ineligible one. Also how long to wait
+    /// for other owners before using the response of one that is not in sync.
     pub owner_deadline: Millis,
     /// The longest time that the client waits.
     pub read_deadline: Millis,
 }
 
-/// What a read asks the outside world to do.
+/// An action or the result of a read from one owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Ask this owner.
     Ask(NodeId),
     /// Get the table of this epoch or a later one, then call [`ReadOne::reroute`].
     Refetch(TableEpoch),
-    /// The last output: the node whose answer counts, or that there is none. Other calls in
-    /// progress can be dropped.
+    /// The final output, which says whose response to use. Outstanding calls can be dropped.
     Reply(ReadOutcome),
 }
 
 /// The outcome of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ReadOutcome {
-    /// This node's answer counts.
+    /// Use this node's response.
     From(ReadReplica),
-    /// Only owners answered that were not in sync with another since they started. Their combined
-    /// answer counts, and its age is unknown.
+    /// None of the responding owners has been in sync since it started. Use their merged responses,
+    /// whose staleness is unknown.
     FromNotInSync,
     /// No owner answered in time.
     Unavailable,
 }
 
-/// The state machine of one read of one home. Owners are *eligible* if they are
-/// [`ReadReplica::is_eligible`], and *not in sync* if they answer with [`Input::NotInSync`].
+/// The state machine of one read of one partition. Owners are *eligible* if they are
+/// [`ReadReplica::is_eligible`], and *not in sync* if they respond with [`Input::NotInSync`].
 ///
-/// Invariants: it replies exactly once; it asks no node twice under one table; it asks an owner
-/// that is not eligible only once every eligible one has failed, was not in sync, or has been
-/// silent for [`Settings::owner_deadline`]; the answer of an owner that is not in sync counts only
-/// once every other owner has failed, is not in sync either, or has been silent for as long.
+/// Invariants: the read replies exactly once, and asks no node twice under one table. It asks an
+/// ineligible owner only once every eligible one has failed, was not in sync, or has been silent
+/// for [`Settings::owner_deadline`]. It uses the response of an owner that is not in sync only once
+/// every other owner has failed, is not in sync either, or has been silent for as long.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReadOne {
     settings: Settings,
@@ -110,7 +109,7 @@ impl ReadOne {
         self.give_up(now, out);
     }
 
-    /// Takes one step. `now` never goes back.
+    /// Handles one event and appends the resulting outputs to `out`. `now` must never decrease.
     pub fn handle(&mut self, input: Input, now: Millis, out: &mut Vec<Output>) {
         if self.done {
             return;
@@ -147,7 +146,7 @@ impl ReadOne {
         self.give_up(now, out);
     }
 
-    /// When the next [`Input::Tick`] is due at the latest; `None` once it has replied.
+    /// The deadline for the next [`Input::Tick`]; `None` once the read has replied.
     pub fn wake_at(&self) -> Option<Millis> {
         let due = self
             .next_at()

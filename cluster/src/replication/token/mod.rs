@@ -1,11 +1,12 @@
 //! Write tokens: what a node must know to show a client its own writes.
 //!
-//! Most writes are on every node that may answer for them before they are acknowledged. So a token
-//! names no records, only the exceptions: a [`WriteGap`] for each node that may lack a write, and
-//! the nodes that hold such writes. Before the former answers, the latter supply it.
+//! Most writes reach every node that may serve them before they are acknowledged. So a token names
+//! no records, only the exceptions: a [`WriteGap`] for each node that may lack a write, and the
+//! nodes that hold such writes. A node with a gap gets the writes from those holders before it
+//! answers.
 //!
-//! A token is a map from names to numbers. The larger number of each name makes a token for the
-//! writes of both, so its size depends on the number of nodes, and not on that of writes.
+//! A token is a map from names to numbers. Two tokens merge by taking the larger number for each
+//! name, so a token's size depends on the number of nodes, not on the number of writes.
 //!
 //! Source: Terry et al., "Session Guarantees for Weakly Consistent Replicated Data", 1994.
 
@@ -20,33 +21,35 @@ use model::{Home, Stamp, StoreRole};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// Set in the number of an epoch: of too many parts, clients drop those with the smallest numbers.
+/// Set in the epoch part's number so that the part is kept: when a token has too many parts,
+/// clients drop those with the smallest numbers.
 const EPOCH_BIT: u64 = 1 << 63;
 
-/// See the module.
+/// A session token that lets any node show a client its own writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteToken {
-    /// The beginning of the cluster's id.
+    /// The first 8 bytes of the cluster's id.
     cluster: u64,
     /// The latest stamp of the writes. Another node's clock may not have reached it.
     pub latest: Stamp,
-    /// The newest table that routed one of them. An older one may name nodes that never got it.
+    /// The epoch of the newest table that routed one of the writes. An older table may name nodes
+    /// that never got that write.
     pub epoch: TableEpoch,
-    /// Each with the latest stamp of its writes.
+    /// The gaps, each with the latest stamp of the writes that it covers.
     pub gaps: BTreeMap<WriteGap, Stamp>,
-    /// The nodes that synced a write with a gap, each with the latest stamp of those.
+    /// The nodes that synced a write that has a gap, each with the latest stamp of such a write.
     holders: BTreeMap<NodeId, Stamp>,
 }
 
 /// Acknowledged writes that a node may lack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WriteGap {
-    /// `None` if no reader of their home had them. Then any node may lack them, even below its
-    /// stable time, which knows nothing of hints.
+    /// The node that may lack the writes. `None` if no reader of their partition had them: then any
+    /// node may lack them, even below its stable time, which ignores hints.
     pub node: Option<NodeId>,
-    /// Whether they are in [`Home::GLOBAL`], or in any of the other homes.
+    /// Whether the writes are in [`Home::GLOBAL`] rather than in another partition.
     pub is_global: bool,
-    /// On how many nodes each of them is.
+    /// Number of nodes that have each of the writes.
     copies: u8,
     is_in_two_zones: bool,
 }
@@ -54,9 +57,9 @@ pub struct WriteGap {
 /// Where the records of one write are when it is acknowledged.
 #[derive(Clone, Copy, Debug)]
 pub struct WriteCopies<'a> {
-    /// The nodes that have synced them, once each.
+    /// The distinct nodes that have synced the records.
     pub holders: &'a [(NodeId, StoreRole)],
-    /// The table that routed them.
+    /// The placement table that routed the records.
     pub table: &'a PlacementTable,
     /// The zones of the nodes.
     pub topology: &'a Topology,
@@ -74,8 +77,8 @@ impl WriteToken {
         }
     }
 
-    /// Reads the parts of a token. `None` if it has none of this cluster. Parts with unknown names
-    /// are skipped: later releases may add some.
+    /// Parses a token from its parts. `None` if it has no write stamp for this cluster. Parts with
+    /// unknown names are skipped: later releases may add some.
     pub fn from_parts<'a>(
         cluster: ClusterId,
         parts: impl Iterator<Item = (&'a str, u64)>,
@@ -97,7 +100,8 @@ impl WriteToken {
         (token.latest > Stamp::ZERO).then_some(token)
     }
 
-    /// Adds the gaps of a record of `home`, which the `keepers` should have.
+    /// Adds a gap for each of the `keepers` that should have a record of `home` but has not synced
+    /// it as an owner.
     pub fn add_gaps(
         &mut self,
         home: Home,
@@ -134,7 +138,7 @@ impl WriteToken {
 }
 
 impl WriteGap {
-    /// Whether each of its writes is also on a node that is not `silent`.
+    /// Whether every write in this gap is certain to be on some node outside `silent`.
     pub fn survives(&self, silent: &BTreeSet<NodeId>, topology: &Topology) -> bool {
         let zones: BTreeSet<_> = silent.iter().map(|node| topology.zone(*node)).collect();
         let is_one_zone = zones.len() == 1 && !zones.contains(&None);

@@ -1,4 +1,4 @@
-//! Tokens of writes among four nodes in two zones, of which A and B own every home.
+//! Tests write tokens with four nodes in two zones, of which A and B own every partition.
 
 use super::*;
 use StoreRole::{Hint, Owned};

@@ -1,16 +1,16 @@
-//! One write of a record to as many nodes as its home has owners.
+//! Replicates one record to as many nodes as its partition has owners.
 //!
 //! [`Write`] decides and does nothing else: it never sends, sleeps or reads a clock. The caller
 //! hands it [`Input`]s and carries out the [`Output`]s it appends, in order.
 //!
-//! It aims for as many different nodes with the record, as owners or with a hint, as there are
-//! owners. Whenever a node fails or is late, it asks the next one. So an owner that is away is
-//! replaced at once, and an owner that answers after its stand-in counts, too. Nodes that are
-//! leaving a home in transit are sent the record as well, and count only once no other stand-in is
-//! left.
+//! It aims to store the record on as many distinct nodes as there are owners, counting hints.
+//! Whenever a node fails or is late, it asks the next one. So an unreachable owner is replaced at
+//! once, and an owner that responds after its stand-in counts, too. Nodes that are leaving a
+//! partition in transit are sent the record as well, and count only once no other stand-in is left.
 //!
-//! If zones count, it also asks nodes until two zones have the record. For a local acknowledgement
-//! it asks stand-ins in the coordinator's zone too, and replies without waiting for the second.
+//! If the durability policy involves zones, it also asks nodes until two zones have the record. For
+//! a local acknowledgement it asks stand-ins in the coordinator's zone too, and replies without
+//! waiting for the second zone.
 //!
 //! Invariants: every write replies exactly once and is done exactly once, in this order; a reply
 //! counts different nodes that have synced, under any table; no node is asked twice under one
@@ -31,9 +31,9 @@ use std::sync::Arc;
 /// The timeouts of a write, and the copies that it needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Settings {
-    /// How many different nodes must have synced before the client gets its answer; at least 1.
+    /// Number of distinct nodes that must have synced before the write is acknowledged; at least 1.
     pub ack: usize,
-    /// Where these nodes must be.
+    /// The zones that the acknowledged copies must span.
     pub durability: Durability,
     /// How long to wait for a near node before the next one is asked.
     pub owner_deadline: Millis,
@@ -54,14 +54,15 @@ pub struct WriteTargets<'a> {
     pub topology: &'a Arc<Topology>,
 }
 
-/// What has happened to a write.
+/// An event for a write's state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// This node has synced the record, as owner or as a hint, or had it before.
+    /// The given node has synced the record, as owner or as a hint, or already had it.
     Synced(NodeId),
-    /// This node will not store the record: it refused, or the call failed.
+    /// The given node will not store the record: it refused, or the call failed.
     Failed(NodeId),
-    /// This node is known to be slow: it counts as late at once, and its answer still counts.
+    /// The given node is known to be slow. It is treated as late at once, but its response still
+    /// counts.
     Slow(NodeId),
     /// A node refused because there is a newer table.
     StaleEpoch(TableEpoch),
@@ -69,17 +70,17 @@ pub enum Input {
     Tick,
 }
 
-/// What a write asks the outside world to do.
+/// An action that the caller performs for a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Output {
     /// Send the record to one of its owners.
     Store(NodeId),
     /// Have `holder` keep the record until every owner has it.
     Hint {
-        /// The node that keeps it.
+        /// The stand-in that stores the hint.
         holder: NodeId,
     },
-    /// Answer the client, once.
+    /// Respond to the client. Emitted exactly once.
     Reply(WriteOutcome),
     /// Get the table of this epoch or a later one, then call [`Write::reroute`].
     Refetch(TableEpoch),
@@ -100,7 +101,7 @@ pub enum WriteOutcome {
     },
 }
 
-/// The state machine of one write. See the module.
+/// The state machine that replicates one write and decides when to acknowledge it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Write {
     settings: Settings,
@@ -115,8 +116,8 @@ pub struct Write {
     /// Nodes that were asked for a hint, under any table: hints are delivered to the owners by the
     /// newest one.
     hinted: BTreeSet<NodeId>,
-    /// Nodes that are leaving the home and were sent the record, and whether they have synced it.
-    /// They hand their records over to the owners, as with hints, so they can stand in for an
+    /// Nodes that are leaving the partition and were sent the record, and whether they have synced
+    /// it. They hand their records over to the owners, as with hints, so they can stand in for an
     /// owner.
     leaving: BTreeMap<NodeId, bool>,
     /// The epoch of the current table, or of the newer one that was requested.
@@ -125,11 +126,11 @@ pub struct Write {
     done: bool,
 }
 
-/// How promising a node is; the least is asked first.
+/// The priority of a candidate node; the lowest rank is asked first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct CandidateRank {
     is_down: bool,
-    /// 0 for an owner, 1 for a stand-in, 2 for a node that is leaving the home.
+    /// 0 for an owner, 1 for a stand-in, 2 for a node that is leaving the partition.
     role: u8,
 }
 
@@ -191,7 +192,7 @@ impl Write {
         self.go_on(now, out);
     }
 
-    /// Takes one step. `now` never goes back.
+    /// Handles one event and appends the resulting actions to `out`. `now` must never decrease.
     pub fn handle(&mut self, input: Input, now: Millis, out: &mut Vec<Output>) {
         if self.done {
             return;
@@ -219,7 +220,7 @@ impl Write {
         self.go_on(now, out);
     }
 
-    /// When the next [`Input::Tick`] is due at the latest; `None` once it is done.
+    /// The deadline for the next [`Input::Tick`]; `None` once the write is done.
     pub fn wake_at(&self) -> Option<Millis> {
         let answer = (!self.replied).then_some(self.reply_by);
         let last = self
@@ -285,7 +286,7 @@ impl Write {
         }
     }
 
-    /// Asks further nodes until enough answers are expected.
+    /// Asks further nodes until enough copies are synced or expected.
     fn ask(&mut self, now: Millis, out: &mut Vec<Output>) {
         while let Some((_, node)) =
             (self.next_candidate()).and_then(|at| self.candidates.remove(at))
@@ -313,14 +314,15 @@ impl Write {
         }
     }
 
-    /// The place among the candidates of the next node to ask, if one is needed.
+    /// The index in `candidates` of the next node to ask; `None` if no node is needed or left.
     fn next_candidate(&self) -> Option<usize> {
         let topology = &self.topology;
         let is_own = |node: &NodeId| !topology.is_in_other_zone(*node);
         let is_new = |node| (self.expected()).all(|it| topology.zone(it) != topology.zone(node));
         let candidates = || self.candidates.iter().copied();
         if self.wants_more() {
-            // A hint in the zone of the missing owner, or else here, crosses the distance once.
+            // Prefer a stand-in in a zone without a copy, then one in this zone, so that the record
+            // crosses zones only once.
             let best = (candidates().enumerate())
                 .min_by_key(|(_, (rank, node))| (*rank, !is_new(*node), !is_own(node)));
             return best.map(|(at, _)| at);
@@ -342,7 +344,7 @@ impl Write {
         (self.waiting.iter()).filter_map(|(node, deadline)| deadline.map(|_| *node))
     }
 
-    /// Those, and the nodes that have synced.
+    /// The nodes that have synced, and those that were asked and are not late.
     fn expected(&self) -> impl Iterator<Item = NodeId> {
         self.durable.iter().copied().chain(self.in_time())
     }
@@ -355,7 +357,7 @@ impl Write {
                 || (self.is_in_two_zones() && !self.in_time().any(|it| self.owners.contains(&it))))
     }
 
-    /// Whether the client's answer can rest on these nodes.
+    /// Whether copies on these nodes are enough to acknowledge the write.
     fn suffice(&self, nodes: impl Iterator<Item = NodeId> + Clone) -> bool {
         nodes.clone().count() >= self.settings.ack
             && (self.settings.durability != Durability::Zones || self.are_in_two_zones(nodes))
@@ -369,8 +371,8 @@ impl Write {
             && self.are_in_two_zones(self.expected())
     }
 
-    /// Whether a node was sent the record only because it is leaving the home, and does not count
-    /// yet.
+    /// Whether a node was sent the record only because it is leaving the partition, and does not
+    /// count as a copy yet.
     fn leaves(&self, node: NodeId) -> bool {
         self.leaving.contains_key(&node)
     }
@@ -402,8 +404,8 @@ impl Write {
         }
     }
 
-    /// How many nodes have the record as an owner or as a hint. A node that owned the home only
-    /// under an older table does not count.
+    /// Number of nodes that have the record as an owner or as a hint. A node that owned the
+    /// partition only under an older table does not count.
     fn copies_for_owners(&self) -> usize {
         self.durable
             .iter()
@@ -411,7 +413,7 @@ impl Write {
             .count()
     }
 
-    /// Whether no node is left to ask, and late ones have had as much time as the client.
+    /// Whether no node is left to ask, and any late ones have passed the client's deadline.
     fn is_exhausted(&self, now: Millis) -> bool {
         let all_late = self.waiting.values().all(Option::is_none) && now >= self.reply_by;
         self.next_candidate().is_none() && (self.waiting.is_empty() || all_late)

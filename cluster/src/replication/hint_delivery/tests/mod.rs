@@ -38,7 +38,7 @@ fn ids<const N: usize>(ids: [u8; N]) -> BTreeSet<RecordId> {
     ids.map(|id| RecordId([id; 32])).into()
 }
 
-/// All homes have the same owners.
+/// A table in which all partitions have the same owners.
 fn table(epoch: u64, owners: &[NodeId]) -> PlacementTable {
     PlacementTable::new(TableEpoch(epoch), vec![owners.to_vec(); homes().count()]).unwrap()
 }
@@ -49,7 +49,7 @@ struct DeliveryStory {
 }
 
 impl DeliveryStory {
-    /// A delivery that has read these hints of home 0, and its outputs after that.
+    /// A delivery that has read these hints of partition 0, and its outputs after that.
     fn begin(owners: &[NodeId], held: &[u8]) -> Self {
         let mut out = Vec::new();
         let replay = HintDelivery::start(SETTINGS, table(1, owners), Millis(0), &mut out);
@@ -102,7 +102,7 @@ impl DeliveryStory {
     }
 }
 
-/// The request that starts a scan without these homes.
+/// The request that starts a scan and skips the partitions in `but`.
 fn read(but: &[u16]) -> Output {
     Output::Read {
         after: None,

@@ -1,4 +1,5 @@
-//! Simulates owners that lose calls and homes. Once these faults stop, every hint is delivered.
+//! Simulates owners that lose calls and partitions. Once these faults stop, every hint is
+//! delivered.
 
 use crate::replication::hint_delivery::tests::*;
 use std::collections::VecDeque;
@@ -111,7 +112,7 @@ impl DeliveryWorld {
             .is_some_and(|places| places.contains(place))
     }
 
-    /// Carries out a call at the node that it reaches, and returns the node's answer.
+    /// Carries out a call on its target node, and returns the response.
     fn serve(&mut self, output: Output, takes_next: usize) -> Option<Input> {
         let ids = |places: BTreeSet<HintPlace>| {
             places
@@ -155,7 +156,7 @@ impl DeliveryWorld {
         }
     }
 
-    /// Delivers an answer, on time or late.
+    /// Delivers a response, on time or late.
     fn receive(&mut self, answer: Option<Input>) {
         if let Some(Input::Stored { by, takes_next, .. }) = &answer {
             self.takes.insert(*by, *takes_next);
@@ -174,7 +175,7 @@ impl DeliveryWorld {
     }
 }
 
-/// Two of three nodes own each home.
+/// A table in which two of three nodes own each partition.
 fn owners(epoch: u64, turn: usize) -> PlacementTable {
     let all = [A, B, C];
     let two = |home: Home| {
