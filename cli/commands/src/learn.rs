@@ -1,4 +1,4 @@
-//! `stemedb learn`: has a node learn which sources to believe, and shows what it found.
+//! `stemedb learn`: asks a node to learn the reliability of sources, and prints the result.
 
 use answers::decided::{agreement, correctness};
 use api_types::admin::{LearningReport, LearningStatus, ReportedAuthor};
@@ -11,15 +11,16 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, harmless, short};
 
-/// How many of the most reliable sources a long table has.
+/// Number of most reliable sources shown when the table is shortened.
 const FIRST_SHOWN: usize = 20;
-/// How many of the least reliable.
+/// Number of least reliable sources shown when the table is shortened.
 const LAST_SHOWN: usize = 10;
 
-/// Fewer gold standards than these leave the weights of a few sources to chance.
+/// Recommended minimum of gold standards when there are few sources. With fewer, the weights are
+/// mostly chance.
 const GOLD_ADVISED: u64 = 30;
 
-/// The options of learning.
+/// Arguments of `learn`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct LearnCommand {
     /// Learns only from and for subjects with this prefix
@@ -34,7 +35,7 @@ pub struct LearnCommand {
 }
 
 impl LearnCommand {
-    /// Orders a run, through the admin listener, and waits for it.
+    /// Requests a learning run through the admin listener, and waits for its report.
     ///
     /// # Errors
     ///
@@ -115,7 +116,7 @@ fn needs_gold(report: &LearningReport) -> bool {
     2 * report.questions_among_few > report.questions && report.gold_questions < GOLD_ADVISED
 }
 
-/// What it was learned from.
+/// Describes the input of a learning run: the numbers of claims, sources and questions.
 fn basis(report: &LearningReport) -> String {
     let mut text = format!(
         "Compared {} of {} on {}",
@@ -168,7 +169,7 @@ fn row(author: &ReportedAuthor) -> [String; 4] {
     ]
 }
 
-/// What became of it.
+/// Describes the outcome of a learning run in one sentence.
 fn verdict(report: &LearningReport, console: &CommandConsole<'_>) -> String {
     let run = console.id(report.run.as_deref().unwrap_or_default());
     let changed = |verb: &str| match report.answers_changed {
@@ -192,7 +193,7 @@ fn verdict(report: &LearningReport, console: &CommandConsole<'_>) -> String {
     }
 }
 
-/// A text as one word of a POSIX shell.
+/// Quotes `text` as one word for a POSIX shell, if necessary.
 pub(crate) fn shell_word(text: &str) -> String {
     let is_plain = |letter: char| letter.is_alphanumeric() || "_-.:/".contains(letter);
     if text.chars().all(is_plain) {

@@ -1,7 +1,7 @@
 //! The command line of `stemedb`, and the commands that have no crate of their own.
 //!
-//! [`run`] parses, acts and prints; it holds no rule of the database. Commands that talk to a node
-//! know it only by its HTTP interface.
+//! [`run`] parses the arguments, runs the command and prints the result. This crate contains no
+//! database logic, and commands talk to a node only through its HTTP API.
 
 mod acts;
 mod agent;
@@ -50,25 +50,26 @@ use std::process::ExitCode;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 
-/// What commands do that need the node itself. Both get settings that were checked.
+/// Entry points into the node's code, for commands that cannot use HTTP. They receive validated
+/// settings.
 #[derive(Clone, Copy, Debug)]
 pub struct NodeFunctions {
     /// Runs a node and returns when it has stopped.
     pub serve: fn(Settings) -> Result<(), CommandFailure>,
-    /// Makes the first node of a cluster, and returns its name.
+    /// Initialises the first node of a cluster, and returns its id.
     pub init: fn(Settings) -> Result<String, CommandFailure>,
-    /// Takes back a founding in which nothing was kept, and returns the name of the node.
+    /// Undoes the initialisation of a cluster that has stored nothing, and returns the node's id.
     pub undo_init: fn(Settings) -> Result<String, CommandFailure>,
     /// Reads and checks everything in a data folder.
     pub verify: fn(Settings) -> Result<VerifyReport, CommandFailure>,
     /// Reads and checks the backups at an address, with the keys in a file.
     pub verify_backup: fn(&str, Option<&std::path::Path>) -> Result<VerifyReport, CommandFailure>,
-    /// Makes a node from backups.
+    /// Restores a node from backups.
     pub restore: NodeRestorer,
 }
 
 impl NodeFunctions {
-    /// The functions of the daemon, on this machine.
+    /// The real implementations, which run the daemon's code on this machine.
     pub const REAL: Self = Self {
         serve: |settings| exclusively(settings, serve::serve),
         init: |settings| serve::init(settings).map_err(node_failure),
@@ -81,7 +82,7 @@ impl NodeFunctions {
     };
 }
 
-/// The failure of a command whose node has failed.
+/// Converts a node's error into the matching command error.
 fn node_failure(failure: NodeFailure) -> CommandFailure {
     match failure {
         NodeFailure::Failed(message) => CommandFailure::Failed(message),
@@ -91,19 +92,20 @@ fn node_failure(failure: NodeFailure) -> CommandFailure {
     }
 }
 
-/// Runs the program with these arguments, the first of them its own name, and says how it ended.
+/// Runs the program and returns its exit code. The first argument is the program's name.
 pub fn run(arguments: impl IntoIterator<Item = OsString>, node: NodeFunctions) -> ExitCode {
-    // Without this thread there is one way less to end it, and that is all.
+    // A failure to start the signal thread is not fatal: the program just has one less way to be
+    // stopped.
     host::stop::end_by_signals().ok();
     let arguments = match help::parse(arguments) {
         Ok(arguments) => arguments,
         Err(message) => {
-            // Where not even this can be printed, the exit code still tells.
+            // If the message cannot be printed, the exit code still reports the outcome.
             drop(message.print());
             return ExitCode::from(u8::try_from(message.exit_code()).unwrap_or(2));
         }
     };
-    // Not locked: `mcp` writes to it from another thread.
+    // Standard output is not locked, because `mcp` writes to it from another thread.
     let mut out = io::BufWriter::new(io::stdout());
     let result = act(arguments, node, &mut CommandConsole::of_process(&mut out));
     match result.and_then(|()| Ok(out.flush()?)) {

@@ -72,7 +72,7 @@ pub struct SetPredicate {
 }
 
 impl PredicateCommand {
-    /// Signs or lists.
+    /// Defines or lists predicates, or runs a `rule` subcommand.
     ///
     /// # Errors
     ///
@@ -140,13 +140,13 @@ impl SetPredicate {
         send(client, RecordKind::Predicate, body, &key, console)
     }
 
-    /// The policy that was given, with the rest as it was `before`.
+    /// Builds the policy from the given flags, and takes all other fields from `before`.
     fn policy(&self, before: &PredicateShape) -> PredicatePolicy {
         let lens = self.lens.as_deref().or(before.lens.as_deref());
         let compare = self.compare.as_deref().or(before.compare.as_deref());
         let tolerance = self.tolerance.as_deref().or(before.tolerance.as_deref());
         let aggregate = self.aggregate.as_deref().or(before.aggregate.as_deref());
-        // Of exact comparison and a tolerance, the one that is given replaces the other.
+        // Exact comparison and a tolerance exclude each other, so the newly given one wins.
         let exact = self
             .tolerance
             .as_deref()
@@ -165,7 +165,7 @@ impl SetPredicate {
     }
 }
 
-/// Asks for what counts on the subjects of a curator.
+/// Sends a GET request for the records that apply to the subjects of `curator`, if one is given.
 pub(super) fn get_for_curator(
     client: &NodeClient,
     path: &str,
@@ -177,7 +177,8 @@ pub(super) fn get_for_curator(
     Ok(client.get(path, &named)?.taken()?)
 }
 
-/// What keeps the median of a definition from ever being taken, and the flag that removes it.
+/// If a definition asks for a median that could never apply, returns the conflicting setting and
+/// the flag that fixes it.
 fn median_obstacle(definition: &PredicateDefinition) -> Option<(&'static str, &'static str)> {
     let PredicatePolicy {
         lens, takes_median, ..

@@ -34,17 +34,17 @@ pub struct RestoreCommand {
         conflicts_with = "cluster"
     )]
     pub nodes: Vec<String>,
-    /// The settings of the new node; `--data-dir` is enough for most
+    /// The settings of the new node; `--data-dir` is usually enough
     #[command(flatten)]
     pub flags: GivenFlags,
 }
 
-/// Makes a node from backups, and tells meanwhile what it does.
+/// A function that restores a node from backups, and reports progress to a callback.
 pub type NodeRestorer =
     fn(Settings, &RestoreOrder, &mut dyn FnMut(&str)) -> Result<RestoreReport, CommandFailure>;
 
 impl RestoreCommand {
-    /// Loads settings, has `restore` make a node there, and prints what it has.
+    /// Loads the settings, restores the node with `restore`, and prints the report.
     ///
     /// # Errors
     ///
@@ -157,7 +157,8 @@ impl RestoreCommand {
     }
 }
 
-/// Who may use the new node, by the number of its keys and the time at which they were copied.
+/// Describes who may access the restored node. `keys` is the number of access keys and the time of
+/// their backup, or `None` if the backups do not say.
 fn access(keys: Option<(u64, u64)>) -> (TextTone, String) {
     match keys {
         None => (
@@ -181,7 +182,8 @@ fn access(keys: Option<(u64, u64)>) -> (TextTone, String) {
     }
 }
 
-/// The time of the oldest backup of a member. A lost node counts until it is removed or replaced.
+/// The time up to which the restore is complete: the oldest of the members' latest backups. A lost
+/// node counts as a member until it is removed or replaced.
 fn complete_until(backups: &[(String, u64)], removed: &BTreeSet<String>) -> u64 {
     let by_age = backups
         .iter()
@@ -189,7 +191,8 @@ fn complete_until(backups: &[(String, u64)], removed: &BTreeSet<String>) -> u64 
     by_age.min().map_or(0, |(_, at)| at)
 }
 
-/// Up to when the new node has everything: until `taken_at_ms`, unless less was asked for.
+/// Describes up to when the restored data is complete: `taken_at_ms`, or `until` if that is
+/// earlier.
 fn extent(taken_at_ms: u64, until: Option<Stamp>) -> String {
     match until {
         Some(until) if until.ms() <= taken_at_ms => {
@@ -221,7 +224,7 @@ pub(super) fn time(ms: u64) -> String {
         .to_string()
 }
 
-/// A point in time, the end of its millisecond.
+/// Parses `--until`: a stamp, a time (the end of its millisecond) or a day (its end).
 fn moment(text: &str) -> Result<Stamp, String> {
     const EXPECTED: &str = "a time like 2026-12-17T09:30:00Z, a day like 2026-12-17, or a \
                             `received_at` like 1785000000000.0";
@@ -232,7 +235,7 @@ fn moment(text: &str) -> Result<Stamp, String> {
         Some(Stamp::end_of_ms(u64::try_from(ms).ok()?))
     });
     let stamp = stamp.or_else(|| {
-        // A day includes all of it, as for `as_of`.
+        // A day means the end of that day, as for `as_of`.
         intake::read_day(text, None)?;
         let begins = terminal::text::moment(text).ok()?;
         Some(Stamp::end_of_ms(begins.ms() + 86_399_999))

@@ -60,13 +60,13 @@ pub struct KeygenCommand {
 }
 
 impl KeygenCommand {
-    /// A flag as `identity add` shows it.
+    /// Hides the flags that do not apply to `identity add`.
     pub(crate) fn for_identity(flag: Arg) -> Arg {
         let is_shown = matches!(flag.get_id().as_str(), "out" | "name");
         flag.hide(!is_shown)
     }
 
-    /// A flag as `cluster keygen` takes it, where `--cluster` is implied.
+    /// Adapts a flag for `cluster keygen`, where `--cluster` is implied.
     pub(crate) fn for_cluster(flag: Arg) -> Arg {
         match flag.get_id().as_str() {
             "cluster" | "name" => flag.hide(true),
@@ -78,25 +78,25 @@ impl KeygenCommand {
         }
     }
 
-    /// The command for the key of the cluster, unless it asks for another kind.
+    /// Sets `--cluster`, unless a backup key or an access key was requested.
     pub(crate) fn of_cluster(self) -> Self {
         let cluster = !(self.backup || self.access);
         Self { cluster, ..self }
     }
 
-    /// Writes the key and prints the agent's id, or where the cluster's key is; the secret is never
+    /// Writes the new key, and prints the agent's id or the key file's path. The secret is never
     /// printed.
     ///
     /// # Errors
     ///
-    /// Those of [`NamedKey::write`].
+    /// Fails if the file exists or cannot be written; see [`NamedKey::write`].
     pub fn run(&self, keys: &Path, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         if let Some(name) = &self.kubernetes_secret {
             return create_secret(name, console);
         }
         if self.access {
             let path = self.out.clone().unwrap_or_else(|| "access.key".into());
-            // No line end: the Prometheus Operator would put it into a header.
+            // No trailing newline: the Prometheus Operator would copy it into an HTTP header.
             write_new(&path, &new_access_key()?)?;
             if console.is_json {
                 return Ok(console.json(&json!({"file": path}))?);
@@ -185,7 +185,8 @@ fn create_secret(name: &str, console: &mut CommandConsole<'_>) -> Result<(), Com
     Ok(console.line(format_args!("the Secret {name} {outcome}"))?)
 }
 
-/// Takes a step, and says what to do before the next.
+/// Performs the next step of a cluster key rotation, and prints what to do before the following
+/// one.
 fn rotate(
     path: &Path,
     with_sets: bool,

@@ -1,8 +1,7 @@
-//! `stemedb identity`: the secret keys in the folder of keys, to look at and to carry to another
-//! machine.
+//! `stemedb identity`: lists, exports and imports the signing keys in the key folder.
 //!
-//! Several keys travel in one file: key files behind each other, each with the name that it has in
-//! the folder. No key is ever overwritten.
+//! An export is a concatenation of key files, each followed by its file name. An import never
+//! overwrites a key.
 
 pub(crate) mod keygen;
 pub(crate) mod secrets;
@@ -19,7 +18,7 @@ use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
 use terminal::text::{date, grouped, harmless};
 
-/// The line before the name that a key has in its folder.
+/// Prefix of the line that gives a key's file name in an export.
 const FILE_LINE: &str = "# file: ";
 
 /// Commands for the keys that sign on this machine.
@@ -29,39 +28,39 @@ pub enum KeysCommand {
     List,
     /// Shows a signing key, without its secret
     Show {
-        /// Its name, or a prefix of its agent's id
+        /// The key's name, or a prefix of its agent's id
         key: String,
     },
     /// Publishes an agent's name, so that others see it beside its id
     Publish {
-        /// Its name, or a prefix of its agent's id
+        /// The key's name, or a prefix of its agent's id
         key: String,
     },
     /// Writes signing keys to a file, for another machine or a backup
     ///
     /// Whoever holds the file can sign as these agents.
     Export {
-        /// Their names, or prefixes of their agents' ids [default: all]
+        /// The keys' names, or prefixes of their agents' ids [default: all]
         keys: Vec<String>,
-        /// The file, which only you can read
+        /// The file to write, which only you can read
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
     },
     /// Adds the keys of an exported file, or a key file, to the key folder
     #[command(name = "import", alias = "take")]
     Take {
-        /// The file
+        /// The file to import
         file: PathBuf,
     },
 }
 
 impl KeysCommand {
-    /// Reads the folder of keys, or adds to it; a node is asked only to publish a name.
+    /// Runs the subcommand on the key folder. Only `publish` contacts a node.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if there is no such key, or another one in its place,
-    /// [`CommandFailure::Failed`] if a file cannot be read or written.
+    /// [`CommandFailure::Refused`] if the key does not exist, or an import would overwrite another
+    /// key. [`CommandFailure::Failed`] if a file cannot be read or written.
     pub fn run(
         &self,
         client: impl FnOnce() -> Result<NodeClient, CommandFailure>,
@@ -161,7 +160,7 @@ fn export(keys: &[&StoredKey], out: &Path) -> io::Result<()> {
     file.finish()
 }
 
-/// Adds the keys that are not there; how many these were.
+/// Imports the keys in `file` that the folder lacks, and returns their number.
 fn take(folder: &KeyFolder, stored: &[StoredKey], file: &Path) -> Result<usize, CommandFailure> {
     let shown = file.display();
     let text = text_input::read(file)

@@ -1,4 +1,4 @@
-//! Makes the secrets of a cluster: its own key, the key of its backups, and access keys.
+//! Generates the secrets of a cluster: the cluster key, the backup key and access keys.
 
 use api_types::access::{AccessToken, KeyId};
 use cluster::membership::ClusterKey;
@@ -8,42 +8,43 @@ use std::path::Path;
 use storage::disk::StdDisk;
 use terminal::failure::CommandFailure;
 
-/// Makes the key of a cluster and writes it into a file that did not exist.
+/// Generates a cluster key and writes it to a new file.
 ///
 /// # Errors
 ///
-/// As [`write_new`], and [`CommandFailure::Failed`] if the system gives no randomness.
+/// Fails if [`write_new`] cannot create the file, or with [`CommandFailure::Failed`] if no random
+/// numbers are available.
 pub(crate) fn write_cluster_key(path: &Path) -> Result<(), CommandFailure> {
     write_new(path, &new_cluster_key()?)
 }
 
-/// The text of a file with a new cluster key.
+/// Generates a cluster key, and returns the contents of its key file.
 pub(crate) fn new_cluster_key() -> Result<String, CommandFailure> {
     Ok(ClusterKeyFile::new(random()?, random()?).print())
 }
 
-/// A new access key, which no cluster knows yet.
+/// Generates an access key, without registering it in any cluster.
 pub(crate) fn new_access_key() -> Result<String, CommandFailure> {
     let id = random()?.0.first_chunk().copied().unwrap_or_default();
     Ok(AccessToken::Key(KeyId(id), random()?.0).print())
 }
 
-/// Makes a key for backups and writes it into a file that did not exist.
+/// Generates a backup encryption key and writes it to a new file.
 ///
 /// # Errors
 ///
-/// As [`write_cluster_key`].
+/// Fails in the same cases as [`write_cluster_key`].
 pub(crate) fn write_backup_key(path: &Path) -> Result<(), CommandFailure> {
     write_new(path, &node::serve::BackupKeys::file_text(&random()?.0))
 }
 
-/// Takes the next step in changing the key of a cluster, in its file; `with_sets` has the secret of
-/// the sets change with it, if this is the first.
+/// Advances the cluster key file by one rotation step. At the first step, `with_sets` rotates the
+/// set key too.
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Failed`] if the file holds no cluster key or cannot be written, or the system
-/// gives no randomness.
+/// [`CommandFailure::Failed`] if the file holds no cluster key or cannot be written, or no random
+/// numbers are available.
 pub(crate) fn rotate_cluster_key(
     path: &Path,
     with_sets: bool,

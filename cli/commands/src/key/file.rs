@@ -10,23 +10,23 @@ use std::path::{Path, PathBuf};
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 
-/// What there is where a key is to be.
+/// The state of the file that `key add --fill` would write a key to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeyPlace {
-    /// No file: no key is wanted.
+    /// The file does not exist, so no key is wanted.
     Missing,
-    /// An empty file, for a key.
+    /// The file is empty, and waits for a key.
     Empty,
-    /// A key.
+    /// The file already holds a key.
     Filled,
 }
 
 impl KeyPlace {
-    /// Looks at a file.
+    /// Checks whether `file` is missing, empty or filled.
     ///
     /// # Errors
     ///
-    /// Those of the disk.
+    /// Fails if the file's metadata cannot be read.
     pub(crate) fn of(file: &Path) -> Result<Self, CommandFailure> {
         match fs::metadata(file) {
             Ok(it) if it.len() == 0 => Ok(Self::Empty),
@@ -36,7 +36,7 @@ impl KeyPlace {
         }
     }
 
-    /// Why no key is made; nothing if one is.
+    /// The reason not to create a key for this file, or `None` if a key should be created.
     pub(crate) fn needs_none(self, is_open: bool, is_root: bool) -> Option<&'static str> {
         match self {
             Self::Filled => Some("has its key"),
@@ -51,22 +51,22 @@ impl KeyPlace {
     }
 }
 
-/// Has an empty file be readable for its owner alone, before a secret is in it.
+/// Restricts a file to its owner (mode 600), before a secret is written to it.
 pub(crate) fn close_to_others(file: &Path) -> Result<(), CommandFailure> {
     let closed = fs::set_permissions(file, Permissions::from_mode(0o600));
     closed.map_err(|error| cannot("protect", file, &error))
 }
 
-/// Shows the key in a file, where there is no other program that could.
+/// Prints the key in a file, for container images that have no shell or `cat`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ShowKey {
-    /// The file
+    /// The key file
     #[arg(default_value = "/etc/stemedb/operators.key")]
     pub file: PathBuf,
 }
 
 impl ShowKey {
-    /// Prints it. No node is asked.
+    /// Prints the key, without contacting a node.
     pub(crate) fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         let read = fs::read_to_string(&self.file);
         let text = read.map_err(|error| cannot("read", &self.file, &error))?;

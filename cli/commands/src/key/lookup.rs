@@ -12,9 +12,8 @@ use storage::disk::StdDisk;
 use terminal::connection::NodeArguments;
 use terminal::failure::CommandFailure;
 
-/// The key for requests to `url`: that in a file or in the environment; else that of this machine,
-/// if the node is here and its key file can be read; else that with which somebody is logged in.
-/// `keys` is the folder of secret keys.
+/// Finds the access key for requests to `url`. It tries a key given by flag or environment
+/// variable, then the machine key of a local node, then a login stored in the key folder `keys`.
 pub(crate) fn find_key(
     at: &NodeArguments,
     url: &str,
@@ -23,20 +22,21 @@ pub(crate) fn find_key(
     if let Some(named) = at.named_key()? {
         return Ok(Some(named));
     }
-    // A machine without a node has no settings, and needs none.
+    // Errors are ignored: a machine without a node has no settings, and needs none.
     let loaded = is_here(url).then(|| crate::node::config::load_quietly(&GivenFlags::default()));
     let own = loaded.and_then(Result::ok);
     let own = own.and_then(|loaded| machine_key(&loaded.settings.data_dir));
     Ok(own.or_else(|| super::login::kept(keys, url)))
 }
 
-/// The key that the node with this data folder takes on its own machine.
+/// Reads the machine key from a node's data folder: an access key that only that node accepts, on
+/// its own machine. `None` if it cannot be read.
 pub fn machine_key(data_dir: &Path) -> Option<AccessKey> {
     let secret = NodeSecret::load(&StdDisk, data_dir).ok()??;
     Some(AccessKey::of_machine(secret.machine_secret()))
 }
 
-/// Whether a URL leads to this machine.
+/// Whether a URL's host is `localhost` or a loopback address.
 pub(crate) fn is_here(url: &str) -> bool {
     let Ok(address) = url.parse::<hyper::Uri>() else {
         return false;

@@ -53,12 +53,12 @@ pub enum KeyCommand {
     Revoke(NamedAccessKey),
 }
 
-/// A new key.
+/// Arguments of `key add`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct CreateKey {
     /// The name of the key
     pub name: String,
-    /// Its rights and limits.
+    /// The new key's rights and limits.
     #[command(flatten)]
     pub terms: KeyTerms,
     /// Its lifetime, like 90d or 12h [default: unlimited]
@@ -73,7 +73,7 @@ pub struct CreateKey {
     pub output: KeyOutput,
 }
 
-/// Where a new key goes.
+/// The destination of a new access key: a file, or standard output.
 #[derive(Clone, Debug, clap::Args)]
 pub struct KeyOutput {
     /// Writes the key to a private file instead of printing it
@@ -84,10 +84,10 @@ pub struct KeyOutput {
 /// New rights or limits of a key.
 #[derive(Clone, Debug, clap::Args)]
 pub struct UpdateKey {
-    /// Which one.
+    /// The key to change.
     #[command(flatten)]
     pub key: NamedAccessKey,
-    /// What replaces its rights and limits of the same kind.
+    /// Rights and limits that replace the key's current ones of the same kind.
     #[command(flatten)]
     pub terms: KeyTerms,
     /// Removes a right or a limit; repeatable
@@ -95,19 +95,19 @@ pub struct UpdateKey {
     pub without: Vec<String>,
 }
 
-/// When a key ends.
+/// When an access key expires.
 #[derive(Clone, Copy, Debug)]
 pub enum KeyEnd {
-    /// After so many milliseconds.
+    /// The key expires after this many milliseconds.
     After(u64),
-    /// Only when it is revoked.
+    /// The key is valid until it is revoked.
     Never,
 }
 
-/// A key that is to be made anew.
+/// Arguments of `key rotate`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RotateKey {
-    /// Which one.
+    /// The key to rotate.
     #[command(flatten)]
     pub key: NamedAccessKey,
     /// How long the old secret stays valid
@@ -121,10 +121,10 @@ pub struct RotateKey {
     pub output: KeyOutput,
 }
 
-/// A key that there is.
+/// A command-line argument that names an existing access key.
 #[derive(Clone, Debug, clap::Args)]
 pub struct NamedAccessKey {
-    /// Its name, its id, or a prefix of the id
+    /// The key's name, its id, or a prefix of the id
     #[arg(value_name = "KEY")]
     pub key: String,
 }
@@ -137,7 +137,7 @@ fn key_end(text: &str) -> Result<KeyEnd, String> {
 }
 
 impl KeyCommand {
-    /// Does it, on the admin listener of any node.
+    /// Runs the subcommand through the admin listener of any node.
     ///
     /// # Errors
     ///
@@ -211,7 +211,8 @@ impl UpdateKey {
         let key = newest(&meant)?;
         let scopes = self.terms.scopes_over(&key.scopes, &self.without);
         let limits = self.terms.limits_over(key.limits, &self.without);
-        // Only what is named is sent, so another operator's change of the rest stays.
+        // Send scopes or limits only if they were given, so as not to overwrite another operator's
+        // concurrent change.
         let sets_scopes = !self.terms.scopes().is_empty() || scopes != key.scopes;
         let sets_limits = !self.terms.limits().is_empty() || limits != key.limits;
         if sets_scopes {
@@ -245,7 +246,7 @@ impl RotateKey {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let meant = self.key.among(&active(admin)?)?;
-        // The others of that name end soon: they were rotated already.
+        // Older keys of that name were already rotated, and expire soon.
         let key = newest(&meant)?;
         let now = console.now.ms();
         let request = KeyRotation {
@@ -267,7 +268,8 @@ impl RotateKey {
     }
 }
 
-/// The time that a key has left, if that is short. Logins always have little.
+/// The remaining lifetime of a key that expires soon, as text. `None` for other keys, and for login
+/// keys, which are always short-lived.
 fn ends_soon(key: &ListedKey, now_ms: u64) -> Option<String> {
     let left = key.expires_at?.checked_sub(now_ms)?;
     let is_soon = left <= KEY_WARNING_MS && key.state == "active" && !is_login(key);
@@ -282,7 +284,8 @@ fn is_root(key: &ListedKey) -> bool {
     !is_login(key) && key.scopes.iter().any(|scope| scope == "root")
 }
 
-/// Warns after the first key if nodes are unreachable: one that still runs cannot learn of the key.
+/// After the cluster's first key is created, warns about unreachable nodes. If they still run, they
+/// do not know of the key and stay open.
 fn warn_of_open_nodes(admin: &NodeClient) {
     let unreachable = || {
         get(admin, PATH)
@@ -302,7 +305,7 @@ fn warn_of_open_nodes(admin: &NodeClient) {
     }
 }
 
-/// Warns if no root key is left among `keys` once those in `ended` are none any more.
+/// Warns if `keys` has no root key left once the keys in `ended` are revoked or lose that right.
 fn warn_if_last_root(keys: &[ListedKey], ended: &[ListedKey]) {
     let is_left = |key: &ListedKey| is_root(key) && ended.iter().all(|gone| gone.id != key.id);
     if ended.iter().any(is_root) && !keys.iter().any(is_left) {
@@ -313,7 +316,7 @@ fn warn_if_last_root(keys: &[ListedKey], ended: &[ListedKey]) {
     }
 }
 
-/// The keys that have not ended, the newest first.
+/// Fetches the keys that are neither expired nor revoked, newest first.
 fn active(admin: &NodeClient) -> Result<Vec<ListedKey>, CommandFailure> {
     let KeyList { mut keys } = get(admin, PATH)?;
     keys.retain(|key| key.state == "active");
@@ -327,7 +330,8 @@ fn newest(keys: &[ListedKey]) -> Result<&ListedKey, CommandFailure> {
 }
 
 impl CreateKey {
-    /// Has `make` make the key if the file at `path` is there for one.
+    /// Implements `--fill`: creates a key with `make` only if the file at `path` is waiting for
+    /// one.
     fn fill(
         &self,
         path: &Path,
@@ -336,7 +340,7 @@ impl CreateKey {
         console: &mut CommandConsole<'_>,
     ) -> Result<(), CommandFailure> {
         let place = KeyPlace::of(path)?;
-        // With a key in the file no node has to answer.
+        // If the file already has a key, succeed without contacting a node.
         let is_open = place != KeyPlace::Filled && get::<KeyList>(admin, PATH)?.keys.is_empty();
         if let Some(why) = place.needs_none(is_open, self.terms.root) {
             if console.is_json {
@@ -357,7 +361,8 @@ impl CreateKey {
 }
 
 impl KeyOutput {
-    /// Opens the file, before there is a key that could be lost.
+    /// Opens the output file, if any. Call it before creating the key, so that a bad path cannot
+    /// lose the key.
     fn open(&self) -> Result<Option<OutputFile>, CommandFailure> {
         let Some(path) = &self.out else {
             return Ok(None);
@@ -373,7 +378,7 @@ impl KeyOutput {
         opened.map(Some).map_err(failed)
     }
 
-    /// Hands over a key that was just made.
+    /// Writes a newly created key to its file, or prints it.
     fn write(
         &self,
         file: Option<OutputFile>,
@@ -397,10 +402,10 @@ impl KeyOutput {
             }
             return Ok(());
         };
-        // No line end: the Prometheus Operator would put it into a header.
+        // No trailing newline: the Prometheus Operator would copy it into an HTTP header.
         let written = write!(file, "{token}").and_then(|()| file.finish());
         written.map_err(|error| {
-            // It counts already, and would be lost.
+            // The key is already valid but its secret is lost, so say how to revoke it.
             CommandFailure::Failed(format!(
                 "cannot write {}: {error}. The key was made: `stemedb key remove {id}`",
                 path.display()
@@ -414,7 +419,7 @@ impl KeyOutput {
 }
 
 impl NamedAccessKey {
-    /// The keys that are meant: all of that name, or else one whose id begins like this.
+    /// Selects all keys with this name, or else the one key whose id has this prefix.
     fn among(&self, keys: &[ListedKey]) -> Result<Vec<ListedKey>, CommandFailure> {
         let named = keys.iter().filter(|key| key.name == self.key);
         let named: Vec<_> = named.cloned().collect();

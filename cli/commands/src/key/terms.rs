@@ -12,7 +12,7 @@ const RIGHTS: [&str; 10] = [
     "read", "write", "sign", "enrol", "feed", "export", "audit", "metrics", "operate", "root",
 ];
 
-/// What a key may do, and how much of it.
+/// Flags for an access key's rights and limits.
 #[derive(Clone, Debug, clap::Args)]
 pub struct KeyTerms {
     /// May read this subject and all below it, like geo://; `*` for all
@@ -102,8 +102,8 @@ impl KeyTerms {
         }
     }
 
-    /// The scopes of a key after an update: each kind of right that is given replaces that kind,
-    /// and those in `without` go. A scope that this release does not know stays.
+    /// The scopes of a key after an update. Each given kind of right replaces that kind, and kinds
+    /// in `without` are removed. Scopes unknown to this release are kept.
     pub(crate) fn scopes_over(&self, earlier: &[String], without: &[String]) -> Vec<String> {
         let given: Vec<_> = self.scopes().iter().map(ToString::to_string).collect();
         let replaced = given.iter().chain(without);
@@ -132,7 +132,8 @@ pub(crate) fn words() -> Vec<&'static str> {
     RIGHTS.into_iter().chain(limits).collect()
 }
 
-/// Refuses scopes that make no sense together, and warns of those that allow less than they seem.
+/// Rejects empty or inconsistent scopes, and warns about scopes that allow less than they appear
+/// to.
 pub(crate) fn check(scopes: &[String]) -> Result<(), CommandFailure> {
     let has = |kinds: [&str; 2]| scopes.iter().any(|scope| kinds.contains(&kind_of(scope)));
     if scopes.is_empty() {
@@ -153,7 +154,8 @@ fn kind_of(scope: &str) -> &str {
     scope.split_once(' ').map_or(scope, |(kind, _)| kind)
 }
 
-/// Where the prefixes hardly allow what is meant.
+/// Warnings for prefixes that are probably mistakes: a bare scheme, or write access without read
+/// access.
 fn warnings(scopes: &[String]) -> Vec<String> {
     let [read, write] = ["read ", "write "].map(|kind| {
         let prefixes = scopes.iter().filter_map(|scope| scope.strip_prefix(kind));

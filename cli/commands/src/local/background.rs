@@ -1,5 +1,5 @@
-//! The process that a folder's first user starts: the ordinary node, and a thread that stops it
-//! once nobody holds a lease.
+//! The background process that the first user of a data folder starts. It runs an ordinary node,
+//! and a thread that stops the node once nobody holds a lease.
 
 use super::folder::LocalFolder;
 use super::locks::FolderLock;
@@ -19,16 +19,18 @@ use terminal::failure::CommandFailure;
 /// How long the node runs without a lease, so that the commands of a script share it.
 const IDLE_MAX: Duration = Duration::from_secs(3);
 const POLL_EVERY: Duration = Duration::from_millis(100);
-/// How long the node may take to stop. Then its process ends, and the next start recovers.
+/// Timeout of the node's shutdown. After it the process exits anyway, and the next start runs
+/// recovery.
 pub(super) const STOP_WAIT_MAX: Duration = Duration::from_secs(15);
-/// A longer log replaces the earlier one.
+/// Size at which the node's log file is rotated.
 const LOG_BYTES_MAX: u64 = 1 << 20;
 const FIXED_SETTINGS: [(&str, &str); 4] = [
-    // The working folder: if it is deleted, the node cannot write into a new one of its name.
+    // Use the working directory, so that if the folder is deleted, the node cannot write into a new
+    // folder of the same name.
     ("data_dir", "."),
     ("bind_addr", "127.0.0.1:0"),
     ("admin_addr", "127.0.0.1:0"),
-    // A segment takes its full size at once, and must hold the largest source.
+    // Keep segments small, since they are preallocated, but large enough for the largest source.
     ("log.segment_bytes_max", "4MiB"),
 ];
 
@@ -60,7 +62,7 @@ fn settings(folder: &LocalFolder) -> Result<Settings, CommandFailure> {
     let why = if node::serve::has_other_members(&StdDisk, &settings.data_dir) {
         "it belongs to a cluster of several nodes"
     } else if !settings.wal_folder().is_dir() && folder.root_key().is_none() {
-        // The node would take a log that `serve` keeps on another disk for lost.
+        // If `serve` keeps the claim log on another disk, this node would treat it as lost.
         "its claim log is elsewhere"
     } else {
         return Ok(settings);
@@ -70,7 +72,8 @@ fn settings(folder: &LocalFolder) -> Result<Settings, CommandFailure> {
     )))
 }
 
-/// Returns with `leases` locked exclusively, so that new users wait for the end of this process.
+/// Blocks until no lease has been held for `IDLE_MAX`. Returns with `leases` locked exclusively, so
+/// that new users wait for this process to exit.
 fn wait_until_idle(folder: &LocalFolder, leases: &File) -> io::Result<()> {
     let path = folder.state_file(FolderLock::Leases.file_name());
     let mut seen = leases.metadata()?;
@@ -81,7 +84,7 @@ fn wait_until_idle(folder: &LocalFolder, leases: &File) -> io::Result<()> {
         if now.ino() != seen.ino() {
             return Err(io::Error::other("it was replaced"));
         }
-        // Each user writes to the file, since a short lease falls between two polls.
+        // Users also write to the file, because a short lease could fall between two polls.
         if now.modified()? != seen.modified()? {
             idle = SystemClock::start();
         }
@@ -96,7 +99,8 @@ fn wait_until_idle(folder: &LocalFolder, leases: &File) -> io::Result<()> {
     }
 }
 
-/// Has the node stop in order. Returns only if it does not.
+/// Stops the node gracefully by sending SIGTERM to this process. Returns only if that fails or
+/// times out.
 fn stop() -> io::Result<()> {
     kill_process(getpid(), Signal::TERM)?;
     StopRequest::default().wait(STOP_WAIT_MAX);

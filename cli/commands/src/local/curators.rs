@@ -1,6 +1,7 @@
-//! The rulings that spare the user of a folder an operator's steps.
+//! Sets up the curator and tiers of a local data folder, so that its user need not act as an
+//! operator.
 //!
-//! Each is made only once, so whatever the user rules later stands.
+//! Each ruling is made only once, so it never overrides the user's later changes.
 
 use super::folder::LocalFolder;
 use crate::agent::AUTHORITIES;

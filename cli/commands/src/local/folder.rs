@@ -1,4 +1,5 @@
-//! A data folder that stands for its node: how it is named and created, and where its files are.
+//! A data folder used in place of a node's address: how it is named and created, and where its
+//! files are.
 
 use super::locks::FolderLock;
 use super::waiting::wait_for;
@@ -16,7 +17,7 @@ use terminal::failure::CommandFailure;
 /// The subfolder for locks, the root key and the log. It is created first, and marks a database.
 const STATE: &str = "local-node";
 const PRIVATE: u32 = 0o700;
-/// How long another process may take to create a few small files.
+/// Timeout for another process to finish setting up the folder.
 const SETUP_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// A data folder, which need not exist yet.
@@ -26,7 +27,7 @@ pub(super) struct LocalFolder {
 }
 
 impl LocalFolder {
-    /// The folder that a value of `--url` names; nothing if it is not a path.
+    /// Interprets a value of `--url` as a folder. `None` if it is not a path.
     pub(super) fn named_by(url: &str) -> Option<Self> {
         let is_folder = match url.split_once("://") {
             Some((scheme, _)) => scheme == "file",
@@ -35,8 +36,8 @@ impl LocalFolder {
         is_folder.then(|| Self::at(url))
     }
 
-    /// The folder at a path or a `file://` URL. The settings of an agent pass through no shell, so
-    /// `~/` is expanded here.
+    /// The folder at a path or a `file://` URL. `~/` is expanded here, because a path in an AI
+    /// agent's configuration never passes through a shell.
     pub(super) fn at(text: &str) -> Self {
         let path = match text.strip_prefix("file://") {
             Some(rest) => (url::Url::parse(text).ok())
@@ -55,12 +56,13 @@ impl LocalFolder {
         self.path.join("signing-keys")
     }
 
-    /// The access key that closes the node. A folder that `serve` created has none.
+    /// The file of the root key, which makes the node require access keys. `None` for a folder that
+    /// `serve` created.
     pub(super) fn root_key(&self) -> Option<PathBuf> {
         Some(self.state_file("root.key")).filter(|file| file.exists())
     }
 
-    /// The log of the node, and where its earlier lines go.
+    /// The paths of the node's current and previous log files.
     pub(super) fn logs(&self) -> [PathBuf; 2] {
         ["node.log", "node.log.1"].map(|name| self.state_file(name))
     }
@@ -78,7 +80,7 @@ impl LocalFolder {
         PublishedNode::find(&self.path).map_err(|error| self.unusable(&error))
     }
 
-    /// Makes it a database, unless it is one. Returns [`FolderLock::Setup`].
+    /// Sets the folder up as a database if necessary. Returns the held [`FolderLock::Setup`] lock.
     pub(super) fn create(&self) -> Result<File, CommandFailure> {
         let unusable = |error| self.unusable(&error);
         let mut folders = DirBuilder::new();
@@ -99,7 +101,7 @@ impl LocalFolder {
         Ok(lock)
     }
 
-    /// Why nothing may be written into it.
+    /// The reason why this folder must not be used as a database, or `None` if it may be.
     fn refusal(&self) -> io::Result<Option<&'static str>> {
         if fs::metadata(&self.path)?.uid() != rustix::process::geteuid().as_raw() {
             return Ok(Some(

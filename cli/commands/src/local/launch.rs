@@ -11,14 +11,16 @@ use std::sync::mpsc::{self, Receiver};
 use std::time::Duration;
 use terminal::failure::CommandFailure;
 
-/// How long a node may take to listen, with the recovery of its log.
+/// Timeout for a node to start listening, including the recovery of its log.
 const START_WAIT_MAX: Duration = Duration::from_secs(120);
-/// All that the node gets of this process's environment, which may describe another cluster.
+/// The only environment variables that the node inherits. Others might configure a different
+/// cluster.
 const VARIABLES_KEPT: [&str; 3] = ["LD_LIBRARY_PATH", "RUST_BACKTRACE", "TMPDIR"];
 /// The first descriptor after the standard streams.
 const FIRST_OTHER_DESCRIPTOR: i32 = 3;
 
-/// Returns the node once it listens. The caller holds a lease.
+/// Returns the folder's node once it listens, starting it if necessary. The caller must hold a
+/// lease.
 pub(super) fn find_or_start(folder: &LocalFolder) -> Result<PublishedNode, CommandFailure> {
     let failed = |error| CommandFailure::of(format!("cannot start a node on {folder}"), &error);
     let mut ending: Option<Receiver<io::Result<ExitStatus>>> = None;
@@ -38,8 +40,8 @@ pub(super) fn find_or_start(folder: &LocalFolder) -> Result<PublishedNode, Comma
     })
 }
 
-/// Starts the process, and returns where its exit status will arrive. The node lock becomes its
-/// standard input, so the lock is never free in between.
+/// Spawns the node, and returns a channel for its exit status. The node lock is passed as its
+/// standard input, so the lock is never released during the handover.
 fn spawn(folder: &LocalFolder, lock: File) -> io::Result<Receiver<io::Result<ExitStatus>>> {
     let [log, earlier_log] = folder.logs();
     if log.exists() {
@@ -47,7 +49,7 @@ fn spawn(folder: &LocalFolder, lock: File) -> io::Result<Receiver<io::Result<Exi
     }
     let log = File::options().create(true).append(true).open(log)?;
     let variables = std::env::vars_os();
-    // A pipe or a lock that this process inherited must end with it, not with the node.
+    // The node must not inherit this process's pipes and locks, or it would keep them open.
     close_fds::set_fds_cloexec_threadsafe(FIRST_OTHER_DESCRIPTOR, &[]);
     let mut node = Command::new(std::env::current_exe()?)
         .args(["node", "open", "--background"])
@@ -65,7 +67,7 @@ fn spawn(folder: &LocalFolder, lock: File) -> io::Result<Receiver<io::Result<Exi
     Ok(ending)
 }
 
-/// The failure of a node that ended before it listened, with the reason that it logged last.
+/// Builds the error for a node that exited before listening, with the last reason in its log.
 fn ended(folder: &LocalFolder, status: ExitStatus) -> CommandFailure {
     let [log, _] = folder.logs();
     let text = fs::read_to_string(&log).unwrap_or_default();

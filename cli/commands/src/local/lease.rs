@@ -1,4 +1,4 @@
-//! A user's hold on the node of a folder.
+//! A lease that keeps the node of a data folder running.
 
 use super::background::STOP_WAIT_MAX;
 use super::folder::LocalFolder;
@@ -19,9 +19,10 @@ use terminal::connection::NodeArguments;
 use terminal::console::warn;
 use terminal::failure::CommandFailure;
 
-/// How long a node may take to be ready. Then the command goes on: `status` can tell what is wrong.
+/// How long to wait for the node to be ready. The command then runs anyway, so that `status` can
+/// show the problem.
 const READY_WAIT_MAX: Duration = Duration::from_secs(30);
-/// How long a node that stops may keep new users out.
+/// How long to wait for a lease while the folder's previous node shuts down.
 const LEASE_WAIT_MAX: Duration = STOP_WAIT_MAX.saturating_mul(2);
 
 /// A running node, which does not stop by itself while this value exists.
@@ -35,7 +36,8 @@ pub(super) struct NodeLease {
 }
 
 impl NodeLease {
-    /// Creates and starts what is missing, and makes the default key in `keys` a curator's.
+    /// Takes a lease, creating the folder and starting the node if necessary. Also makes the
+    /// default key in `keys` a curator.
     pub(super) fn take(
         folder: &LocalFolder,
         at: &NodeArguments,
@@ -47,7 +49,7 @@ impl NodeLease {
         let lease = Self::of_listening_node(folder)?;
         match lease.prepare(folder, at, user) {
             Ok(()) => Ok(lease),
-            // It was killed, or `serve` was stopped, just as it was found.
+            // The node exited just after it was found, so try once more.
             Err(_) if !lease.is_running() => {
                 let lease = Self::of_listening_node(folder)?;
                 lease.prepare(folder, at, user).map(|()| lease)
@@ -59,7 +61,8 @@ impl NodeLease {
         }
     }
 
-    /// A client of one of its listeners, with all rights. The client holds the lease, too.
+    /// Creates a client with full rights for one of the node's listeners. The client keeps the
+    /// lease alive.
     pub(super) fn client(
         self: &Arc<Self>,
         at: &NodeArguments,

@@ -1,10 +1,10 @@
-//! The files whose locks order the users of a folder and its node.
+//! The lock files that coordinate a folder's users and its node.
 
 use super::folder::LocalFolder;
 use std::fs::{File, TryLockError};
 use terminal::failure::CommandFailure;
 
-/// A lock of a folder. It lasts until its file is closed.
+/// A file lock in a data folder. It is held until its file is closed.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum FolderLock {
     /// Shared by all users. The node takes it exclusively to stop.
@@ -24,7 +24,7 @@ impl FolderLock {
         }
     }
 
-    /// Opens its file, without locking it.
+    /// Opens the lock file without locking it.
     pub(super) fn open(self, folder: &LocalFolder) -> Result<File, CommandFailure> {
         let mut options = File::options();
         options.read(true).write(true).create(true).truncate(false);
@@ -32,7 +32,8 @@ impl FolderLock {
         file.map_err(|error| folder.unusable(&error))
     }
 
-    /// Takes it as a user does; nothing if another process is in the way.
+    /// Tries to take the lock: shared for `Leases`, otherwise exclusive. `None` if another process
+    /// holds a conflicting lock.
     pub(super) fn try_take(self, folder: &LocalFolder) -> Result<Option<File>, CommandFailure> {
         let file = self.open(folder)?;
         let taken = match self {

@@ -1,9 +1,10 @@
-//! A folder in place of an address: the ordinary node runs on it while somebody needs it.
+//! Lets `--url` name a data folder. An ordinary node runs on the folder for as long as a command
+//! needs it.
 //!
-//! Processes agree by file locks alone, so none that is killed leaves anything to clean up.
+//! Processes coordinate only through file locks, so a killed process leaves nothing to clean up.
 //!
-//! Invariants: a node stops by itself only while it excludes all leases; only the holder of the
-//! node lock starts a node; no request goes to an address that its node has given up.
+//! Invariants: an idle node stops only while it holds the lease lock exclusively; only the holder
+//! of the node lock starts a node; no request goes to an address that its node has released.
 
 mod background;
 mod curators;

@@ -1,6 +1,6 @@
-//! `stemedb node open`: holds the node of a folder for a browser, or for another program.
+//! `stemedb node open`: keeps a folder's node running for a browser or another program.
 //!
-//! It ends with its node, so the address that it printed is valid for as long as it runs.
+//! The command exits when the node does, so the printed address is valid while the command runs.
 
 use super::folder::LocalFolder;
 use super::lease::NodeLease;
@@ -13,7 +13,7 @@ use terminal::connection::NodeArguments;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 
-/// Opens a folder.
+/// Arguments of `node open`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct OpenCommand {
     /// The folder, which is created if it is missing
@@ -28,7 +28,7 @@ pub struct OpenCommand {
 }
 
 impl OpenCommand {
-    /// Prints how to reach the node, and holds it.
+    /// Prints the node's addresses and access key, and keeps the node running.
     pub(crate) fn run(
         &self,
         at: &NodeArguments,
@@ -73,7 +73,7 @@ impl OpenCommand {
     }
 }
 
-/// The input ends when the program at its other end does, however that ends.
+/// Exits the process when standard input closes, which happens even if the parent program crashes.
 fn exit_at_end_of_input() -> Result<(), CommandFailure> {
     let thread = std::thread::Builder::new().name("input".to_owned());
     let started = thread.spawn(|| {

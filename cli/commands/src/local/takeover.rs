@@ -1,4 +1,5 @@
-//! Commands that open a data folder themselves, while the node of its last user may still run.
+//! Exclusive access for commands that open a data folder directly, while a background node may
+//! still be running on it.
 
 use super::background::STOP_WAIT_MAX;
 use super::folder::LocalFolder;
@@ -8,7 +9,8 @@ use node::failure::NodeFailure;
 use node::settings::Settings;
 use terminal::failure::CommandFailure;
 
-/// Runs `work` once that node has ended, and lets no user start another meanwhile.
+/// Runs `work` once the folder's background node has exited, and stops others from starting one
+/// meanwhile.
 pub(crate) fn exclusively<T>(
     mut settings: Settings,
     work: fn(Settings) -> Result<T, NodeFailure>,
@@ -16,7 +18,7 @@ pub(crate) fn exclusively<T>(
     let folder = LocalFolder {
         path: settings.data_dir.clone(),
     };
-    // No user has started a node on it, or it is a read-only copy.
+    // No lock is needed if the folder never had a background node, or is a read-only copy.
     let has_lock = folder.state_file(FolderLock::Node.file_name()).exists();
     if !has_lock || FolderLock::Node.open(&folder).is_err() {
         return work(settings).map_err(crate::node_failure);
@@ -26,7 +28,7 @@ pub(crate) fn exclusively<T>(
     let what =
         format!("the node on {folder}{process} to end: stop the programs that use the folder");
     let _lock = wait_for(&what, STOP_WAIT_MAX, || FolderLock::Node.try_take(&folder))?;
-    // The first node may have been killed before it had stored the key.
+    // Pass the root key again, in case the folder's first node was killed before storing it.
     settings.access_root_key_file = settings.access_root_key_file.or_else(|| folder.root_key());
     work(settings).map_err(crate::node_failure)
 }

@@ -1,4 +1,4 @@
-//! What `--url` names: the address of a node, or a folder.
+//! The target of `--url`: a node's address, or a data folder.
 
 use super::folder::LocalFolder;
 use super::lease::NodeLease;
@@ -11,7 +11,7 @@ use stemedb_client::NodeClient;
 use terminal::connection::NodeArguments;
 use terminal::failure::CommandFailure;
 
-/// The node of a command. That of a folder is started only when a client is asked for.
+/// The node that a command talks to. A folder's node is started only when a client is first needed.
 #[derive(Debug)]
 pub(crate) struct NodeTarget {
     /// The folder of signing keys.
@@ -22,7 +22,7 @@ pub(crate) struct NodeTarget {
 }
 
 impl NodeTarget {
-    /// What the flags name. Nothing is created yet.
+    /// Resolves the target from the flags, without creating or starting anything.
     pub(crate) fn new(at: &NodeArguments, key_dir: Option<&Path>) -> Self {
         let folder = LocalFolder::named_by(&at.url);
         let keys = match (key_dir, &folder) {
@@ -38,17 +38,18 @@ impl NodeTarget {
         }
     }
 
-    /// A client of the listener for clients, with the user's key.
+    /// A client of the node's client listener, with the user's access key.
     pub(crate) fn client(&self) -> Result<NodeClient, CommandFailure> {
         self.reach(&self.at.url, |urls| &urls.url)
     }
 
-    /// A client of the listener for operators, with the user's key.
+    /// A client of the node's admin listener, with the user's access key.
     pub(crate) fn admin(&self) -> Result<NodeClient, CommandFailure> {
         self.reach(&self.at.admin_url, |urls| &urls.admin_url)
     }
 
-    /// The folder of signing keys, for a command that writes there before it asks for a client.
+    /// Returns the key folder after setting up the data folder, if any. For commands that write
+    /// keys before they contact the node.
     pub(crate) fn writable_keys(&self) -> Result<PathBuf, CommandFailure> {
         if let Some(folder) = &self.folder {
             folder.create()?;
@@ -56,7 +57,8 @@ impl NodeTarget {
         Ok(self.keys.clone())
     }
 
-    /// Where to note what holds for this database alone: folders may share a --key-dir.
+    /// The folder for journals of this database. A data folder keeps its own, because several may
+    /// share one `--key-dir`.
     pub(crate) fn journal_folder(&self) -> PathBuf {
         (self.folder.as_ref()).map_or_else(|| self.keys.clone(), LocalFolder::signing_keys)
     }

@@ -8,10 +8,11 @@ use terminal::failure::CommandFailure;
 
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 const PAUSE_MAX: Duration = Duration::from_millis(100);
-/// A longer wait is explained on standard error.
+/// Waiting time after which a notice is printed to standard error.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 
-/// Polls until `poll` finds something or fails. `what` completes "waiting for".
+/// Calls `poll` until it returns a value, fails, or `limit` passes. `what` completes the message
+/// "waiting for …".
 pub(super) fn wait_for<T>(
     what: &str,
     limit: Duration,

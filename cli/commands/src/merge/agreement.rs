@@ -1,7 +1,7 @@
 //! Decides how the files of a plan are read, so that equal values agree. No I/O.
 //!
-//! Every run decides this from all files, since a new file or edition may bring the first list or
-//! leading zero. What the plan already says is never changed.
+//! Every run decides this again from all files, since a new file or edition may be the first to
+//! contain a list or a leading zero. Existing entries of the plan are never changed.
 
 use super::column_values::ColumnValues;
 use super::drafting::DraftedFile;
@@ -15,16 +15,17 @@ struct PredicateFiles<'a> {
     files: Vec<FileValues<'a>>,
 }
 
-/// What one file has of a predicate.
+/// One file's column and values for a predicate.
 struct FileValues<'a> {
     file: &'a DraftedFile,
     values: &'a ColumnValues,
     column: &'a ClaimedColumn,
-    /// With the type that the plan gives its predicate.
+    /// The column's rule, with the predicate's type from the plan as a default.
     rule: ColumnRule,
 }
 
-/// Gives the column of a further period the rule of the earlier ones.
+/// Gives each column for a new period, such as another year, the rule of the earlier periods'
+/// columns.
 pub(super) fn new_periods(files: &[DraftedFile]) -> Vec<PlanAddition> {
     let mut additions = Vec::new();
     for file in files {
@@ -38,8 +39,8 @@ pub(super) fn new_periods(files: &[DraftedFile]) -> Vec<PlanAddition> {
     additions
 }
 
-/// The separators of lists and the marks for missing values. They change what a cell holds, so the
-/// files must be read with them before types are decided.
+/// Guesses list separators and missing-value markers. They change how cells are parsed, so the
+/// files must be read again with them before types are decided.
 pub(super) fn cell_formats(files: &[DraftedFile]) -> Vec<PlanAddition> {
     let marks = files.iter().filter_map(dumped_null);
     let predicates = by_predicate(files);
@@ -48,7 +49,8 @@ pub(super) fn cell_formats(files: &[DraftedFile]) -> Vec<PlanAddition> {
         .collect()
 }
 
-/// The columns that become text. That loses nothing, so it goes into the plan and lasts.
+/// Finds the columns that must be read as text. Text loses no information, so this choice is saved
+/// in the plan.
 pub(super) fn text_types(files: &[DraftedFile]) -> Vec<PlanAddition> {
     let mut additions = Vec::new();
     for group in by_predicate(files).iter().filter(|it| it.is_text()) {
@@ -66,9 +68,9 @@ pub(super) fn text_types(files: &[DraftedFile]) -> Vec<PlanAddition> {
     additions
 }
 
-/// Has texts read as the numbers, Booleans or dates that their predicate has elsewhere. That holds
-/// for this run only: in the plan, it would cost the next edition its leading zeros. Returns a line
-/// for each column whose texts lose a zero at their end.
+/// Sets types so that text is parsed as numbers, booleans or dates where other files have those.
+/// This applies to this run only: saved in the plan, it would strip leading zeros from a later
+/// edition. Returns a note for each column that loses a trailing zero.
 pub(super) fn set_value_types(files: &[DraftedFile], plan: &mut MergePlan) -> Vec<String> {
     let mut guesses = Vec::new();
     for group in by_predicate(files).iter().filter(|it| !it.is_text()) {
@@ -153,7 +155,8 @@ impl PredicateFiles<'_> {
         open.filter_map(addition).collect()
     }
 
-    /// Whether its digits are codes.
+    /// Whether the predicate's values are codes, which must stay text even if they look like
+    /// numbers.
     fn is_text(&self) -> bool {
         if self.any(|it| it.values.units().first.is_some() || it.rule.scale.is_some()) {
             return false;
@@ -164,7 +167,7 @@ impl PredicateFiles<'_> {
         let is_named = holds_codes(self.predicate)
             || self.any(|it| it.column.names.iter().any(|name| holds_codes(name)));
         let has_codes = self.any(|FileValues { values, .. }| {
-            // A file keeps its numbers beside a stray 05.
+            // A stray value like 05 does not turn a numeric column into text.
             values.has_codes && (is_named || !values.has_numbers)
                 || values.has_numerals && values.has_words && !values.has_formatted_numerals
                 || (values.trailing_zero.is_some() || values.has_formatted_numerals) && is_named
@@ -173,7 +176,7 @@ impl PredicateFiles<'_> {
             || self.any(|it| it.values.has_versions())
     }
 
-    /// For a file without a type, unless the predicate is text.
+    /// Chooses the type for a column that has none in the plan. Not used for text predicates.
     fn value_type(&self, values: &ColumnValues) -> Option<ColumnType> {
         let has_numbers = self.any(|it| it.values.has_numbers);
         let converts = (values.has_numerals || values.has_mostly_quantities()) && has_numbers
@@ -182,12 +185,13 @@ impl PredicateFiles<'_> {
         match self.planned_type() {
             Some(ColumnType::Number) if converts && !values.has_words => Some(ColumnType::Number),
             planned if converts && planned != Some(ColumnType::Mixed) => Some(ColumnType::Parsed),
-            // Without a type, the import would go by the claims of earlier runs.
+            // Without an explicit type, the import would infer one from the claims of earlier runs.
             _ => (has_numbers && values.has_digits()).then_some(ColumnType::Mixed),
         }
     }
 
-    /// The first that the plan gives it. The files without one follow that.
+    /// The first type that the plan gives this predicate in any file. Files without a type follow
+    /// it.
     fn planned_type(&self) -> Option<ColumnType> {
         self.files.iter().find_map(|it| it.rule.column_type)
     }

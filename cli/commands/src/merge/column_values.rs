@@ -1,4 +1,4 @@
-//! What the cells of a column look like. No I/O.
+//! Profiles the values of a column. No I/O.
 
 use importer::units::is_unit;
 use intake::{DUMPED_NULL, ReadDay, may_be_missing, parsed_text, read_day, split_unit};
@@ -6,41 +6,43 @@ use matching::{StatedCell, StatedValue};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// What may stand between the values of a list in one cell, the likeliest first.
+/// Possible separators of list items within a cell, the most likely first.
 const SEPARATORS: [char; 3] = [';', '|', ','];
-/// The memory for the sample of one column.
+/// Memory limit for one column's sample of values.
 const SAMPLE_BYTES_MAX: usize = 1 << 20;
 
-/// What the cells of a column are.
+/// A profile of a column: the kinds of value that it contains, and a sample.
 #[derive(Default)]
 pub(super) struct ColumnValues {
-    /// Those of its numbers, and those in texts like `24 m`.
+    /// Units attached to numbers. `text_units` has the units in texts like `24 m`.
     number_units: SeenUnits,
     text_units: SeenUnits,
-    /// How many values it has, without marks for missing ones, and how many are such texts.
+    /// Number of values, without missing-value markers. `quantities` counts the texts like `24 m`.
     count: u64,
     quantities: u64,
     pub(super) has_booleans: bool,
-    /// Texts like `true`, and dates that are not written like 2026-12-22.
+    /// Whether the column has texts like `true`. `has_spelled_days` marks dates in a format other
+    /// than 2026-12-22.
     pub(super) has_spelled_booleans: bool,
     pub(super) has_spelled_days: bool,
     pub(super) has_numbers: bool,
-    /// Texts that are numbers, as JSON often has them.
+    /// Whether the column has numbers written as text, as is common in JSON.
     pub(super) has_numerals: bool,
-    /// Those like 1,200 or 1,2, which are none if their column holds codes.
+    /// Whether the column has texts like 1,200 or 1,2, which are numbers unless it holds codes.
     pub(super) has_formatted_numerals: bool,
-    /// Texts that would lose something as numbers, like the postal code 01234.
+    /// Whether the column has digits that would change if read as a number, like the postal
+    /// code 01234.
     pub(super) has_codes: bool,
-    /// The first text that is an amount unless its column holds codes, like 1.10.
+    /// The first text like 1.10, which would lose its trailing zero as a number.
     pub(super) trailing_zero: Option<String>,
     pub(super) has_words: bool,
     pub(super) has_fractions: bool,
     pub(super) has_dumped_null: bool,
-    /// Whether a cell is an array of several values.
+    /// Whether any cell is an array of several values.
     pub(super) has_arrays: bool,
-    /// Those that its texts have.
+    /// The possible list separators that occur in the column's texts.
     separators: BTreeSet<char>,
-    /// Its first distinct values, in lower case.
+    /// The column's first distinct values, in lower case.
     sample: BTreeSet<String>,
     sample_bytes: usize,
 }
@@ -59,7 +61,7 @@ impl SeenUnits {
 }
 
 impl ColumnValues {
-    /// A Boolean comes as its text.
+    /// Adds a cell to the profile. A boolean arrives as text, with `is_boolean` set.
     pub(super) fn note(&mut self, cell: &StatedCell<'_>, is_boolean: bool) {
         if !cell.unit.is_empty() {
             self.number_units.note(cell.unit);
@@ -124,17 +126,17 @@ impl ColumnValues {
         }
     }
 
-    /// Whether it has values that may be read as numbers or as text.
+    /// Whether the column has values that could be read either as numbers or as text.
     pub(super) fn has_digits(&self) -> bool {
         self.has_numbers || self.has_numerals || self.has_codes
     }
 
-    /// Whether the type `text` may change a value.
+    /// Whether reading the column with the type `text` could change any value.
     pub(super) fn depends_on_type(&self) -> bool {
         self.has_digits() || self.has_booleans || self.has_days()
     }
 
-    /// Whether it has dates as they are stored.
+    /// Whether the sample has dates in the stored format, like 2026-12-22.
     pub(super) fn has_days(&self) -> bool {
         self.sample.iter().any(|text| match read_day(text, None) {
             Some(ReadDay::Day(day)) => day.to_string() == *text,
@@ -142,7 +144,7 @@ impl ColumnValues {
         })
     }
 
-    /// Whether more than a stray value is like 1.2.3.
+    /// Whether more than 1 % of the sample looks like version numbers, such as 1.2.3.
     pub(super) fn has_versions(&self) -> bool {
         let is_version = |text: &&String| {
             let is_part = |part: &str| part.len() <= 2 && part.parse::<u8>().is_ok();
@@ -151,11 +153,12 @@ impl ColumnValues {
         100 * self.sample.iter().filter(is_version).count() > self.sample.len()
     }
 
-    /// The sign at which its texts fall into values of other files' lists, none of which has it.
+    /// Finds a separator that splits this column's texts into items of the other files' `lists`,
+    /// and does not occur in those items.
     pub(super) fn separator(&self, lists: &[&Self]) -> Option<char> {
         let is_listed = |part: &&str| lists.iter().any(|it| it.sample.contains(*part));
-        // One known part speaks against it, as in `Washington, D.C.`. Other files may just lack
-        // the rows of which no part is known.
+        // A text with exactly one known part, like `Washington, D.C.`, votes against the separator.
+        // A text with no known part abstains, since the other files may lack that row.
         let vote = |text: &str, sign: char| match BTreeSet::from_iter(
             text.split(sign).map(str::trim).filter(is_listed),
         )
@@ -173,7 +176,8 @@ impl ColumnValues {
     }
 }
 
-/// The number that a text is, unless it has a sign, zeros or digits that a number would lose.
+/// Parses a text as a number. `None` if it is not one, or would lose a plus sign, leading zeros or
+/// integer digits.
 fn numeral(text: &str) -> Option<f64> {
     let number: f64 = serde_json::from_str(text).ok()?;
     (text.contains('.') || number.to_string() == text).then_some(number)

@@ -9,33 +9,34 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A column of the merged table.
 pub(super) struct MergedColumn {
     pub(super) predicate: String,
-    /// What was joined or kept apart, where the names do not say it.
+    /// A note for the user on columns that were joined or kept apart, if their names do not make it
+    /// obvious.
     pub(super) guess: Option<String>,
-    /// What gives the predicate to new columns of files that the plan has already.
+    /// Plan entries that assign the predicate to new columns of files already in the plan.
     pub(super) entries: Vec<PlanEntry>,
     pub(super) units: Vec<PlanAddition>,
 }
 
 /// One file's column in a group.
 struct GroupMember {
-    /// The places of its file, and of itself there.
+    /// The file's index in the plan, and the column's index in the file.
     position: [usize; 2],
     matched: SourceColumn,
     claimed: ClaimedColumn,
-    /// The first that its numbers have.
+    /// The first unit seen in the column's numbers.
     unit: Option<String>,
     has_several_units: bool,
     is_settled: bool,
     has_header: bool,
 }
 
-/// Columns that hold the same, in the order of their files. There is at least one.
+/// One or more columns that hold the same attribute, in the order of their files.
 struct ColumnGroup(Vec<GroupMember>);
 
-/// By file: the predicates that its columns keep, even those without values.
+/// For each file, the predicates already assigned to its columns, including empty columns.
 struct PlannedPredicates(Vec<BTreeSet<String>>);
 
-/// Changes the mappings of the new files. Different groups get different predicates.
+/// Gives each group a distinct predicate, and updates the mappings of new files accordingly.
 pub(super) fn name_columns(
     files: &mut [DraftedFile],
     groups: Vec<Vec<SourceColumn>>,
@@ -99,7 +100,7 @@ impl PlannedPredicates {
         Self(files.iter().map(of_file).collect())
     }
 
-    /// Whether a new column would share its cells with another of its file under this predicate.
+    /// Whether `member` is a new column, and another column of its file already has `predicate`.
     fn is_taken(&self, member: &GroupMember, predicate: &str) -> bool {
         !member.is_settled
             && self
@@ -110,7 +111,7 @@ impl PlannedPredicates {
 }
 
 impl GroupMember {
-    /// The predicate that its file gives it.
+    /// The predicate that the column would have from its own file alone.
     fn own_name(&self) -> &str {
         self.claimed
             .displaced_from
@@ -120,7 +121,8 @@ impl GroupMember {
 }
 
 impl ColumnGroup {
-    /// `None` if all its columns are beyond the limit of the survey.
+    /// Builds a group from matched columns. `None` if none of them was profiled, because of
+    /// `PREDICATES_SURVEYED_MAX`.
     fn of(columns: Vec<SourceColumn>, files: &[DraftedFile]) -> Option<Self> {
         let member = |matched: SourceColumn| {
             let file = files.iter().find(|it| it.file.source() == matched.source)?;
@@ -146,7 +148,7 @@ impl ColumnGroup {
         (!members.is_empty()).then_some(Self(members))
     }
 
-    /// Makes a second group of the new columns that cannot have its planned predicate.
+    /// Moves new columns into a second group if their file already uses this group's predicate.
     fn split(self, planned: &PlannedPredicates) -> impl Iterator<Item = Self> {
         let lead = self.lead();
         let predicate = lead.is_settled.then(|| lead.matched.name.clone());
@@ -162,7 +164,8 @@ impl ColumnGroup {
             .filter(|it| !it.0.is_empty())
     }
 
-    /// The member after which it is named. Columns of bare years have only their file's name.
+    /// The column after which the group is named. Columns headed only by years rank low, since they
+    /// are named after their file.
     fn lead(&self) -> &GroupMember {
         let lead = self.0.iter().min_by_key(|it| {
             let has_file_name = it.claimed.origin == PredicateOrigin::Measure
@@ -172,7 +175,7 @@ impl ColumnGroup {
         lead.expect("a group has a member")
     }
 
-    /// Without a unit at its end, which the header of the merged table has anyway.
+    /// The group's name without a trailing unit, which the merged table's header shows anyway.
     fn plain_name(&self) -> String {
         let GroupMember { matched, unit, .. } = self.lead();
         let suffix = unit.as_ref().map(|it| format!("_{}", it.to_lowercase()));
@@ -180,7 +183,8 @@ impl ColumnGroup {
         bare.unwrap_or(&matched.name).to_owned()
     }
 
-    /// Its plain name if that is clear, and else one that begins with its source.
+    /// Chooses the group's predicate: its plain name if that is unambiguous, otherwise prefixed
+    /// with the source.
     fn predicate(
         &self,
         has_namesake: bool,
@@ -209,7 +213,8 @@ impl ColumnGroup {
         name
     }
 
-    /// Bare numbers are in the unit of a column that has the same numbers, whichever came first.
+    /// Guesses the unit of a column that has none, from another file's column with the same
+    /// numbers. Either file may have been added first.
     fn unit(
         &self,
         member: &GroupMember,

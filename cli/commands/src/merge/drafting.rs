@@ -1,7 +1,7 @@
 //! Reads the files of a plan before anything is stored, and guesses the mappings of the new ones.
 //!
-//! Columns that hold the same get one predicate there. Aliases of predicates would hold for the
-//! whole cluster, and would leave units and types as each file has them.
+//! Columns that hold the same attribute get one predicate in the plan. Predicate aliases are not
+//! used, because they would apply to the whole cluster and would not reconcile units and types.
 
 use super::column_values::{ColumnValues, quantity};
 use super::columns::{MergedColumn, name_columns};
@@ -23,7 +23,7 @@ use terminal::console::{CommandConsole, SPINNER_TICK};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
-/// What is added to a plan.
+/// The guessed mappings of new files and columns, to be added to a plan.
 pub(super) struct PlanDraft {
     pub(super) files: Vec<DraftedFile>,
     /// All predicates, in the order of the files.
@@ -31,15 +31,15 @@ pub(super) struct PlanDraft {
     merged: Vec<MergedColumn>,
 }
 
-/// A file that was read.
+/// An input file of the merge, with its columns and their profiles.
 pub(super) struct DraftedFile {
     pub(super) file: PlannedFile,
-    /// Its place in the plan, from 0.
+    /// The file's index in the plan, starting at 0.
     pub(super) number: usize,
     pub(super) is_new: bool,
     pub(super) columns: Vec<ClaimedColumn>,
     note_columns: Vec<String>,
-    /// By predicate.
+    /// The profile of the file's values for each predicate.
     pub(super) values: BTreeMap<String, ColumnValues>,
 }
 
@@ -47,12 +47,12 @@ pub(super) struct DraftedFile {
 struct DraftReader<'a> {
     plan: &'a PlanFile,
     shared_key: &'a [String],
-    /// Takes their cells, if columns are to be matched.
+    /// Collects the files' cells. `None` if columns need not be matched.
     table: Option<&'a mut RowTable>,
     files: Vec<DraftedFile>,
 }
 
-/// Reads all files as the plan says.
+/// Reads and profiles all files, using the plan's mappings.
 pub(super) fn survey_files(
     plan: &PlanFile,
     console: &CommandConsole<'_>,
@@ -75,7 +75,7 @@ impl DraftedFile {
         }
     }
 
-    /// Entries that give the rules of a predicate a value, unless they have one.
+    /// Plan entries that set `key` to `value` in each of the column's rules that lacks that key.
     pub(super) fn column_entries(
         &self,
         column: &ClaimedColumn,
@@ -96,8 +96,8 @@ impl DraftedFile {
         column.names.iter().filter(is_open).map(entry).collect()
     }
 
-    /// Entries that take a predicate from the names that its rows no longer have. If one of those
-    /// returns beside its successor, it is then matched anew.
+    /// Plan entries that unassign `predicate` from names that no longer occur in the file's rows.
+    /// If such a name reappears alongside its replacement, it is matched again.
     pub(super) fn release_predicate(&self, predicate: &str) -> Vec<PlanEntry> {
         let rules = self.file.mapping.predicates.iter();
         let former = rules.filter(|(_, rule)| rule.predicate.as_deref() == Some(predicate));
@@ -109,14 +109,15 @@ impl DraftedFile {
         former.map(|(name, _)| removal(name)).collect()
     }
 
-    /// A line on its columns that the table lacks, though the plan does not skip them.
+    /// A message listing the file's note columns, which the merged table omits although the plan
+    /// does not skip them.
     pub(super) fn left_out(&self) -> Option<String> {
         let (source, names) = (self.file.source(), self.note_columns.join(", "));
         (!names.is_empty())
             .then(|| format!("{source}: notes on its values, not in the table: {names}"))
     }
 
-    /// Whether it has values, and no predicate in the plan yet.
+    /// Whether `column` has values but no predicate in the plan yet.
     pub(super) fn is_new_column(&self, column: &ClaimedColumn) -> bool {
         (self.is_new || !column.is_planned) && self.values.contains_key(&column.predicate)
     }
@@ -171,7 +172,7 @@ impl PlanDraft {
         })
     }
 
-    /// The predicates of new columns in planned files, and the units of bare numbers.
+    /// Plan entries for the predicates of new columns in existing files, and for guessed units.
     pub(super) fn into_entries(self) -> Vec<PlanEntry> {
         let entries = self.merged.into_iter().flat_map(|column| {
             let units = column.units.into_iter().flat_map(|it| it.entries);
@@ -180,7 +181,7 @@ impl PlanDraft {
         entries.collect()
     }
 
-    /// What a person should check, a line each.
+    /// Describes the guesses that the user should check, one per line.
     pub(super) fn guesses(&self, prefix: &str) -> Vec<String> {
         let files = self.files.iter().map(|DraftedFile { file, .. }| {
             let key = Vec::from_iter(file.mapping.subject.columns()).join(" + ");
@@ -281,7 +282,8 @@ impl DraftReader<'_> {
         Ok(())
     }
 
-    /// The name of its file, and where that is taken, of its sheet or a number too.
+    /// Picks an unused source name: the file's stem, followed by the sheet or a number if
+    /// necessary.
     fn free_source_name(&self, place: &TablePlace) -> String {
         let name = stem(Path::new(&place.path));
         let sheet = place.sheet.iter().map(|it| stem(Path::new(it)));
@@ -298,7 +300,8 @@ impl DraftReader<'_> {
     }
 }
 
-/// Adds a text as the value that it spells, which another file may have as such.
+/// Adds a cell to `table`, parsing text as a number, boolean, date or quantity so that it matches
+/// typed values in other files.
 fn add_parsed(table: &mut RowTable, cell: StatedCell<'_>) {
     let StatedValue::Text(text) = cell.value else {
         return table.add(cell);

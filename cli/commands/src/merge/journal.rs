@@ -1,4 +1,4 @@
-//! What earlier runs of a merge have stored.
+//! The journal of what earlier runs of a merge have stored.
 
 use super::plan_file::replace_file;
 use crate::alias::store::NamePair;
@@ -9,28 +9,30 @@ use std::io;
 use std::path::{Path, PathBuf};
 use terminal::failure::CommandFailure;
 
-/// Each change is noted before it is made, so a run that was killed can be repeated.
+/// The saved state of a merge. Each change is recorded before it is made, so a killed run can be
+/// repeated.
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct MergeJournal {
     #[serde(skip)]
     path: PathBuf,
-    /// Those that may have claims in the merge.
+    /// The sources that may have claims from this merge.
     pub(super) sources: BTreeSet<String>,
-    /// Of the plan and its files, and when they were first merged, in milliseconds.
+    /// A digest of the plan and its files. `edition_ms` is the time when that version was first
+    /// merged.
     fingerprint: Option<String>,
     edition_ms: u64,
-    /// Those that it may have made. All others are a person's.
+    /// The aliases that this merge may have created. All other aliases were made by users.
     pub(super) aliases: BTreeSet<NamePair>,
-    /// Unless claims may have changed since.
+    /// The cached result of row matching. `None` if claims may have changed since.
     pub(super) last_match: Option<MatchOutcome>,
 }
 
-/// What came of matching the rows.
+/// The result of matching rows across the files.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct MatchOutcome {
-    /// A digest of the settings, aliases and refusals that it holds for.
+    /// A digest of the settings, aliases and refusals for which this result is valid.
     pub(super) basis: String,
-    /// By file: how many of its rows an alias joins to another.
+    /// For each file, the number of its rows that an alias joins to another row.
     pub(super) joined: Vec<u64>,
     /// How many rows a shared key joins.
     pub(super) keyed: u64,
@@ -50,7 +52,8 @@ impl MergeJournal {
         Ok(Self { path, ..journal })
     }
 
-    /// The date of these files. Once anything differs, all are a new edition.
+    /// The edition time of the files. It becomes `now` for all files whenever the fingerprint
+    /// changes or is unknown.
     pub(super) fn edition_ms(&mut self, fingerprint: Option<String>, now: Timestamp) -> u64 {
         if fingerprint.is_none() || fingerprint != self.fingerprint {
             self.fingerprint = fingerprint;

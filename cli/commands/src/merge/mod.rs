@@ -1,4 +1,5 @@
-//! `stemedb merge`: from files to one table, by the steps of `import`, `alias` and `show table`.
+//! `stemedb merge`: turns several files into one table, by running the steps of `import`, `alias`
+//! and `show table`.
 //!
 //! Each run brings the database in line with the plan and its files, and writes only what differs.
 
@@ -32,19 +33,19 @@ use terminal::failure::CommandFailure;
 use terminal::row_writer::RowFormat;
 use terminal::text::{counted, harmless};
 
-/// The files of a merge.
+/// Arguments of `merge`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct MergeCommand {
-    /// The tables, the best first, like a.csv or 'b.xlsx#Sheet'; or the plan, a .toml file
+    /// The tables, the most trusted first, like a.csv or 'b.xlsx#Sheet'; or the plan, a .toml file
     #[arg(value_name = "FILE")]
     pub files: Vec<String>,
     /// The file to write: .csv, .parquet or .jsonl [default: as planned, or merged.csv]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
-    /// A key that the tables share, by each of its names, comma-separated
+    /// The key column that the tables share; if its names differ, all of them, comma-separated
     #[arg(long, value_name = "COLUMNS", value_delimiter = ',')]
     pub on: Vec<String>,
-    /// What all subjects begin with [default: the plan's name, like merged://]
+    /// The prefix of all subjects [default: the plan's name, like merged://]
     #[arg(long)]
     pub prefix: Option<String>,
     /// Writes the plan, and stores nothing
@@ -56,13 +57,14 @@ pub struct MergeCommand {
 }
 
 impl MergeCommand {
-    /// The database beside the plan, as --url takes it.
+    /// The default data folder, next to the plan, in the form that `--url` accepts.
     pub(crate) fn own_folder(&self) -> String {
         let folder = Path::new(".").join(self.plan_path().with_extension("stemedb"));
         folder.to_string_lossy().into_owned()
     }
 
-    /// Plans, and only then reaches the node, so that a mistake leaves no database behind.
+    /// Runs the merge. The plan is updated before the node is contacted, so that bad input leaves
+    /// no database behind.
     pub(crate) fn run(
         &self,
         database: &str,
@@ -130,7 +132,8 @@ impl MergeCommand {
     }
 }
 
-/// Makes each file all that its source says, and retracts the sources that have left the plan.
+/// Imports each file as the complete data of its source, and retracts sources that were removed
+/// from the plan.
 fn import_all(
     file: &PlanFile,
     journal: &mut MergeJournal,
@@ -139,7 +142,7 @@ fn import_all(
     console: &mut CommandConsole<'_>,
 ) -> Result<Vec<ImportSummary>, CommandFailure> {
     let sources = BTreeSet::from_iter(file.plan.files.iter().map(|it| as_read(it.source())));
-    // Its claims would all be retracted.
+    // Refuse to run over an unrelated merge, whose claims would all be retracted.
     if let Some(other) = journal
         .sources
         .first()
@@ -159,7 +162,8 @@ fn import_all(
     for (planned, place) in file.plan.files.iter().zip(0..) {
         let import = ImportCommand {
             file: file.resolve(&planned.place.path),
-            // The newer claim wins a tie, so each file is dated just before the one above it.
+            // The newer claim wins a tie, so each file is dated just before its predecessor in the
+            // plan.
             timestamp: Timestamp::from_ms(edition_ms.saturating_sub(place)),
             prune: Some(PruneScope::All),
             merge: Some(MergeScope {
@@ -170,7 +174,7 @@ fn import_all(
             ..ImportCommand::default()
         };
         let summary = import.run(client, keys, console)?;
-        // Otherwise nothing was pruned.
+        // An import with refused lines prunes nothing, so the former sources stay in the journal.
         if summary.refused == 0 {
             journal.sources.clone_from(&sources);
         }

@@ -13,13 +13,13 @@ use terminal::failure::CommandFailure;
 use terminal::row_writer::{RowFormat, RowWriter};
 use terminal::text::{counted, harmless};
 
-/// What the file has.
+/// Statistics of the merged table that was written.
 #[derive(Serialize)]
 pub(super) struct WrittenTable {
     pub(super) path: String,
     pub(super) rows: u64,
     pub(super) columns: u64,
-    /// The number of such cells, by predicate.
+    /// Number of contested cells for each predicate.
     pub(super) contested: BTreeMap<String, u64>,
     pub(super) ties: u64,
 }

@@ -1,6 +1,6 @@
-//! The choices of a merge, as a TOML file that a person edits. No I/O.
+//! The plan of a merge: a TOML file of its choices, which the user can edit. No I/O.
 //!
-//! Its text is changed in place, so comments and edits stay.
+//! The text is edited in place, so the user's comments and edits are preserved.
 
 use crate::alias::propose::SCORE_SURE;
 use importer::{HeaderLine, TableOptions};
@@ -11,14 +11,14 @@ use std::collections::BTreeSet;
 use toml::{Table, Value};
 use toml_edit::{DocumentMut, Item};
 
-/// What a merge does. Paths are relative to its file.
+/// A parsed merge plan. Its paths are relative to the plan file.
 #[derive(Debug)]
 pub(super) struct MergePlan {
     pub(super) settings: MergeSettings,
     pub(super) files: Vec<PlannedFile>,
 }
 
-/// The head of a plan.
+/// The top-level settings of a merge plan.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct MergeSettings {
@@ -29,19 +29,19 @@ pub(super) struct MergeSettings {
     pub(super) within_sources: bool,
     #[serde(default)]
     pub(super) first_columns: Vec<String>,
-    /// Taken out when the plan is read.
+    /// The raw `[[file]]` tables. Parsing moves them into `MergePlan::files`.
     #[serde(default, rename = "file")]
     blocks: Vec<Table>,
 }
 
-/// One source.
+/// One input file of a plan, with its mapping to claims.
 #[derive(Clone, Debug)]
 pub(super) struct PlannedFile {
     pub(super) place: TablePlace,
     pub(super) mapping: Mapping,
 }
 
-/// Where a table is.
+/// The location and layout of an input table.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct TablePlace {
     pub(super) path: String,
@@ -51,24 +51,24 @@ pub(super) struct TablePlace {
     pub(super) separator: Option<char>,
 }
 
-/// A guess, and what records it in the plan.
+/// A guess to show to the user, and the entries that record it in the plan.
 pub(super) struct PlanAddition {
     pub(super) guess: String,
     pub(super) entries: Vec<PlanEntry>,
 }
 
-/// One value in a `[[file]]`.
+/// An edit to one value in a `[[file]]` table of the plan.
 pub(super) struct PlanEntry {
-    /// The place of that file, from 0.
+    /// Zero-based index of the `[[file]]` table.
     pub(super) file: usize,
-    /// The way from there to the value.
+    /// The path of TOML keys from the `[[file]]` table to the value.
     pub(super) keys: Vec<String>,
-    /// `None` removes it.
+    /// The new value, or `None` to remove the key.
     pub(super) value: Option<toml_edit::Value>,
 }
 
 impl MergePlan {
-    /// The error says what is wrong, and where.
+    /// Parses and validates a plan. The error describes the problem and its location.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let mut settings: MergeSettings = toml::from_str(text).map_err(|it| it.to_string())?;
         if !(0.0..=1.0).contains(&settings.accept_above) {
@@ -88,7 +88,7 @@ impl MergePlan {
                     "expected a `subject` that begins with {prefix}"
                 )));
             }
-            // Each would prune the claims of the other.
+            // Two files with the same source would prune each other's claims.
             if file.mapping.source.columns().next().is_some()
                 || !sources.insert(as_read(file.source()))
             {
@@ -103,7 +103,7 @@ impl MergePlan {
     }
 }
 
-/// The beginning of a new plan.
+/// Renders the top-level settings of a new plan, with explanatory comments.
 pub(super) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
     let [out, prefix] = [out, prefix].map(Value::from);
     let columns = Value::from(columns.to_vec());
@@ -122,7 +122,8 @@ pub(super) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
     )
 }
 
-/// The text of a plan with these entries; `None` if it has no table where one of them belongs.
+/// Applies `entries` to a plan, and returns its text. `None` if an entry's path does not lead to a
+/// table.
 pub(super) fn with_entries(mut plan: DocumentMut, entries: Vec<PlanEntry>) -> Option<String> {
     for PlanEntry { file, keys, value } in entries {
         let (key, tables) = keys.split_last()?;
@@ -139,7 +140,8 @@ pub(super) fn with_entries(mut plan: DocumentMut, entries: Vec<PlanEntry>) -> Op
             value.decor_mut().clone_from(former.decor());
         }
         *item = Item::Value(value);
-        // Its last value had the blank before the brace. One of several lines may have comments.
+        // Reformat a one-line inline table, whose former last value still has the space before the
+        // brace. A multi-line table may have comments, so leave it alone.
         let inline = table.as_inline_table_mut();
         if let Some(inline) = inline.filter(|it| !it.to_string().contains('\n')) {
             inline.fmt();
@@ -153,7 +155,7 @@ impl PlannedFile {
         self.mapping.source.as_str()
     }
 
-    /// Its text in a plan, with a line for each column.
+    /// Renders this file's `[[file]]` block, with one line per column.
     pub(super) fn block(&self) -> String {
         let [place, mut mapping] = [fields(&self.place), fields(&self.mapping)];
         mapping.retain(|key, _| !["columns", "predicates", "types"].contains(&key));
@@ -173,7 +175,8 @@ impl PlannedFile {
         format!("\n[[file]]\n{place}{mapping}[file.columns]\n{columns}{heading}{predicates}")
     }
 
-    /// The column that joins its rows to those of other files, if its subjects are made so.
+    /// The key column that joins this file's rows to other files' rows. `None` if its subjects are
+    /// not built from a shared key.
     pub(super) fn shared_key(&self, prefix: &str) -> Option<&str> {
         let subject = &self.mapping.subject;
         subject
@@ -186,7 +189,7 @@ impl PlannedFile {
         let of_place = fields(&place);
         block.retain(|key, _| !of_place.contains_key(key));
         let mut mapping: Mapping = block.try_into()?;
-        // Without it, only the first rows would be looked at.
+        // Without a `types` table, the importer would look only at the first rows.
         mapping.types.get_or_insert_default();
         Ok(Self { place, mapping })
     }
@@ -206,14 +209,14 @@ impl TablePlace {
     }
 }
 
-/// A rule as it stands in one line of a plan.
+/// Renders a column rule as an inline TOML table.
 pub(super) fn inline_rule(rule: &ColumnRule) -> toml_edit::Value {
     let text = Value::from(fields(rule)).to_string();
     text.parse()
         .unwrap_or_else(|error| unreachable!("it was written as TOML: {error}"))
 }
 
-/// What it is written as.
+/// Serialises `value` into a TOML table.
 pub(super) fn fields(value: &impl Serialize) -> Table {
     Table::try_from(value).unwrap_or_else(|error| unreachable!("it is plain values: {error}"))
 }

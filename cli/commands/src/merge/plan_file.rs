@@ -14,17 +14,18 @@ use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
 use terminal::text::harmless;
 
-/// A plan, and where it is.
+/// A merge plan with its path and text.
 pub(super) struct PlanFile {
     pub(super) path: PathBuf,
     pub(super) text: String,
     pub(super) plan: MergePlan,
-    /// What this run has guessed, a line each.
+    /// The guesses made in this run, one line each.
     pub(super) guesses: Vec<String>,
 }
 
 impl PlanFile {
-    /// Reads or begins the plan. New files are added to it, and new editions replace their paths.
+    /// Loads or creates the plan. New files are added, and a new edition of a file replaces that
+    /// file's path.
     pub(super) fn update(
         command: &MergeCommand,
         console: &CommandConsole<'_>,
@@ -107,7 +108,7 @@ impl PlanFile {
         Ok(file)
     }
 
-    /// A path of the plan, as this process reaches it.
+    /// Resolves a path in the plan against the plan's folder. URLs are returned unchanged.
     pub(super) fn resolve(&self, path: &str) -> PathBuf {
         match self.path.parent().filter(|_| !is_address(path)) {
             Some(folder) => folder.join(path),
@@ -126,7 +127,7 @@ impl PlanFile {
         Some(hasher.finalize().to_string())
     }
 
-    /// Where the table goes.
+    /// The path of the merged table: `--out`, or else the plan's `out`.
     pub(super) fn out(&self, command: &MergeCommand) -> PathBuf {
         command
             .out
@@ -147,7 +148,7 @@ impl PlanFile {
         Ok(())
     }
 
-    /// Returns whether there were any.
+    /// Applies `additions` to the plan and records their guesses. Returns whether there were any.
     fn add(&mut self, additions: Vec<PlanAddition>) -> Result<bool, CommandFailure> {
         let has_any = !additions.is_empty();
         self.guesses
@@ -168,7 +169,8 @@ impl PlanFile {
         Ok(())
     }
 
-    /// Has named tables take the places of their earlier editions, and returns those that are new.
+    /// Points the plan at those `named` tables that are new editions of planned files. Returns the
+    /// tables that are new sources.
     fn take_editions(
         &mut self,
         named: Vec<TablePlace>,
@@ -188,7 +190,8 @@ impl PlanFile {
         let mut unnamed = Vec::from_iter(planned.zip(0..));
         unnamed.retain(|(place, _)| !named.iter().any(|it| is_named(place, it)));
         if !are_all_named || named.is_empty() {
-            // As a source, an edition would vote twice; as an edition, `part-2` would end `part-1`.
+            // Do not guess: an edition taken for a new source would vote twice, and `part-2` taken
+            // for an edition would retract `part-1`.
             for (place, _) in unnamed {
                 if let Some(alike) = new.iter().find(|it| may_be_edition(it, place)) {
                     return Err(self.mistake(&format!(
@@ -232,7 +235,8 @@ impl PlanFile {
         names.is_empty() || keys.any(|key| names.iter().any(|it| is_same_name(it, key)))
     }
 
-    /// Whether a file has a column of one of these names, and subjects of its own.
+    /// Whether a planned file has a column with one of these names, but does not use a shared key
+    /// for its subjects.
     fn ignores_key(&self, names: &[String]) -> bool {
         let mappings = self.plan.files.iter().map(|it| &it.mapping);
         let own = mappings.filter(|it| it.subject.prefix() != self.plan.settings.prefix);
@@ -240,7 +244,7 @@ impl PlanFile {
         columns.any(|column| names.iter().any(|it| is_same_name(it, column)))
     }
 
-    /// As after `merge *.csv`, the second time.
+    /// Fails if the output would overwrite an input, as when `merge *.csv` is run a second time.
     fn must_spare_inputs(&self, out: &Path, new: &[TablePlace]) -> Result<(), CommandFailure> {
         let places = self.plan.files.iter().map(|it| &it.place).chain(new);
         let mut inputs = places.filter_map(|it| self.resolve(&it.path).canonicalize().ok());
@@ -262,7 +266,7 @@ impl PlanFile {
     }
 }
 
-/// The name of a file without its endings, as a part of a subject.
+/// A file's name without extensions, as a lower-case slug for use in subjects.
 pub(super) fn stem(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let stem = name.split('.').next().unwrap_or_default().to_lowercase();
@@ -275,7 +279,7 @@ pub(super) fn stem(path: &Path) -> String {
         .unwrap_or("table".to_owned())
 }
 
-/// Writes it whole, or not at all.
+/// Replaces a file atomically, creating its folder if necessary.
 pub(super) fn replace_file(path: &Path, bytes: &[u8]) -> Result<(), CommandFailure> {
     let written = path
         .parent()
@@ -293,7 +297,7 @@ fn parsed(text: &str, path: &Path) -> Result<MergePlan, CommandFailure> {
         .map_err(|why| CommandFailure::Usage(format!("{}: {why}", path.display())))
 }
 
-/// An argument may name a sheet, as in `book.xlsx#Towns`.
+/// Parses a table argument, which may name a sheet, as in `book.xlsx#Towns`.
 fn place_of(argument: &str, plan: &Path) -> Result<TablePlace, CommandFailure> {
     let parts = argument
         .rsplit_once('#')
@@ -310,7 +314,7 @@ fn place_of(argument: &str, plan: &Path) -> Result<TablePlace, CommandFailure> {
     })
 }
 
-/// The way to a file from the folder of the plan.
+/// The path of `file` relative to the plan's folder.
 fn relative(file: &Path, plan: &Path) -> Result<String, CommandFailure> {
     let folder = |file: &Path| {
         let whole = absolute(file).map_err(|it| CommandFailure::of(file.display(), &it))?;
@@ -333,14 +337,15 @@ fn relative(file: &Path, plan: &Path) -> Result<String, CommandFailure> {
     Ok(way.to_string_lossy().into_owned())
 }
 
-/// Whether a table is in another file than a planned one, whose name has the same letters.
+/// Whether `named` may be a new edition of `planned`: a different file whose name differs only in
+/// digits and punctuation.
 fn may_be_edition(named: &TablePlace, planned: &TablePlace) -> bool {
     named.path != planned.path
         && undated(&named.path) == undated(&planned.path)
         && (named.sheet.is_none() || named.sheet == planned.sheet)
 }
 
-/// The letters of a file's name, which its editions share.
+/// Keeps only the letters of a file's name, so that dated editions compare equal.
 fn undated(path: &str) -> String {
     let name = path.rsplit('/').next().unwrap_or(path);
     name.chars().filter(|it| it.is_alphabetic()).collect()

@@ -1,7 +1,7 @@
 //! Keeps the aliases of a merge in line with its rows.
 //!
-//! Rows are matched as if only people had made aliases. So a row that has become another thing
-//! loses its alias, and a person's alias or refusal always holds.
+//! Matching ignores the aliases that earlier runs created. So a row that now describes something
+//! else loses its alias, while a user's alias or refusal always holds.
 
 use super::journal::{MatchOutcome, MergeJournal};
 use super::plan::MergePlan;
@@ -14,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 
-/// Matches the rows, unless the journal's last match still holds.
+/// Matches rows across the files and updates the aliases, unless the journal's cached result is
+/// still valid.
 pub(super) fn join_rows(
     plan: &MergePlan,
     journal: &mut MergeJournal,
@@ -44,7 +45,7 @@ pub(super) fn join_rows(
     let matches = search.run_under(&terms, writer.client, console)?;
     warn_of_suspects(&matches.suspects);
     let (accepted, open): (Vec<_>, Vec<_>) = matches.rows.into_iter().partition(|it| {
-        // Where a key is shared, it says that they differ.
+        // Two rows with different values of the shared key are different things.
         let are_keyed = [&it.from, &it.to]
             .into_iter()
             .all(|it| own_file(plan, it).is_none());
@@ -83,8 +84,8 @@ pub(super) fn join_rows(
     Ok(outcome)
 }
 
-/// From each row of a group to that of the first file, so that the same groups give the same
-/// aliases, and merged rows keep their subjects.
+/// Builds aliases from each row of a group to the row from the earliest file. The same groups thus
+/// give the same aliases, and merged rows keep their subjects.
 fn aliases(plan: &MergePlan, accepted: &[ProposedAlias]) -> BTreeSet<NamePair> {
     let pairs = accepted.iter().map(|it| [&*it.from, &*it.to]);
     let joined = JoinedNames::from_iter(pairs.clone());
@@ -107,7 +108,7 @@ fn aliases(plan: &MergePlan, accepted: &[ProposedAlias]) -> BTreeSet<NamePair> {
     aliases
 }
 
-/// The place of the file that a subject is of; `None` for a key that files share.
+/// The index of the file that `subject` comes from. `None` for a subject built from a shared key.
 fn own_file(plan: &MergePlan, subject: &str) -> Option<usize> {
     let mut prefixes = plan.files.iter().map(|it| it.mapping.subject.prefix());
     prefixes.position(|it| it != plan.settings.prefix && subject.starts_with(it))
@@ -121,7 +122,7 @@ fn basis(plan: &MergePlan, verdicts: &NameVerdicts) -> String {
     )
 }
 
-/// Of all that a match depends on, beside the claims.
+/// Hashes all inputs of row matching except the claims: the plan, the aliases and the refusals.
 fn digest(plan: &MergePlan, aliases: BTreeSet<&NamePair>, verdicts: &NameVerdicts) -> String {
     let all = format!("{plan:?} {aliases:?} {:?}", verdicts.refusals);
     blake3::hash(all.as_bytes()).to_string()

@@ -11,16 +11,16 @@ use std::io;
 use terminal::console::{CommandConsole, TextTone};
 use terminal::text::{counted, grouped, harmless};
 
-/// The most guesses that are shown, and the most columns with disputes.
+/// Maximum number of guesses, and of disputed columns, that the summary shows.
 const GUESSES_SHOWN_MAX: usize = 14;
 const CONTESTED_SHOWN_MAX: usize = 3;
 
-/// A merge that has ended.
+/// The results of a finished merge.
 pub(super) struct MergeSummary<'a> {
     pub(super) plan: &'a PlanFile,
-    /// What --url takes to reach its claims.
+    /// The `--url` value of the database that holds the claims.
     pub(super) database: &'a str,
-    /// In the order of the plan.
+    /// The import summary of each file, in the order of the plan.
     pub(super) imports: Vec<ImportSummary>,
     pub(super) matched: MatchOutcome,
     pub(super) table: WrittenTable,
@@ -123,7 +123,7 @@ impl MergeSummary<'_> {
             "stemedb merge {}",
             shell_word(&self.plan.path.to_string_lossy())
         );
-        // A relative folder would be another database after `cd`.
+        // Make the path absolute, or it would name a different database after `cd`.
         let database = match self.database.strip_prefix("./") {
             Some(folder) => format!("$PWD/{}", shell_word(folder)),
             None => shell_word(self.database),

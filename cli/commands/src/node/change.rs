@@ -1,8 +1,8 @@
-//! `stemedb node join|drain|keep|remove|replace|pause|resume`: changes of the cluster, shown before
-//! they are made and watched until they are done.
+//! `stemedb node join|drain|keep|remove|replace|pause|resume`: previews and applies membership
+//! changes, and follows their progress.
 //!
-//! The cluster does the work by itself. A change goes on if the command is stopped, and the same
-//! command resumes watching.
+//! The cluster carries out the change itself, even if the command is stopped. Running the same
+//! command again resumes watching.
 
 use super::list::versions;
 use api_types::admin::{
@@ -20,23 +20,23 @@ use terminal::failure::CommandFailure;
 use terminal::text::{harmless, span};
 
 const PATH: &str = "/v1/admin/changes";
-/// How often it is looked how far the cluster is.
+/// Interval between polls of the cluster's progress.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// How many looks there are from one line to the next where nothing can be drawn.
+/// Number of polls between progress lines when there is no progress bar.
 const LOOKS_A_LINE: u32 = 20;
 
-/// One node, and how its change is made.
+/// Arguments of a membership change that concerns one node.
 #[derive(Clone, Debug, clap::Args)]
 pub struct OneNode {
     /// The node's name, as `node list` shows it
     #[arg(value_name = "NODE")]
     pub node: String,
-    /// How.
+    /// Whether to only preview the change, and whether to wait for it.
     #[command(flatten)]
     pub how: ChangeOptions,
 }
 
-/// A node that goes and one that comes.
+/// Arguments of `node replace`: the old node and its replacement.
 #[derive(Clone, Debug, clap::Args)]
 pub struct TwoNodes {
     /// The dead member
@@ -45,26 +45,26 @@ pub struct TwoNodes {
     /// The waiting node that replaces it
     #[arg(value_name = "NEW")]
     pub new: String,
-    /// How.
+    /// Whether to only preview the change, and whether to wait for it.
     #[command(flatten)]
     pub how: ChangeOptions,
 }
 
-/// A member that goes at once, and how.
+/// Arguments of `node remove`, which removes a member without draining it.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Removal {
     /// The node's name, as `node list` shows it
     #[arg(value_name = "NODE")]
     pub node: String,
-    /// Removes it even if it is alive
+    /// Removes the node even if it is alive
     #[arg(long)]
     pub force: bool,
-    /// How.
+    /// Whether to only preview the change, and whether to wait for it.
     #[command(flatten)]
     pub how: ChangeOptions,
 }
 
-/// The version that is to be active.
+/// Arguments of `node activate`.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct ActivateVersion {
     /// The version after the active one; nodes that do not support it can never rejoin
@@ -75,7 +75,7 @@ pub struct ActivateVersion {
     pub plan: bool,
 }
 
-/// How a change is made.
+/// Flags shared by all membership changes.
 #[derive(Clone, Copy, Debug, clap::Args)]
 pub struct ChangeOptions {
     /// Shows the data that would move, and changes nothing
@@ -86,7 +86,7 @@ pub struct ChangeOptions {
     pub no_wait: bool,
 }
 
-/// Makes a change, or shows what it would come to.
+/// Applies a membership change, or previews it with `--plan`.
 pub(crate) fn make(
     admin: &NodeClient,
     mut request: ChangeRequest,
@@ -113,8 +113,7 @@ pub(crate) fn make(
     }
 }
 
-/// Refuses if a member that is about to be removed as dead is alive and has something to give away
-/// first.
+/// Fails if the member to be removed is alive and still owns partitions, and so should be drained.
 pub(crate) fn must_be_dead(admin: &NodeClient, node: &str) -> Result<(), CommandFailure> {
     let NodeReports { nodes } = get(admin, "/v1/admin/nodes")?;
     let lives = |member: &&NodeReport| {
@@ -130,7 +129,8 @@ pub(crate) fn must_be_dead(admin: &NodeClient, node: &str) -> Result<(), Command
     )))
 }
 
-/// Makes a version the active one, or shows who speaks what.
+/// Activates a format version, or previews that with `--plan`. Prints the versions that each node
+/// supports.
 pub(crate) fn activate(
     admin: &NodeClient,
     version: u16,
@@ -193,8 +193,8 @@ fn show(changed: &ChangeReceipt, console: &mut CommandConsole<'_>) -> std::io::R
     console.line(format_args!("{} partitions {verb}", changed.homes_to_move))
 }
 
-/// Waits until nothing moves any more and no node drains. Interrupted, it stops watching and
-/// nothing else, and says so.
+/// Waits until no partition is moving and no node is draining. Ctrl-C ends only the wait, not the
+/// change.
 fn watch(
     admin: &NodeClient,
     homes: u64,
@@ -217,8 +217,8 @@ fn watch(
         loop {
             let cluster = ClusterProgress(get(admin, "/v1/admin/cluster")?);
             let left = u64::from(cluster.0.moves.homes_left);
-            // A plan is made a moment after the change, and may be made anew when something else
-            // changes meanwhile.
+            // The total can grow: moves are planned shortly after the change, and replanned after
+            // other changes.
             bar.set_length(bar.length().unwrap_or(0).max(left));
             bar.set_position(bar.length().unwrap_or(0) - left);
             if cluster.is_done() {
@@ -249,8 +249,8 @@ fn watch(
     watched
 }
 
-/// What is said while a member is down: records may be there that no other node has, so its homes
-/// move once it is back, or is known to be lost.
+/// The progress message while a member is down. It may hold the only copy of some records, so its
+/// partitions move only once it returns or is declared lost.
 fn waiting_for_dead(node: &NodeReport) -> String {
     let node = harmless(&node.node_id);
     format!(
@@ -272,8 +272,7 @@ impl ClusterProgress {
         draining.map(|member| harmless(&member.node_id)).collect()
     }
 
-    /// What is under way, and how long it takes, if something has arrived by which that can be
-    /// told.
+    /// Describes the work in progress. `time_left` is `None` until the first partition has moved.
     fn waiting_for(&self, time_left: Option<Duration>) -> String {
         if self.0.moves.is_paused {
             return "paused: `stemedb node resume` continues".to_owned();

@@ -9,7 +9,7 @@ use terminal::failure::CommandFailure;
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Usage`] with everything that is wrong.
+/// [`CommandFailure::Usage`], listing every invalid setting.
 pub(crate) fn load(flags: &GivenFlags) -> Result<LoadedSettings, CommandFailure> {
     let loaded = load_quietly(flags)?;
     for warning in unknown_variables(&OutsideVariables::of_process()) {
@@ -18,7 +18,8 @@ pub(crate) fn load(flags: &GivenFlags) -> Result<LoadedSettings, CommandFailure>
     Ok(loaded)
 }
 
-/// [`load`] without the warnings about unknown variables, which a node writes to its log.
+/// Loads settings like [`load`], but does not warn about unknown variables, which a node logs
+/// itself.
 pub(crate) fn load_quietly(flags: &GivenFlags) -> Result<LoadedSettings, CommandFailure> {
     let variables = OutsideVariables::of_process();
     let texts = variables

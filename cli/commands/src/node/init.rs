@@ -5,7 +5,7 @@ use serde_json::json;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 
-/// Makes the first node of a cluster.
+/// Sets up the first node of a cluster.
 #[derive(Clone, Debug, clap::Args)]
 pub struct InitCommand {
     /// Undoes the cluster that an unconfigured node founded by itself; only if the node is empty
@@ -17,8 +17,7 @@ pub struct InitCommand {
 }
 
 impl InitCommand {
-    /// Loads settings, has `init` make a node there or `undo` take one away, and says what comes
-    /// next.
+    /// Loads the settings, calls `init` (or `undo`, with `--undo`), and prints the next step.
     ///
     /// # Errors
     ///

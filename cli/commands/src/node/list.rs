@@ -1,4 +1,4 @@
-//! A table with a row a node.
+//! The table of `node list`, with one row per node.
 
 use api_types::admin::{Candidate, NodeReport, NodeState, Shortfall, Speaks};
 use comfy_table::{Cell, CellAlignment, Color, ColumnConstraint};
@@ -9,7 +9,7 @@ use terminal::text::{grouped, harmless, span};
 /// Shown in place of a value that was not reported.
 const PLACEHOLDER: &str = "–";
 
-/// Prints the nodes, and how many of them live.
+/// Prints the table of nodes, and how many are alive.
 pub(crate) fn print(nodes: &[NodeReport], console: &mut CommandConsole<'_>) -> io::Result<()> {
     let header = [
         "Node",
@@ -30,7 +30,7 @@ pub(crate) fn print(nodes: &[NodeReport], console: &mut CommandConsole<'_>) -> i
         let name = (node.name.as_deref()).map(|name| Cell::new(harmless(name)));
         table.add_row(row(node).into_iter().chain(name).collect::<Vec<_>>());
     }
-    // A name is there to be copied.
+    // Never wrap the node ids, so that users can copy them.
     if let Some(names) = table.column_mut(0) {
         names.set_constraint(ColumnConstraint::ContentWidth);
     }
@@ -43,8 +43,8 @@ pub(crate) fn print(nodes: &[NodeReport], console: &mut CommandConsole<'_>) -> i
     console.line(total)
 }
 
-/// Prints who waits to be made a member, and by which command: while a member is down, it may be
-/// meant to take that one's place.
+/// Prints the nodes that are waiting to join, each with the command that admits it. If a member is
+/// down, also suggests `node replace`.
 pub(crate) fn print_candidates(
     candidates: &[Candidate],
     nodes: &[NodeReport],

@@ -44,20 +44,20 @@ pub enum NodeCommand {
     Activate(ActivateVersion),
 }
 
-/// Every node of the cluster.
+/// Arguments of `node list`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ListNodes {
-    /// Whether to look again.
+    /// Whether to refresh the output periodically.
     #[command(flatten)]
     pub watch: WatchOptions,
 }
 
 impl NodeCommand {
-    /// Does it, on the admin listener.
+    /// Runs the subcommand through the admin listener.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node does not answer or cannot tell.
+    /// [`CommandFailure`] if the node does not respond, or refuses the request.
     pub fn run(
         &self,
         admin: &NodeClient,
@@ -103,8 +103,8 @@ impl NodeCommand {
     }
 }
 
-/// The name of the one node that begins so, of members and of those that wait to be one. A prefix
-/// that matches no name is left as it is: the node that is asked says what is wrong with it.
+/// Expands a prefix to the id of a member or waiting node, and fails if it is ambiguous. An unknown
+/// prefix is returned unchanged, so that the server reports the error.
 pub(crate) fn whole_name(
     beginning: &str,
     cluster: &ClusterReport,
@@ -136,7 +136,7 @@ pub(crate) fn whole_name(
     }
 }
 
-/// Every node, including those that wait to join.
+/// Prints all nodes, including those waiting to join.
 fn list(admin: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
     let mut nodes = admin.get("/v1/admin/nodes", &[])?.taken()?;
     let mut cluster = admin.get("/v1/admin/cluster", &[])?.taken()?;

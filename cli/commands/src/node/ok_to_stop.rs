@@ -10,16 +10,16 @@ use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
-/// How often a waiting command asks.
+/// Polling interval of `--wait`.
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
-/// Whether a node may stop.
+/// Arguments of `node ok-to-stop`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct OkToStop {
     /// Waits until the other nodes are ready and have this node's records
     #[arg(long)]
     pub wait: bool,
-    /// Accepts an outage that no wait avoids, as with one or two nodes
+    /// Accepts downtime that waiting cannot avoid, as with one or two nodes
     #[arg(long)]
     pub allow_downtime: bool,
 }
@@ -55,7 +55,8 @@ impl OkToStop {
         Ok(())
     }
 
-    /// Asks until there is nothing more to wait for, or a signal comes.
+    /// Fetches the node's advice on stopping. With `--wait`, polls until waiting no longer helps or
+    /// a signal arrives.
     fn last_advice(
         &self,
         admin: &NodeClient,

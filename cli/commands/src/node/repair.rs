@@ -18,15 +18,15 @@ use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, harmless, span};
 use terminal::watch::WatchOptions;
 
-/// How often it is looked how far repair is.
+/// Interval between polls of the repair status.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// How many looks there are from one line to the next where nothing can be drawn.
+/// Number of polls between progress lines when there is no progress bar.
 const LOOKS_A_LINE: u32 = 20;
-/// For how long nothing may travel to a node that lacks something before the waiting command
-/// reports it.
+/// How long `--now` waits without any transfer, while nodes differ, before it reports that repair
+/// is stuck.
 const SILENT_MAX: Duration = Duration::from_secs(30);
 const PATH: &str = "/v1/admin/repair";
-/// What stands for a figure that there is not.
+/// Placeholder for a missing value in the table.
 const NONE: &str = "–";
 
 /// The options of `repair`.
@@ -49,14 +49,14 @@ pub struct RepairCommand {
     /// answers are no longer marked as incomplete
     #[arg(long, conflicts_with_all = ["now", "pause", "resume", "limit", "watch"])]
     pub accept_loss: bool,
-    /// Whether to look again.
+    /// Whether to refresh the output periodically.
     #[command(flatten)]
     pub watch: WatchOptions,
 }
 
 impl RepairCommand {
-    /// Changes what is to be changed, waits if that is asked for, and shows how far the node is
-    /// then.
+    /// Applies the requested changes, waits if `--now` is given, and prints the node's repair
+    /// status.
     ///
     /// # Errors
     ///
@@ -128,7 +128,7 @@ fn show(admin: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), Comm
     Ok(print(&understood(answer)?, console)?)
 }
 
-/// Waits until this node and each other one have the same, up to now at least.
+/// Waits until this node is in sync with every other, at least up to the time of the call.
 fn wait(admin: &NodeClient, console: &CommandConsole<'_>) -> Result<(), CommandFailure> {
     let target = if console.progress {
         ProgressDrawTarget::stderr_with_hz(8)
@@ -188,7 +188,8 @@ fn wait(admin: &NodeClient, console: &CommandConsole<'_>) -> Result<(), CommandF
     waited
 }
 
-/// Whether homes still get copies on other nodes: before they have them, no node may be stopped.
+/// Checks for partitions that are still moving. No node may be stopped until their new copies
+/// exist.
 fn homes_to_move(admin: &NodeClient) -> Result<RepairWait, CommandFailure> {
     let ClusterReport { moves, .. } = get(admin, "/v1/admin/cluster")?;
     Ok(match moves.homes_left {
@@ -200,15 +201,15 @@ fn homes_to_move(admin: &NodeClient) -> Result<RepairWait, CommandFailure> {
     })
 }
 
-/// Whether there is something to wait for.
+/// The state of `repair --now`: still waiting, with the reason, or finished, with the outcome.
 #[derive(Debug, PartialEq, Eq)]
 enum RepairWait {
     For(String),
     Over(Result<(), String>),
 }
 
-/// Whether another node differs from this one, or was last the same before somebody began to
-/// wait, so long ago. `silent` is for how long no records have travelled.
+/// Decides whether to keep waiting: a peer differs, or has not been confirmed in sync during the
+/// time `waited`. `silent` is the time since the last record was transferred.
 fn still_differs(repair: &RepairStatus, waited: Duration, silent: Duration) -> RepairWait {
     let is_same = |peer: &RepairPeer| {
         peer.state == RepairState::Same

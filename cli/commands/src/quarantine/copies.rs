@@ -1,8 +1,8 @@
-//! Texts that say nearly the same, found among many: MinHash over runs of three words, looked up by
-//! bands.
+//! Near-duplicate detection for texts: MinHash over three-word shingles, with locality-sensitive
+//! hashing by bands.
 //!
-//! Only texts of some length are compared. A name or a phrase is said alike by people who know
-//! nothing of each other; a long text is not.
+//! Only long texts are compared. Independent authors often write the same name or phrase, but not
+//! the same long text.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -10,27 +10,31 @@ use unicode_segmentation::UnicodeSegmentation as _;
 
 /// How many words a text needs to be compared.
 const WORDS_MIN: usize = 12;
-/// How many bytes: where a word has one character, twelve of them may be a name.
+/// Minimum length of a compared text in bytes. In scripts with one character per word, twelve words
+/// may be just a name.
 const BYTES_MIN: usize = 72;
-/// How many words form one element of the set that is compared.
+/// Number of consecutive words in a shingle.
 const RUN: usize = 3;
-/// The smallest hashes that a text is known by: their equal part estimates how much texts share.
+/// Number of minimum hashes in a sketch. The fraction that match estimates the similarity of two
+/// texts.
 const HASHES: usize = 32;
-/// Texts are looked at if all hashes of a band are equal: of those that share 80 %, 98 in 100.
+/// Hashes per band. Texts are compared if any band matches completely, which finds 98 % of the
+/// pairs that are 80 % similar.
 const BAND: usize = 4;
-/// From how many equal hashes on two texts are alike: three in four.
+/// Minimum number of matching hashes for two texts to be near-duplicates: three quarters.
 const ALIKE_MIN: usize = 24;
-/// The most texts that are known; each takes some 500 bytes. The oldest go.
+/// Maximum number of remembered texts, at about 500 bytes each. The oldest are evicted.
 const TEXTS_MAX: usize = 100_000;
-/// The most texts that are found by one band: the first. More say nothing new.
+/// Maximum number of texts indexed under one band. Only the earliest are kept, since more add no
+/// information.
 const FOUND_MAX: usize = 64;
 
-/// What a text is compared by.
+/// The MinHash signature of a text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct TextSketch([u32; HASHES]);
 
 impl TextSketch {
-    /// Nothing for a text that is too short. Cost: some 3 us for 100 words.
+    /// Computes the sketch of a text, or `None` if it is too short. Takes about 3 us per 100 words.
     pub(super) fn of(text: &str) -> Option<Self> {
         let lower = text.to_lowercase();
         let words: Vec<_> = lower.unicode_words().collect();
@@ -55,13 +59,13 @@ impl TextSketch {
         equal.count() >= ALIKE_MIN
     }
 
-    /// Its bands, each with its place.
+    /// Splits the sketch into bands, each with its index.
     fn bands(&self) -> impl Iterator<Item = (usize, Vec<u32>)> {
         self.0.chunks(BAND).map(<[u32]>::to_vec).enumerate()
     }
 }
 
-/// The next of a row of numbers without order, each of which leads to one next: `SplitMix64`.
+/// One step of the `SplitMix64` pseudo-random generator.
 fn mixed(state: u64) -> u64 {
     let state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let state = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -69,13 +73,14 @@ fn mixed(state: u64) -> u64 {
     state ^ (state >> 31)
 }
 
-/// Texts that came, each with what is to be known of it.
+/// A bounded similarity index of the texts seen so far, each with an attached value.
 #[derive(Debug)]
 pub(super) struct KnownTexts<T> {
     texts: VecDeque<(TextSketch, T)>,
-    /// The number of the first of them.
+    /// The sequence number of the oldest entry in `texts`.
     first: u64,
-    /// By place and hashes of a band the numbers of the texts that have it, ascending.
+    /// Maps a band's index and hashes to the sequence numbers of the texts with that band,
+    /// ascending.
     bands: BTreeMap<(usize, Vec<u32>), Vec<u64>>,
 }
 
@@ -90,14 +95,14 @@ impl<T> Default for KnownTexts<T> {
 }
 
 impl<T> KnownTexts<T> {
-    /// The texts that say nearly the same, in the order in which they came.
+    /// Returns the values of all near-duplicates of `sketch`, oldest first.
     pub(super) fn alike(&self, sketch: &TextSketch) -> Vec<&T> {
         let places = self.places(sketch).into_iter();
         let texts = places.filter_map(|place| self.texts.get(place));
         texts.map(|(_, known)| known).collect()
     }
 
-    /// The first of them.
+    /// Returns the value of the oldest near-duplicate of `sketch`, if any.
     pub(super) fn first_alike(&mut self, sketch: &TextSketch) -> Option<&mut T> {
         let place = *self.places(sketch).first()?;
         self.texts.get_mut(place).map(|(_, known)| known)
@@ -115,7 +120,7 @@ impl<T> KnownTexts<T> {
         places.filter(is_like).collect()
     }
 
-    /// Adds a text.
+    /// Adds a text, and evicts the oldest if the index is full.
     pub(super) fn add(&mut self, sketch: TextSketch, known: T) {
         let number = self.first + self.texts.len() as u64;
         for band in sketch.bands() {

@@ -1,4 +1,4 @@
-//! Retractions by which a curator sets claims aside, releases them or takes them back.
+//! The retraction records with which a curator quarantines, releases or rejects claims.
 
 use api_types::answer::Receipt;
 use api_types::json::submit_path;
@@ -13,26 +13,26 @@ use stemedb_client::typed::understood;
 use stemedb_client::{NodeClient, NodeReply};
 use terminal::failure::CommandFailure;
 
-/// How often a record is sent while nodes are busy or away.
+/// Retry policy for sending a record while nodes are busy or unreachable.
 const RETRIES: RetryPolicy = RetryPolicy {
     attempts_max: 10,
     wait_min: WAIT,
     wait_max: Duration::from_secs(30),
 };
 const WAIT: Duration = Duration::from_secs(1);
-/// How often a node is asked whether a record counts.
+/// Number of times that a retraction is sent before concluding that it has no effect.
 const LOOKS: u32 = 3;
 
-/// Somebody who signs, and where to.
+/// A curator's signing key, and the node that receives its records.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Curator<'a> {
     pub(super) client: &'a NodeClient,
     pub(super) key: &'a NamedKey,
-    /// The format version that is active there.
+    /// The cluster's active format version.
     pub(super) format: u16,
 }
 
-/// What is said of a claim, or of a mark.
+/// The fields of a retraction. Its target is a claim, or an earlier quarantine mark.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Mark<'a> {
     pub(super) claim: RecordId,
@@ -42,20 +42,20 @@ pub(super) struct Mark<'a> {
 }
 
 impl Curator<'_> {
-    /// Sets a claim aside.
+    /// Quarantines a claim.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if that does not count, as the key is no curator's.
+    /// [`CommandFailure::Refused`] if the record has no effect, because the key is not a curator's.
     pub(super) fn set_aside(&self, mark: &Mark<'_>) -> Result<(), CommandFailure> {
         self.retract(mark, RetractionScope::Quarantine)
     }
 
-    /// Takes a claim back, or a mark.
+    /// Retracts a claim, or a quarantine mark (which releases the claim).
     ///
     /// # Errors
     ///
-    /// As [`Curator::set_aside`].
+    /// Fails in the same cases as [`Curator::set_aside`].
     pub(super) fn take_back(&self, mark: &Mark<'_>) -> Result<(), CommandFailure> {
         self.retract(mark, RetractionScope::Subject)
     }
@@ -79,7 +79,8 @@ impl Curator<'_> {
         for attempt in 0..LOOKS {
             let receipt: Receipt = understood(self.post(&line)?.taken()?)?;
             let counts = receipt.effect.map(|effect| effect.counts);
-            // An owner may not have the claim yet, or the claim may be gone from all nodes.
+            // "No effect" can also mean that an owner does not have the claim yet, or that it was
+            // erased.
             let claim = format!("/v1/records/{}", mark.claim);
             let is_gone = || Ok::<_, CommandFailure>(self.client.get(&claim, &[])?.status == 410);
             if counts != Some(false) || is_gone()? {
@@ -96,7 +97,8 @@ impl Curator<'_> {
         )))
     }
 
-    /// Sends it again while nodes are busy or away: it is the same record.
+    /// Posts a retraction, retrying while nodes are busy or unreachable. Resending a record is
+    /// idempotent.
     fn post(&self, line: &[u8]) -> Result<NodeReply, CommandFailure> {
         let effect = [("effect", "true".to_owned())];
         let path = submit_path(RecordKind::Retraction);

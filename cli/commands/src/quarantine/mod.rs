@@ -1,5 +1,4 @@
-//! `stemedb record quarantine`: claims that a curator has set aside, until somebody has looked at
-//! them.
+//! `stemedb record quarantine`: manages claims that a curator has set aside for review.
 
 mod copies;
 mod mark;
@@ -22,9 +21,9 @@ use terminal::failure::CommandFailure;
 use terminal::text::{harmless, short};
 use watch::WatchCommand;
 
-/// The most questions that are asked for at once.
+/// Number of questions fetched per page.
 const PAGE: &str = "100";
-/// The most characters of a value that a table shows.
+/// Maximum number of characters of a value shown in the table.
 const VALUE_CHARS_MAX: usize = 80;
 
 /// Commands for claims that are set aside.
@@ -42,7 +41,7 @@ pub enum QuarantineCommand {
     Watch(WatchCommand),
 }
 
-/// Which of them.
+/// Arguments of `record quarantine list`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ListArguments {
     /// Only claims on subjects with this prefix
@@ -50,13 +49,13 @@ pub struct ListArguments {
     pub prefix: Option<String>,
 }
 
-/// Some claims.
+/// The claims to quarantine, release or reject.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ReviewedClaims {
     /// The ids of the claims
     #[arg(value_name = "CLAIM", required = true, value_parser = record_id)]
     pub claims: Vec<RecordId>,
-    /// The reason
+    /// The reason to record
     #[arg(long, default_value = "")]
     pub reason: String,
     /// The signing key, which is a curator's, and the time.
@@ -65,12 +64,12 @@ pub struct ReviewedClaims {
 }
 
 impl QuarantineCommand {
-    /// Does it.
+    /// Runs the quarantine subcommand.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the key is no curator's, a claim is not known or not set aside, or the
-    /// node does not answer.
+    /// [`CommandFailure`] if the key is not a curator's, a claim is unknown or not quarantined, or
+    /// the node does not respond.
     pub fn run(
         &self,
         (client, admin): (&NodeClient, &NodeClient),
@@ -146,7 +145,8 @@ impl ReviewedClaims {
     }
 }
 
-/// Sets a claim aside, unless it is the signer's own: by an author the mark would take it back.
+/// Quarantines a claim. Refuses the signer's own claim, since an author's mark would retract it
+/// instead.
 fn set_aside(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
     let id = claim.id;
     let subject = [("subject", claim.subject.clone())];
@@ -166,7 +166,7 @@ fn set_aside(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
     claim.curator.set_aside(&claim.mark())
 }
 
-/// Takes back every retraction that only sets the claim aside.
+/// Releases a claim by retracting all its quarantine marks.
 fn release(claim: &ReviewedClaim<'_>) -> Result<(), CommandFailure> {
     let client = claim.curator.client;
     let id = claim.id;
@@ -236,7 +236,7 @@ impl ListArguments {
         Ok(console.line(table)?)
     }
 
-    /// All claims that are set aside, page by page.
+    /// Fetches all quarantined claims, page by page.
     fn all(&self, client: &NodeClient) -> Result<Vec<Value>, CommandFailure> {
         let mut all = Vec::new();
         let mut cursor = None;
@@ -265,7 +265,7 @@ impl ListArguments {
     }
 }
 
-/// The claims of an answer that are set aside.
+/// Extracts the quarantined claims from an answer.
 fn quarantined(answer: &Value) -> Vec<Value> {
     let excluded = answer.get("excluded").and_then(Value::as_array);
     let is_aside = |excluded: &&Value| {
@@ -288,7 +288,7 @@ fn quarantined(answer: &Value) -> Vec<Value> {
     excluded.filter(is_aside).map(one).collect()
 }
 
-/// A value without the quotes of JSON.
+/// Formats a JSON value, without quotes around a string. Null becomes empty.
 fn plain(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),

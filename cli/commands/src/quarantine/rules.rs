@@ -1,4 +1,4 @@
-//! Rules that find claims odd enough for a curator to look at before they count.
+//! Heuristics that flag suspicious claims for a curator to review.
 //!
 //! Every rule errs on the side of letting a claim pass: an honest claim that is set aside has to
 //! wait for a person.
@@ -11,20 +11,22 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use unicode_segmentation::UnicodeSegmentation as _;
 
-/// How often an agent may say the same long text of different subjects.
+/// Maximum number of subjects to which one agent may give the same long text.
 const OWN_COPIES_MAX: usize = 10;
-/// From how many words on a text is one that repeats itself, if each comes four times or more.
+/// Minimum number of words for a text to count as repetitive, which it does if each word occurs
+/// four times on average.
 const REPEATED_WORDS_MIN: usize = 12;
-/// From how many letters on a text is noise, if more than half of them are the same.
+/// Minimum number of letters for a text to count as noise, which it does if one letter makes up
+/// more than half.
 const NOISE_LETTERS_MIN: usize = 12;
-/// From which confidence on a claim is bold.
+/// Minimum confidence at which a claim without a source counts as overconfident.
 const BOLD_CONFIDENCE: f64 = 0.95;
-/// The trust that everybody begins with.
+/// The initial trust of every agent.
 const TRUST_AT_START: f64 = 0.5;
-/// How many others must say something else.
+/// Minimum number of other authors who must disagree with an overconfident claim.
 const OTHERS_MIN: usize = 2;
 
-/// What programs write where they have no value.
+/// Placeholders that programs emit for a missing value.
 const NO_VALUES: [&str; 12] = [
     "undefined",
     "null",
@@ -39,7 +41,7 @@ const NO_VALUES: [&str; 12] = [
     "#div/0!",
     "lorem ipsum",
 ];
-/// How language models begin when they do not answer.
+/// Opening words of a language model's refusal.
 const NO_ANSWERS: [&str; 5] = [
     "as an ai ",
     "i'm sorry, but i can",
@@ -51,21 +53,22 @@ const NO_ANSWERS: [&str; 5] = [
 /// Why a claim is set aside.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OddClaim {
-    /// Somebody else said the same long text before, and neither names a source.
+    /// Another author stated nearly the same long text earlier, and neither claim cites a source.
     Copy,
-    /// Its author says the same long text again and again.
+    /// The author gives the same long text to many subjects.
     Flood,
-    /// It has no value, but what a program writes in its place.
+    /// The value is empty, or a placeholder such as "null".
     Empty,
-    /// It repeats itself.
+    /// The text repeats one letter or a few words.
     Noise,
-    /// It is sure, names no source, contradicts all others, and its author has no record.
+    /// The claim is highly confident, cites no source and contradicts all others, and its author
+    /// has no track record.
     Bold,
 }
 
 impl OddClaim {
-    /// The same for people. A mark is one record however often it is made, so a reason says nothing
-    /// that may be otherwise the next time.
+    /// The reason stored in the quarantine mark. It has no variable details, so that marking a
+    /// claim again gives the same record.
     pub(super) fn as_str(self) -> &'static str {
         match self {
             Self::Copy => "copies the text of another claim without a source",
@@ -79,7 +82,7 @@ impl OddClaim {
     }
 }
 
-/// A claim as a feed tells it.
+/// A claim as read from the feed.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct FedClaim {
     pub(super) id: RecordId,
@@ -87,22 +90,22 @@ pub(super) struct FedClaim {
     pub(super) authors: BTreeSet<String>,
     pub(super) subject: String,
     pub(super) predicate: String,
-    /// With its type.
+    /// The claim's value and its type, as JSON.
     pub(super) object: Value,
     pub(super) confidence: f64,
     pub(super) has_source: bool,
 }
 
-/// The rules, with what they remember.
+/// The content heuristics, with the texts that they have seen.
 #[derive(Debug, Default)]
 pub(super) struct ContentRules {
-    /// The claims with texts that came before, without their values.
+    /// Earlier claims with long texts, indexed by similarity and stored without their values.
     texts: KnownTexts<FedClaim>,
     overtaken: Option<FedClaim>,
 }
 
 impl FedClaim {
-    /// Reads a line of a feed; nothing if it is about something else.
+    /// Parses a line of the feed. `None` if it is not a claim.
     pub(super) fn read(line: &Value) -> Option<Self> {
         let record = line.get("record")?;
         let text = |name: &str| Some(record.get(name)?.as_str()?.to_owned());
@@ -121,20 +124,22 @@ impl FedClaim {
         })
     }
 
-    /// Whether it is worth asking what others say.
+    /// Whether the claim is highly confident and cites no source, and so should be compared with
+    /// other claims.
     pub(super) fn is_bold(&self) -> bool {
         self.confidence >= BOLD_CONFIDENCE && !self.has_source
     }
 
-    /// Whether at least two others speak on its question, none of them says the same, and its
-    /// author has no record. `page` is that of the time when it came, by a lens that decides.
+    /// Whether at least two other authors answer the question, none agrees with this claim, and its
+    /// author has no track record. `page` is the answer as of the claim's arrival, under a lens
+    /// that picks a winner.
     pub(super) fn stands_alone(&self, page: &QueryAnswer) -> bool {
         let Some(answer) = page.result.answers.first().and_then(Answer::decided) else {
             return false;
         };
         let authors = |claim: &Claim| BTreeSet::from_iter(claim.authors.clone());
-        // Where others stand beside the winner, the predicate has many values: the claims do not
-        // conflict.
+        // If other authors' claims stand beside the winner, the predicate is multi-valued and the
+        // claims do not conflict.
         let by = answer.winner.as_ref().map(authors).unwrap_or_default();
         if answer
             .beside
@@ -176,7 +181,8 @@ fn agents(record: &Value) -> BTreeSet<String> {
 }
 
 impl ContentRules {
-    /// Looks at the next claim of a feed.
+    /// Checks the next claim from the feed. Returns the reason to quarantine it, or `None` if it
+    /// passes.
     pub(super) fn judge(&mut self, claim: &FedClaim) -> Option<OddClaim> {
         let text = claim.object.get("value")?.as_str()?;
         if claim.object.get("type")?.as_str()? != "Text" {
@@ -210,7 +216,8 @@ impl ContentRules {
             object: Value::Null,
             ..claim.clone()
         };
-        // Nodes tell of what they took in turn: a copy may come before what it copies.
+        // The feed interleaves records from several nodes, so a copy may arrive before its
+        // original.
         let is_overtaken = |first: &&FedClaim| first.received_at > claim.received_at;
         if alike
             .first()
@@ -237,13 +244,14 @@ impl ContentRules {
         None
     }
 
-    /// The copy of the claim that was judged last, if it was taken for the first of its kind.
+    /// Takes the claim that had passed as an original, but turned out to be a copy of the claim
+    /// just judged.
     pub(super) fn take_overtaken(&mut self) -> Option<FedClaim> {
         self.overtaken.take()
     }
 }
 
-/// Whether a text is what a program writes where it has no value, or an unfilled template.
+/// Whether a text is empty, a placeholder, an unfilled template or a language model's refusal.
 fn is_empty(text: &str) -> bool {
     let text = text.trim().to_lowercase();
     let is_template = text.starts_with("{{") && text.ends_with("}}");
@@ -254,7 +262,7 @@ fn is_empty(text: &str) -> bool {
         || NO_ANSWERS.iter().any(|begin| text.starts_with(begin))
 }
 
-/// Whether a text is one letter or a few words, again and again.
+/// Whether a text mostly repeats one letter or a few words.
 fn is_noise(text: &str) -> bool {
     let lower = text.to_lowercase();
     let mut letters = 0_usize;

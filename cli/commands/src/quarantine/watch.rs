@@ -1,8 +1,8 @@
-//! `stemedb record quarantine watch`: a curator that reads incoming claims, and sets aside the odd
-//! ones.
+//! `stemedb record quarantine watch`: an automatic curator that follows the feed and quarantines
+//! suspicious claims.
 //!
-//! It keeps no file. After a start it reads the last days again and comes to the same marks, which
-//! are the same records. It leaves alone a claim that it marked before and that was then released.
+//! It stores no state. After a restart it rereads recent claims and produces identical marks. It
+//! skips claims that it has marked before, even if they were released since.
 
 use super::mark::{Curator, Mark};
 use super::rules::{ContentRules, FedClaim, OddClaim};
@@ -19,13 +19,13 @@ use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, harmless, parse_moment};
 
-/// How far back it looks unless it is told.
+/// Number of past days to scan if `--since` is not given.
 const DAYS_DEFAULT: u64 = 30;
 const DAY_MS: u64 = 24 * 3600 * 1000;
-/// The most characters of a value that a line shows.
+/// Maximum number of characters of a value shown in a line of output.
 const VALUE_CHARS_MAX: usize = 60;
 
-/// The claims to look at.
+/// Arguments of `record quarantine watch`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct WatchCommand {
     /// Also looks at claims that arrived since this time [default: 30 days ago]
@@ -43,12 +43,13 @@ pub struct WatchCommand {
 }
 
 impl WatchCommand {
-    /// Reads until there is no more, or for ever.
+    /// Checks the existing claims and then, unless `--once` is given, follows the feed
+    /// indefinitely.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if the key is no curator's; [`CommandFailure::Failed`] if no
-    /// node answers.
+    /// [`CommandFailure::Refused`] if the key is not a curator's; [`CommandFailure::Failed`] if no
+    /// node responds.
     pub(super) fn run(
         &self,
         (client, admin): (&NodeClient, &NodeClient),
@@ -103,7 +104,7 @@ impl WatchCommand {
             };
             let copy = rules.take_overtaken().map(|copy| (copy, OddClaim::Copy));
             for (claim, odd) in copy.into_iter().chain(odd.map(|odd| (claim, odd))) {
-                // The mark of an author would take the claim back.
+                // Skip the signer's own claims: an author's mark would retract the claim instead.
                 let is_own = signer.as_ref().is_some_and(|id| claim.authors.contains(id));
                 if is_own || marked.contains(&claim.id) {
                     continue;
@@ -114,7 +115,7 @@ impl WatchCommand {
                         claim: claim.id,
                         subject: &claim.subject,
                         why: odd.as_str(),
-                        // So it is one record, however often it is made.
+                        // A fixed timestamp makes repeated marks the same record.
                         timestamp: received_at.unwrap_or(console.now),
                     })?;
                 }
@@ -135,12 +136,12 @@ impl WatchCommand {
     }
 }
 
-/// The claim that a retraction takes back.
+/// The id of the claim that a retraction in the feed targets.
 fn target(line: &Value) -> Option<RecordId> {
     RecordId::from_hex(line.pointer("/record/target")?.as_str()?)
 }
 
-/// Whether all others said something else when a claim came, and its author had no record.
+/// Whether, when the claim arrived, all other authors disagreed and its author had no track record.
 fn stands_alone(client: &NodeClient, claim: &FedClaim) -> Result<bool, CommandFailure> {
     let asked = [
         ("subject", claim.subject.clone()),

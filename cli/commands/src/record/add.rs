@@ -13,15 +13,15 @@ use stemedb_client::NodeClient;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 
-/// The class of a source whose kind is not given.
+/// The default tier of a source.
 const CLASS_DEFAULT: &str = "community";
 
-/// Signs a source that claims can rest on.
+/// Signs a source that claims can cite.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SourceCommand {
-    /// Its title
+    /// The title of the source
     pub title: String,
-    /// Where it was found
+    /// The URL of the source
     #[arg(long, default_value = "")]
     pub url: String,
     /// The node to talk to; in this command --url is the address of the source
@@ -46,7 +46,7 @@ pub struct SourceCommand {
 /// Signs an epoch that claims can belong to.
 #[derive(Clone, Debug, clap::Args)]
 pub struct EpochCommand {
-    /// Its name
+    /// The name of the epoch
     pub name: String,
     /// An epoch that it supersedes; may be repeated
     #[arg(long, value_name = "ID", value_parser = record_id)]
@@ -59,12 +59,12 @@ pub struct EpochCommand {
     pub signing: SigningOptions,
 }
 
-/// Signs that two subjects name one thing.
+/// Signs an alias, which states that two subjects name the same thing.
 #[derive(Clone, Debug, clap::Args)]
 pub struct AliasCommand {
-    /// One name
+    /// The alternative name
     pub from: String,
-    /// The other
+    /// The preferred name
     pub to: String,
     /// The signing key and the time; an alias counts if a curator signs it.
     #[command(flatten)]
@@ -72,12 +72,12 @@ pub struct AliasCommand {
 }
 
 impl SourceCommand {
-    /// Signs and sends; prints the id that claims name in `--source`.
+    /// Signs and sends the source, and prints its id for use with `--source`.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if the file cannot be read; [`CommandFailure::Refused`] if a
-    /// field is, here or by the node.
+    /// [`CommandFailure::Failed`] if the content file cannot be read. [`CommandFailure::Refused`]
+    /// if a field is invalid, or the node refuses the record.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -121,11 +121,11 @@ impl SourceCommand {
 }
 
 impl EpochCommand {
-    /// Signs and sends; prints the id that claims name in `--epoch`.
+    /// Signs and sends the epoch, and prints its id for use with `--epoch`.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if a field is, here or by the node.
+    /// [`CommandFailure::Refused`] if a field is invalid, or the node refuses the record.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -158,11 +158,11 @@ impl EpochCommand {
 }
 
 impl AliasCommand {
-    /// Signs and sends.
+    /// Signs the alias and sends it to the node.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if a name is, here or by the node.
+    /// [`CommandFailure::Refused`] if a name is invalid, or the node refuses the record.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -191,7 +191,7 @@ impl AliasCommand {
     }
 }
 
-/// Makes the body, signs it and sends it where its kind is taken.
+/// Builds a record with `body`, signs it, and posts it to the endpoint for its kind.
 pub(crate) fn state(
     kind: RecordKind,
     body: impl FnOnce(Authors, Timestamp) -> Result<RecordBody, InputRefusal>,

@@ -1,5 +1,5 @@
-//! `stemedb record erase`: erases a record, or all that is said about a subject, and waits until no
-//! file holds anything of it.
+//! `stemedb record erase`: erases a record, or all records about a subject, and waits until the
+//! data is purged from every node's files.
 
 use crate::restore::time;
 use api_types::admin::{RecordErasure, SubjectErasure, SubjectErasureStatus};
@@ -15,17 +15,18 @@ use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, harmless};
 
-/// How long it waits before it asks for the progress again; half as long again each time.
+/// The initial pause between progress polls. It grows by half after each poll.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
-/// The longest of these pauses.
+/// The maximum pause between progress polls.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
-/// What only the first answer counts: later ones find less.
+/// Fields taken from the first response, because later responses no longer count the erased
+/// records.
 const FOUND: [&str; 5] = ["records", "kinds", "predicates", "ids", "learned_records"];
-/// What `--backups` does not reach.
+/// The notice on backups that `--backups` cannot rewrite.
 const NOT_REWRITTEN: &str = "not rewritten: backups of a cluster that this one was restored from, \
                              and lost records that only backups still have";
 
-/// Removes the body of a record for ever, or of all records about a subject.
+/// Permanently removes the body of a record, or of all records about a subject.
 #[derive(Clone, Debug, clap::Args)]
 pub struct EraseCommand {
     /// The id of the record
@@ -41,7 +42,7 @@ pub struct EraseCommand {
     /// Confirms the erasure, which cannot be undone
     #[arg(long)]
     pub yes: bool,
-    /// Returns once it is decided. Nodes that are down erase the record when they return
+    /// Returns once the erasure is decided. Nodes that are down erase the record when they return
     #[arg(long)]
     pub no_wait: bool,
     /// Makes every node rewrite its backups without the record; otherwise they keep it until they
@@ -51,7 +52,7 @@ pub struct EraseCommand {
 }
 
 impl EraseCommand {
-    /// Erases, through the admin listener.
+    /// Runs or previews the erasure through the admin listener.
     ///
     /// # Errors
     ///
@@ -142,13 +143,14 @@ impl EraseCommand {
     }
 }
 
-/// The answer to either kind of erasure.
+/// The response to the erasure of a record or a subject.
 #[derive(Clone)]
 struct ErasureAnswer {
-    /// As the node sent it, for `--json`.
+    /// The raw response, for `--json`.
     json: Value,
     status: String,
-    /// Of a record: only the places where it may remain, and the learned records.
+    /// The parsed response. For a single record, only the remaining locations and the number of
+    /// learned records are set.
     report: SubjectErasure,
 }
 
@@ -180,7 +182,8 @@ impl ErasureAnswer {
     }
 }
 
-/// Asks until nothing is left anywhere. Returns the last answer, with what the first one found.
+/// Repeats the request until the erasure is complete everywhere. Returns the last response, with
+/// the counts from the first.
 fn until_done(
     ask: impl Fn() -> Result<ErasureAnswer, CommandFailure>,
     console: &CommandConsole<'_>,
@@ -197,7 +200,7 @@ fn until_done(
             break;
         }
         if let records @ 1.. = answer.report.records {
-            // As long as it gets on, no node is in the way.
+            // While the count is falling, no node is blocking the erasure, so list none.
             if records < std::mem::replace(&mut records_before, records) {
                 left.clear();
                 pause = PAUSE_MIN;
@@ -207,7 +210,7 @@ fn until_done(
         if left != reported {
             match &bar {
                 Some(bar) => bar.set_message(left.join("; ")),
-                // Purging takes a moment on every node: that is no news.
+                // Purging always takes a moment, so report it only once it is slow.
                 None if pause < PAUSE_MAX && answer.report.still_at.is_empty() => left.clear(),
                 None => left.iter().for_each(|line| console.note(line)),
             }
@@ -270,7 +273,7 @@ fn show_preview(
     console.line("Nothing was erased. To erase these records permanently, use --yes.")
 }
 
-/// Where a record may still be, a line each for nodes, their files and their backups.
+/// Lists where the erased data may remain: one line each for nodes, their files and their backups.
 fn left_at(answer: &SubjectErasure) -> Vec<String> {
     let places = [
         (&answer.still_at, "on"),
@@ -283,7 +286,8 @@ fn left_at(answer: &SubjectErasure) -> Vec<String> {
     lines.collect()
 }
 
-/// What no waiting changes.
+/// Warnings that waiting will not clear: traces on nodes of an earlier release, and damaged
+/// records.
 fn remarks(answer: &SubjectErasure) -> Vec<String> {
     let earlier = listed(&answer.not_purged_at).map(|nodes| {
         format!(
@@ -296,7 +300,7 @@ fn remarks(answer: &SubjectErasure) -> Vec<String> {
     earlier.into_iter().chain(unreadable).collect()
 }
 
-/// The names on one line, unless there are none.
+/// Joins names with commas. `None` if there are none.
 fn listed(names: &[String]) -> Option<String> {
     (!names.is_empty()).then(|| harmless(&names.join(", ")))
 }

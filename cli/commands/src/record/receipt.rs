@@ -49,7 +49,7 @@ pub(crate) fn verify(receipt: &Value) -> (VerifyReport, Vec<String>) {
             continue;
         };
         let node = proof.node.to_string();
-        // A signature that was copied is no second disk.
+        // Count each node once: a repeated signature does not prove a second copy.
         if !signers.contains(&node) {
             signatures += 1;
             signers.push(node);

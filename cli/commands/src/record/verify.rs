@@ -8,7 +8,7 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::grouped;
 
-/// How many digits of a node's key are its id.
+/// Number of leading hex digits of a node's public key that form its id.
 const NODE_ID_DIGITS: usize = 16;
 
 /// Checks a data folder that no node has open, or backups.
@@ -21,13 +21,13 @@ pub struct VerifyCommand {
     /// --receipt`
     #[arg(long, value_name = "FILE", conflicts_with = "backup")]
     pub bundle: Option<PathBuf>,
-    /// The settings of the node that the folder belongs to; `--data-dir` is enough for most
+    /// The settings of the node that the folder belongs to; `--data-dir` is usually enough
     #[command(flatten)]
     pub flags: GivenFlags,
 }
 
 impl VerifyCommand {
-    /// Loads settings, has `check` read everything they point to, and prints what it found.
+    /// Verifies the data folder, the backups or the bundle, and prints the report.
     ///
     /// # Errors
     ///

@@ -11,7 +11,7 @@ use stemedb_client::NodeClient;
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 
-/// Signs a verdict on a claim.
+/// Signs a vote on a claim.
 #[derive(Clone, Debug, clap::Args)]
 pub struct VoteCommand {
     /// The id of the claim
@@ -29,12 +29,12 @@ pub struct VoteCommand {
 }
 
 impl VoteCommand {
-    /// Signs and sends.
+    /// Signs the vote and sends it to the node.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if the weight is, or if the node does not know the claim and no
-    /// subject is given.
+    /// [`CommandFailure::Refused`] if the weight is out of range, or if the node does not know the
+    /// claim and no subject is given.
     pub fn run(
         &self,
         client: &NodeClient,

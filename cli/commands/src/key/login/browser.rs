@@ -1,5 +1,5 @@
-//! A login in a browser: the authorization code flow of OAuth 2.0 with PKCE, and a page on this
-//! machine to which the issuer sends the person back (RFC 8252).
+//! Browser login: the OAuth 2.0 authorization code flow with PKCE and a loopback redirect (RFC
+//! 8252).
 
 use super::issuer::{IssuerSession, random};
 use api_types::access::LoginTokens;
@@ -17,26 +17,26 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
-/// How long a person may take.
+/// Timeout for the user to complete the login.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long a browser may take to send one request.
 const REQUEST_WITHIN: Duration = Duration::from_secs(5);
 /// The longest first line of a request, in bytes.
 const LINE_BYTES_MAX: u64 = 16 * 1024;
-/// Where the browser is sent back to if no redirect URI is registered: any port.
+/// The redirect URI to use if none is registered: the loopback address, on any free port.
 const ANY_PORT: &str = "http://127.0.0.1/";
 
-/// What the browser brings back, by name.
+/// The query parameters of the issuer's redirect.
 type BroughtBack = BTreeMap<String, String>;
 
-/// Has the person log in, and returns the tokens that the issuer gives for that.
+/// Runs the browser login, and returns the issuer's tokens.
 pub(crate) fn log_in(
     issuer: &IssuerSession,
     opens_browser: bool,
     console: &mut CommandConsole<'_>,
 ) -> Result<LoginTokens, CommandFailure> {
     let (listener, back) = listen(issuer.redirect_uris())?;
-    // They tie the answers to this login: no other party knows them.
+    // The random state and nonce tie the responses to this login.
     let state = random()?;
     let own_nonce = random()?;
     let address = issuer.authorization_url(&[
@@ -96,7 +96,7 @@ fn listen(registered: &[String]) -> Result<(TcpListener, String), CommandFailure
 
 fn wait_for_browser(listener: TcpListener, state: String) -> Result<BroughtBack, CommandFailure> {
     let (sender, receiver) = mpsc::sync_channel(1);
-    // It ends with the process, if no browser connects.
+    // If no browser connects, this thread runs until the process exits.
     let waits = std::thread::Builder::new().name("browser".to_owned());
     let answered = waits.spawn(move || {
         let mut browsers = listener.incoming().flatten();
@@ -112,15 +112,15 @@ fn wait_for_browser(listener: TcpListener, state: String) -> Result<BroughtBack,
     })
 }
 
-/// What ties a token to the login that it was asked for in. Whether it is genuine the node finds
-/// out.
+/// Extracts the `nonce` claim from an ID token. The signature is left for the node to verify.
 fn nonce(token: &str) -> Option<String> {
     let claims = BASE64.decode(token.split('.').nth(1)?).ok()?;
     let claims: Value = serde_json::from_slice(&claims).ok()?;
     Some(claims.get("nonce")?.as_str()?.to_owned())
 }
 
-/// Answers a browser; nothing if it brings no answer to this login.
+/// Serves one browser request, and returns its query parameters. `None` if its `state` is not this
+/// login's.
 fn answer(browser: TcpStream, state: &str) -> std::io::Result<Option<BroughtBack>> {
     browser.set_read_timeout(Some(REQUEST_WITHIN))?;
     let mut line = String::new();
@@ -147,7 +147,7 @@ fn answer(browser: TcpStream, state: &str) -> std::io::Result<Option<BroughtBack
     Ok(Some(brought).filter(|_| is_ours))
 }
 
-/// Whether a browser was asked to open an address. A missing browser is not reported as an error.
+/// Tries to open `address` in a browser, and returns whether the launcher started.
 fn open(address: &str) -> bool {
     let program = if cfg!(target_os = "macos") {
         "open"

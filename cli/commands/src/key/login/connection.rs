@@ -1,4 +1,4 @@
-//! Requests to an issuer. Unlike a node, it may be behind a proxy.
+//! HTTP requests to a login issuer. Unlike requests to a node, they may go through a proxy.
 
 use super::issuer::IssuerAnswer;
 use host::outside::{AuthorityBundle, OutsideVariables, ProxyRule};
@@ -14,19 +14,20 @@ use url::Url;
 const ANSWER_WITHIN: Duration = Duration::from_secs(30);
 const ANSWER_BYTES_MAX: usize = 1 << 20;
 
-/// A client that waits for each answer.
+/// A blocking HTTP client for the login issuer.
 pub(super) struct IssuerConnection {
     http: Client,
     runtime: Runtime,
 }
 
 impl IssuerConnection {
-    /// It trusts the `authorities` of the cluster besides those of the system.
+    /// Creates a client that trusts the CA certificates in `authorities` as well as the system's.
     pub(super) fn new(authorities: Option<&Path>) -> Result<Self, CommandFailure> {
         let failed = |error: &dyn Error| CommandFailure::of("cannot ask the issuer", error);
         let http = AuthorityBundle::read("--ca", authorities).and_then(|authorities| {
             ProxyRule::of(&OutsideVariables::of_process()).client(&authorities, |client| {
-                // The runtime stands still between requests, and would miss a closed connection.
+                // Keep no idle connections: the runtime does not run between requests, and would
+                // not notice that one was closed.
                 let client = client.pool_max_idle_per_host(0);
                 client.timeout(ANSWER_WITHIN).redirect(Policy::none())
             })
@@ -38,7 +39,7 @@ impl IssuerConnection {
         })
     }
 
-    /// Posts the form, or gets `url` if there is none.
+    /// Sends a POST with `form` to `url`, or a GET if `form` is `None`.
     pub(super) fn ask(
         &self,
         url: Url,

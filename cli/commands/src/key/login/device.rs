@@ -10,18 +10,18 @@ use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
 const GRANT: &str = "urn:ietf:params:oauth:grant-type:device_code";
-/// The seconds between two questions if the issuer names none, and what each `slow_down` adds.
+/// The default polling interval in seconds, and its increase after each `slow_down`.
 const INTERVAL_S: u64 = 5;
-/// How long a person may take at most, in seconds.
+/// Maximum time for the user to complete the login, in seconds.
 const WAIT_S_MAX: u64 = 1800;
 
-/// Shows the person a code, and returns the tokens that the issuer gives once they have entered it.
+/// Shows the user a code, and returns the issuer's tokens once the code has been entered.
 pub(crate) fn log_in(
     issuer: &IssuerSession,
     console: &mut CommandConsole<'_>,
 ) -> Result<LoginTokens, CommandFailure> {
     let begun = issuer.ask_for_device_code()?;
-    // The last name is Google's.
+    // Google uses the non-standard `verification_url`.
     let names = [
         "verification_uri_complete",
         "verification_uri",
@@ -45,7 +45,7 @@ pub(crate) fn log_in(
     poll(&begun, wait, || issuer.exchange(&grant))
 }
 
-/// Asks for the tokens at the pace that the issuer wants, until the code expires.
+/// Polls for the tokens at the issuer's interval, until the code expires.
 fn poll(
     begun: &IssuerAnswer,
     mut wait: impl FnMut(u64),

@@ -1,5 +1,5 @@
-//! An `OpenID` Connect issuer as `stemedb key login` sees it: where its endpoints are, and the
-//! tokens that it gives. Whether they are genuine the node finds out.
+//! The `OpenID` Connect client of `stemedb key login`: endpoint discovery and token requests. The
+//! node verifies the tokens.
 
 use super::connection::IssuerConnection;
 use api_types::access::{LoginTokens, TokenIssuer};
@@ -14,12 +14,13 @@ use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 use url::Url;
 
-/// What is asked for unless the node names other scopes: who it is.
+/// The scopes that identify the user. They are requested unless the node configures others.
 const SCOPES: [&str; 2] = ["profile", "email"];
-/// What is asked for besides, where it is known: some issuers do not say it by themselves.
+/// An extra default scope, requested if the issuer supports it. Some issuers omit the user's groups
+/// without it.
 const GROUPS: &str = "groups";
 
-/// What an issuer says of itself.
+/// The issuer's discovery document.
 #[derive(Debug, Deserialize)]
 struct IssuerDescription {
     authorization_endpoint: String,
@@ -34,11 +35,11 @@ pub(crate) struct IssuerSession {
     client: TokenIssuer,
     about: IssuerDescription,
     connection: IssuerConnection,
-    /// Ties the tokens to this login (PKCE, RFC 7636): no other party knows it.
+    /// The secret PKCE code verifier (RFC 7636), which ties the tokens to this login.
     verifier: String,
 }
 
-/// The answer of an issuer to a form.
+/// An issuer's HTTP response: the status and the JSON body.
 #[derive(Debug)]
 pub(crate) struct IssuerAnswer {
     pub(crate) status: u16,
@@ -46,7 +47,7 @@ pub(crate) struct IssuerAnswer {
 }
 
 impl IssuerSession {
-    /// Asks the issuer where its endpoints are.
+    /// Starts a login by fetching the issuer's discovery document.
     pub(crate) fn begin(
         client: TokenIssuer,
         authorities: Option<&Path>,
@@ -68,17 +69,17 @@ impl IssuerSession {
         })
     }
 
-    /// The redirect URIs that are registered for commands.
+    /// The redirect URIs registered for the command-line client.
     pub(crate) fn redirect_uris(&self) -> &[String] {
         &self.client.redirect_uris
     }
 
-    /// Whether people can log in on another device.
+    /// Whether the issuer supports the device flow.
     pub(crate) fn has_device_flow(&self) -> bool {
         self.about.device_authorization_endpoint.is_some()
     }
 
-    /// The address at which a person logs in, with these parameters besides.
+    /// Builds the URL of the login page, with `more` as additional parameters.
     pub(crate) fn authorization_url(&self, more: &[(&str, &str)]) -> Result<Url, CommandFailure> {
         let mut address = parse(&self.about.authorization_endpoint)?;
         address
@@ -89,7 +90,7 @@ impl IssuerSession {
         Ok(address)
     }
 
-    /// Asks for a code that the person enters on another device.
+    /// Requests a code that the user enters on another device.
     pub(crate) fn ask_for_device_code(&self) -> Result<IssuerAnswer, CommandFailure> {
         let Some(endpoint) = &self.about.device_authorization_endpoint else {
             return Err(CommandFailure::Refused(format!(
@@ -104,13 +105,13 @@ impl IssuerSession {
         self.post(endpoint, &request)
     }
 
-    /// Asks for the tokens of a grant.
+    /// Exchanges a grant for tokens.
     pub(crate) fn exchange(&self, grant: &[(&str, &str)]) -> Result<IssuerAnswer, CommandFailure> {
         let proof = [("code_verifier", self.verifier.as_str())];
         self.post(&self.about.token_endpoint, &[grant, &proof].concat())
     }
 
-    /// What both flows ask for.
+    /// The scope and PKCE parameters that the browser flow and the device flow both send.
     fn request(&self) -> [(&'static str, String); 3] {
         let has_groups = self.about.scopes_supported.iter().any(|one| one == GROUPS);
         let mut scopes: Vec<_> = self.client.scopes.iter().map(String::as_str).collect();
@@ -147,7 +148,7 @@ impl IssuerAnswer {
         self.fields.get(name)?.as_str()
     }
 
-    /// The tokens in it.
+    /// Extracts the ID token and any access token from the response.
     pub(crate) fn tokens(&self) -> Result<LoginTokens, CommandFailure> {
         let id_token = self
             .text("id_token")
@@ -158,7 +159,7 @@ impl IssuerAnswer {
         })
     }
 
-    /// Why it does not have what was asked for.
+    /// Builds the error for a response that lacks `what`, with the issuer's reason.
     pub(crate) fn lacks(&self, what: &str) -> CommandFailure {
         let why = self.text("error_description").or(self.text("error"));
         let why = why.map_or_else(|| format!("status {}", self.status), harmless);
@@ -166,7 +167,7 @@ impl IssuerAnswer {
     }
 }
 
-/// 64 unguessable characters.
+/// Generates 64 cryptographically random hex digits.
 pub(crate) fn random() -> Result<String, CommandFailure> {
     let mut bytes = [0; 32];
     getrandom::fill(&mut bytes)

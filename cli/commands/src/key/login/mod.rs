@@ -1,8 +1,8 @@
-//! `stemedb key login` and `stemedb key logout`: a person gets an access key for some hours, since
-//! an issuer vouches for them.
+//! `stemedb key login` and `stemedb key logout`: exchanges an issuer's token for an access key that
+//! lasts some hours.
 //!
-//! The key is kept beside the secret keys of agents, for the hosts that the person logged in to,
-//! and sent to no other.
+//! The access key is stored in the key folder, and is sent only to the hosts that the user logged
+//! in to.
 
 mod browser;
 mod connection;
@@ -24,10 +24,10 @@ use stemedb_client::{AccessKey, NodeClient};
 use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 
-/// Below the folder of keys.
+/// The subfolder of the key folder in which logins are stored.
 const FOLDER: &str = "logins";
 
-/// Gets a key for you.
+/// Logs in and stores a temporary access key.
 #[derive(Clone, Debug, clap::Args)]
 pub struct LoginCommand {
     /// Prints the URL instead of opening a browser
@@ -42,31 +42,31 @@ pub struct LoginCommand {
     pub token: Option<PathBuf>,
 }
 
-/// A login, as it is kept.
+/// A stored login: the access key and its expiry.
 #[derive(Debug, Deserialize, Serialize)]
 struct KeptLogin {
     token: String,
-    /// In milliseconds since the Unix epoch.
+    /// Expiry time in milliseconds since the Unix epoch.
     expires_at: u64,
 }
 
-/// Which hosts a login is for.
+/// The hosts to which a login applies, and the folder in which it is stored.
 #[derive(Clone, Copy, Debug)]
 pub struct LoginPlace<'a> {
-    /// Where clients are answered.
+    /// A client of the node's client listener.
     pub client: &'a NodeClient,
-    /// Where operators are.
+    /// A client of the node's admin listener.
     pub admin: &'a NodeClient,
-    /// Where keys are kept.
+    /// The key folder.
     pub keys: &'a Path,
 }
 
 impl LoginCommand {
-    /// Has the person log in at the issuer, and keeps the key that the cluster gives for that.
+    /// Logs the user in at the issuer, exchanges the tokens for an access key, and stores that key.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if the cluster has no issuer, or grants the person nothing;
+    /// [`CommandFailure::Refused`] if the cluster has no issuer, or grants the user no rights.
     /// [`CommandFailure::Failed`] if the login times out.
     pub fn run(
         &self,
@@ -119,7 +119,7 @@ impl LoginCommand {
 }
 
 impl<'a> LoginPlace<'a> {
-    /// The place with these listeners and this folder of keys.
+    /// Bundles the clients of both listeners with the key folder.
     pub fn new(client: &'a NodeClient, admin: &'a NodeClient, keys: &'a Path) -> Self {
         Self {
             client,
@@ -128,8 +128,8 @@ impl<'a> LoginPlace<'a> {
         }
     }
 
-    /// For the host of clients, and for that of operators unless it is only this machine, where
-    /// nodes of other clusters may be.
+    /// The login files for the client host and the admin host. A local admin host is left out if
+    /// the client host is remote, since it may belong to another cluster.
     fn files(&self) -> BTreeSet<PathBuf> {
         let client = self.client.address();
         let admin = self.admin.address();
@@ -139,7 +139,7 @@ impl<'a> LoginPlace<'a> {
         files.filter_map(|url| file(self.keys, url)).collect()
     }
 
-    /// Ends the key and forgets it.
+    /// Revokes the login's access key, and deletes its files.
     ///
     /// # Errors
     ///
@@ -153,7 +153,7 @@ impl<'a> LoginPlace<'a> {
         };
         let client = self.client.clone().with_key(Some(key));
         let reply = client.post("/v1/logout", &[], "application/json", b"{}")?;
-        // A key that has ended needs no end.
+        // A 401 means that the key is already invalid, so there is nothing to revoke.
         if !reply.is_success() && reply.status != 401 {
             return Err(reply.refusal().into());
         }
@@ -164,8 +164,8 @@ impl<'a> LoginPlace<'a> {
     }
 }
 
-/// Exchanges tokens for a key. A node of an earlier release takes the ID token alone, and an
-/// operator logs in there to upgrade it.
+/// Exchanges tokens for an access key. Retries with only the ID token if the node's release rejects
+/// access tokens, since operators must log in to upgrade it.
 fn buy_key(client: &NodeClient, mut tokens: LoginTokens) -> Result<Value, CommandFailure> {
     if tokens.access_token.is_some() {
         let body = json!(tokens).to_string();
@@ -178,7 +178,7 @@ fn buy_key(client: &NodeClient, mut tokens: LoginTokens) -> Result<Value, Comman
     Ok(post(client, "/v1/login", &tokens)?)
 }
 
-/// The key with which somebody is logged in at the host of a URL.
+/// The stored login key for the host of `url`. `None` if there is none, or it has expired.
 pub(crate) fn kept(keys: &Path, url: &str) -> Option<AccessKey> {
     let text = text_input::read(&file(keys, url)?).ok()?;
     let login: KeptLogin = serde_json::from_str(&text).ok()?;

@@ -1,7 +1,7 @@
-//! `stemedb record export`: writes every record of one node as a signed envelope, one a line. In a
-//! cluster that is the node's share.
+//! `stemedb record export`: writes every record of one node as a signed envelope, one per line. In
+//! a cluster, that is only the node's share.
 //!
-//! The export holds the signed bytes unchanged, so `stemedb import` takes it on any node.
+//! The signed bytes are exported unchanged, so `stemedb import` can load them into any node.
 
 mod part;
 
@@ -25,7 +25,7 @@ pub struct ExportCommand {
     /// Skips records that are damaged on the node's disk instead of failing
     #[arg(long)]
     pub skip_damaged: bool,
-    /// Which part of the records.
+    /// Filters that select the records to export.
     #[command(flatten)]
     part: ExportPart,
 }
@@ -35,7 +35,7 @@ impl ExportCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node does not answer to the end, or the output cannot be written.
+    /// [`CommandFailure`] if the node's response is incomplete, or the output cannot be written.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -62,13 +62,12 @@ impl ExportCommand {
     }
 }
 
-/// Names of what the command writes to anyway.
+/// Values of `--out` that mean standard output.
 const STANDARD_OUTPUT: [&str; 2] = ["-", "/dev/stdout"];
-/// What an export may be read by, unless there is a file that is replaced: everybody, as far as the
-/// process lets them.
+/// Permissions of a new export file, before the umask. A replaced file keeps its permissions.
 const MODE: u32 = 0o666;
 
-/// Writes them to a file that appears when it is whole. Returns how many there are.
+/// Writes the export to a file that appears only when complete. Returns the number of records.
 fn to_file(
     path: &Path,
     write: impl FnOnce(&mut dyn Write) -> Result<u64, CommandFailure>,
@@ -91,13 +90,13 @@ fn to_file(
     Ok(records)
 }
 
-/// Said when the node did not come to the end.
+/// The error message for an export stream that ends early.
 const BROKEN_OFF: &str = "the export was interrupted; the output is incomplete. If records are \
     damaged on the node's disk (its log and `stemedb record verify` say so), --skip-damaged \
     exports the others";
 
-/// Copies, telling a node that breaks off from an output that cannot be written. Returns how many
-/// records there were.
+/// Copies the export stream to `out`, reporting read and write errors differently. Returns the
+/// number of records.
 fn copy(mut envelopes: impl Read, out: &mut dyn Write) -> Result<u64, CommandFailure> {
     let mut buffer = vec![0; 64 * 1024];
     let mut last = b'\n';

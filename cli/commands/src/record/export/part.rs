@@ -1,4 +1,4 @@
-//! A part of an export: some claims, with all that decides whether they count.
+//! Filtered exports: the selected claims, plus the records that decide whether they count.
 
 use super::BROKEN_OFF;
 use answers::record_name::{RecordName, whole_id};
@@ -12,7 +12,7 @@ use std::io::{BufRead as _, BufReader, Read, Write};
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 
-/// A part of all records. Sources, epochs, editions and rules of its claims come with it, and so do
+/// Filters for an export. The selected claims come with their sources, epochs, editions, rules,
 /// retractions and votes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, clap::Args)]
 pub(crate) struct ExportPart {
@@ -34,7 +34,7 @@ fn id(text: &str) -> Result<String, String> {
     RecordName::parse(text).map(|_| text.to_owned())
 }
 
-/// The fields of a record that say whether it belongs to a part.
+/// The fields of a record that export filters look at.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct ExportedRecord {
@@ -54,8 +54,8 @@ impl ExportPart {
         *self == Self::default()
     }
 
-    /// Writes the part, and returns how many records it has. It reads `envelopes` three times,
-    /// since an edition or a retraction may stand before its claims.
+    /// Writes the selected records, and returns their number. Reads `envelopes` three times, since
+    /// an edition or a retraction may precede its claims.
     pub(crate) fn copy<R: Read>(
         &self,
         client: &NodeClient,
@@ -106,7 +106,8 @@ impl ExportPart {
         Ok(written.len() as u64)
     }
 
-    /// The same part with whole ids and composed letters.
+    /// Normalises the filters to match signed records: expands id prefixes, and converts text to
+    /// NFC.
     fn as_signed(&self, client: &NodeClient) -> Result<Self, CommandFailure> {
         let whole = |kind, id: &Option<String>| {
             let id = id.as_deref().map(|id| whole_id(client, kind, id));
@@ -120,7 +121,7 @@ impl ExportPart {
         })
     }
 
-    /// Whether an edition or a rule may apply to its subjects.
+    /// Whether the prefix of an edition or a rule overlaps the export's prefix.
     fn meets_prefix_of(&self, record: &ExportedRecord) -> bool {
         let prefix = self.prefix.as_deref().unwrap_or_default();
         prefix.starts_with(&record.prefix) || record.prefix.starts_with(prefix)
@@ -142,7 +143,7 @@ impl ExportPart {
     }
 }
 
-/// Each line, with its fields.
+/// Yields each line of the export stream, with its parsed fields.
 fn records(
     envelopes: impl Read,
 ) -> impl Iterator<Item = Result<(String, ExportedRecord), CommandFailure>> {
