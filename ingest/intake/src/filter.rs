@@ -1,4 +1,4 @@
-//! Conditions that choose rows: `Type=Country/Area`, `Year>=2000`, `Name!=*total*`.
+//! Conditions that filter rows: `Type=Country/Area`, `Year>=2000`, `Name!=*total*`.
 
 use crate::mapping::MappingFault;
 use crate::pattern::matches;
@@ -22,7 +22,8 @@ const OPERATORS: [(&str, FilterTest); 7] = [
 /// All conditions on the rows of a table.
 #[derive(Clone, Debug)]
 pub(crate) struct RowFilter {
-    /// A row must meet one condition of each group. Those with `=` on one column are one group.
+    /// A row must meet one condition of each group. All `=` conditions on one column form one
+    /// group.
     groups: Vec<Vec<RowCondition>>,
     style: CellStyle,
 }
@@ -43,7 +44,7 @@ enum FilterTest {
 }
 
 impl RowFilter {
-    /// Reads conditions on a table with these columns, whose names may have operators in them.
+    /// Parses the conditions against `columns`, since a column name may itself contain an operator.
     pub(crate) fn new(
         conditions: &[String],
         columns: &[Arc<str>],
@@ -64,7 +65,7 @@ impl RowFilter {
         Ok(Self { groups, style })
     }
 
-    /// Whether a row is chosen.
+    /// Whether a row passes the filter.
     pub(crate) fn keeps(&self, row: &Row) -> bool {
         let is_met = |condition: &RowCondition| condition.is_met(row, self.style);
         self.groups.iter().all(|group| group.iter().any(is_met))
@@ -91,7 +92,7 @@ impl RowCondition {
         };
         let known = readings.find(|(name, ..)| columns.iter().any(|column| &**column == *name));
         let (column, test, operand) = known.ok_or(MappingFault::NoColumn(first.to_owned()))?;
-        // People type a number for a command with a point, whatever the table has.
+        // On the command line, people type a decimal point, whichever mark the table uses.
         let typed = CellStyle {
             decimal_comma: Some(false),
             ..style
@@ -123,8 +124,8 @@ impl RowCondition {
         }
     }
 
-    /// How a cell that is no number compares: as a period, or as a text with a text. A period
-    /// inside the operand's is equal to it. Nothing for an empty cell, or a mark among numbers.
+    /// Compares a non-numeric cell with the operand, as periods or as texts. A period that starts
+    /// within the operand's counts as equal. `None` if the cell is empty or not comparable.
     fn order_of(&self, text: &str, style: CellStyle) -> Option<Ordering> {
         let style = PeriodStyle {
             order: style.order,

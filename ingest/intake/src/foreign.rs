@@ -1,4 +1,4 @@
-//! Files that are not tables, or not in a format that is read: each is refused by its name.
+//! Recognises unsupported file formats, so that the error can name the format.
 
 use crate::table::TableError;
 use crate::xml::XmlName;
@@ -10,7 +10,7 @@ const UNPACK: &str = "which cannot be imported: unpack it first, or use zip or g
 const SAVE_AS_XLSX: &str = "which cannot be imported: save it as xlsx or ods";
 const SAVE_AS_UTF_8: &str = "which cannot be imported: save it as UTF-8";
 
-/// Where a format has which bytes, what it is called, and what follows from that.
+/// Magic bytes of unsupported formats: offset, bytes, format name and advice.
 const SIGNATURES: [(usize, &[u8], &str, &str); 42] = [
     (0, b"%PDF-", "a PDF document", EXPORT),
     (0, b"%!PS", "a PostScript document", NO_TABLE),
@@ -61,7 +61,7 @@ const SIGNATURES: [(usize, &[u8], &str, &str); 42] = [
     (0, b"\0\0\xfe\xff", "text in UTF-32", SAVE_AS_UTF_8),
 ];
 
-/// Refuses a file by its first bytes.
+/// Refuses a file whose magic bytes show an unsupported format.
 pub(crate) fn refuse_by_signature(head: &[u8]) -> Result<(), TableError> {
     let found = SIGNATURES.iter().find(|(at, bytes, ..)| {
         // A table may begin with MZ, the code of Mozambique.
@@ -74,8 +74,8 @@ pub(crate) fn refuse_by_signature(head: &[u8]) -> Result<(), TableError> {
     found.map_or(Ok(()), |(.., name, advice)| Err(refusal(name, advice)))
 }
 
-/// Whether more than one byte in fifty is a control character that no text has. Of random bytes it
-/// is one in eleven.
+/// Whether more than one byte in fifty is a control character that text never has. In random data,
+/// one in eleven is.
 pub(crate) fn is_binary(head: &[u8]) -> bool {
     let controls = head.iter().filter(|byte| matches!(byte, 0..=8 | 14..=26));
     controls.count() > 2.max(head.len() / 50)
@@ -85,7 +85,7 @@ pub(crate) fn binary() -> TableError {
     refusal("binary data of an unknown format", NO_TABLE)
 }
 
-/// Refuses a zip archive that is a document, but no workbook.
+/// Refuses zip-based documents that are not workbooks, such as DOCX.
 pub(crate) fn refuse_zipped(file: &[u8]) -> Result<(), TableError> {
     const PARTS: [(&str, &str); 4] = [
         ("word/document.xml", "a Word document (docx)"),

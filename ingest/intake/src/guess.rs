@@ -30,7 +30,7 @@ const PREDICATES: [&str; 11] = [
 pub(crate) const VALUES: [&str; 4] = ["value", "object", "observation", "obs value"];
 const SOURCES: [&str; 5] = ["source", "reference", "citation", "origin", "publisher"];
 const DATES: [&str; 5] = ["date", "published", "as of", "updated", "timestamp"];
-/// Columns that always give the time that a row is about.
+/// Column names that always give the period that a row is about.
 const PERIODS: [&str; 5] = [
     "time period",
     "period",
@@ -38,14 +38,15 @@ const PERIODS: [&str; 5] = [
     "ref date",
     "reference year",
 ];
-/// Columns that give it in a series. Elsewhere they are properties, like the year of a film.
+/// Column names that give a row's period only in a time series. Elsewhere they are predicates, like
+/// the year of a film.
 const YEARS: [&str; 11] = [
     "year", "years", "year(s)", "yr", "jahr", "année", "año", "quarter", "month", "time", "date",
 ];
-/// Columns that make a table with titles a bibliography.
+/// Column names that, together with a title column, identify a bibliography.
 const CITATIONS: [&str; 5] = ["author", "authors", "journal", "booktitle", "doi"];
 const UNITS: [&str; 5] = ["unit", "units", "unit of measure", "unit measure", "uom"];
-/// Words for what statistics are kept about.
+/// Words in the names of geographic columns, the usual subjects of statistics.
 const PLACES: [&str; 12] = [
     "country",
     "countries",
@@ -60,22 +61,22 @@ const PLACES: [&str; 12] = [
     "location",
     "entity",
 ];
-/// Words for columns whose numbers name something.
+/// Words in the names of columns whose numbers are identifiers.
 const IDENTIFIERS: [&str; 8] = ["id", "no", "nr", "number", "code", "zip", "isbn", "sku"];
-/// Columns named by other numbers of four digits are wavelengths or sizes.
+/// Plausible years in column names. Other four-digit names are likely wavelengths or sizes.
 const COLUMN_YEARS: RangeInclusive<i16> = 1500..=2200;
 
-/// Of a wider table only so many columns are examined cell by cell.
+/// Maximum columns examined cell by cell when guessing.
 pub(crate) const COLUMNS_EXAMINED_MAX: usize = 500;
 
-/// A first column without a name.
+/// The name generated for a first column with an empty header.
 pub(crate) const UNNAMED: &str = "column 1";
 
 impl Mapping {
-    /// What a table seems to mean; `file` is what its file is called, without the ending.
+    /// Guesses a table's mapping. `file` is the file name without its extension.
     ///
-    /// A person may correct it, before [`Mapping::guess_period`], [`Mapping::guess_measure`] and
-    /// [`Mapping::name_columns`] complete it.
+    /// The user may correct the guess before [`Mapping::guess_period`], [`Mapping::guess_measure`]
+    /// and [`Mapping::name_columns`] complete it.
     pub fn guess(table: &Table, file: &str) -> Self {
         let column = |names| find(table, names).and_then(Template::of_column);
         let long = column(&PREDICATES).zip(find(table, &VALUES));
@@ -107,7 +108,7 @@ impl Mapping {
         mapping
     }
 
-    /// Finds the time that the values are about, unless the mapping says where it is.
+    /// Guesses whether periods are in the column names or the rows, unless `period` is already set.
     pub fn guess_period(&mut self, table: &Table) {
         if self.period.is_some() || table.has_claims() {
             return;
@@ -119,7 +120,7 @@ impl Mapping {
         self.period = of_columns.or_else(of_rows);
     }
 
-    /// Finds the predicate of columns that only name a period, and the columns with units.
+    /// Guesses the predicate for columns named only by a period, and which columns hold units.
     pub fn guess_measure(&mut self, table: &Table, file: &str) {
         if table.has_claims() {
             return;
@@ -133,7 +134,7 @@ impl Mapping {
         if !has_bare_periods && self.predicate.is_some() && self.value.is_none() {
             self.value = self.spare(table, &VALUES).map(str::to_owned);
         }
-        // Beside several columns of numbers, a unit may as well be a part of a company.
+        // With several numeric columns, a `unit` column could just as well mean a business unit.
         let numeric = free
             .iter()
             .take(COLUMNS_EXAMINED_MAX)
@@ -153,7 +154,7 @@ impl Mapping {
                 None => self.unit = self.unit.take().or(named),
             }
         }
-        // `dose_unit` beside `dose`.
+        // Pair a column like `dose_unit` with its value column, `dose`.
         for column in table
             .columns
             .iter()
@@ -175,7 +176,7 @@ impl Mapping {
         }
     }
 
-    /// Whether nothing is said of a column yet.
+    /// Whether the mapping does not mention this column yet.
     pub(crate) fn is_spare(&self, column: &str) -> bool {
         let has_rule =
             self.columns.contains_key(column) || self.only.iter().any(|one| one == column);
@@ -219,7 +220,8 @@ impl Mapping {
                 .filter_map(|row| template.fill(row))
                 .collect();
             let mut texts: Vec<_> = texts.iter().map(String::as_str).collect();
-            // Long series begin thousands of years earlier.
+            // Historical series may start thousands of years before `COLUMN_YEARS`; ignore those
+            // rows.
             if PeriodStyle::of(&texts, None).has_early_years {
                 let is_early = |year: i32| year < i32::from(*COLUMN_YEARS.start());
                 texts.retain(|text| !text.parse().is_ok_and(is_early));
@@ -228,7 +230,7 @@ impl Mapping {
                 .iter()
                 .filter_map(|text| period(text, PeriodStyle::default()));
             let read = read.filter(|period| COLUMN_YEARS.contains(&period.start.year()));
-            // A row of totals or a footer may have something else.
+            // Allow a few non-periods, as in a row of totals or a footer.
             read.count() * 5 > texts.len() * 4
         };
         let column = |names: &[&str]| self.spare(table, names);
@@ -247,7 +249,7 @@ impl Mapping {
             let columns = names.iter().filter_map(|name| column(&[name]));
             columns.filter_map(Template::of_column)
         };
-        // In a log, a day is when something was seen, and holds until the next entry.
+        // Days suggest a log, not a series: each value holds from that day until the next entry.
         let is_series = |template: &Template| {
             let mut texts = table.sample().filter_map(|row| template.fill(row));
             texts.all(|text| day(&text, None).is_none()) && self.is_series(table, template)
@@ -261,8 +263,8 @@ impl Mapping {
         stated.or_else(|| of_series.find(fits).filter(is_series))
     }
 
-    /// Whether the rows that have a period are told apart by its last part, as those of a monthly
-    /// series with yearly totals are.
+    /// Whether the last column of `period` is needed to distinguish rows, like the month in a
+    /// monthly series with yearly totals.
     fn is_needed(&self, table: &Table, period: &Template) -> bool {
         let coarse = period.columns().take(period.columns().count() - 1);
         let coarse: Vec<_> = coarse.collect();
@@ -311,7 +313,7 @@ impl Mapping {
     }
 }
 
-/// Whether four of five rows fill in a template.
+/// Whether at least 80 % of the rows have all the cells that `template` needs.
 fn is_mostly_filled(table: &Table, template: &Template) -> bool {
     let rows = table.scan().map(|row| template.fill(&row).is_some());
     let count = |(filled, all), is_filled| (filled + u64::from(is_filled), all + 1);
@@ -319,8 +321,8 @@ fn is_mostly_filled(table: &Table, template: &Template) -> bool {
     filled * 5 >= all * 4
 }
 
-/// Whether a column of dates has months or quarters, or the years of places: nothing is published
-/// on those.
+/// Whether a date column holds periods rather than publication dates: months, quarters, or years in
+/// a table of places.
 fn names_periods(table: &Table, date: &Template, subject: &Template) -> bool {
     let is_of_places = subject.columns().any(|name| has_word(name, &PLACES));
     let is_period = |text: String| {
@@ -332,7 +334,7 @@ fn names_periods(table: &Table, date: &Template, subject: &Template) -> bool {
     texts.peek().is_some() && texts.all(is_period)
 }
 
-/// The column with the first of these names that the table has.
+/// Finds a column by name, trying `names` in order.
 fn find<'t>(table: &'t Table, names: &[&str]) -> Option<&'t str> {
     let columns = || table.columns.iter().map(|column| &**column);
     let mut names = names.iter();
@@ -364,7 +366,7 @@ pub(crate) fn constant(text: &str) -> Template {
     Template::parse(&text).unwrap_or_else(|| unreachable!("it has no braces: {text}"))
 }
 
-/// What a row is about: a column, or else the file itself.
+/// Guesses the subject template: from a column, or else a constant from the file name.
 fn subject(table: &Table, file: &str) -> Template {
     let scheme = scheme(file);
     let Some(column) = find(table, &SUBJECTS).or_else(|| likely_subject(table)) else {
@@ -373,7 +375,7 @@ fn subject(table: &Table, file: &str) -> Template {
     subject_in(table, file, column)
 }
 
-/// The subject that a column gives.
+/// Builds a subject template from a column, adding a scheme unless the cells have one.
 pub(crate) fn subject_in(table: &Table, file: &str, column: &str) -> Template {
     let scheme = scheme(file);
     let has_scheme = |row: &Row| {
@@ -387,8 +389,8 @@ pub(crate) fn subject_in(table: &Table, file: &str, column: &str) -> Template {
     Template::parse(&text).unwrap_or_else(|| unreachable!("braces are closed: {text}"))
 }
 
-/// The first column of names that tells the rows apart, or else one of places or of any names.
-/// Never one of values, periods or units, nor a keyword of JSON-LD.
+/// Picks the subject column: the first text column that distinguishes the rows, else a place
+/// column, else any text column. Never picks values, periods, units or a JSON-LD keyword.
 fn likely_subject(table: &Table) -> Option<&str> {
     let is_long = find(table, &VALUES).is_some();
     let predicate = find(table, &PREDICATES);
@@ -463,7 +465,7 @@ fn counts_rows(table: &Table) -> bool {
         })
 }
 
-/// What subjects begin with that have no scheme: the name of the file.
+/// Derives the default URI scheme for subjects from the file name.
 fn scheme(file: &str) -> String {
     let letters = file.chars().map(|letter| match letter {
         letter if letter.is_ascii_alphanumeric() => letter.to_ascii_lowercase(),

@@ -1,22 +1,24 @@
-//! What the name of a column says: a property, a unit and a period, as in `Area 2019 (km²)`.
+//! Splits a column name into a predicate, a unit and a period, as in `Area 2019 (km²)`.
 
 use crate::marks::is_flag;
 use dates::{PeriodStyle, period};
 use std::ops::RangeInclusive;
 
-/// The years that are looked for among words. Other numbers there name ports, norms or distances.
+/// The years recognised within a longer column name. Other numbers there are likely ports,
+/// standards or distances.
 const YEARS_AMONG_WORDS: RangeInclusive<i16> = 1800..=2100;
-/// A longer name is not searched for a period.
+/// Maximum length of a column name that is searched for a period.
 const NAME_BYTES_MAX: usize = 256;
-/// What programs put before a year, since their names cannot begin with a digit.
+/// Prefixes that programs add to a year, as in `X2019`, since their names cannot begin with a
+/// digit.
 const YEAR_PREFIXES: [&str; 6] = ["x", "f", "y", "yr", "year", "jahr"];
-/// After these a year is a point of reference, and not the time of the value.
+/// Words after which a year is a reference point and not the value's period, as in `since 2010`.
 const REFERENCE_WORDS: [&str; 11] = [
     "since", "from", "to", "until", "before", "after", "by", "vs", "than", "base", "constant",
 ];
-/// Before these it is one, too.
+/// Words before which a year is a reference point and not the value's period, as in `2015 prices`.
 const REFERENCE_NOUNS: [&str; 4] = ["prices", "dollars", "ppp", "usd"];
-/// In parentheses these say how values came about, and are no unit.
+/// Words that, in parentheses, give the status of the values rather than a unit.
 const STATUS_WORDS: [&str; 12] = [
     "historical",
     "estimate",
@@ -35,20 +37,20 @@ const STATUS_WORDS: [&str; 12] = [
 /// The parts of a column's name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ColumnHeading {
-    /// Empty if the name is only a period.
+    /// The predicate derived from the name; empty if the name is only a period.
     pub(crate) predicate: String,
     pub(crate) unit: Option<String>,
-    /// As it is written.
+    /// The period in the name, as written.
     pub(crate) period: Option<String>,
-    /// What marks all its values, like the `p` of `2023 (p)`.
+    /// A flag that applies to all values in the column, like the `p` of `2023 (p)`.
     pub(crate) flag: Option<String>,
     /// The name without its period.
     pub(crate) rest: String,
 }
 
 impl ColumnHeading {
-    /// Reads a name as a property, with the unit in parentheses behind it: `Max dose (mg)` is
-    /// `max_dose` in mg. In `Population (historical)` they hold a flag.
+    /// Parses a name as a predicate with an optional unit: `Max dose (mg)` is `max_dose` in mg. In
+    /// `Population (historical)`, the parentheses hold a flag.
     pub(crate) fn plain(name: &str) -> Self {
         let is_year = |text: &str| text.len() == 4 && text.bytes().all(|one| one.is_ascii_digit());
         let parts = in_parentheses(name);
@@ -91,13 +93,13 @@ impl ColumnHeading {
         }
     }
 
-    /// Whether it names a period and no property.
+    /// Whether the heading has a period but no predicate.
     pub(crate) fn is_bare_period(&self) -> bool {
         self.period.is_some() && self.predicate.is_empty()
     }
 }
 
-/// The words of a name, as a property.
+/// Converts a column name to a snake-case predicate.
 pub(crate) fn snake_case(name: &str) -> String {
     let words = name.split(|letter: char| !letter.is_alphanumeric() && letter != '.');
     let words: Vec<_> = words
@@ -116,7 +118,7 @@ fn is_status(text: &str) -> bool {
     text.split(' ').all(is_known)
 }
 
-/// What stands before the parentheses at the end of a name, and what in them.
+/// Splits `before (inside)` into its two parts; `None` unless the name ends in parentheses.
 fn in_parentheses(name: &str) -> Option<(&str, &str)> {
     let (before, inside) = name.strip_suffix([')', '）'])?.rsplit_once(['(', '（'])?;
     Some((before.trim(), inside.trim()))
@@ -151,7 +153,8 @@ fn split_period(name: &str) -> Option<(&str, String)> {
     Some((period, rest.trim().to_owned()))
 }
 
-/// The longest period at the end of some words, or else at their beginning, and the other words.
+/// Splits off the longest period at the end of `words`, or else at the start. Returns the period
+/// and the rest.
 fn at_an_end(words: &str) -> Option<(&str, &str)> {
     let is_border = |(before, after): &(&str, &str)| {
         let kind = |letter: char| (letter.is_alphabetic(), letter.is_numeric());

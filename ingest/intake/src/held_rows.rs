@@ -1,4 +1,4 @@
-//! Rows that were read ahead, so that a table can be looked at several times but is parsed once.
+//! Buffers rows that were read ahead, so that a table is parsed once but can be scanned repeatedly.
 //!
 //! They are packed in memory, and beyond a limit in a temporary file. If that cannot be written,
 //! fewer rows are held and none is lost.
@@ -12,12 +12,12 @@ use std::os::unix::fs::FileExt as _;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// The most packed bytes in memory, and the most for names and irregular rows.
+/// Memory limit for packed rows. The same limit applies separately to names and irregular rows.
 const HELD_MEMORY_BYTES_MAX: usize = 32 << 20;
-/// The most packed bytes in the temporary file.
+/// Maximum size of the temporary file.
 const HELD_FILE_BYTES_MAX: u64 = 2 << 30;
 
-// What a packed row begins with.
+// The tags with which a packed row begins.
 const UNTYPED: u64 = 0;
 const TYPED: u64 = 1;
 const IRREGULAR: u64 = 2;
@@ -25,13 +25,13 @@ const IRREGULAR: u64 = 2;
 #[derive(Default)]
 pub(crate) struct HeldRows {
     pub(crate) count: u64,
-    /// The first packed rows, and how many bytes of it they fill.
+    /// The temporary file with the earliest packed rows, and its valid length in bytes.
     file: Option<(File, u64)>,
-    /// The packed rows after those.
+    /// The packed rows that have not been spilled to the file.
     tail: Vec<u8>,
     names: Vec<Arc<str>>,
     name_numbers: BTreeMap<Arc<str>, usize>,
-    /// Notes, faults and claims, which are not packed.
+    /// Rows that hold a note, a refusal or a ready-made claim. They are not packed.
     irregular: Vec<Row>,
     unpacked_bytes: usize,
 }
@@ -127,7 +127,7 @@ impl HeldRows {
         self.tail.push((number & 0x7f) as u8);
     }
 
-    /// Moves the tail into the file. After an error it is still the tail.
+    /// Appends `tail` to the temporary file. On error, `tail` is left unchanged.
     fn spill(&mut self) -> io::Result<()> {
         let (file, bytes) = match &mut self.file {
             Some(begun) => begun,
@@ -136,7 +136,7 @@ impl HeldRows {
         if *bytes >= HELD_FILE_BYTES_MAX {
             return Err(io::ErrorKind::FileTooLarge.into());
         }
-        // A full disk gets its room back for the import itself.
+        // Truncate a partial write, so that a full disk has room for the import itself.
         let written = file.write_all(&self.tail);
         written.inspect_err(|_| drop(file.set_len(*bytes)))?;
         *bytes += self.tail.len() as u64;
@@ -159,7 +159,7 @@ fn take(packed: &mut impl Read) -> io::Result<u64> {
     Ok(number)
 }
 
-/// The bytes of the file, and then those of the tail.
+/// Reads the packed rows: first from the temporary file, then from memory.
 struct PackedRows {
     held: Rc<HeldRows>,
     position: u64,

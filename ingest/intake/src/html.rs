@@ -5,7 +5,7 @@ use crate::{ReadBudget, delimited, whole_text};
 use quick_xml::events::attributes::Attributes;
 use std::io::{Cursor, Read};
 
-/// The most columns or rows that a cell spans, as in browsers.
+/// Maximum columns or rows that a cell spans, as in browsers.
 const SPAN_MAX: usize = 1000;
 /// The entities for U+00A0 to U+00FF, in that order.
 const LATIN_1: &str = "nbsp iexcl cent pound curren yen brvbar sect uml copy ordf laquo not shy \
@@ -19,7 +19,7 @@ const LATIN_1: &str = "nbsp iexcl cent pound curren yen brvbar sect uml copy ord
 const SYMBOLS: &str = "&amp <lt >gt \"quot 'apos –ndash —mdash −minus …hellip €euro ‘lsquo ’rsquo \
     “ldquo ”rdquo ≤le ≥ge ‰permil μmu";
 
-/// Whether a text is an HTML page, or begins with a table of one.
+/// Whether a text is an HTML page, or an HTML fragment with a table.
 pub(crate) fn is_html(head: &[u8], layout: &TableLayout) -> bool {
     let head = String::from_utf8_lossy(head).to_ascii_lowercase();
     let mut tags = head.split('<').skip(1);
@@ -56,7 +56,7 @@ pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, Tabl
     };
     let none = || TableError::Malformed("it is an HTML page without a table".to_owned());
     let (number, chosen) = chosen.ok_or_else(none)?;
-    // Headers and notes are found as in any other text.
+    // Convert to TSV, to reuse its detection of headers and footnotes.
     let mut text = String::new();
     for row in chosen.rows {
         let cells = row
@@ -114,7 +114,7 @@ impl HtmlTable {
         Ok(())
     }
 
-    /// Continues the last row with the cells that reach into it: the next ones, or all.
+    /// Appends cells that span down into the last row: the adjacent ones, or all if `is_end`.
     fn fill_spanned(&mut self, is_end: bool, budget: &mut ReadBudget) -> Result<(), TableError> {
         let Some(row) = self.rows.last_mut() else {
             return Ok(());

@@ -1,6 +1,6 @@
-//! Why a text is no JSON, in the words of the person who wrote it.
+//! Explains JSON syntax errors in terms of common mistakes.
 
-/// The cause of an error in `text`, and its place.
+/// Describes the likely cause of a JSON error in `text`, with its line and column.
 pub fn json_fault(text: &[u8], error: &serde_json::Error) -> String {
     let line = error.line();
     let column = error.column();

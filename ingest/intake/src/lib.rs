@@ -1,8 +1,9 @@
-//! Tables and documents as people keep them, turned into claims as `stemedb import` takes them.
+//! Converts everyday tables and documents into claims for `stemedb import`.
 //!
-//! The way of a file: [`TextReader`] makes UTF-8 of it, [`read`] finds the [`Table`] in it,
-//! [`Table::read_ahead`] lets all its rows be seen, [`Mapping::guess`] proposes what its columns
-//! mean, and a [`RowMapper`] makes claims of each row. Nothing here signs, sends or knows a node.
+//! [`TextReader`] decodes a file to UTF-8, [`read`] finds the [`Table`] in it,
+//! [`Table::read_ahead`] buffers the rows for inspection, [`Mapping::guess`] proposes what the
+//! columns mean, and a [`RowMapper`] turns each row into claims. This crate neither signs claims
+//! nor contacts a node.
 
 mod budget;
 mod cell;
@@ -77,14 +78,14 @@ use std::io::{Cursor, Read};
 const WHOLE_BYTES_MAX: u64 = 256 << 20;
 /// How deep the values of a document may be nested.
 const DEPTH_MAX: usize = 127;
-/// How much of a text tells what it is.
+/// Number of leading bytes used to detect a file's format.
 const HEAD_BYTES: u64 = 64 * 1024;
 
 /// Reads the table in a file.
 ///
 /// # Errors
 ///
-/// [`TableError`] if there is none, or if it is larger than the limits.
+/// [`TableError`] if the file has no table, or exceeds the limits.
 pub fn read(mut file: impl Read + 'static, layout: &TableLayout) -> Result<Table, TableError> {
     let head = head(&mut file)?;
     let file = Cursor::new(head.clone()).chain(file);
@@ -134,7 +135,8 @@ fn read_text(
     }
 }
 
-/// Whether there are only comments before JSON, or marks of Markdown, as models write them.
+/// Whether the text is JSON preceded by comments or a Markdown code fence, as language models write
+/// it.
 fn is_wrapped(head: &[u8]) -> bool {
     let mut lines = head.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
     let first = lines.clone().next().unwrap_or_default();
@@ -148,7 +150,7 @@ fn is_around_json(line: &[u8]) -> bool {
         .any(|mark| line.starts_with(mark))
 }
 
-/// Not a link of Markdown, nor a name in braces.
+/// Whether a line starts a JSON object or array, rather than a Markdown link or a `{name}`.
 fn begins_json(line: &[u8]) -> bool {
     let (Some(b'{' | b'['), inside) = (line.first(), line.get(1..).unwrap_or_default()) else {
         return false;
@@ -160,11 +162,11 @@ fn begins_json(line: &[u8]) -> bool {
     )
 }
 
-/// Reads the JSON between such lines.
+/// Reads JSON, ignoring comment lines and Markdown code fences.
 fn document_in(text: impl Read, layout: &TableLayout) -> Result<Table, TableError> {
     let whole = whole(text)?;
     let lines = whole.split_inclusive(|byte| *byte == b'\n');
-    // An empty line in its place keeps the numbers of the others.
+    // Blank the ignored lines instead of removing them, to preserve line numbers.
     let inside: Vec<u8> = lines
         .flat_map(|line| match is_around_json(line.trim_ascii()) {
             true => b"\n",
@@ -175,14 +177,14 @@ fn document_in(text: impl Read, layout: &TableLayout) -> Result<Table, TableErro
     document::table(&inside, Cursor::new(inside.clone()), layout)
 }
 
-/// The beginning of a file, or all of it.
+/// Reads up to `HEAD_BYTES` from the start of a file.
 fn head(file: &mut impl Read) -> Result<Vec<u8>, TableError> {
     let mut head = Vec::new();
     file.take(HEAD_BYTES).read_to_end(&mut head)?;
     Ok(head)
 }
 
-/// All of a file that has to be in memory.
+/// Reads a whole file into memory, failing if it exceeds `WHOLE_BYTES_MAX`.
 fn whole(file: impl Read) -> Result<Vec<u8>, TableError> {
     let mut whole = Vec::new();
     file.take(WHOLE_BYTES_MAX + 1).read_to_end(&mut whole)?;
@@ -192,7 +194,7 @@ fn whole(file: impl Read) -> Result<Vec<u8>, TableError> {
     Ok(whole)
 }
 
-/// All of a text that [`TextReader`] decodes.
+/// Reads the whole output of a [`TextReader`] into a string.
 fn whole_text(text: impl Read) -> Result<String, TableError> {
     String::from_utf8(whole(text)?).map_err(|error| TableError::Malformed(error.to_string()))
 }

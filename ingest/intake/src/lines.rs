@@ -3,10 +3,10 @@
 use crate::table::TableError;
 use std::io::{self, BufRead as _, BufReader, Read};
 
-/// The longest line of a text that is not read as a whole, or row of a table, in bytes.
+/// Maximum size in bytes of a line of streamed text, or of a table row.
 pub(crate) const LINE_BYTES_MAX: u64 = 16 << 20;
 
-/// Each line with its number, from 1. It ends after an error.
+/// Iterates over lines with their 1-based numbers, stopping after an error.
 pub(crate) fn numbered(text: impl Read) -> impl Iterator<Item = Result<(u64, String), TableError>> {
     let mut text = Some(BufReader::new(text));
     (1..).map_while(move |place| {
@@ -23,8 +23,8 @@ pub(crate) fn numbered(text: impl Read) -> impl Iterator<Item = Result<(u64, Str
     })
 }
 
-/// Hands out a text at most one line at a time, and so knows which lines its reader has seen. A
-/// line ends with LF, CRLF or CR.
+/// A reader that returns at most one line per call, so that it knows which line its consumer has
+/// reached. A line ends with LF, CRLF or CR.
 pub(crate) struct CountedLines<R> {
     text: BufReader<R>,
     line: u64,

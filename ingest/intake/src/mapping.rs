@@ -11,61 +11,62 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What a table means. As TOML it can be kept, and used again.
+/// Describes how a table's rows become claims. It can be saved as TOML and reused.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Mapping {
-    /// What a row is about.
+    /// The template for each row's subject.
     pub subject: Template,
-    /// Whether the cells that the subject names may be empty.
+    /// Whether cells used by the subject template may be empty.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub partial_subject: bool,
-    /// Which property, in a table with a row for each claim or a column for each period.
+    /// The predicate, in a table with a row for each claim or a column for each period.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub predicate: Option<Template>,
-    /// Of a table with a row for each claim: the column with the value.
+    /// The value column, in a table with a row for each claim.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
     /// The source of a row's claims.
     pub source: Template,
-    /// When that was published.
+    /// The publication date of a row's claims.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub date: Option<Template>,
-    /// The time that values are about.
+    /// Where to find the period that values are about; `None` if not specified.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub period: Option<PeriodRule>,
-    /// The unit of the numbers whose column names none.
+    /// The default unit, for numbers whose column has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unit: Option<Template>,
     /// How sure the source is, 0 to 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub confidence: Option<f64>,
-    /// Whether a comma parts the whole of a number from the rest, if that is known.
+    /// Whether the decimal mark is a comma; `None` if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub decimal_comma: Option<bool>,
     /// Whether the day or the month comes first in 3/4/2026.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub date_order: Option<DateOrder>,
-    /// The columns that are read, by name or pattern; all if there is none.
+    /// The columns to read, by name or pattern. Empty means all.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub only: Vec<String>,
     /// The conditions on the rows that are read, like `Year>=2000`.
     #[serde(default, rename = "where", skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<String>,
-    /// Further marks for a missing value.
+    /// Additional missing-value markers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
-    /// Texts that are values, though they look like such marks.
+    /// Texts to keep as values although they look like missing-value markers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keep: Vec<String>,
-    /// The types that were decided, by predicate. Without this table none is decided, and only the
-    /// first rows show what marks mean: so mappings were read before they had it.
+    /// The decided type of each predicate. `None` keeps the behaviour of older saved mappings: no
+    /// types are decided, and only the first rows determine what markers mean.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub types: Option<BTreeMap<String, ColumnType>>,
-    /// What other columns mean, by name or pattern.
+    /// Rules for individual columns, keyed by name or pattern.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub columns: BTreeMap<String, ColumnRule>,
-    /// The same for the predicates that rows name. A row's own unit holds unless it is scaled.
+    /// Rules for predicates that are named in rows. A row's own unit wins unless the rule has a
+    /// scale.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub predicates: BTreeMap<String, ColumnRule>,
 }
@@ -74,44 +75,44 @@ pub struct Mapping {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum PeriodRule {
-    /// Nowhere, and it is not guessed.
+    /// The values have no period, and none is guessed.
     None,
-    /// In the names of its columns.
+    /// The periods are in the column names.
     Columns,
-    /// In each row, or once for all of them.
+    /// This template gives each row its period; it may be a constant.
     #[serde(untagged)]
     Rows(Template),
 }
 
-/// What a column means where its name does not say it.
+/// Overrides how one column is read.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ColumnRule {
-    /// The property.
+    /// The predicate to use instead of the one derived from the column's name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub predicate: Option<String>,
-    /// What parts several values in one cell.
+    /// The separator between several values in one cell.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub separator: Option<String>,
-    /// What its numbers are multiplied by.
+    /// The factor by which the column's numbers are multiplied.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub scale: Option<ScaleFactor>,
-    /// The unit of its numbers, once they are multiplied; an empty text for none.
+    /// The unit of the column's numbers after scaling. An empty text means no unit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unit: Option<Template>,
-    /// What its cells are read as.
+    /// The type as which the column's cells are parsed.
     #[serde(default, rename = "type", skip_serializing_if = "Option::is_none")]
     pub column_type: Option<ColumnType>,
-    /// Whether its values hold at all times, whatever the period of their row.
+    /// Whether the column's values hold at all times, whatever the period of their row.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub undated: bool,
-    /// Whether nothing is claimed by it.
+    /// Whether to ignore the column.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub skip: bool,
 }
 
 impl ColumnRule {
-    /// With what a more general rule says where this one says nothing.
+    /// Returns this rule with its unset fields taken from `general`.
     pub(crate) fn completed_by(&self, general: Self) -> Self {
         Self {
             predicate: self.predicate.clone().or(general.predicate),
@@ -124,7 +125,7 @@ impl ColumnRule {
         }
     }
 
-    /// What both say.
+    /// Keeps only the settings on which both rules agree.
     pub(crate) fn shared_with(self, other: Self) -> Self {
         fn shared<T: PartialEq>(one: Option<T>, other: Option<T>) -> Option<T> {
             one.filter(|one| other.is_some_and(|other| other == *one))
@@ -141,7 +142,7 @@ impl ColumnRule {
     }
 }
 
-/// What the cells of a column are read as.
+/// How the cells of a column are parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ColumnType {
@@ -149,23 +150,24 @@ pub enum ColumnType {
     Text,
     /// Numbers, also with leading zeros. A row with anything else is refused.
     Number,
-    /// Each cell as what it looks like.
+    /// Each cell's type is inferred from its content.
     Mixed,
-    /// The same, even if its file has it as a text or its name speaks of codes.
+    /// Like `Mixed`, but also parses cells that the file types as text, or whose column name
+    /// suggests codes.
     Parsed,
 }
 
 /// A claim as `stemedb import` takes it: one JSON object.
 pub type MappedClaim = Value;
 
-/// Why a row, or a cell of it, became no claim.
+/// Why a row, or one of its cells, could not be converted to a claim.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RowRefusal {
     /// The column or the template at fault.
     pub field: String,
-    /// What would be taken.
+    /// A description of the acceptable values.
     pub expected: &'static str,
-    /// What is there instead, unless it is nothing.
+    /// The actual value; `None` if it is missing.
     pub found: Option<String>,
 }
 
@@ -184,21 +186,21 @@ impl RowRefusal {
 pub enum MappingFault {
     /// No column has this name, or matches this pattern.
     NoColumn(String),
-    /// It cannot be followed; why, and what to do.
+    /// The mapping cannot be applied. The message says why, and what to do.
     Unusable(String),
 }
 
 impl Mapping {
-    /// Reads a mapping that was kept.
+    /// Parses a saved mapping.
     ///
     /// # Errors
     ///
-    /// What is wrong with it, and where.
+    /// Returns the parser's message if `text` is not a valid mapping.
     pub fn from_toml(text: &str) -> Result<Self, String> {
         toml::from_str(text).map_err(|error| error.to_string())
     }
 
-    /// As text, to keep it.
+    /// Serialises the mapping as TOML.
     pub fn to_toml(&self) -> String {
         toml::to_string(self).unwrap_or_else(|error| unreachable!("it is plain values: {error}"))
     }
@@ -218,11 +220,12 @@ impl Mapping {
         rules.for_each(|(_, rule)| change(rule));
     }
 
-    /// Sets the type of a column or a pattern; in a table whose rows name their predicates, also of
-    /// one of those.
+    /// Sets the type of a column or a pattern. If rows name their predicates, `wanted` may also be
+    /// a predicate.
     pub fn set_type(&mut self, wanted: &str, columns: &[Arc<str>], column_type: ColumnType) {
         let name = spelled(wanted, columns);
-        // A subject or a source is text anyway, and a rule would make claims of its column.
+        // A subject or a source is text anyway, and adding a rule would turn its column into
+        // claims.
         if self.uses(name) && !self.columns.contains_key(name) {
             return;
         }
@@ -269,8 +272,8 @@ impl Mapping {
         }
     }
 
-    /// The rule of one of these columns: its own, completed by those of the patterns that match it,
-    /// the longest first.
+    /// Returns a column's effective rule: its own, completed by those of matching patterns, longest
+    /// first.
     pub(crate) fn rule(&self, column: &str, columns: &[Arc<str>]) -> ColumnRule {
         let rules = self.columns.iter();
         let mut rules: Vec<_> = rules
@@ -284,14 +287,14 @@ impl Mapping {
         rule
     }
 
-    /// The columns that it names, without patterns.
+    /// The columns that the mapping names, excluding patterns.
     pub fn named_columns(&self) -> impl Iterator<Item = &str> {
         let ruled = self.columns.keys().chain(&self.only).map(String::as_str);
         let ruled = ruled.filter(|name| !is_pattern(name));
         self.used().chain(self.value.as_deref()).chain(ruled)
     }
 
-    /// The columns that fill in its templates.
+    /// The columns that the mapping's templates refer to.
     pub(crate) fn used(&self) -> impl Iterator<Item = &str> {
         let templates = [
             Some(&self.subject),
@@ -310,12 +313,12 @@ impl Mapping {
         templates.flat_map(Template::columns)
     }
 
-    /// Whether a column fills in a template.
+    /// Whether any template refers to `column`.
     pub(crate) fn uses(&self, column: &str) -> bool {
         self.used().any(|used| used == column)
     }
 
-    /// What a row is about; nothing if it lacks a cell for that.
+    /// Fills the subject template from a row; `None` if a required cell is empty.
     pub(crate) fn fill_subject(&self, subject: &Template, row: &Row) -> Option<String> {
         match self.partial_subject {
             true => subject.fill_partly(row),
@@ -323,7 +326,7 @@ impl Mapping {
         }
     }
 
-    /// What gives each row its period.
+    /// The template that gives each row its period, if there is one.
     pub fn row_period(&self) -> Option<&Template> {
         match self.period.as_ref()? {
             PeriodRule::Rows(template) => Some(template),
@@ -331,7 +334,7 @@ impl Mapping {
         }
     }
 
-    /// The first column or pattern that it names in vain.
+    /// Finds the first name or pattern in the mapping that matches no column.
     pub(crate) fn unknown_column(&self, columns: &[Arc<str>]) -> Option<&str> {
         let has = |name: &str| columns.iter().any(|column| &**column == name);
         let has_match = |name: &str| columns.iter().any(|column| matches(name, column));
@@ -342,8 +345,8 @@ impl Mapping {
     }
 }
 
-/// Whether a name or a pattern stands for a column. The name of one of `columns` is no pattern,
-/// even if it ends in a footnote's star.
+/// Whether the name or pattern `wanted` selects `column`. An exact column name is never a pattern,
+/// even if it ends in a footnote's asterisk.
 fn selects(wanted: &str, column: &str, columns: &[Arc<str>]) -> bool {
     let is_name = || columns.iter().any(|column| &**column == wanted);
     wanted == column || is_pattern(wanted) && matches(wanted, column) && !is_name()

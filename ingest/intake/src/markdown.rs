@@ -8,7 +8,7 @@ use std::cell::Cell;
 use std::io::Read;
 use std::rc::Rc;
 
-/// How a terminal's code begins.
+/// The start of an ANSI escape sequence.
 const COLOUR: &str = "\x1b[";
 
 /// Whether there is a table in a text: a line of bars and dashes.
@@ -37,7 +37,7 @@ fn uncoloured(mut line: String) -> String {
     line
 }
 
-/// Reads the first table, or the one whose names are on the line that `layout` gives.
+/// Reads the first table, or the one whose header is on line `layout.header`.
 pub(crate) fn table(text: impl Read + 'static, layout: &TableLayout) -> Result<Table, TableError> {
     let header = layout.header;
     let is_row = |line: &str| line.trim_start().starts_with('|');
@@ -70,7 +70,7 @@ pub(crate) fn table(text: impl Read + 'static, layout: &TableLayout) -> Result<T
     }))
 }
 
-/// Whether a line parts the names from the rows.
+/// Whether a line is the delimiter row between the header and the body.
 fn is_rule(line: &[u8]) -> bool {
     line.contains(&b'-') && line.iter().all(|byte| b"|-: \t\r".contains(byte))
 }
@@ -94,7 +94,7 @@ fn cells(line: &str) -> Vec<Value> {
     cells.iter().map(|cell| unmarked(cell).into()).collect()
 }
 
-/// A cell without the marks of code and of emphasis around it. `5*10` keeps its star.
+/// Strips backticks and surrounding emphasis from a cell. `5*10` keeps its asterisk.
 fn unmarked(cell: &str) -> String {
     let mut cell = cell.trim();
     while let Some(inner) = cell

@@ -1,21 +1,20 @@
-//! Marks for missing values, and flags beside numbers. What a mark means depends on its column.
+//! Missing-value markers, and flags beside numbers. The meaning of a marker depends on its column.
 
 use serde::Serialize;
 
-/// What people write in any column where there is nothing to say, and programs where there is no
-/// number.
+/// Missing-value markers in any column, including spreadsheet error values.
 const ANYWHERE: [&str; 20] = [
     "n/a", "N/A", "N/a", "#N/A", "n.a.", "N.A.", "..", "...", "…", "NaN", "#DIV/0!", "#VALUE!",
     "#REF!", "#NAME?", "#NUM!", "#NULL!", "#ERROR!", "#SPILL!", "#CALC!", "\\N",
 ];
-/// Marks in any column but one of signs.
+/// Missing-value markers in any column except one of `+` and `-` signs.
 const DASHES: [&str; 3] = ["-", "–", "—"];
-/// Marks in any case, except among texts: `NA` is Namibia, too.
+/// Case-insensitive missing-value markers, except in text columns: `NA` is also Namibia.
 const OUTSIDE_TEXTS: [&str; 19] = [
     ":", ".", "--", "---", "....", "xxx", "na", "n.a", "n. a.", "n.d.", "n/d", "k.a.", "nan",
     "null", "(na)", "(x)", "(d)", "(s)", "(l)",
 ];
-/// Marks among numbers only, as is any punctuation.
+/// Missing-value markers in numeric columns only. Bare punctuation also counts there.
 const AMONG_NUMBERS: [&str; 8] = [
     "x",
     "xx",
@@ -26,46 +25,48 @@ const AMONG_NUMBERS: [&str; 8] = [
     "not available",
     "not applicable",
 ];
-/// The flags of Eurostat, which are also those of most other offices.
+/// Eurostat's flag letters, which most other statistical offices also use.
 const FLAG_LETTERS: &[u8] = b"bcdefinprsuz";
-/// Units that consist of such letters.
+/// Units that consist of flag letters and must not be mistaken for flags.
 const NO_FLAGS: [&str; 8] = ["bn", "bps", "cd", "cr", "in", "ins", "ns", "ps"];
 const FLAG_BYTES_MAX: usize = 12;
-/// How many different texts of a column are remembered, and how much of each.
+/// Maximum distinct example texts remembered per column.
 const EXAMPLES_MAX: usize = 6;
 const EXAMPLE_CHARS_MAX: usize = 40;
 
-/// What kinds of values a property has had so far.
+/// Counts of the numeric and text values seen for a predicate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ValueKinds {
-    /// How many numbers.
+    /// Number of numeric values.
     pub numbers: u64,
-    /// How many texts, without marks for missing values.
+    /// Number of text values, excluding missing-value markers.
     pub texts: u64,
-    /// The first different texts.
+    /// The first few distinct text values.
     pub examples: Vec<String>,
     /// The line of the first text.
     pub line: u64,
-    /// Whether there is a `+`, beside which `-` is a value.
+    /// Whether the column holds signs like `+`, so that `-` is a value and not a missing-value
+    /// marker.
     #[serde(skip)]
     pub(crate) has_signs: bool,
-    /// Whether there is a `12 b` or a `602 123 456`, which is a text unless others are numbers.
+    /// Whether a cell like `12 b` or `602 123 456` was seen, which is text unless other cells are
+    /// numbers.
     #[serde(skip)]
     pub(crate) has_doubtful: bool,
-    /// How many of the texts that were surveyed are digits alone.
+    /// Number of surveyed texts that consist only of digits.
     #[serde(skip)]
     pub(crate) digit_texts: u64,
 }
 
 impl ValueKinds {
-    /// Whether these are numbers, perhaps with some texts or one unknown mark among them.
+    /// Whether the column is numeric, allowing for some texts or an unknown missing-value marker.
     pub(crate) fn are_numbers(&self) -> bool {
         let different = self.examples.len();
         let has_few_texts = different < EXAMPLES_MAX && self.numbers > different as u64;
         self.numbers > 0 && (self.numbers >= self.texts || has_few_texts)
     }
 
-    /// Whether these are texts. Before the first value they are neither texts nor numbers.
+    /// Whether the column is text. Before its first value, it is neither text nor numeric.
     pub(crate) fn are_texts(&self) -> bool {
         (self.texts > 0 || self.has_doubtful) && !self.are_numbers()
     }
@@ -84,8 +85,8 @@ impl ValueKinds {
         }
     }
 
-    /// Whether a text among these values says that there is none. Among names and codes, even
-    /// before the first of them, a mark is read as it is among texts.
+    /// Whether `text` marks a missing value in this column. A column of names or codes (`is_name`)
+    /// counts as text even before its first value.
     pub(crate) fn is_missing(&self, text: &str, is_name: bool) -> bool {
         if text.starts_with(|first: char| first.is_ascii_digit()) {
             return false;
@@ -99,8 +100,8 @@ impl ValueKinds {
             || self.are_numbers() && is_mark_among_numbers(text)
     }
 
-    /// Whether a text says that there is no value in a column that is read as text. Among codes of
-    /// digits, all marks of numbers do.
+    /// Whether `text` marks a missing value in a column typed as text. If the column is mostly
+    /// digits, the markers of numeric columns apply too.
     pub(crate) fn is_missing_text(&self, text: &str) -> bool {
         let are_digits = (self.numbers + self.digit_texts) * 2 > self.numbers + self.texts;
         match DASHES.contains(&text) {
@@ -110,7 +111,7 @@ impl ValueKinds {
     }
 }
 
-/// Whether a text is a mark in some column, and so says nothing of the kind of its own.
+/// Whether `text` could be a missing-value marker, and so says nothing about its column's type.
 pub fn may_be_missing(text: &str) -> bool {
     ANYWHERE.contains(&text) || is_mark_outside_texts(text) || is_mark_among_numbers(text)
 }
@@ -143,8 +144,8 @@ fn is_mark_among_numbers(text: &str) -> bool {
     text.chars().all(is_mark) || marks.any(|mark| mark.eq_ignore_ascii_case(text))
 }
 
-/// Whether a word is one or more flags. Offices write them in alphabetical order, which tells most
-/// of them from units.
+/// Whether a word is one or more flag letters. Statistical offices write them in alphabetical
+/// order, which distinguishes most of them from units.
 pub(crate) fn is_flag(word: &str) -> bool {
     let letters = word.as_bytes();
     let are_flags = (1..=4).contains(&letters.len())
@@ -153,7 +154,7 @@ pub(crate) fn is_flag(word: &str) -> bool {
     are_flags && !NO_FLAGS.contains(&word) || matches!(word, "E" | "P" | "R")
 }
 
-/// What may be a number, and the flag behind it: `78115 b`, `12.5 (p)`, `310*`, `310 [2]`.
+/// Splits a possible number from its trailing flag: `78115 b`, `12.5 (p)`, `310*`, `310 [2]`.
 pub(crate) fn split_flag(text: &str) -> Option<(&str, &str)> {
     let starred = || {
         let number = text.trim_end_matches(['*', '†', '‡']);

@@ -5,25 +5,29 @@ use crate::table::{TableLayout, is_same_name, some_of};
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// The column for the name of a record: the first of these that no record has as a field.
+/// Candidate names for the column that holds each record's key. The first one that no record uses
+/// is chosen.
 const KEYS: [&str; 3] = ["key", "member", "member key"];
-/// So many members are records if most of them share one field. Fewer must be more alike.
+/// From this many members on, they count as records if most share one field. Fewer must be more
+/// alike.
 const MANY: usize = 20;
-/// Two like members beside a list are more often two parts of one answer.
+/// Minimum members for an object to be preferred to a list. Two similar members are usually just
+/// parts of one response.
 const MEMBERS_BESIDE_LIST_MIN: usize = 3;
 
 type Fields = Map<String, Value>;
 
-/// Where such an object is in a document.
+/// The location in a document of an object whose members are records.
 pub(crate) struct MemberTable {
-    /// The names that lead to it.
+    /// The keys that lead from the root to the object.
     path: Vec<String>,
     records: usize,
     key: &'static str,
 }
 
 impl MemberTable {
-    /// The one that `layout` names, or else the largest one with the columns that it names.
+    /// Finds the object at the path `layout.sheet`, or else the largest one that has the columns in
+    /// `layout.named`.
     pub(crate) fn find(document: &Fields, layout: &TableLayout) -> Option<Self> {
         Self::find_at(&mut Vec::new(), document, layout)
     }
@@ -69,12 +73,12 @@ impl MemberTable {
         inner.max_by_key(|found| found.records)
     }
 
-    /// Whether it is the document's table, rather than the longest list.
+    /// Whether to read this object as the table, rather than the document's longest list.
     pub(crate) fn outweighs(&self, list_length: Option<usize>) -> bool {
         list_length.is_none_or(|length| self.records > length.max(MEMBERS_BESIDE_LIST_MIN - 1))
     }
 
-    /// Its records, and a note on how the document is read.
+    /// Extracts the records, with a note for the user on how the document was read.
     pub(crate) fn records(self, document: Fields) -> (Vec<Value>, Option<String>) {
         let mut left_out = Vec::new();
         let mut fields = document;

@@ -16,22 +16,22 @@ use std::sync::Arc;
 /// How dumps of PostgreSQL and MySQL mark a missing value.
 pub const DUMPED_NULL: &str = r"\N";
 
-/// What the subjects of a table's rows are made of.
+/// The parts from which a merge builds the subjects of a table's rows.
 #[derive(Clone, Copy, Debug)]
 pub struct RowNaming<'a> {
-    /// What all subjects begin with.
+    /// The prefix of all subjects.
     pub prefix: &'a str,
     /// The name of the table's source.
     pub source: &'a str,
-    /// The names that tables have for a key that they share, if they do.
+    /// The alternative names of a key column that the tables share; empty if they share none.
     pub shared_key: &'a [String],
 }
 
 impl Table {
-    /// Adds the columns that only later records have, of those that were read ahead.
+    /// Adds the columns that first appear after the sample, in rows that were read ahead.
     pub fn add_late_columns(&mut self) {
         let mut known = BTreeSet::from_iter(self.columns.iter().cloned());
-        // With a separator, the header has them all.
+        // In a delimited file, the header already lists every column.
         let rows = self.later().take_while(|_| self.separator.is_none());
         let names = rows.flat_map(|row| row.cells).map(|(name, _)| name);
         let late = names.filter(|name| known.insert(Arc::clone(name)));
@@ -39,7 +39,7 @@ impl Table {
         self.columns.extend(late);
     }
 
-    /// Whether a name or a pattern stands for one of its columns.
+    /// Whether a name or a pattern matches one of the table's columns.
     pub(crate) fn has_column(&self, name: &str) -> bool {
         let mut columns = self.columns.iter();
         columns.any(|it| is_same_name(name, it) || matches(name, it))
@@ -47,7 +47,7 @@ impl Table {
 }
 
 impl Mapping {
-    /// What a table seems to mean, as a source of a merge.
+    /// Guesses the mapping for a table that is one source of a merge.
     ///
     /// # Errors
     ///
@@ -85,7 +85,7 @@ impl Mapping {
             .ok_or_else(|| MappingFault::Unusable("no column can name its rows".to_owned()))?;
         let has_gaps = || table.scan().any(|row| mapping.subject.fill(&row).is_none());
         mapping.partial_subject = shared.is_none() && !is_series && (key.len() > 1 || has_gaps());
-        // A column of the subject is claimed if it has a rule, unless each row is one claim.
+        // Add rules so that the subject's columns are claimed too, unless each row is one claim.
         let (is_long, is_dated) = (mapping.value.is_some(), mapping.row_period().is_some());
         for column in key.into_iter().filter(|_| !is_long) {
             let name = shared.and(shared_key.first()).map(String::as_str);
@@ -94,7 +94,8 @@ impl Mapping {
             rule.undated = is_dated;
         }
         mapping.name_columns(table);
-        // Beside columns of years, the others describe the subject if it has only one row.
+        // In a table with a column per year, the other columns describe the subject if it has only
+        // one row.
         let notes = mapping.note_columns(table);
         let has_one_measure = mapping
             .predicate
@@ -129,8 +130,8 @@ impl Mapping {
         mapping
     }
 
-    /// Refuses a table whose rows have got periods since the mapping was made, if the values of
-    /// several would share a cell.
+    /// Refuses a table that has gained row periods since the mapping was made, if values of
+    /// different periods would be conflated.
     pub(crate) fn must_know_periods(&self, table: &Table) -> Result<(), MappingFault> {
         let source = self.source.as_str();
         if self.period.is_some()
@@ -151,11 +152,11 @@ impl Mapping {
         })
     }
 
-    /// Checks that a table has not got a column of units since the mapping gave its numbers one.
+    /// Checks that a table has not gained a unit column since the mapping assigned fixed units.
     ///
     /// # Errors
     ///
-    /// [`MappingFault::Unusable`] with what the plan lacks.
+    /// [`MappingFault::Unusable`] if it has; the message says how to update the plan.
     pub fn must_know_units(&self, table: &Table) -> Result<(), MappingFault> {
         let planned = self.fitted_to(table);
         let mut guessed = planned.clone();
@@ -194,9 +195,9 @@ impl Mapping {
         notes.map(ToString::to_string).collect()
     }
 
-    /// In the spelling of a table, and without the rules of columns that it lacks, as one file of a
-    /// folder may. That of a skipped column stays and refuses the table, which may have it under
-    /// another name.
+    /// Adapts the mapping to one table: uses the table's spelling, and drops the rules of columns
+    /// that it lacks, as one file of a folder may. A skip rule stays and causes a refusal, since
+    /// the column may have been renamed.
     #[must_use]
     pub fn fitted_to(&self, table: &Table) -> Self {
         let mut mapping = self.clone();
@@ -207,7 +208,7 @@ impl Mapping {
         mapping
     }
 
-    /// The columns of further periods, like `GDP 2027`, each with the rule that those of the other
+    /// Finds columns for new periods, like `GDP 2027`, and pairs each with the rule that the other
     /// periods share.
     pub fn rules_of_new_periods<'c>(
         &self,
@@ -230,7 +231,7 @@ impl Mapping {
         for mut columns in series.into_values() {
             let rules = Vec::from_iter(columns.iter().filter_map(|it| self.columns.get(*it)));
             columns.retain(|it| !self.columns.contains_key(*it));
-            // A person may have meant a unit or a factor for a few periods alone.
+            // Do not extend a unit or a factor that the user set for only a few periods.
             if let Some(rule) = rules
                 .iter()
                 .copied()
@@ -245,8 +246,8 @@ impl Mapping {
         found
     }
 
-    /// In the plan of a merge an empty separator says that a column has no lists. An import would
-    /// split it into letters.
+    /// Removes empty separators. In a merge plan they mean that a column has no lists, but an
+    /// import would split its cells into letters.
     #[must_use]
     pub fn without_empty_separators(mut self) -> Self {
         for rule in self

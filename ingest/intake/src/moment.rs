@@ -9,10 +9,11 @@ pub(crate) const DAY_NS: i128 = 86_400 * SECOND_NS;
 const CYCLE_DAYS: i128 = 146_097;
 const EPOCH: Date = date(1970, 1, 1);
 
-/// The time `ns` after 1970, as in 2026-07-14T08:10:00Z. Midnight is the date alone.
+/// Formats nanoseconds since the Unix epoch, as in 2026-07-14T08:10:00Z. Midnight gives only the
+/// date.
 pub(crate) fn timestamp(ns: i128) -> String {
     let days = ns.div_euclid(DAY_NS);
-    // Warehouses write years beyond those that the library knows.
+    // Data warehouses write years beyond the range of `jiff`, so reduce to one 400-year cycle.
     let hours = i64::try_from(days.rem_euclid(CYCLE_DAYS) * 24).unwrap_or_default();
     let day = EPOCH.saturating_add(SignedDuration::from_hours(hours));
     let year = match i128::from(day.year()) + days.div_euclid(CYCLE_DAYS) * 400 {
@@ -31,7 +32,8 @@ pub(crate) fn at_time(day: String, ns: i128) -> String {
     }
 }
 
-/// A date, time or duration that a workbook has in ISO 8601, as other workbooks give it.
+/// Normalises a workbook's ISO 8601 date, time or duration to the text that other workbook formats
+/// yield.
 pub(crate) fn written_time(text: &str) -> String {
     if let Ok(time) = text.parse::<Timestamp>() {
         timestamp(time.as_nanosecond())
@@ -57,7 +59,8 @@ pub(crate) fn clock(ns: i128) -> String {
     )
 }
 
-/// A duration, as in P1Y2M3DT4H5M6.5S. Only `ns` may be negative, and then it stands alone.
+/// Formats a duration, as in P1Y2M3DT4H5M6.5S. If `ns` is negative, `months` and `days` must be
+/// zero.
 pub(crate) fn duration(months: u32, days: u32, ns: i128) -> String {
     let part = |count: i128, unit: char| match count {
         0 => String::new(),
@@ -75,7 +78,7 @@ pub(crate) fn duration(months: u32, days: u32, ns: i128) -> String {
     format!("{sign}P{date}{mark}{time}")
 }
 
-/// The part of a second with its point, if there is one.
+/// Formats the fraction of a second, like `.5`; empty for whole seconds.
 fn fraction(ns: i128) -> String {
     let digits = format!(".{:09}", ns.abs() % SECOND_NS);
     digits.trim_end_matches('0').trim_end_matches('.').into()

@@ -5,7 +5,7 @@ pub(crate) fn is_pattern(text: &str) -> bool {
     text.contains(['*', '?'])
 }
 
-/// Whether `text` is `pattern`. With a wildcard in it, case is ignored.
+/// Whether `text` matches `pattern`. Case is ignored only if the pattern has a wildcard.
 pub(crate) fn matches(pattern: &str, text: &str) -> bool {
     if !is_pattern(pattern) {
         return pattern == text;
@@ -28,7 +28,7 @@ pub(crate) fn matches(pattern: &str, text: &str) -> bool {
     endings(rest).any(|ending| after(last, ending) == Some(""))
 }
 
-/// What is left of a text that begins with this part of a pattern.
+/// Strips a prefix that matches `part`, in which `?` is any character; `None` if it does not match.
 fn after<'t>(part: &str, text: &'t str) -> Option<&'t str> {
     let mut letters = text.chars();
     let fits = |wanted| {
@@ -39,7 +39,7 @@ fn after<'t>(part: &str, text: &'t str) -> Option<&'t str> {
     part.chars().all(fits).then_some(letters.as_str())
 }
 
-/// The text from each of its characters on, and the empty text.
+/// Iterates over all suffixes of `text`, including the empty one.
 fn endings(text: &str) -> impl Iterator<Item = &str> {
     (0..=text.len()).filter_map(|at| text.get(at..))
 }

@@ -1,4 +1,4 @@
-//! What each column of one table is for, worked out once from its mapping.
+//! Derives the role of each column of a table from its mapping, and caches it.
 
 use crate::heading::ColumnHeading;
 use crate::mapping::{ColumnRule, Mapping, MappingFault, PeriodRule};
@@ -10,20 +10,20 @@ use dates::{PeriodStyle, period};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// How many columns are remembered. Records of JSON may bring new ones without end.
+/// Maximum cached column roles. JSON records can introduce any number of new columns.
 const COLUMNS_REMEMBERED_MAX: usize = 20_000;
 
-/// What a column is for.
+/// How a column is used in an import.
 #[derive(Debug)]
 pub(crate) enum ColumnRole {
-    /// It fills in a template.
+    /// The column fills in a template, such as the subject.
     Used,
-    /// It is not chosen.
+    /// The column is ignored.
     Skipped,
-    /// It is kept in the `meta` of the row's claims, by this key: 5 is another claim beside `male`
-    /// than beside `female`.
+    /// The column is stored under this key in the `meta` of the row's claims, so that 5 for `male`
+    /// and 5 for `female` are different claims.
     Note(String),
-    /// Its cells are claims.
+    /// The column's cells become claims.
     Values(Box<ValueColumn>),
 }
 
@@ -31,20 +31,20 @@ pub(crate) enum ColumnRole {
 #[derive(Debug)]
 pub(crate) struct ValueColumn {
     pub(crate) name: Arc<str>,
-    /// Nothing if the row gives it.
+    /// The column's predicate; `None` if it comes from the mapping's `predicate` template.
     pub(crate) predicate: Option<String>,
     pub(crate) heading: ColumnHeading,
     pub(crate) rule: ColumnRule,
-    /// Whether its name or its own predicate says that it holds codes or versions.
+    /// Whether the column's name or predicate indicates codes or versions.
     pub(crate) is_name: bool,
 }
 
-/// The predicate that a row names, and what the mapping says of it.
+/// The predicate that a row names, with its mapping rule.
 pub(crate) struct RowPredicate {
-    /// What its values are claimed as; empty if the row names none.
+    /// The predicate after any renaming; empty if the row names none.
     pub(crate) predicate: String,
     rule: Option<ColumnRule>,
-    /// Whether the row's name for it says that it holds codes or versions.
+    /// Whether the predicate's name in the row indicates codes or versions.
     is_name: bool,
 }
 
@@ -53,16 +53,16 @@ pub(crate) struct RowPredicate {
 pub(crate) struct TablePlan {
     pub(crate) mapping: Mapping,
     columns: Vec<Arc<str>>,
-    /// The property, by the names of its columns, that the mapping's predicate stands for. It is
-    /// empty for columns that only name a period.
+    /// The predicate, as derived from column names, that the mapping's `predicate` replaces. Empty
+    /// for columns named only by a period.
     measure: Option<String>,
-    /// Whether the columns without values are notes on the values of their row.
+    /// Whether columns other than the value columns are stored in the `meta` of their row's claims.
     has_notes: bool,
     roles: BTreeMap<Arc<str>, Arc<ColumnRole>>,
 }
 
 impl Mapping {
-    /// What the name of a column says.
+    /// Parses a column name, looking for a period only if the mapping has periods in columns.
     pub(crate) fn heading(&self, column: &str) -> ColumnHeading {
         match self.period {
             Some(PeriodRule::Columns) => ColumnHeading::with_period(column),
@@ -70,7 +70,7 @@ impl Mapping {
         }
     }
 
-    /// The columns that are neither skipped nor used, with what their names say.
+    /// The columns that are neither skipped nor used by a template, with their parsed names.
     pub(crate) fn free_columns<'c>(
         &self,
         columns: &'c [Arc<str>],
@@ -171,12 +171,13 @@ impl TablePlan {
         let rule = mapping.rule(column, &self.columns);
         let mut heading = mapping.heading(column);
         let is_value = is_long(mapping) && mapping.value.as_deref() == Some(column);
-        // A column that names the subject says nothing of it, unless it has a rule of its own.
+        // A column used by a template, such as the subject, yields no claims unless it has its own
+        // rule.
         let own = mapping.columns.get(&**column);
         if !is_value && mapping.uses(column) && own.is_none_or(|rule| rule.skip) {
             return ColumnRole::Used;
         }
-        // Beside the one column of values, other periods are other values, and no notes on it.
+        // With a single value column, columns for other periods are other values, not notes on it.
         let is_other_period = is_long(mapping) && heading.period.is_some();
         if !is_value && (rule.skip && !mapping.uses(column) || is_other_period) {
             return ColumnRole::Skipped;
@@ -209,7 +210,7 @@ fn is_long(mapping: &Mapping) -> bool {
     mapping.predicate.is_some() && mapping.value.is_some()
 }
 
-/// Refuses a period that no row can have.
+/// Refuses a period setting that cannot apply: no column names a period, or a constant is invalid.
 fn check_period(mapping: &Mapping, columns: &[Arc<str>]) -> Result<(), MappingFault> {
     let has_period = |column: &Arc<str>| mapping.heading(column).period.is_some();
     if mapping.period == Some(PeriodRule::Columns) && !columns.iter().any(has_period) {
@@ -233,7 +234,8 @@ fn check_period(mapping: &Mapping, columns: &[Arc<str>]) -> Result<(), MappingFa
     }
 }
 
-/// The one property that a predicate without a column of values stands for.
+/// Finds the column-derived predicate that `--predicate` replaces when there is no value column.
+/// Fails if there are several.
 fn measure(
     mapping: &Mapping,
     free: &[(&str, ColumnHeading)],

@@ -1,12 +1,13 @@
 //! Cells that have a unit beside their number: `2.4 mg`, `5%`, `$5.2 million`.
 
-/// Whether a text is a unit or a scale. Tables do not know units; whoever converts them does.
+/// Tests whether a text is a unit or a scale. The caller supplies it, since this crate has no list
+/// of units.
 pub type UnitTest = fn(&str) -> bool;
 
-/// A longer cell is a sentence.
+/// Maximum length of a cell that is checked for a unit. A longer one is prose.
 const CELL_BYTES_MAX: usize = 64;
 
-/// What may be a number, and the known unit before it, behind it, or both.
+/// Splits a cell into a possible number and a known unit, which may precede it, follow it, or both.
 pub fn split_unit(text: &str, is_unit: UnitTest) -> Option<(&str, String)> {
     let start = text.find(|letter: char| letter.is_ascii_digit() || "-\u{2212}".contains(letter));
     let (before, rest) = text.split_at_checked(start.filter(|_| text.len() <= CELL_BYTES_MAX)?)?;

@@ -24,32 +24,32 @@ const ID_WORDS: [&str; 13] = [
     "icao",
     "iata",
 ];
-/// Words that do so only in a first column. Elsewhere they count something.
+/// Words that indicate an id only in the first column. Elsewhere they indicate a count.
 const FIRST_ID_WORDS: [&str; 3] = ["no", "nr", "number"];
-/// How many such columns are tried,
+/// Maximum id columns tried as the subject.
 const IDS_MAX: usize = 4;
-/// and on how many rows. Each row takes 32 bytes, and 16 for each column.
+/// Maximum rows checked for repeated subjects. Each row takes 32 bytes, plus 16 per id column.
 const KEYED_ROWS_MAX: usize = 2_000_000;
 
-/// What the rows say of a guessed subject.
+/// The result of checking a guessed subject for uniqueness.
 #[derive(Debug, Default)]
 pub struct SubjectChoice {
-    /// The rows that it would merge.
+    /// The rows that the guessed subject would merge, if any.
     pub repeated: Option<RepeatedSubjects>,
-    /// A subject that keeps those apart.
+    /// An alternative subject that keeps the merged rows apart, if there is one.
     pub better: Option<Template>,
-    /// The subjects that another edition of the table may have been given.
+    /// Other candidate subjects, which an earlier edition of the table may have used.
     pub others: Vec<Template>,
 }
 
 /// Rows that have the subject of an earlier row.
 #[derive(Debug)]
 pub struct RepeatedSubjects {
-    /// How many.
+    /// Number of rows that repeat an earlier subject.
     pub rows: u64,
-    /// The subject of the first of them.
+    /// The first repeated subject.
     pub subject: String,
-    /// Its first two lines.
+    /// The first two lines on which `subject` occurs.
     pub lines: [u64; 2],
 }
 
@@ -61,7 +61,8 @@ struct RowKeys<T> {
 }
 
 impl Mapping {
-    /// Tries its subject, and the columns that look like ids, on the rows that were read ahead.
+    /// Checks whether the mapping's subject, or an id column, is unique in the rows that were read
+    /// ahead.
     pub fn try_subject(&self, table: &Table, file: &str) -> SubjectChoice {
         let filter = RowFilter::new(&self.conditions, &table.columns, style(self));
         // A list of claims has many rows on one subject.
@@ -90,7 +91,8 @@ impl Mapping {
                 }
             }
         }
-        // Where few subjects repeat, their dates say when each of two namesakes was entered.
+        // If only a few subjects repeat, they are different things with the same name rather than
+        // log entries, so dates do not separate them.
         let rows = own.timeless.len() as u64;
         let timeless = repeats(own.timeless);
         let is_series = self.row_period().is_some();
@@ -101,7 +103,7 @@ impl Mapping {
                 ..SubjectChoice::default()
             };
         };
-        // In a series, an id that never recurs numbers the observations.
+        // In a series, an id that never repeats identifies observations, not subjects.
         let is_key = |keys: RowKeys<u64>| {
             are_distinct(keys.timed) && !(is_series && are_distinct(keys.timeless))
         };
@@ -119,7 +121,8 @@ impl Mapping {
         }
     }
 
-    /// The subjects of the columns that look like ids, unless the present one is such.
+    /// Builds subject templates from the columns that look like ids; empty if `present` is already
+    /// one.
     fn id_subjects(&self, table: &Table, file: &str, present: &str) -> Vec<Template> {
         if is_id(present) || is_one_of(present, &["subject", "entity"]) {
             return Vec::new();

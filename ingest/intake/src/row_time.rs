@@ -5,20 +5,21 @@ use crate::table::{Row, Table};
 use crate::value::AmbiguousCell;
 use dates::{PeriodStyle, ReadDay, day, day_start_ms, period, split_time};
 
-/// Where a claim with a validity names its period.
+/// The `meta` key that holds the name of a claim's period.
 pub const PERIOD_META_KEY: &str = "period";
 
-/// A period as a claim has it.
+/// A named period with its validity bounds.
 #[derive(Clone, Debug)]
 pub(crate) struct ClaimPeriod {
-    /// As the table writes it.
+    /// The period's name, as written in the table.
     pub(crate) text: String,
     pub(crate) valid_from_ms: i64,
     pub(crate) valid_to_ms: i64,
 }
 
 impl ClaimPeriod {
-    /// The `v` that its claim needs: without it, a `valid_from` of 0 means the year 0.
+    /// The `v` field that the claim needs, if any: without it, a `valid_from` of 0 means the
+    /// year 0.
     pub(crate) fn body_version(&self) -> Option<serde_json::Value> {
         (self.valid_from_ms == 0).then(|| 2.into())
     }
@@ -52,7 +53,7 @@ impl ClaimPeriod {
 }
 
 impl Mapping {
-    /// How a table writes periods, by the names of its columns or by its first rows.
+    /// Detects a table's period format from its column names and its first rows.
     pub(crate) fn period_style(&self, table: &Table) -> PeriodStyle {
         let columns = table.columns.iter();
         let named = columns.filter_map(|column| self.heading(column).period);
@@ -64,7 +65,8 @@ impl Mapping {
         PeriodStyle::of(&texts, self.date_order)
     }
 
-    /// The date of a row as import lines have it. A time without a zone is in UTC.
+    /// Returns a row's publication date in ISO format; `None` if it has none. A time without a zone
+    /// is in UTC.
     pub(crate) fn published(&self, row: &Row) -> Result<Option<String>, RowRefusal> {
         let date = self.date.as_ref();
         let Some((field, text)) = date.and_then(|date| Some((date.as_str(), date.fill(row)?)))

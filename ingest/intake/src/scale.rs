@@ -11,7 +11,7 @@ const SCALE_WORDS: [&str; 13] = [
     "1000", "1,000", "'000s",
 ];
 
-/// What the numbers of a column are multiplied by.
+/// An exact decimal factor by which a column's numbers are multiplied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScaleFactor {
     text: String,
@@ -30,7 +30,7 @@ impl ScaleFactor {
     ///
     /// # Errors
     ///
-    /// What is expected, if it is no number, is 0, or has more digits than a number can.
+    /// Fails if `text` is not a number, is 0, or has too many digits.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim().to_owned();
         let decimal = DecimalNumber::parse(&text);
@@ -39,17 +39,17 @@ impl ScaleFactor {
         Ok(Self { text, decimal })
     }
 
-    /// As it was typed.
+    /// The factor as the user typed it.
     pub(crate) fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// Whether it leaves numbers as they are.
+    /// Whether the factor is 1.
     pub(crate) fn is_one(&self) -> bool {
         self.text.parse() == Ok(1.0)
     }
 
-    /// The nearest number to the exact product; nothing if that is too large or too small for one.
+    /// Multiplies exactly, then rounds to the nearest `f64`; `None` on overflow or underflow.
     pub(crate) fn times(&self, number: &Number) -> Option<Number> {
         let number = DecimalNumber::parse(&number.to_string())?;
         let digits = number.digits.checked_mul(self.decimal.digits)?;
@@ -65,8 +65,8 @@ impl ScaleFactor {
     }
 }
 
-/// What is left of a table's unit once its numbers are scaled: `US$` of `US$ millions`. Nothing is
-/// left of `km`, since the numbers are in another unit now.
+/// Removes the scale word from a unit after scaling: `US$ millions` becomes `US$`. Returns `None`
+/// if nothing remains, or for a unit like `km`, which no longer applies.
 pub(crate) fn unscaled(unit: &str) -> Option<String> {
     let is_among = |word: &str, words: &[&str]| {
         let word = word.trim_matches(',').to_lowercase();

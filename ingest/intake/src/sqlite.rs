@@ -1,5 +1,5 @@
-//! A table of an SQLite database, row by row. The database is never written to, and all rows are
-//! those of one moment.
+//! Streams a table of an SQLite database. The database is never written to, and all rows come from
+//! one snapshot.
 
 use crate::ReadBudget;
 use crate::document::whole_number;
@@ -19,11 +19,11 @@ use std::time::{Duration, Instant, SystemTime};
 use tempfile::NamedTempFile;
 
 const MAGIC: &[u8; 16] = b"SQLite format 3\0";
-/// The largest database that is copied into a temporary file, because it comes as a stream.
+/// Maximum size of a streamed database, which has to be copied to a temporary file.
 const COPY_BYTES_MAX: u64 = 4 << 30;
-/// Rows are passed on once they have this many bytes.
+/// A batch of rows is sent on once it has this many bytes.
 const BATCH_BYTES: usize = 64 << 10;
-/// The most memory of the library, which computes views and generated columns in it.
+/// SQLite's heap limit, which bounds the memory for computing views and generated columns.
 const HEAP_BYTES_MAX: usize = 256 << 20;
 
 type RowBatch = Result<Vec<Row>, TableError>;
@@ -83,7 +83,7 @@ fn table_within(
     Ok(table)
 }
 
-/// The rows that the library's thread sends. Dropping it ends that thread.
+/// Receives rows from the SQLite thread. Dropping it stops that thread.
 struct ComputedRows {
     batches: Option<Receiver<RowBatch>>,
     interrupt: InterruptHandle,
@@ -142,9 +142,9 @@ fn copied(file: impl Read) -> Result<NamedTempFile, TableError> {
 
 struct OpenDatabase {
     connection: Connection,
-    /// Its size, with its log.
+    /// The database's size, including its write-ahead log.
     bytes: usize,
-    /// If it is read without locks: its file, and the state in which that must stay.
+    /// If the database is read without locks: its path and initial state, for detecting changes.
     unlocked: Option<(PathBuf, FileState)>,
 }
 
@@ -190,7 +190,7 @@ impl OpenDatabase {
         })
     }
 
-    /// Fails if what was read so far may be of several moments.
+    /// Fails if the database was opened without locks and has changed since.
     fn check_unchanged(&self) -> Result<(), TableError> {
         match &self.unlocked {
             Some((path, state)) if file_state(path)? != *state => Err(TableError::Changed),
@@ -198,9 +198,10 @@ impl OpenDatabase {
         }
     }
 
-    /// Sends rows until there are no more, or nobody takes them.
+    /// Sends batches of rows until the table ends or the receiver is dropped.
     fn send_rows(&self, table: &str, sender: &SyncSender<RowBatch>) -> Result<(), TableError> {
-        // The library panics at a column name that is not UTF-8, which this query refuses.
+        // `rusqlite` panics on a column name that is not UTF-8; this query returns an error
+        // instead.
         let listing = "SELECT name FROM pragma_table_xinfo(?) WHERE hidden != 1";
         let mut names = self.connection.prepare(listing).map_err(failed)?;
         let names = names.query_map([table], |row| row.get::<_, Arc<str>>(0));
@@ -269,7 +270,7 @@ fn select(columns: &str, table: &str) -> String {
     format!("SELECT {columns} FROM \"{}\"", table.replace('"', "\"\""))
 }
 
-/// A row, and about how many bytes it has.
+/// Converts an SQLite row, and returns it with its estimated size in bytes.
 fn row(
     place: u64,
     names: &[Arc<str>],
@@ -294,7 +295,7 @@ fn row(
     Ok((row, bytes))
 }
 
-/// Nothing for text that is not UTF-8.
+/// Converts an SQLite value to a cell; `None` for text that is not UTF-8.
 fn cell(value: ValueRef<'_>) -> Option<Value> {
     Some(match value {
         ValueRef::Null => Value::Null,

@@ -12,33 +12,33 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// How many rows tell where a table begins, and what its columns mean.
+/// Number of rows sampled to find the header and guess the mapping.
 pub(crate) const SAMPLE_ROWS: usize = 100;
-/// Fewer rows have to do if they take this much memory.
+/// Memory limit for the sample. Large rows make it shorter than `SAMPLE_ROWS`.
 const SAMPLE_BYTES_MAX: usize = 64 << 20;
-/// The most columns of a table.
+/// Maximum columns in a table.
 pub(crate) const COLUMNS_MAX: usize = 100_000;
 
 /// A row of a table.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
-    /// Its line in a text, or its number in a sheet, from 1.
+    /// The 1-based line number in a text file, or row number in other formats.
     pub place: u64,
-    /// By the names of their columns. Texts are as they stand; numbers, switches and lists come
-    /// from files that tell them apart.
+    /// The cells with their column names. Text is unparsed; numbers, booleans and lists come only
+    /// from typed formats.
     pub cells: Vec<(Arc<str>, Value)>,
-    /// If the line is no row and has no cells: what a person is told of it.
+    /// A message for the user about skipped input. If set, this is not a data row and has no cells.
     pub left_out: Option<String>,
-    /// Whether its file tells texts from numbers, so that a text is never read as anything else.
+    /// Whether the file format distinguishes text from numbers, so that text is not parsed further.
     pub(crate) is_typed: bool,
-    /// Why it cannot be read. The rows around it can.
+    /// Why this row is unreadable, if it is. Other rows are unaffected.
     pub(crate) fault: Option<RowRefusal>,
-    /// The whole of it, if it is a claim already.
+    /// The complete claim, if the row is already one, as in RDF.
     pub(crate) claim: Option<Value>,
 }
 
 impl Row {
-    /// One with these cells.
+    /// Creates a row of untyped cells.
     pub(crate) fn of_cells(place: u64, cells: Vec<(Arc<str>, Value)>) -> Self {
         Self {
             place,
@@ -50,7 +50,7 @@ impl Row {
         }
     }
 
-    /// One that is a claim already.
+    /// Creates a row from a ready-made claim.
     pub(crate) fn of_claim(place: u64, claim: Value) -> Self {
         let cells = ["subject", "predicate"].into_iter();
         let cells = cells.filter_map(|name| Some((Arc::from(name), claim.get(name)?.clone())));
@@ -63,7 +63,7 @@ impl Row {
         }
     }
 
-    /// One that stands for a note to the user.
+    /// Creates a placeholder row that carries a message for the user.
     pub(crate) fn of_note(place: u64, note: String) -> Self {
         Self {
             left_out: Some(note),
@@ -71,7 +71,7 @@ impl Row {
         }
     }
 
-    /// One that is not what the format expects.
+    /// Creates a placeholder for a malformed row.
     pub(crate) fn broken(place: u64, expected: &'static str, found: String) -> Self {
         Self {
             fault: Some(RowRefusal {
@@ -84,31 +84,31 @@ impl Row {
     }
 }
 
-/// Where a table is in its file, as far as a person says so. The rest is found out.
+/// The user's hints on where a table is in its file. Anything unset is detected.
 #[derive(Clone, Debug, Default)]
 pub struct TableLayout {
-    /// The sheet of a workbook; without it the first visible table. Or the path to a list in a JSON
-    /// document; without it the longest.
+    /// The sheet of a workbook (default: the first visible table), or the path to a list in a JSON
+    /// document (default: the longest).
     pub sheet: Option<String>,
     /// The line with the names of the columns, from 1.
     pub header: Option<u64>,
-    /// Whether no line has them.
+    /// Whether the user said that the table has no header.
     pub has_no_header: bool,
-    /// What parts the cells of a text.
+    /// The cell separator of a delimited file.
     pub separator: Option<u8>,
-    /// The name of the file. Its ending decides where the content leaves the format open.
+    /// The name of the file. Its extension decides the format if the content is ambiguous.
     pub file: Option<PathBuf>,
     /// The IRI against which relative IRIs are resolved.
     pub base: Option<String>,
-    /// Whether a person said what the columns mean, so that JSON-LD is read as a table.
+    /// Whether the user supplied a mapping. JSON-LD is then read as a table, not as RDF.
     pub is_mapped: bool,
-    /// The columns that a person or a saved mapping names. Where a file can be read in two ways,
-    /// the one that has them is taken.
+    /// The columns that flags or a saved mapping name. If a file can be read in two ways, the
+    /// reading that has these columns wins.
     pub named: Vec<String>,
 }
 
 impl TableLayout {
-    /// Whether the name of the file has one of these endings, `.gz` aside.
+    /// Whether the file name has one of these extensions, ignoring a final `.gz`.
     pub(crate) fn has_ending(&self, endings: &[&str]) -> bool {
         let name = self
             .file
@@ -120,7 +120,7 @@ impl TableLayout {
         ending.is_some_and(|(_, ending)| endings.contains(&ending))
     }
 
-    /// Whether a column is one of [`Self::named`], in any case.
+    /// Whether a column is one of [`Self::named`], ignoring case.
     pub(crate) fn names(&self, column: &str) -> bool {
         self.named.iter().any(|name| is_same_name(name, column))
     }
@@ -130,30 +130,30 @@ impl TableLayout {
     }
 }
 
-/// Why there is no table, or none any more.
+/// An error while opening a table or reading its rows.
 #[derive(Debug)]
 pub enum TableError {
-    /// There is nothing in it.
+    /// The file has no data.
     Empty,
-    /// The line of this number names columns, and that is all.
+    /// The table has a header on this line, but no rows.
     NoRows(u64),
-    /// It cannot be read.
+    /// Reading the file failed.
     Unreadable(io::Error),
-    /// It is none of the formats, or not well-formed; why.
+    /// The file is malformed or in an unsupported format. The message says why.
     Malformed(String),
-    /// Reading it would take too much memory or time; how much.
+    /// Reading the file would take too much memory or time. The message gives the limit.
     OverBudget(String),
-    /// Another program has changed it meanwhile.
+    /// Another program changed the file while it was being read.
     Changed,
-    /// It has, or unpacks to, more bytes than this.
+    /// The file has, or unpacks to, more than this many bytes.
     TooLarge(u64),
-    /// It has more cells than this.
+    /// The table has more than this many cells.
     TooManyCells(u64),
-    /// It has too many columns.
+    /// The table has too many columns.
     TooWide,
     /// The line of this number is too long.
     LongLine(u64),
-    /// There is no such sheet or list; those that there are.
+    /// The requested sheet or list does not exist. Holds the available names.
     NoSheet(Vec<String>),
 }
 
@@ -202,7 +202,7 @@ impl std::fmt::Display for TableError {
 impl std::error::Error for TableError {}
 
 impl TableError {
-    /// For a file that breaks the rules of its format.
+    /// Creates the error for a file that violates its format.
     pub(crate) fn damaged(why: impl std::fmt::Display) -> Self {
         Self::Malformed(format!("it is damaged: {why}"))
     }
@@ -217,23 +217,23 @@ impl From<io::Error> for TableError {
 /// The rows of a table that were not read yet.
 pub(crate) type Rows = Box<dyn Iterator<Item = Result<Row, TableError>>>;
 
-/// A table, of which the first rows were read.
+/// An open table: a sample of its first rows, and a stream of the rest.
 pub struct Table {
-    /// The names of its columns, as far as the first rows have them.
+    /// The column names found in the first rows.
     pub columns: Vec<Arc<str>>,
     /// The first rows.
     pub first: Vec<Row>,
-    /// Which parts of the file are not in the table, as far as it was read.
+    /// Messages for the user about parts of the file that were skipped so far.
     pub left_out: Vec<String>,
     /// The predicates that earlier releases gave other names.
     pub renamed: Vec<RenamedPredicate>,
-    /// What parts the cells of a text.
+    /// The cell separator, if the file is delimited text.
     pub(crate) separator: Option<u8>,
     /// Whether the file names its columns.
     pub has_header: bool,
-    /// Whether no row follows those that were read ahead.
+    /// Whether reading ahead reached the end of the table.
     pub(crate) is_whole: bool,
-    /// The rows after the first ones that were read ahead.
+    /// The rows after `first` that were read ahead.
     held: Rc<HeldRows>,
     rest: Rows,
 }
@@ -247,7 +247,7 @@ impl std::fmt::Debug for Table {
 }
 
 impl Table {
-    /// Reads the first of these rows.
+    /// Creates a table by sampling the first of `rows`.
     pub(crate) fn of(mut rows: Rows) -> Result<Self, TableError> {
         let bytes = |row: &Row| row.cells.iter().map(|(_, cell)| cell_bytes(cell)).sum();
         let mut first = take_sample(&mut rows, bytes)?;
@@ -279,30 +279,30 @@ impl Table {
         })
     }
 
-    /// Adds a note that `take` has once all rows are read, and gives only once.
+    /// Appends a note that is known only after the last row. `take` must return it at most once.
     pub(crate) fn with_last_note(mut self, take: impl Fn() -> Option<Row> + 'static) -> Self {
         self.left_out.extend(take().and_then(|note| note.left_out));
         self.rest = Box::new(self.rest.chain(std::iter::from_fn(take).map(Ok)));
         self
     }
 
-    /// Whether its rows are claims already, and need no mapping.
+    /// Whether the rows are already claims, and need no mapping.
     pub fn has_claims(&self) -> bool {
         self.sample().next().is_some() && self.sample().all(|row| row.claim.is_some())
     }
 
-    /// Those of the first rows that can be read.
+    /// Iterates over the first rows, skipping malformed ones.
     pub(crate) fn sample(&self) -> impl Iterator<Item = &Row> {
         self.first.iter().filter(|row| row.fault.is_none())
     }
 
-    /// Reads up to so many further rows, from which the meaning of the columns is then guessed.
-    /// Returns the table, and how many of its rows have been read.
+    /// Buffers up to `rows_max` more rows for guessing the mapping. Returns the table and the total
+    /// number of rows read.
     ///
     /// # Errors
     ///
-    /// [`TableError`] if no row of the file should be used. A fault further down is left for
-    /// [`Table::rows`] to report in its place.
+    /// [`TableError`] if the file exceeds its budget or has changed. Other errors are deferred
+    /// until [`Table::rows`] reaches them.
     pub fn read_ahead(mut self, rows_max: u64) -> Result<(Self, u64), TableError> {
         let mut held = HeldRows::default();
         let mut has_room = !self.has_claims();
@@ -326,13 +326,13 @@ impl Table {
         Ok((self, count))
     }
 
-    /// The rows after the first ones that were read ahead, and have cells.
+    /// Iterates over the data rows that were read ahead after `first`.
     pub(crate) fn later(&self) -> impl Iterator<Item = Row> {
         let held = self.held.rows().map_while(Result::ok);
         held.filter(|row| row.fault.is_none() && row.left_out.is_none())
     }
 
-    /// The sample, and the later rows.
+    /// Iterates over all data rows read so far, without consuming them.
     pub(crate) fn scan(&self) -> impl Iterator<Item = Cow<'_, Row>> {
         let sample = self.sample().map(Cow::Borrowed);
         sample.chain(self.later().map(Cow::Owned))
@@ -345,7 +345,8 @@ impl Table {
     }
 }
 
-/// The first rows or lines, of which `bytes` tells the size.
+/// Takes up to `SAMPLE_ROWS` items, stopping early at the memory limit. `bytes` gives an item's
+/// size.
 pub(crate) fn take_sample<T>(
     rows: impl Iterator<Item = Result<T, TableError>>,
     bytes: impl Fn(&T) -> usize,
@@ -363,7 +364,7 @@ pub(crate) fn take_sample<T>(
     Ok(sample)
 }
 
-/// About what a cell takes in memory, with its place in a row.
+/// Estimates a cell's memory, including its slot in a row.
 pub(crate) fn cell_bytes(cell: &Value) -> usize {
     let inside = match cell {
         Value::String(text) => text.len(),
@@ -393,8 +394,8 @@ pub fn is_same_name(one: &str, other: &str) -> bool {
     (one.chars().flat_map(lower)).eq(other.chars().flat_map(lower))
 }
 
-/// The column that a name stands for: the one that is spelled so, or else the only one that differs
-/// in case. If there is none, the name itself.
+/// Resolves a name to the only column that matches it ignoring case. If there is no unique match,
+/// returns `name`.
 pub(crate) fn spelled<'a>(name: &'a str, columns: &'a [Arc<str>]) -> &'a str {
     let mut alike = columns.iter().filter(|column| is_same_name(column, name));
     match (alike.next(), alike.next()) {
@@ -403,7 +404,7 @@ pub(crate) fn spelled<'a>(name: &'a str, columns: &'a [Arc<str>]) -> &'a str {
     }
 }
 
-/// The first of some names, for a note.
+/// Lists up to five names for a message, followed by a count of the rest.
 pub(crate) fn some_of(names: &[&str]) -> String {
     const NAMED_MAX: usize = 5;
     match names.split_at_checked(NAMED_MAX) {

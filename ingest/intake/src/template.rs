@@ -5,7 +5,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use serde_json::Value;
 use std::sync::Arc;
 
-/// A text that each row fills in.
+/// A text with `{Column}` placeholders, which are filled in from each row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Template {
     text: String,
@@ -19,7 +19,7 @@ enum TemplatePart {
 }
 
 impl Template {
-    /// Reads a template. A brace that is not closed is refused.
+    /// Parses a template; `None` if a brace is not closed.
     pub fn parse(text: &str) -> Option<Self> {
         let mut parts = Vec::new();
         let mut rest = text;
@@ -34,12 +34,12 @@ impl Template {
         Some(Self { text, parts })
     }
 
-    /// As it was typed.
+    /// The template as the user typed it.
     pub fn as_str(&self) -> &str {
         &self.text
     }
 
-    /// The columns that it names.
+    /// The columns that the template refers to.
     pub fn columns(&self) -> impl Iterator<Item = &str> {
         self.parts.iter().filter_map(|part| match part {
             TemplatePart::Column(name) => Some(name.as_str()),
@@ -47,14 +47,14 @@ impl Template {
         })
     }
 
-    /// One that is the cell of a column, if the name can stand in braces.
+    /// Creates the template `{name}`; `None` if the name cannot be written in braces.
     pub(crate) fn of_column(name: &str) -> Option<Self> {
         let template = Self::parse(&format!("{{{name}}}"))?;
         let is_whole = template.columns().eq([name]);
         is_whole.then_some(template)
     }
 
-    /// Spells its columns as the table does.
+    /// Changes the case of the template's column names to match the table's.
     pub(crate) fn respell(&mut self, columns: &[Arc<str>]) {
         if self.columns().all(|name| spelled(name, columns) == name) {
             return;
@@ -68,12 +68,12 @@ impl Template {
         }
     }
 
-    /// The text before its first column.
+    /// The literal text before the first placeholder.
     pub fn prefix(&self) -> &str {
         self.text.split('{').next().unwrap_or_default()
     }
 
-    /// The text of a row with its empty cells left out; nothing if no text is left.
+    /// Fills the template from a row, allowing empty cells; `None` if the result is blank.
     pub(crate) fn fill_partly(&self, row: &Row) -> Option<String> {
         let parts = self.parts.iter().map(|part| match part {
             TemplatePart::Text(part) => part.clone(),
@@ -83,7 +83,7 @@ impl Template {
         Some(text.trim().to_owned()).filter(|text| !text.is_empty())
     }
 
-    /// The text of a row; nothing if a cell is empty that it names.
+    /// Fills the template from a row; `None` if any cell that it refers to is empty.
     pub fn fill(&self, row: &Row) -> Option<String> {
         let mut text = String::new();
         for part in &self.parts {
@@ -96,14 +96,14 @@ impl Template {
     }
 }
 
-/// A cell that somebody filled in.
+/// Returns a row's cell in column `name`; `None` if it is absent or empty.
 pub(crate) fn cell<'r>(row: &'r Row, name: &str) -> Option<&'r Value> {
     let cell = row.cells.iter().find(|(known, _)| &**known == name);
     cell.map(|(_, value)| value)
         .filter(|value| !is_empty(value))
 }
 
-/// A value as people read it.
+/// Formats a value as text: strings are trimmed and unquoted, and other values are JSON.
 pub(crate) fn plain(value: &Value) -> String {
     match value {
         Value::String(text) => text.trim().to_owned(),

@@ -1,4 +1,4 @@
-//! Files as people keep them, and the claims that are made of them without any options.
+//! Tests the claims that everyday files yield without any options.
 
 use crate::{Mapping, RowMapper, Table, TableError, TableLayout};
 use serde_json::Value;
@@ -8,14 +8,15 @@ fn read(file: impl std::io::Read + 'static) -> Result<Table, TableError> {
     crate::read(file, &TableLayout::default())
 }
 
-/// The claims of a file by the guess, one a line: subject, property, value, source.
+/// Maps a file with the guessed mapping. Returns a line per claim: subject, predicate, value,
+/// source.
 fn claims(file: &str, bytes: impl Into<Vec<u8>>) -> Vec<String> {
     let table = read(Cursor::new(bytes.into())).unwrap();
     let mapping = guess(&table, file);
     claim_lines(&mapping, table)
 }
 
-/// What a table seems to mean without corrections.
+/// Runs every guessing step, without corrections from a user.
 fn guess(table: &Table, file: &str) -> Mapping {
     let mut mapping = Mapping::guess(table, file);
     mapping.guess_period(table);

@@ -1,34 +1,34 @@
-//! Text as programs save it, as UTF-8.
+//! Detects the encoding of a text, and decodes it to UTF-8.
 
 use encoding_rs::{Decoder, Encoding, UTF_16BE, UTF_16LE, WINDOWS_1252};
 use std::io::{self, Read};
 
-/// How much is read at once.
+/// Size of each chunk read from the source.
 const PART_BYTES: usize = 64 * 1024;
 
 /// Reads text with or without a byte order mark, in UTF-8, UTF-16 or Windows-1252, as UTF-8.
 ///
-/// Text without a mark is UTF-8 until a byte says otherwise. If everything before that was ASCII,
-/// it is in the encoding that its markup declares, or in Windows-1252; else it is an error, and
-/// never a wrong letter.
+/// Text without a byte order mark is assumed to be UTF-8 until an invalid byte appears. If
+/// everything before it was ASCII, the reader switches to the encoding that the markup declares, or
+/// to Windows-1252. Otherwise it fails rather than produce wrong characters.
 #[derive(Debug)]
 pub struct TextReader<R> {
     source: R,
     encoding: TextEncoding,
     /// The encoding of text that turns out not to be UTF-8.
     legacy: &'static Encoding,
-    /// What was read and not decoded: the beginning of a letter.
+    /// Bytes read but not yet decoded, such as an incomplete character.
     raw: Vec<u8>,
-    /// What was decoded and not taken.
+    /// Decoded bytes not yet returned to the caller.
     decoded: io::Cursor<Vec<u8>>,
     is_over: bool,
 }
 
 #[derive(Debug)]
 enum TextEncoding {
-    /// Nothing came yet.
+    /// Too few bytes were read to check for a byte order mark.
     Unknown,
-    /// Only ASCII did.
+    /// Only ASCII has been seen so far.
     Ascii,
     Utf8,
     Other(Box<Decoder>),
@@ -47,7 +47,7 @@ impl<R: Read> TextReader<R> {
         }
     }
 
-    /// Decodes one more part.
+    /// Reads and decodes the next chunk.
     fn fill(&mut self) -> io::Result<()> {
         let kept = self.raw.len();
         self.raw.resize(kept + PART_BYTES, 0);
@@ -71,7 +71,7 @@ impl<R: Read> TextReader<R> {
         Ok(())
     }
 
-    /// Takes the mark away, if there is one.
+    /// Detects the encoding from the first bytes, and strips any byte order mark.
     fn begin(&mut self) -> TextEncoding {
         let other = |encoding: &'static Encoding| {
             TextEncoding::Other(Box::new(encoding.new_decoder_with_bom_removal()))
@@ -93,7 +93,8 @@ impl<R: Read> TextReader<R> {
         }
     }
 
-    /// What has no mark, or that of UTF-8.
+    /// Validates a chunk as UTF-8. Falls back to the legacy encoding if only ASCII precedes an
+    /// invalid byte.
     fn plain(&mut self, mut raw: Vec<u8>) -> io::Result<Vec<u8>> {
         let Err(error) = std::str::from_utf8(&raw) else {
             self.note(&raw);
@@ -153,7 +154,7 @@ fn decode(decoder: &mut Decoder, raw: &[u8], is_over: bool) -> Vec<u8> {
         .max_utf8_buffer_length(raw.len())
         .unwrap_or(raw.len() * 3);
     let mut text = String::with_capacity(length);
-    // There is room for all of it, and every letter has one in Unicode.
+    // The result can be ignored: the buffer is large enough, and every character exists in Unicode.
     let (_result, _read, _has_errors) = decoder.decode_to_string(raw, &mut text, is_over);
     text.into_bytes()
 }

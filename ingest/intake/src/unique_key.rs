@@ -7,32 +7,33 @@ use crate::table::Table;
 use crate::template::{Template, cell, plain};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
-/// How many columns are tried, and on how many rows. Each cell takes 8 bytes.
+/// Maximum columns tried as part of a key. Each cell tried takes 8 bytes.
 const COLUMNS_TRIED_MAX: usize = 24;
 const ROWS_TRIED_MAX: usize = 1_000_000;
-/// So many cells of this length fit a subject.
+/// Maximum columns in a key. This many cells of `CELL_BYTES_MAX` fit in a subject.
 const KEY_COLUMNS_MAX: usize = 4;
 const CELL_BYTES_MAX: usize = 220;
 
 /// A column that may be part of a key.
 struct KeyCandidate<'t> {
     name: &'t str,
-    /// By row.
+    /// The hash of this column's cell in each row.
     hashes: Vec<u64>,
     has_gaps: bool,
-    /// Whether all its cells can stand in a subject.
+    /// Whether all of the column's cells are valid as part of a subject.
     fits: bool,
 }
 
-/// One column if that will do: a leading id, which outlasts a change of name, else the mapping's
-/// subject, else another id. Otherwise that subject with the columns that part most of its rows.
+/// Chooses the columns that identify a row. Prefers one unique column: a leading id (which survives
+/// renames), the mapping's subject, or another id. Otherwise extends the subject with the columns
+/// that separate the most rows.
 pub(crate) fn unique_key<'t>(mapping: &Mapping, table: &'t Table) -> Vec<&'t str> {
     let candidates = candidates(mapping, table);
     let rows = candidates.first().map_or(0, |it| it.hashes.len());
     let whole_rows = candidates
         .iter()
         .fold(vec![0; rows], |key, it| extended(&key, it));
-    // A row that is repeated whole is one thing.
+    // Exact duplicate rows may share a key.
     let wanted = distinct(whole_rows);
     let fitting = || candidates.iter().filter(|it| it.fits);
     let mut named = fitting().filter(|it| is_id(it.name) || mapping.uses(it.name));
@@ -48,7 +49,7 @@ pub(crate) fn unique_key<'t>(mapping: &Mapping, table: &'t Table) -> Vec<&'t str
         key = extended(&key, column);
         names.push(column.name);
         let reached = distinct(key.clone());
-        // From one edition to the next, numbers change more often than texts.
+        // Prefer text columns: numbers change more often from one edition to the next.
         let gains = fitting().rev().map(|it| {
             let gain = distinct(extended(&key, it)).saturating_sub(reached);
             (gain * if has_numbers(table, it.name) { 1 } else { 2 }, it)
@@ -61,7 +62,7 @@ pub(crate) fn unique_key<'t>(mapping: &Mapping, table: &'t Table) -> Vec<&'t str
     names
 }
 
-/// In the order of preference.
+/// Hashes the candidate key columns, and returns them in order of preference.
 fn candidates<'t>(mapping: &Mapping, table: &'t Table) -> Vec<KeyCandidate<'t>> {
     let mut names = Vec::from_iter(table.columns.iter().map(|it| &**it));
     names.retain(|it| Template::of_column(it).is_some() && !mapping.rule(it, &table.columns).skip);

@@ -6,11 +6,12 @@ use crate::mapping::Mapping;
 use crate::table::Table;
 use crate::template::Template;
 
-/// Units that mean nothing else behind any word.
+/// Name suffixes that are always a unit, whichever word they follow.
 const SUFFIXES: [&str; 14] = [
     "ft", "km", "cm", "km2", "m2", "m3", "kg", "mg", "lb", "lbs", "kWh", "MWh", "GWh", "mph",
 ];
-/// Units behind a word for their quantity. Elsewhere `m` is male, and `mm` a month or a million.
+/// Suffixes that are units only after a word for their quantity. Elsewhere `m` may mean male, and
+/// `mm` month or million.
 const QUANTITIES: [(&[&str], &[&str]); 3] = [
     (
         &["m", "mm", "mi"],
@@ -28,7 +29,7 @@ const QUANTITIES: [(&[&str], &[&str]); 3] = [
     (&["g"], &["mass", "weight"]),
     (&["ha"], &["area"]),
 ];
-/// With these words the unit is only a part of the column's.
+/// Words which show that a suffix is only part of the unit, as in `people_per_km2`.
 const PARTIAL: [&str; 13] = [
     "per",
     "price",
@@ -48,16 +49,16 @@ const PARTIAL: [&str; 13] = [
 /// A column of numbers whose name ends in a unit.
 #[derive(Debug)]
 pub struct NamedUnit {
-    /// Its name.
+    /// The column's name.
     pub column: String,
-    /// What it is claimed as.
+    /// The column's predicate.
     pub predicate: String,
-    /// The unit, as a rule has it.
+    /// The unit, as a template for the column's rule.
     pub unit: Template,
 }
 
 impl Mapping {
-    /// The columns whose names end in a unit, and of whose unit nothing else is said.
+    /// Finds the numeric columns whose names end in a unit and that have no unit yet.
     pub fn named_units(&self, table: &Table) -> Vec<NamedUnit> {
         if self.unit.is_some() || self.predicate.is_some() || table.has_claims() {
             return Vec::new();

@@ -6,13 +6,14 @@ use serde_json::{Number, Value};
 use std::borrow::Cow;
 use std::fmt::Display;
 
-/// Spaces in groups of digits. Without a fraction behind them they may be those of a phone number.
+/// Spaces that separate groups of digits. Without a decimal fraction, such groups may be a phone
+/// number.
 const SPACES: [char; 4] = [' ', '\u{a0}', '\u{202f}', '\u{2009}'];
 
-/// The most digits that a number keeps.
+/// Maximum significant decimal digits that an `f64` always preserves.
 const DIGITS_MAX: usize = 15;
 
-/// How cells are written.
+/// The number and date conventions for parsing a cell.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CellStyle {
     /// Whether a comma parts the whole of a number from the rest, if that is known.

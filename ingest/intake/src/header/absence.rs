@@ -1,4 +1,4 @@
-//! Tells a table without a header: its first line is like those below it.
+//! Detects a table without a header: its first line resembles those below it.
 
 use super::position::{is_word, is_year, number};
 use super::{CellLine, cell_in, filled};
@@ -8,22 +8,22 @@ use crate::template::plain;
 use serde_json::Value;
 use std::ops::Range;
 
-/// What the line is that would name the columns.
+/// Whether the candidate header line holds column names or data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FirstLine {
     Names,
-    /// Names, probably: its numbers may be ages or sizes that head their columns.
+    /// Probably a header, although it has numbers: they may be labels such as ages or sizes.
     Doubtful,
-    /// There are no names, and the rows begin with the line at this index.
+    /// There is no header, and the rows begin with the line at this index.
     Row(usize),
 }
 
-/// How a cell of that line compares with the cells below it.
+/// How a cell of the candidate header compares with the cells below it.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum CellLikeness {
     /// A word or a year above numbers, or a word above dates.
     Label,
-    /// A number above numbers, and whether it is of their size.
+    /// A number above numbers, and whether it is of similar magnitude.
     Number(f64, bool),
     /// A date above dates, or a text that recurs below.
     Value,
@@ -31,7 +31,7 @@ enum CellLikeness {
 }
 
 impl FirstLine {
-    /// Judges the lines at `found`, which would be the header.
+    /// Classifies the candidate header, which is `lines[found]`.
     pub(super) fn of(lines: &[CellLine], found: Range<usize>, layout: &TableLayout) -> Self {
         if layout.has_no_header {
             return Self::Row(0);
@@ -42,7 +42,7 @@ impl FirstLine {
         if line.1.iter().any(|cell| layout.names(&plain(cell))) {
             return Self::Names;
         }
-        // A first row with many gaps was passed over as a title.
+        // The header search may have skipped a sparse first row as a title, so include it again.
         let start = lines.iter().position(|(_, cells)| filled(cells) > 1);
         let row = Self::Row(start.unwrap_or(0).min(found.start));
         let is_numbered = |name: &String| {
@@ -77,7 +77,8 @@ impl FirstLine {
     }
 }
 
-/// Whether numbers count their columns, or rise or fall beside a first cell that is none.
+/// Whether numbers look like column labels: they are consecutive, or sorted and preceded by a
+/// non-numeric first cell (`has_corner`).
 fn are_headings(numbers: &[f64], has_corner: bool) -> bool {
     let counts = numbers.is_sorted_by(|one, next| next - one == 1.0);
     let is_ordered = numbers.is_sorted_by(|one, next| one < next)
@@ -115,7 +116,7 @@ fn likeness(line: &CellLine, rows: &[CellLine], column: usize) -> CellLikeness {
             false => CellLikeness::Label,
         };
     }
-    // Joined files repeat their whole header.
+    // Ignore copies of the whole line: concatenated files repeat their header.
     let others = rows.iter().filter(|(_, cells)| *cells != line.1);
     let repeats = others.filter(|row| cell_in(row, column) == Some(cell));
     match repeats.count() >= 2 {

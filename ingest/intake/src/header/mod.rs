@@ -1,4 +1,4 @@
-//! Makes a table of lines: a header names the columns, and titles and notes are left out.
+//! Builds a table from lines of cells: finds the header, and drops titles and footnotes.
 
 mod absence;
 mod names;
@@ -13,29 +13,29 @@ use std::cmp::Ordering;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-/// How many notes of a table are reported one by one, and how much of each.
+/// Maximum footnote lines reported individually per table.
 const NOTES_REPORTED: u64 = 5;
 const NOTE_CHARS_MAX: usize = 60;
 
 /// The number of a line, and its cells.
 pub(crate) type CellLine = (u64, Vec<Value>);
 
-/// What a sheet knows of its lines, and a text does not.
+/// Layout information that spreadsheets have and text files lack.
 #[derive(Default)]
 pub(crate) struct SheetFacts {
-    /// The number of each column, from 1: empty ones are not in the lines.
+    /// The 1-based sheet position of each column. Empty columns are omitted from the lines.
     pub(crate) column_numbers: Vec<usize>,
-    /// Each cell of these has the value of its area.
+    /// The merged areas. Every cell in an area holds a copy of its value.
     pub(crate) merged: Vec<MergedArea>,
 }
 
 pub(crate) struct MergedArea {
     pub(crate) lines: RangeInclusive<u64>,
-    /// Whether it has several columns.
+    /// Whether the area spans several columns.
     pub(crate) is_wide: bool,
 }
 
-/// The table in some lines.
+/// Builds a table from lines of untyped text cells, detecting the header.
 pub(crate) fn headed(
     lines: impl Iterator<Item = Result<CellLine, TableError>> + 'static,
     layout: &TableLayout,
@@ -43,7 +43,7 @@ pub(crate) fn headed(
     table(Box::new(lines), layout, &SheetFacts::default(), false)
 }
 
-/// The same for the lines of a sheet, whose cells have types.
+/// Builds a table from the typed cells of a spreadsheet, detecting the header.
 pub(crate) fn headed_sheet(
     lines: impl Iterator<Item = Result<CellLine, TableError>> + 'static,
     layout: &TableLayout,
@@ -133,7 +133,7 @@ fn body(
     let mut notes = 0;
     let mut has_repeated = false;
     let rest = rest.filter_map(move |line| match line {
-        // Files that were joined, and printed pages, repeat the names.
+        // Concatenated files and printed pages repeat the header.
         Ok((place, cells)) if head.iter().any(|(_, names)| *names == cells) => {
             let note = || format!("line {place} repeats the header; such lines are left out");
             let is_first = !std::mem::replace(&mut has_repeated, true);
@@ -166,7 +166,7 @@ fn position_note(top: u64, bottom: u64, has_titles: bool) -> Option<String> {
 
 fn row(names: &[Arc<str>], (place, cells): CellLine) -> Row {
     let mut beyond = cells.iter().skip(names.len());
-    // Its other cells may have slipped.
+    // A surplus cell suggests that the row's other cells have shifted.
     if let Some(surplus) = beyond.find(|cell| !is_empty(cell)) {
         let expected = "nothing after the last column (a cell with a separator needs quotes)";
         return Row::broken(place, expected, surplus.to_string());
@@ -174,7 +174,7 @@ fn row(names: &[Arc<str>], (place, cells): CellLine) -> Row {
     Row::of_cells(place, names.iter().cloned().zip(cells).collect())
 }
 
-/// What stands for the note of that number, unless enough were reported.
+/// Builds the warning for the `number`th footnote line; `None` once enough were reported.
 fn note(place: u64, cells: &[Value], number: u64) -> Option<Row> {
     let first = cells.first().and_then(Value::as_str).unwrap_or_default();
     let first: String = first.chars().take(NOTE_CHARS_MAX).collect();
@@ -188,8 +188,8 @@ fn note(place: u64, cells: &[Value], number: u64) -> Option<Row> {
     Some(Row::of_note(place, message))
 }
 
-/// Whether a line is a note below a table, like `Source: WHO, 2024`. A comma may cut a note in two;
-/// a line that fills more columns, and all of them, is a row.
+/// Whether a line is a footnote, like `Source: WHO, 2024`. A comma may split a footnote in two, but
+/// a line that fills all of three or more columns is a row.
 fn is_note(cells: &[Value], columns: usize) -> bool {
     if columns > 2 && filled(cells) == columns {
         return false;
@@ -210,7 +210,8 @@ fn cell_in((_, cells): &CellLine, column: usize) -> Option<&Value> {
     cells.get(column).filter(|cell| !is_empty(cell))
 }
 
-/// Whether merged cells of a line span columns and end in it. Its gaps then belong to no name.
+/// Whether a merged area that spans columns ends in this line. If so, the line's empty cells do not
+/// inherit the name to their left.
 fn has_merged_groups(merged: &[MergedArea], (place, _): &CellLine) -> bool {
     let mut areas = merged.iter();
     areas.any(|area| area.is_wide && area.lines.end() == place)

@@ -6,12 +6,12 @@ use crate::template::plain;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The names of columns: each once, and none empty. `Area` above `2020` is `Area 2020`.
+/// Builds unique, non-empty column names from a header. `Area` above `2020` becomes `Area 2020`.
 pub(super) fn of_header(header: &[CellLine], facts: &SheetFacts) -> Vec<Arc<str>> {
     let width = header.iter().map(|(_, cells)| cells.len()).max();
     let is_merged = |line| has_merged_groups(&facts.merged, line);
     let merged: Vec<_> = header.iter().map(is_merged).collect();
-    // What each line gave to the column before.
+    // Each header line's part of the previous column's name.
     let mut parts = vec![None; header.len()];
     let mut known = BTreeSet::new();
     let named = (0..width.unwrap_or(0)).map(|column| {
@@ -21,7 +21,7 @@ pub(super) fn of_header(header: &[CellLine], facts: &SheetFacts) -> Vec<Arc<str>
         let mut is_new_group = false;
         for (level, (line, part)) in header.iter().zip(&mut parts).enumerate() {
             let own = cell_in(line, column);
-            // Without merged cells a name stands over the gaps to its right.
+            // Without merged cells, a name extends over the empty cells to its right.
             let spreads = Some(level) < lowest && !is_new_group && merged.get(level) != Some(&true);
             let next = own.or(part.filter(|_| spreads));
             is_new_group |= next != *part;
@@ -41,7 +41,7 @@ pub(super) fn of_header(header: &[CellLine], facts: &SheetFacts) -> Vec<Arc<str>
     named.collect()
 }
 
-/// One name from its parts. A unit below it is put in parentheses.
+/// Joins the parts of a multi-line column name. A final unit is put in parentheses.
 fn joined(mut parts: Vec<String>) -> String {
     parts.dedup();
     if let [_, .., last] = parts.as_mut_slice()

@@ -6,14 +6,14 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-/// The most lines of a header.
+/// Maximum lines in a header.
 const HEADER_LINES_MAX: usize = 5;
 
-/// The first lines of a file that are not empty.
+/// Searches the first non-empty lines of a file for its header.
 pub(super) struct HeaderSearch<'a> {
     lines: &'a [CellLine],
     merged: &'a [MergedArea],
-    /// The columns that are in use. A stray cell makes none.
+    /// Indexes of the columns in use, ignoring those with only stray cells.
     used: Vec<usize>,
 }
 
@@ -30,7 +30,7 @@ impl<'a> HeaderSearch<'a> {
         }
     }
 
-    /// The places of the first lines that together name most of the columns in use.
+    /// Returns the index range of the first lines that together name most of the columns in use.
     pub(super) fn find(&self) -> Range<usize> {
         let mut headers = (0..self.lines.len()).map(|top| top..self.end(top));
         match headers.find(|header| self.has_names(self.at(header.clone()))) {
@@ -43,7 +43,7 @@ impl<'a> HeaderSearch<'a> {
         }
     }
 
-    /// The header that a user says is on the first line. Only merged cells make it longer.
+    /// Returns the range of a header known to start on the first line. Only merged cells extend it.
     pub(super) fn at_first_line(&self) -> Range<usize> {
         let top = self.lines.first().map_or(0, |(place, _)| *place);
         match self.merged.iter().any(|area| area.lines.contains(&top)) {
@@ -82,7 +82,8 @@ impl<'a> HeaderSearch<'a> {
         if lower.0 != upper.0 + 1 {
             return false;
         }
-        // The first column has its name above, and a gap here that no row has.
+        // In a continued header, the first column is named above and empty here, unlike in most
+        // rows.
         let has_left = |line| cell_in(line, left).is_some();
         let rows_without = rows.iter().filter(|row| !has_left(row)).count();
         let is_named_above = self.at(top..next).iter().any(has_left);
@@ -97,7 +98,7 @@ impl<'a> HeaderSearch<'a> {
         }
     }
 
-    /// Whether a merged cell has both lines, and is no taller than a header.
+    /// Whether a merged cell spans both lines, and is no taller than a header.
     fn are_joined(&self, (upper, _): &CellLine, (lower, _): &CellLine) -> bool {
         self.merged.iter().any(|MergedArea { lines, .. }| {
             let is_short = lines.end() - lines.start() < HEADER_LINES_MAX as u64;
@@ -105,7 +106,7 @@ impl<'a> HeaderSearch<'a> {
         })
     }
 
-    /// The cells of `lower` below each name of `upper` that stands over several of them.
+    /// Groups the cells of `lower` by the name above them in `upper`, omitting groups of one.
     fn groups<'l>(&self, upper: &CellLine, lower: &'l CellLine) -> Vec<Vec<&'l Value>> {
         let mut groups: Vec<(_, Vec<_>)> = Vec::new();
         for column in &self.used {
@@ -167,8 +168,8 @@ impl<'a> HeaderSearch<'a> {
             && self.are_labels(upper, rows)
     }
 
-    /// Whether the last line gives each column a name of its own, so that those above are titles.
-    /// Years below merged names need these.
+    /// Whether the last header line alone names each column uniquely, making the lines above it
+    /// titles. Years below merged names still need those names.
     fn last_line_suffices(&self, header: &[CellLine]) -> bool {
         let [.., upper, last] = header else {
             return true;
@@ -182,7 +183,8 @@ impl<'a> HeaderSearch<'a> {
     }
 }
 
-/// A cell as a number, whatever its marks mean: only its kind counts here.
+/// Parses a cell as a number, ignoring commas and other separators. The value may be off: header
+/// detection mainly needs its type.
 pub(super) fn number(cell: &Value) -> Option<f64> {
     let Some(text) = cell.as_str() else {
         return cell.as_f64();
@@ -196,7 +198,7 @@ pub(super) fn is_year(cell: &Value) -> bool {
     year.is_ok_and(|year| (1800..=2100).contains(&year))
 }
 
-/// Whether a cell is a text, but no mark for a missing value.
+/// Whether a cell is text other than a missing-value marker.
 pub(super) fn is_word(cell: &Value) -> bool {
     let is_word = |text: &str| {
         text.contains(|one: char| one.is_alphanumeric() || "%‰$€£¥".contains(one))

@@ -1,4 +1,4 @@
-//! Headers of texts. Those with merged cells are among the tests of sheets.
+//! Tests of header detection in text files. The sheet tests cover merged cells.
 
 use crate::{Table, TableError, TableLayout};
 use std::io::Cursor;

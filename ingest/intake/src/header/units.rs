@@ -1,4 +1,4 @@
-//! Notices a unit in a title or in a header. What it means is left to the mapping.
+//! Detects a unit in a title or a header. Interpreting it is left to the mapping.
 
 use super::CellLine;
 
@@ -28,14 +28,14 @@ const UNIT_WORDS: [&str; 21] = [
     "millier",
     "mio",
 ];
-/// What is a unit only if it stands alone, or before a slash.
+/// Symbols that count as a unit only on their own or before a slash.
 const UNIT_SYMBOLS: [&str; 42] = [
     "mg", "g", "kg", "t", "kt", "Mt", "lb", "mm", "cm", "m", "km", "ft", "m²", "m2", "km²", "km2",
     "sq km", "ha", "m³", "m3", "ml", "mL", "l", "L", "mmol", "ms", "s", "h", "days", "years", "°C",
     "°F", "kW", "MW", "kWh", "GWh", "$", "€", "£", "000", "000s", "1000",
 ];
 
-/// What a user is told of a line above the header, if it states a unit.
+/// Returns a warning if a line above the header states a unit.
 pub(super) fn note((place, cells): &CellLine) -> Option<String> {
     let texts: Vec<_> = cells.iter().filter_map(|cell| cell.as_str()).collect();
     let is_label = |text: &&str| {
@@ -49,7 +49,7 @@ pub(super) fn note((place, cells): &CellLine) -> Option<String> {
     };
     let words: Vec<_> = title.split_whitespace().collect();
     let letters: Vec<_> = words.join(" ").chars().collect();
-    // Titles end with their unit.
+    // Keep the end of a long title, where the unit usually is.
     let cut = letters.len().saturating_sub(TITLE_CHARS_MAX);
     let dots = if cut > 0 { "…" } else { "" };
     let title: String = letters.iter().skip(cut).collect();
@@ -58,7 +58,7 @@ pub(super) fn note((place, cells): &CellLine) -> Option<String> {
     ))
 }
 
-/// The unit in a cell that has nothing else.
+/// Returns the unit, if the cell contains only a unit.
 pub(super) fn as_unit(text: &str) -> Option<&str> {
     let bracketed = text.strip_prefix('[').and_then(|one| one.strip_suffix(']'));
     let text = text.strip_prefix("in ").unwrap_or(text);

@@ -1,4 +1,4 @@
-//! Signs in the first rows that a mapping loses what tells values apart.
+//! Warns if the first rows suggest that a mapping conflates distinct values or misreads them.
 
 use super::{RowMapper, context};
 use crate::guess::COLUMNS_EXAMINED_MAX;
@@ -9,11 +9,12 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How many columns are named for the spelling of their values.
+/// Maximum warnings about columns with unrecognised number or date formats.
 const SPELLINGS_MAX: usize = 5;
 
 impl RowMapper {
-    /// Warnings for a person. The mapper is used up, since it reads the first rows for them.
+    /// Returns warnings about the mapping. Consumes the mapper, since mapping the first rows
+    /// changes its counts.
     pub fn doubts(mut self, table: &Table) -> Vec<String> {
         let kinds = self.kinds.iter();
         let spellings = kinds.filter_map(|(predicate, kinds)| kinds.odd_spelling(predicate));
@@ -26,7 +27,7 @@ impl RowMapper {
         doubts.into_iter().flatten().chain(spellings).collect()
     }
 
-    /// Several columns of numbers that give one predicate for one period.
+    /// Warns if several numeric columns map to the same predicate and period.
     fn merged_columns(&mut self, table: &Table) -> Option<String> {
         let mut by_predicate = BTreeMap::<_, Vec<&str>>::new();
         for name in &table.columns {
@@ -51,7 +52,7 @@ impl RowMapper {
         ))
     }
 
-    /// A column of texts that begins with nothing but numbers with units.
+    /// Warns of a text column whose first values are all numbers with units.
     fn units_in_texts(&mut self, table: &Table) -> Option<String> {
         let row = table.sample().next()?;
         let of_row = self.plan.row_predicate(row);
@@ -71,7 +72,7 @@ impl RowMapper {
         })
     }
 
-    /// Two rows that give one question different numbers for the same time.
+    /// Warns if two rows give one question different numbers for the same time.
     fn repeated_question(&mut self, table: &Table) -> Option<String> {
         let mapping = &self.plan.mapping;
         // A list of claims may well have several on one question.

@@ -1,7 +1,8 @@
-//! Makes claims of the rows of one table, and accounts for every cell.
+//! Converts the rows of one table to claims, and accounts for every cell.
 //!
-//! What a mark or a flag means depends on whether its property has numbers. The rows that were
-//! read ahead show that, and if they are not all, every later row adds to it.
+//! The meaning of a missing-value marker or a flag depends on whether the predicate is numeric.
+//! That is inferred from the rows read ahead; if those are not the whole table, each later row
+//! updates it.
 
 mod doubts;
 mod types;
@@ -26,37 +27,38 @@ use dates::PeriodStyle;
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
-/// For how many properties the kinds of values are told apart. Further ones share one count.
+/// Maximum predicates with their own value statistics. Further ones share one entry.
 const PROPERTIES_MAX: usize = 10_000;
-/// The most bytes of a predicate that tell it from others there.
+/// Maximum length of a predicate that gets its own value statistics.
 const PREDICATE_BYTES_MAX: usize = 256;
-/// What stands for the further ones.
+/// The statistics key shared by predicates beyond these limits.
 const OTHER_PROPERTIES: &str = "(others)";
 /// The column in which SDMX gives the power of ten of a value.
 const MULTIPLIER_COLUMN: &str = "UNIT_MULT";
 /// How many entries the `meta` of a claim may have.
 const META_ENTRIES_MAX: usize = 32;
 
-/// A mapping at work on one table.
+/// Applies a mapping to the rows of one table.
 #[derive(Clone, Debug)]
 pub struct RowMapper {
     plan: TablePlan,
     filter: RowFilter,
     periods: PeriodStyle,
     is_unit: UnitTest,
-    /// By predicate.
+    /// Value statistics for each predicate.
     kinds: BTreeMap<String, PropertyKinds>,
-    /// Whether all rows were surveyed, so that each is read in the same light.
+    /// Whether all rows were surveyed up front, so that every row is parsed with the same
+    /// statistics.
     is_settled: bool,
     counts: CellCounts,
 }
 
-/// The kinds of the values of one property.
+/// Statistics on the types of one predicate's values.
 #[derive(Clone, Debug, Default)]
 struct PropertyKinds {
-    /// Of the first rows, chosen or not, and of the chosen ones after them.
+    /// Counts over all of the first rows, and over later rows that pass the filter.
     known: ValueKinds,
-    /// Of its claims, without the texts that a person named as values.
+    /// Counts over the emitted claims, excluding texts allowed by `--keep`.
     claimed: ValueKinds,
     evidence: TypeEvidence,
 }
@@ -67,11 +69,11 @@ struct CellStatement {
     value: Value,
     period: Option<ClaimPeriod>,
     is_undated: bool,
-    /// Its unit, flag and factor, and its place in an array.
+    /// The value's `meta` entries: unit, flag, scale factor and array position.
     notes: Map<String, Value>,
 }
 
-/// What the cells of a row say.
+/// The values, notes and cell counts parsed from one row.
 #[derive(Default)]
 struct RowReading {
     statements: Vec<CellStatement>,
@@ -80,11 +82,11 @@ struct RowReading {
 }
 
 impl RowMapper {
-    /// Fits a mapping to a table, whose rows show how it writes numbers, days and periods.
+    /// Creates a mapper for `table`, detecting its number, date and period formats from its rows.
     ///
     /// # Errors
     ///
-    /// [`MappingFault`] if it names a column that the table lacks, or cannot be followed.
+    /// [`MappingFault`] if the mapping names a column that the table lacks, or cannot be applied.
     pub fn new(mapping: &Mapping, table: &Table, is_unit: UnitTest) -> Result<Self, MappingFault> {
         let mut mapping = mapping.clone();
         mapping.read_conventions(table);
@@ -114,11 +116,11 @@ impl RowMapper {
         row.fault.is_some() || self.filter.keeps(row)
     }
 
-    /// The claims of a row; none if it says nothing, or is not chosen.
+    /// Converts a row to claims; empty if the row has no values or is filtered out.
     ///
     /// # Errors
     ///
-    /// [`RowRefusal`] if a cell cannot be read, or the row does not say of what or when it speaks.
+    /// [`RowRefusal`] if a cell cannot be parsed, or the row lacks its subject, source or period.
     pub fn claims(&mut self, row: &Row) -> Result<Vec<MappedClaim>, RowRefusal> {
         if row.left_out.is_some() {
             return Ok(Vec::new());
@@ -137,12 +139,12 @@ impl RowMapper {
         claims.inspect_err(|_| self.counts.refused += cells)
     }
 
-    /// Its mapping, with how the table writes numbers and days.
+    /// The mapping in use, including the detected decimal mark and date order.
     pub fn mapping(&self) -> &Mapping {
         &self.plan.mapping
     }
 
-    /// What became of the cells of the rows so far.
+    /// Counts of how the cells of the rows so far were used.
     pub fn counts(&self) -> CellCounts {
         let mixed = self.kinds.iter().filter(|(_, kinds)| {
             let has_numbers = kinds.claimed.are_numbers() || kinds.known.are_numbers();
@@ -217,7 +219,7 @@ impl RowMapper {
         let before = reading.statements.len();
         let mut mark = None;
         let array = cell.as_array().filter(|array| array.len() > 1);
-        // Numbers mean something by their places. Texts are mostly names or tags, in any order.
+        // Order matters in an array of numbers. Texts are mostly names or tags, in any order.
         let is_set = array.is_some_and(|array| array.iter().any(Value::is_string));
         for (position, part) in parts(cell, column.rule.separator.as_deref())
             .iter()
@@ -281,7 +283,7 @@ impl RowMapper {
         Ok(())
     }
 
-    /// The claims of what a row says. Its cells are counted unless it is refused.
+    /// Builds the claims of a parsed row, and counts its cells unless the row is refused.
     fn claim(&mut self, row: &Row, reading: RowReading) -> Result<Vec<MappedClaim>, RowRefusal> {
         let mut counts = reading.counts;
         if reading.statements.is_empty() {
@@ -351,7 +353,7 @@ impl RowMapper {
         Ok(claims)
     }
 
-    /// A claim of the file, with what the mapping says of all that it leaves open.
+    /// Fills the missing fields of a ready-made claim from the mapping.
     fn filled_in(&self, mut claim: Value, row: &Row) -> Result<MappedClaim, RowRefusal> {
         let mapping = &self.plan.mapping;
         let has = |names: [&str; 2]| names.iter().any(|name| claim.get(name).is_some());
@@ -395,7 +397,7 @@ fn context<'m>(
     column: &ValueColumn,
     predicate: &str,
 ) -> CellContext<'m> {
-    // Who scales a column says that it has numbers, whatever its name and its file say.
+    // A scale factor declares the column numeric, whatever its name or its type in the file.
     let decided = mapping
         .types
         .as_ref()
@@ -437,9 +439,10 @@ fn kinds_of<'k>(
     })
 }
 
-/// The unit of a value: that of its column's rule, of its column's name, or of the table.
+/// Finds a value's unit: from the column's rule, else its name, else the table's default.
 fn unit(mapping: &Mapping, column: &ValueColumn, row: &Row, is_number: bool) -> Option<String> {
-    // What the file calls thousands is no longer so once it is scaled. What a person typed holds.
+    // After scaling, drop words like "thousands" from the file's unit. A unit that the user typed
+    // stays as it is.
     let of_file = |unit: String| match &column.rule.scale {
         Some(factor) if is_number && !factor.is_one() => unscaled(&unit),
         Some(_) | None => Some(unit),
@@ -465,7 +468,8 @@ fn unit(mapping: &Mapping, column: &ValueColumn, row: &Row, is_number: bool) -> 
         .and_then(filled)
 }
 
-/// The power of ten that a row of SDMX gives its observation, unless a person has seen to it.
+/// Returns the power of ten in an SDMX row's `UNIT_MULT`, unless the mapping already handles the
+/// scale.
 fn multiplier(mapping: &Mapping, column: &ValueColumn, row: &Row) -> Option<i8> {
     let power: i8 = plain(cell(row, MULTIPLIER_COLUMN)?).parse().ok()?;
     let is_observation = column.predicate.is_none() || is_one_of(&column.name, &VALUES);
@@ -487,8 +491,8 @@ fn scaled(value: Value, column: &ValueColumn) -> Result<Value, RowRefusal> {
     })
 }
 
-/// The notes of a row and those of one of its values. A column whose key the value needs for
-/// something else is kept as `KEY_column`.
+/// Merges the `meta` entries of a row and of one of its values. If a key conflicts, the row's entry
+/// is renamed to `KEY_column`.
 fn meta(
     of_row: &Map<String, Value>,
     of_value: impl Iterator<Item = (String, Value)>,

@@ -16,7 +16,7 @@ fn is_unit(text: &str) -> bool {
     ["kg", "%", "million", "$ million", "K"].contains(&text)
 }
 
-/// The guess, corrected by these lines of a saved mapping.
+/// Guesses a mapping, and overrides it with the TOML in `corrections`.
 fn mapping(table: &Table, corrections: &str) -> Mapping {
     let mut fields: toml::Table = Mapping::guess(table, "t").to_toml().parse().unwrap();
     fields.extend(corrections.parse::<toml::Table>().unwrap());

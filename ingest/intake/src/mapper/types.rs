@@ -13,9 +13,9 @@ use crate::value::{CellStyle, any_number, holds_names, is_digits, lenient_number
 use serde_json::Value;
 use std::sync::Arc;
 
-/// Further words for columns whose digits are no amounts.
+/// Additional words in column names that indicate codes rather than amounts.
 const CODE_WORDS: [&str; 7] = ["zip", "postal", "plz", "fips", "ean", "upc", "ssn"];
-/// The longest text that may be a number or a date, and so is kept as an example.
+/// Maximum length of a text that is checked for being a number or a date, and of a stored example.
 const SPELLING_BYTES_MAX: usize = 40;
 const MONTHS: [&str; 12] = [
     "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
@@ -24,35 +24,35 @@ const MONTHS: [&str; 12] = [
 /// A predicate whose numbers may be meant as text.
 #[derive(Debug)]
 pub struct TextProposal {
-    /// What its values are claimed as.
+    /// The predicate under which the values are claimed.
     pub predicate: String,
-    /// What `--type` calls it: its column, unless the rows name their predicates.
+    /// The name to give to `--type`: the column, or the predicate if rows name their predicates.
     pub name: String,
-    /// Why.
+    /// The evidence that the numbers are text.
     pub reason: TextReason,
 }
 
 /// Why numbers may be meant as text.
 #[derive(Debug, PartialEq, Eq)]
 pub enum TextReason {
-    /// They stand among codes, like this one.
+    /// The column also has codes, like this one.
     Codes(String),
-    /// They stand among words; this is one of the numbers.
+    /// The column mostly has words; this is one of its numbers.
     Words(String),
-    /// Only the name of their column speaks of codes.
+    /// Only the column's name suggests codes.
     Name,
-    /// Only their equal lengths do.
+    /// Only the equal length of all the numbers suggests codes.
     Width,
 }
 
 impl TextReason {
-    /// Whether the table alone shows it. Otherwise it takes stored texts to confirm it.
+    /// Whether the table alone is enough evidence. Otherwise stored text values must confirm it.
     pub fn is_evident(&self) -> bool {
         matches!(self, Self::Codes(_) | Self::Words(_))
     }
 }
 
-/// Whether the name of a column says that its digits are no amounts: versions, ids, postal codes.
+/// Whether a column's name indicates codes rather than amounts: versions, ids, postal codes.
 pub fn holds_codes(name: &str) -> bool {
     holds_names(name) || is_id(name) || has_word(name, &CODE_WORDS)
 }
@@ -73,24 +73,25 @@ impl SeenCells {
     }
 }
 
-/// What the chosen cells of one predicate look like.
+/// Statistics for inferring a predicate's type, from the rows that pass the filter.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TypeEvidence {
-    /// Its first column, and what is known of that.
+    /// Facts about the first column seen for this predicate.
     column: Option<ColumnFacts>,
     numbers: SeenCells,
-    /// Whether one of the numbers is more than digits.
+    /// Whether any number has a non-digit, such as a sign or a decimal mark.
     has_fractions: bool,
-    /// Digits with a leading zero.
+    /// Cells of digits with a leading zero.
     codes: SeenCells,
     /// The fewest and the most digits of codes and whole numbers.
     widths: Option<(usize, usize)>,
     booleans: u64,
     dates: u64,
-    /// Texts that seem to be meant as numbers, and as dates.
+    /// Texts that look like numbers in a format that is not parsed by default.
     odd_numbers: SeenCells,
     odd_dates: SeenCells,
-    /// All texts but codes and dates; those with a digit; those that begin with a letter.
+    /// Number of texts other than codes and dates. `with_digits` counts those with a digit, and
+    /// `words` those that begin with a letter.
     texts: u64,
     with_digits: SeenCells,
     words: u64,
@@ -98,18 +99,18 @@ pub(super) struct TypeEvidence {
 
 #[derive(Clone, Debug)]
 struct ColumnFacts {
-    /// Nothing if the rows name their predicates.
+    /// The column's name; `None` if the rows name their predicates.
     name: Option<Arc<str>>,
     is_decided: bool,
     is_typed: bool,
-    /// Whether it has a unit or a period of its own.
+    /// Whether the column has its own unit or period.
     has_unit: bool,
-    /// Whether that, or the period of its rows, speaks for numbers.
+    /// Whether a unit or a period, of the column or its rows, suggests numeric values.
     is_measured: bool,
 }
 
 impl TypeEvidence {
-    /// Notes a cell, which the survey took for a number or not.
+    /// Adds a cell to the statistics. `is_number` is true if the survey counted it as a number.
     pub(super) fn note(
         &mut self,
         cell: &Value,
@@ -138,7 +139,7 @@ impl TypeEvidence {
     }
 
     fn note_text(&mut self, text: &str, is_number: bool, context: CellContext<'_>) {
-        // Among versions, 1.10 is no number.
+        // In a column of versions, 1.10 is not a number.
         let is_spelled_so = || !matches!(sole_number(text, context.style), Ok(None));
         if is_number && (!context.style.is_name || is_spelled_so()) {
             return self.note_number(text);
@@ -181,7 +182,8 @@ impl TypeEvidence {
         self.widths = Some((least.min(text.len()), most.max(text.len())));
     }
 
-    /// What `--type` calls it, and whether that name speaks of codes. Nothing if it has its type.
+    /// Returns the column, its name for `--type`, and whether that name suggests codes. `None` if
+    /// its type is already decided.
     fn undecided<'a>(&'a self, predicate: &'a str) -> Option<(&'a ColumnFacts, &'a str, bool)> {
         let is_open = |column: &&ColumnFacts| !column.is_decided && predicate != OTHER_PROPERTIES;
         let column = self.column.as_ref().filter(is_open)?;
@@ -195,16 +197,17 @@ impl PropertyKinds {
         let seen = &self.evidence;
         let (column, name, is_named) = seen.undecided(predicate)?;
         let numbers = Some(seen.numbers.count).filter(|count| *count > 0)?;
-        // One stray 05 makes no codes of amounts.
+        // One stray 05 must not turn a column of amounts into codes.
         let is_regular = seen.widths.is_some_and(|(least, most)| least == most);
         let are_codes = is_regular && numbers < 100 * seen.codes.count;
         let are_codes = !column.has_unit && (are_codes || numbers <= 10 * seen.codes.count);
-        // A column of values beside one of names holds anything.
+        // A generic `value` column may mix words and numbers.
         let is_of_words = seen.words > numbers
             && self.known.are_texts()
             && !column.is_measured
             && !is_one_of(name, &VALUES);
-        // Text would leave dates as they are written, and a file with types means its numbers.
+        // Avoid typing dates as text, which would leave them unnormalised. In a typed file, numbers
+        // are intentional.
         let is_free = seen.dates == 0 && !column.is_typed;
         let reason = if seen.codes.count > 0 && !seen.has_fractions && (is_named || are_codes) {
             TextReason::Codes(seen.codes.example.clone())
@@ -226,8 +229,8 @@ impl PropertyKinds {
         })
     }
 
-    /// A warning if numbers or dates stay text for their spelling. Texts among numbers are reported
-    /// at the end of the import.
+    /// Warns if numbers or dates stay text because of their format. Texts among numbers are
+    /// reported at the end of the import.
     pub(super) fn odd_spelling(&self, predicate: &str) -> Option<String> {
         let seen = &self.evidence;
         let (_, name, is_code) = seen.undecided(predicate)?;
@@ -268,7 +271,7 @@ impl RowMapper {
         }
     }
 
-    /// What the values of a column are, in a word; nothing unless it has a predicate and values.
+    /// Names a column's type for display; `None` unless it has its own predicate and some values.
     pub fn type_name(&mut self, column: &Arc<str>) -> Option<&'static str> {
         let ColumnRole::Values(column) = &*self.plan.role(column) else {
             return None;
@@ -296,7 +299,7 @@ impl RowMapper {
     }
 }
 
-/// Like `5/3/21`, `22-Dec-26` or `Dec. 22nd, 2026`.
+/// Whether a text looks like a date, such as `5/3/21`, `22-Dec-26` or `Dec. 22nd, 2026`.
 fn looks_like_date(text: &str) -> bool {
     let parts = text.split(['/', '.', '-', ' ', ',']);
     let parts: Vec<_> = parts.filter(|part| !part.is_empty()).collect();
@@ -315,7 +318,7 @@ fn looks_like_date(text: &str) -> bool {
     is_year && (is_day(first) || is_month(first)) && (is_day(second) || is_month(second))
 }
 
-/// Like `+5`, `.5`, `1e5` or `602 123 456`: one that the type `number` reads.
+/// Whether the column type `number` would parse a text, such as `+5`, `.5`, `1e5` or `602 123 456`.
 fn looks_like_number(text: &str) -> bool {
     let style = CellStyle::default();
     let number = lenient_number(text, style).and_then(|number| number.as_f64());

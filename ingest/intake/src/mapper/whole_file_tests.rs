@@ -1,4 +1,4 @@
-//! What is decided from all rows of a table, wherever the telling ones are.
+//! Tests that inference uses all rows of a table, wherever the decisive ones are.
 
 use crate::{ColumnType, Mapping, RowMapper, Table, TableLayout};
 use std::io::Cursor;
@@ -15,7 +15,7 @@ fn guess(table: &Table) -> Mapping {
     mapping
 }
 
-/// A table whose column has 150 times the first cell, and then the others.
+/// Builds a table whose column `name` has `first` 150 times, followed by `others`.
 fn column(name: &str, first: &str, others: &[&str]) -> Table {
     let cells = std::iter::repeat_n(&first, 150).chain(others).zip(0..);
     let rows: String = cells.map(|(cell, at)| format!("n{at}\t{cell}\n")).collect();

@@ -8,7 +8,8 @@ use super::claim::graph_iri;
 use oxrdf::{BlankNode, NamedOrBlankNode, Quad, Term};
 use std::collections::BTreeMap;
 
-/// How many statements away a node on a cycle of blank nodes is described.
+/// Hashing rounds for blank nodes on a cycle. A name reflects statements up to this many links
+/// away.
 const CYCLE_ROUNDS: usize = 8;
 
 type Digest = u128;
@@ -17,7 +18,7 @@ type Digest = u128;
 #[derive(Debug)]
 pub(super) struct BlankNames {
     numbers: BTreeMap<String, usize>,
-    /// By the number of a node: its hash, and how many nodes before it have the same.
+    /// Each node's hash, and the count of earlier nodes with the same hash. Indexed by node number.
     names: Vec<(Digest, usize)>,
 }
 
@@ -51,7 +52,8 @@ impl BlankNames {
                 edges.add(&label, subject, &quad.subject);
             }
         }
-        // A blank parent is known by its own values, so that a node does not depend on siblings.
+        // Identify a blank parent by its non-blank values, so that a node's name does not depend on
+        // its siblings.
         let own: Vec<_> = below
             .iter()
             .map(|edges| of_set(edges.ground.clone()))
@@ -72,7 +74,7 @@ impl BlankNames {
         }
     }
 
-    /// The name of a node of the statements that these names were made of.
+    /// Returns the name of a blank node. Panics if it was not in the statements given to `of`.
     pub(super) fn name(&self, node: &BlankNode) -> String {
         let number = self.numbers.get(node.as_str());
         match number.and_then(|number| self.names.get(*number)) {
@@ -116,8 +118,8 @@ impl NodeEdges {
     }
 }
 
-/// A hash of each node and of all that its links lead to. It needs no stack: a list is a chain of
-/// as many nodes as it has items.
+/// Hashes each node together with everything reachable from it. Avoids recursion, since an RDF list
+/// is a chain with one node per item.
 #[expect(clippy::indexing_slicing, reason = "links are numbers of nodes")]
 fn digests(nodes: &[NodeEdges]) -> Vec<Digest> {
     let mut dependents = vec![Vec::new(); nodes.len()];

@@ -1,4 +1,4 @@
-//! N-Triples and N-Quads of any length: a statement a line.
+//! Streams N-Triples and N-Quads of any length, one statement per line.
 //!
 //! Statements with blank nodes are held back until the end, when those nodes can be named.
 
@@ -12,15 +12,16 @@ use oxrdf::Quad;
 use oxttl::NQuadsParser;
 use std::io::Read;
 
-/// How much memory the statements with blank nodes may take. Beyond it they go by their labels.
+/// Memory limit for buffered statements with blank nodes. Beyond it, blank nodes are named by their
+/// labels.
 const HELD_BYTES_MAX: usize = 16 << 20;
 
-/// Reads a text that begins with `head`, without holding it.
+/// Streams the statements of a text that begins with `head`.
 pub(super) fn table(head: &[u8], text: impl Read + 'static) -> Result<Table, TableError> {
     Table::of(rows(head, text, HELD_BYTES_MAX))
 }
 
-/// Reads all statements, since nanopublications need their other graphs.
+/// Reads all statements into memory, since a nanopublication spans several graphs.
 pub(super) fn dataset(text: impl Read) -> Result<RdfDataset, TableError> {
     let mut dataset = RdfDataset::default();
     for line in numbered(text) {
@@ -44,7 +45,7 @@ fn parsed(place: u64, line: &str) -> Result<Vec<Quad>, Box<Row>> {
 }
 
 pub(super) fn rows(head: &[u8], text: impl Read + 'static, held_bytes_max: usize) -> Rows {
-    // FNV-1a. Labels hold within one file, so each file gets a scope of its own.
+    // FNV-1a. Blank node labels are local to a file, so each file gets its own scope.
     let fold = |sum: u64, byte: &u8| (sum ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     let mut stream = StatementStream {
         held: Vec::new(),
@@ -67,7 +68,7 @@ pub(super) fn rows(head: &[u8], text: impl Read + 'static, held_bytes_max: usize
 
 struct StatementStream {
     held: Vec<(u64, Quad)>,
-    /// How much more may be held; nothing once that was exceeded.
+    /// Remaining memory budget for `held`; `None` once it was exceeded.
     bytes_left: Option<usize>,
     scope: u64,
     has_nanopublication: bool,

@@ -8,7 +8,7 @@ use serde_json::{Map, Value, json};
 
 const XSD: &str = "http://www.w3.org/2001/XMLSchema#";
 
-/// What a claim rests on, and when that was published.
+/// The source and publication date of a claim.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClaimOrigin {
     pub(super) source: Option<String>,
@@ -32,7 +32,7 @@ pub(super) fn graph_iri(graph: &GraphName) -> Option<&str> {
     }
 }
 
-/// The claim of a statement, in which `blank` names the blank nodes.
+/// Converts a statement to a claim, using `blank` to name blank nodes.
 pub(super) fn claim(
     quad: &Quad,
     origin: ClaimOrigin,

@@ -8,12 +8,13 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 pub(crate) const CONTEXT: &str = "@context";
-/// What the context of schema.org comes to, apart from the types of values.
+/// A built-in stand-in for the schema.org context, without its value types.
 const SCHEMA_ORG: &str = r#"{"@context":
     {"@vocab":"http://schema.org/","schema":"http://schema.org/","id":"@id","type":"@type"}}"#;
-/// The vocabulary of terms that a context does not define, which JSON-LD drops without a word.
+/// A fallback vocabulary for detecting undefined terms, which JSON-LD would silently drop.
 const UNDEFINED: &str = "urn:stemedb:undefined:";
-/// The base of relative IRIs if none is known, which JSON-LD would drop as well.
+/// A placeholder base for detecting relative IRIs, which JSON-LD would silently drop without a
+/// base.
 const NO_BASE: &str = "stemedb-no-base://x/";
 
 /// Whether a document is JSON-LD, compact or expanded.
@@ -30,7 +31,7 @@ pub(crate) fn is_json_ld(document: &Value) -> bool {
     has(CONTEXT) || has("@graph") || ((has("@id") || has("@type")) && is_expanded())
 }
 
-/// The statements of a document, or else why it cannot be read as RDF.
+/// Reads a JSON-LD document as statements. The inner `Err` says why it cannot be read as RDF.
 pub(crate) fn table(
     document: &Value,
     layout: &TableLayout,

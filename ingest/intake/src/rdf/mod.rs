@@ -1,7 +1,7 @@
 //! RDF: N-Triples, N-Quads, Turtle, TriG, RDF/XML and JSON-LD.
 //!
-//! Each statement is a claim, and is the same claim in every syntax. A statement in a named graph
-//! rests on that graph.
+//! Each statement is a claim, and is the same claim in every syntax. A named graph is the source of
+//! its statements.
 
 mod blank;
 mod by_line;
@@ -22,14 +22,14 @@ use oxttl::{NQuadsParser, TriGParser};
 use std::collections::BTreeMap;
 use std::io::{Cursor, Read};
 
-/// How far into a file with a statement a line Turtle and nanopublications are looked for.
+/// Bytes of an apparently line-based file that are checked for Turtle syntax and nanopublications.
 const LOOK_AHEAD_BYTES: u64 = 2 << 20;
-/// Stands in for the base where only the syntax matters.
+/// A dummy base IRI for syntax checks.
 const ANY_BASE: &str = "file:///";
 const BY_LINE_ENDINGS: [&str; 2] = ["nt", "nq"];
 const TURTLE_ENDINGS: [&str; 2] = ["ttl", "trig"];
 
-/// Whether a text begins with statements, and has no error as far as `head` goes.
+/// Whether `head` is a valid start of Turtle or TriG with at least one statement.
 pub(crate) fn is_valid(head: &[u8]) -> bool {
     is_turtle(head, head.len() as u64 == HEAD_BYTES)
 }
@@ -71,7 +71,8 @@ pub(crate) fn table(
         .take(LOOK_AHEAD_BYTES)
         .read_to_end(&mut ahead)?;
     let is_cut = ahead.len() as u64 == LOOK_AHEAD_BYTES;
-    // Dumps of many gigabytes are called `.ttl`, too, and have a statement a line.
+    // Multi-gigabyte dumps are often named `.ttl` but have one statement per line, and can be
+    // streamed.
     let becomes_turtle = layout.has_ending(&TURTLE_ENDINGS)
         && !whole_lines(&ahead, is_cut).all(is_statement)
         && is_turtle(&ahead, is_cut);
@@ -104,7 +105,7 @@ fn is_statement(line: &[u8]) -> bool {
     NQuadsParser::new().for_slice(line).all(|quad| quad.is_ok())
 }
 
-/// Whether a text has a statement a line. If some lines are broken, the others can still be read.
+/// Whether a text has one statement per line, so that a malformed line does not affect the others.
 fn is_by_line(head: &[u8], layout: &TableLayout) -> bool {
     let is_cut = head.len() as u64 == HEAD_BYTES;
     let lines = || whole_lines(head, is_cut);
@@ -158,7 +159,7 @@ fn turtle(text: &[u8], layout: &TableLayout) -> Result<RdfDataset, TableError> {
     Ok(dataset)
 }
 
-/// A syntax error, with its cause if the line is in a later version of RDF.
+/// Adds a hint to a syntax error if the line seems to use RDF 1.2.
 fn with_version_hint(error: &str, line: &[u8]) -> String {
     let line = String::from_utf8_lossy(line).to_lowercase();
     let marks = ["<<", "{|", " ~", "--ltr", "--rtl"];
@@ -188,7 +189,7 @@ fn name_emptiness(error: TableError) -> TableError {
     error
 }
 
-/// Roughly how much memory a statement takes until it is a claim.
+/// Estimates the memory that a buffered statement uses.
 fn size_of_quad(quad: &Quad) -> usize {
     const OVERHEAD_BYTES: usize = 256;
     let object = match &quad.object {
@@ -224,7 +225,8 @@ struct RdfDataset {
 }
 
 impl RdfDataset {
-    /// An empty one for a file of this size, whose prefixes may be of any length.
+    /// Creates an empty dataset with a budget for a file of this size, since prefixes can expand to
+    /// any length.
     fn of_file(file_bytes: usize) -> Self {
         Self {
             budget: ReadBudget::of_file(file_bytes),
@@ -237,7 +239,7 @@ impl RdfDataset {
     }
 
     fn add_at(&mut self, place: u64, quad: Quad) -> Result<(), TableError> {
-        // Naming a blank node takes about as much again.
+        // Naming a blank node roughly doubles the memory.
         let copies = 1 + usize::from(blank::has_blank_node(&quad));
         self.budget.spend(copies * size_of_quad(&quad))?;
         self.quads.push((place, quad));

@@ -11,7 +11,8 @@ const HAS_OTHER_GRAPH: [&str; 2] = [
     "http://www.nanopub.org/nschema#hasProvenance",
     "http://www.nanopub.org/nschema#hasPublicationInfo",
 ];
-/// In each of these lists an earlier property takes precedence.
+/// RDF properties that name a source. Here and in the two lists below, earlier entries take
+/// precedence.
 const SOURCES: [&str; 4] = [
     "http://www.w3.org/ns/prov#wasDerivedFrom",
     "http://www.w3.org/ns/prov#hadPrimarySource",
@@ -94,7 +95,7 @@ impl Nanopublications {
             .is_none_or(|name| self.assertions.contains_key(name) || !self.others.contains(name))
     }
 
-    /// What the claims of a graph rest on.
+    /// Returns the source and publication date for the claims of a graph.
     pub(super) fn origin(&self, graph: &GraphName) -> ClaimOrigin {
         let published = graph_iri(graph).and_then(|name| self.assertions.get(name));
         published.map_or_else(|| ClaimOrigin::of_graph(graph), Clone::clone)

@@ -22,9 +22,9 @@ const KNOWN: [(&str, &str); 12] = [
 /// A predicate that earlier releases named after a prefix of the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RenamedPredicate {
-    /// Its name in earlier imports of the file, such as `ex:size`.
+    /// The predicate's name in earlier imports of the file, such as `ex:size`.
     pub former: String,
-    /// Its name now.
+    /// The predicate's current name.
     pub current: String,
 }
 

@@ -56,7 +56,7 @@ pub(crate) fn table(
     reader.dataset.table(layout)
 }
 
-/// What an element inherits.
+/// The `xml:base` and `xml:lang` that an element inherits.
 #[derive(Clone, Debug)]
 struct XmlScope {
     base: Option<Iri<String>>,
@@ -298,7 +298,7 @@ fn properties_among_attributes(element: &XmlElement) -> impl Iterator<Item = &(X
     })
 }
 
-/// The IRI of a class or a property, which is none of the syntax's names nor of `forbidden`.
+/// Returns the IRI of an RDF class or property, refusing reserved names and those in `forbidden`.
 fn term(element: &XmlElement, name: &XmlName, forbidden: &[&str]) -> Result<NamedNode, TableError> {
     let written = &name.written;
     if rdf_name(name).is_some_and(|name| RESERVED.contains(&name) || forbidden.contains(&name)) {
@@ -313,7 +313,7 @@ fn term(element: &XmlElement, name: &XmlName, forbidden: &[&str]) -> Result<Name
     })
 }
 
-/// Refuses attributes of the syntax other than `allowed`.
+/// Refuses reserved `rdf:` attributes other than `allowed`.
 fn only_with(element: &XmlElement, allowed: &[&str]) -> Result<(), TableError> {
     let mut names = element
         .attributes

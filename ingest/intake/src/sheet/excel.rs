@@ -14,17 +14,17 @@ use calamine::{
 use serde_json::Value;
 use std::io::Cursor;
 
-/// The most cells of an xls file, with the empty ones between them: the library holds them all. One
+/// Maximum cells in an xls file, including empty ones, which `calamine` also keeps in memory. One
 /// sheet has at most 16,777,216.
 const XLS_CELLS_MAX: usize = 20_000_000;
-/// The number that Excel has for the day after 9999-12-31.
+/// Excel's serial number for the day after 9999-12-31.
 const DAYS_END: f64 = 2_958_466.0;
 
 type BookBytes = Cursor<Bytes>;
 
 pub(super) struct ExcelBook {
     sheets: Sheets<BookBytes>,
-    /// Whether the program that wrote it asks Excel to calculate its formulas.
+    /// Whether the workbook asks Excel to recalculate its formulas on load.
     awaits_calculation: bool,
 }
 
@@ -48,7 +48,8 @@ impl ExcelBook {
         })
     }
 
-    /// Opens xls, or says what else the compound file is.
+    /// Opens an xls file. For other compound files, such as Word documents, the error names the
+    /// format.
     pub(super) fn compound(file: Bytes) -> Result<Self, TableError> {
         check_expansion(&file)?;
         let file = with_padded_formats(file);
@@ -105,7 +106,7 @@ impl ExcelBook {
     }
 }
 
-/// Reads the cells into `grid`, and returns the merged areas. So do the next two.
+/// Reads the cells of an xlsx sheet into `grid`, and returns its merged areas.
 fn read_xlsx(
     book: &mut Xlsx<BookBytes>,
     name: &str,
@@ -202,7 +203,7 @@ fn cell(cell: &Data) -> Value {
     }
 }
 
-/// A text that the mapping knows as a missing value.
+/// Converts a cell error to a missing-value marker such as `#N/A`.
 fn error_mark(error: &CellErrorType) -> String {
     use CellErrorType::{Div0, NA, Name, Null, Num, Ref, Value};
     match [Div0, NA, Name, Null, Num, Ref, Value].contains(error) {
@@ -211,8 +212,8 @@ fn error_mark(error: &CellErrorType) -> String {
     }
 }
 
-/// As in 2026-07-14, with the time if there is one. A duration, or a time without a day, as in
-/// 01:30:00. A number that is no day in Excel's calendar stays a number.
+/// Formats an Excel date as in 2026-07-14, with the time if there is one, and a duration or a time
+/// of day as in 01:30:00. A number outside Excel's calendar stays a number.
 fn date(moment: &ExcelDateTime) -> Value {
     let days = moment.as_f64();
     #[expect(

@@ -1,18 +1,18 @@
-//! Rewrites the number formats of Excel 5 and 95, so that the library tells dates from numbers.
+//! Rewrites the number formats of Excel 5 and 95, so that `calamine` tells dates from numbers.
 //!
-//! The length of such a format has one byte. The library reads two, and so loses the first
-//! character: it takes what is left of `General` or `[Red]0.00` for the format of a date.
+//! These formats have a one-byte length. `calamine` reads two bytes, loses the first character, and
+//! then mistakes the rest of `General` or `[Red]0.00` for a date format.
 
 use bytes::Bytes;
 
-/// The first record of a workbook in BIFF5, as far as it is constant.
+/// The constant prefix of the first record of a BIFF5 workbook.
 const WORKBOOK_START: &[u8] = b"\x09\x08\x08\x00\x00\x05\x05\x00";
 /// A stream of a compound file begins at a multiple of this.
 const SECTOR_BYTES_MIN: usize = 64;
 const FORMAT_RECORD: u16 = 0x041e;
 const END_RECORD: u16 = 0x000a;
 
-/// The file with formats that mean the same without their first character. No record moves.
+/// Rewrites each number format in place, so that losing its first character does no harm.
 pub(super) fn with_padded_formats(file: Bytes) -> Bytes {
     let mut sectors = file.chunks(SECTOR_BYTES_MIN);
     let Some(first) = sectors.position(|sector| sector.starts_with(WORKBOOK_START)) else {
@@ -35,7 +35,8 @@ pub(super) fn with_padded_formats(file: Bytes) -> Bytes {
     file.into()
 }
 
-/// Moves a character that says nothing of dates to the front, if there is one.
+/// Moves a character that is irrelevant to date detection to the front of `format`, if there is
+/// one.
 fn pad(format: &mut [u8]) {
     const GENERAL: &[u8] = b"general";
     let is_general = |word: &[u8]| word.eq_ignore_ascii_case(GENERAL);

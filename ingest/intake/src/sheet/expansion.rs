@@ -1,5 +1,5 @@
-//! Measures an xls file before the library opens it, which copies each shared text and formula into
-//! every cell that refers to it.
+//! Estimates an xls file's size in memory before opening it: `calamine` copies each shared string
+//! and formula into every cell that refers to it.
 //!
 //! Whatever is damaged is left for the library to report. Sources: \[MS-CFB\] and \[MS-XLS\].
 
@@ -15,9 +15,10 @@ const SHARED_TEXT_CELL: u16 = 0x00fd;
 const ARRAY_FORMULA: u16 = 0x0221;
 const SHARED_FORMULA: u16 = 0x04bc;
 const BEGIN: u16 = 0x0809;
-/// The library holds a cell, and hands out a copy, of which the grid makes another.
+/// Copies of each cell in memory: the library's, the one that it returns, and the grid's.
 const COPIES: usize = 3;
-/// A shorter stream lies outside of the sectors, and cannot expand to much.
+/// Minimum size of a stream in regular sectors. Shorter ones are in the mini stream, and cannot
+/// expand much.
 const STREAM_BYTES_MIN: usize = 4096;
 
 /// Refuses a compound file whose cells would exceed its budget.
@@ -47,7 +48,7 @@ fn spend_on_workbook(stream: &[u8], budget: &mut ReadBudget) -> Result<(), Table
         for (kind, body) in records(start.unwrap_or_default()) {
             let shared = match kind {
                 SHARED_TEXT_CELL => number::<4>(body, 6).and_then(|at| text_bytes.get(at).copied()),
-                // Its one token points to the formula of its range.
+                // The cell's only token refers to a shared or array formula.
                 FORMULA if body.get(22) == Some(&1) => Some(formula_bytes),
                 _ => None,
             };
@@ -80,14 +81,14 @@ fn number<const N: usize>(bytes: &[u8], at: usize) -> Option<usize> {
     Some(digits.fold(0, |sum, byte| sum << 8 | usize::from(*byte)))
 }
 
-/// The table of shared texts, which goes on from record to record.
+/// A reader of the shared string table, which may span several records.
 struct SharedTexts<'a> {
     part: &'a [u8],
     later: std::slice::Iter<'a, &'a [u8]>,
 }
 
 impl<'a> SharedTexts<'a> {
-    /// About how many bytes each text has as UTF-8.
+    /// Estimates the UTF-8 size of each shared string.
     fn sizes(parts: &'a [&'a [u8]]) -> Vec<usize> {
         let mut texts = Self {
             part: &[],
@@ -112,7 +113,7 @@ impl<'a> SharedTexts<'a> {
             if letters == 0 {
                 break;
             }
-            // The next record says anew how wide the letters are.
+            // A continuation record starts with a new flag for the character width.
             self.part = self.later.next()?;
             flags = self.number(1)?;
         }
@@ -140,11 +141,11 @@ impl<'a> SharedTexts<'a> {
     }
 }
 
-/// Streams as chains of sectors.
+/// A minimal reader of compound files (MS-CFB), whose streams are chains of sectors.
 struct CompoundFile<'a> {
     file: &'a [u8],
     sector_bytes: usize,
-    /// The sectors of the table that names the successor of each sector.
+    /// The sectors of the allocation table, which gives each sector's successor.
     table: Vec<usize>,
 }
 
@@ -221,7 +222,8 @@ mod tests {
         [&kind.to_le_bytes()[..], &length.to_le_bytes(), body].concat()
     }
 
-    /// A workbook whose cells all have its second text, which has 16,000 letters in two records.
+    /// Builds a workbook whose cells all refer to a shared string of 16,000 letters that spans two
+    /// records.
     fn workbook(cells: usize) -> Vec<u8> {
         let begin = [&[0; 8][..], b"\x02\0\x09\x01\0a\0b\0runs", b"\x80\x3e\0"].concat();
         let mut stream = record(SHARED_TEXTS, &[&begin[..], &[b'x'; 8000]].concat());

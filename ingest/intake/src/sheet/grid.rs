@@ -6,9 +6,9 @@ use crate::table::{COLUMNS_MAX, Table, TableError, TableLayout, cell_bytes, is_e
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most rows times columns, of those that are not empty.
+/// Maximum product of non-empty rows and non-empty columns.
 const AREA_CELLS_MAX: u64 = 200_000_000;
-/// Below it every whole number has a double of its own.
+/// 2^53: below it, `f64` represents every integer exactly.
 const EXACT_BELOW: f64 = 9_007_199_254_740_992.0;
 
 /// A row and a column, from 0.
@@ -54,7 +54,7 @@ impl SheetGrid {
         Ok(())
     }
 
-    /// Fails if `count` more such cells are too many.
+    /// Fails if `count` more copies of `cell` would exceed the budget.
     pub(super) fn check_room(&self, count: u64, cell: &Value) -> Result<(), TableError> {
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         self.budget.check(count.saturating_mul(held_bytes(cell)))
@@ -122,7 +122,7 @@ impl SheetGrid {
     /// Gives the value of each merged area to all its cells in rows and columns that are in use.
     fn fill_merged(&mut self, columns: &[u32]) -> Result<Vec<MergedArea>, TableError> {
         let mut merged = std::mem::take(&mut self.merged);
-        // Those within one column come first: a row that they reach into is no title.
+        // Fill single-column areas first: a row that they reach into is not a title.
         merged.sort_by_key(|(first, last)| first.1 != last.1);
         let mut filled = Vec::new();
         for ((top, left), (bottom, right)) in merged {
@@ -155,12 +155,12 @@ impl SheetGrid {
     }
 }
 
-/// What a cell takes, with room for its row to grow.
+/// Estimates a cell's memory, including spare capacity in its row.
 fn held_bytes(cell: &Value) -> usize {
     2 * cell_bytes(cell)
 }
 
-/// A sheet has one kind of numbers; whole ones are written without a fraction.
+/// Converts a sheet's float to a cell, as an integer if it is whole.
 pub(super) fn number(number: f64) -> Value {
     #[expect(clippy::cast_possible_truncation, reason = "it is whole, and in range")]
     match number.fract() == 0.0 && number.abs() < EXACT_BELOW {
@@ -170,7 +170,7 @@ pub(super) fn number(number: f64) -> Value {
     }
 }
 
-/// As in B7.
+/// Formats a cell position as an address, like `B7`.
 fn address((row, column): CellPosition) -> String {
     let places = std::iter::successors(Some(column), |place| (place / 26).checked_sub(1));
     let mut letters: Vec<_> = places.map(|place| b'A' + (place % 26) as u8).collect();

@@ -14,9 +14,9 @@ use crate::{ReadBudget, WHOLE_BYTES_MAX};
 use bytes::Bytes;
 use std::io::{Cursor, Read as _};
 
-/// What a workbook may unpack to, in bytes.
+/// Maximum uncompressed size of a workbook, in bytes.
 const UNPACKED_BYTES_MAX: u64 = 1 << 30;
-/// The same for parts that take many times their size in memory, by how their names end.
+/// Size limits, by name suffix, for archive parts that take many times their size in memory.
 const PART_BYTES_MAX: [(&str, u64); 3] = [
     ("sharedstrings.xml", WHOLE_BYTES_MAX),
     ("sharedstrings.bin", WHOLE_BYTES_MAX),
@@ -25,13 +25,13 @@ const PART_BYTES_MAX: [(&str, u64); 3] = [
 /// How many sheets are searched for a table.
 const SHEETS_TRIED_MAX: usize = 100;
 const ZIP: &[u8] = b"PK\x03\x04";
-/// How the files of Office 97 to 2003 begin, and later ones with a password.
+/// The magic bytes of Office 97 to 2003 files, and of later password-protected ones.
 const COMPOUND_FILE: &[u8] = b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1";
 const OPEN_SPREADSHEET: &str = "application/vnd.oasis.opendocument.spreadsheet";
 
 type Archive = zip::ZipArchive<Cursor<Bytes>>;
 
-/// A sheet of cells, and not of a chart.
+/// A worksheet's name and visibility. Chart sheets are not listed.
 struct SheetEntry {
     name: String,
     is_hidden: bool,
@@ -42,7 +42,7 @@ enum Workbook {
     Open(Archive),
 }
 
-/// Whether a file begins like one.
+/// Whether a file begins like a workbook: a zip archive or a compound file.
 pub(crate) fn is_workbook(head: &[u8]) -> bool {
     head.starts_with(ZIP) || head.starts_with(COMPOUND_FILE)
 }
@@ -169,7 +169,7 @@ fn part(archive: &mut Archive, name: &str) -> Option<String> {
 
 /// Refuses a file that would fill the memory. The library unpacks no part beyond its stated size.
 fn check_size(archive: &mut Archive) -> Result<(), TableError> {
-    // The library knows no sum of an archive that was written as a stream.
+    // Sum the sizes here: the library has no total for an archive that was written as a stream.
     let mut unpacked = 0_u64;
     for number in 0..archive.len() {
         let part = archive.by_index_raw(number).map_err(TableError::damaged)?;

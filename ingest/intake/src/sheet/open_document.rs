@@ -1,7 +1,7 @@
 //! OpenDocument spreadsheets (ods), read as a stream.
 //!
-//! The library of the other formats knows no merged cells here, and expands repeated ones in memory
-//! before any limit of ours applies.
+//! `calamine` is not used for this format: it ignores merged cells, and expands repeated ones in
+//! memory before our limits apply.
 
 use super::grid::{SheetGrid, number};
 use super::{Archive, SheetEntry};
@@ -15,7 +15,7 @@ use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{BufReader, Read};
 
-/// The most sheets of a workbook.
+/// Maximum sheets in a workbook.
 const SHEETS_MAX: usize = 100_000;
 
 pub(super) fn sheets(archive: &mut Archive) -> Result<Vec<SheetEntry>, TableError> {
@@ -76,7 +76,7 @@ pub(super) fn grid(
     Ok(grid)
 }
 
-/// Reads a row that stands for all of `rows`.
+/// Reads one row element, and repeats it in each of `rows`.
 fn read_row(
     content: &mut SheetXml<'_>,
     rows: std::ops::Range<u32>,
@@ -146,7 +146,7 @@ struct XmlElement {
     /// The name with its prefix.
     tag: String,
     attributes: BTreeMap<String, String>,
-    /// LibreOffice says so by a second `value-type`.
+    /// Whether the cell holds an error, which LibreOffice marks with a second `value-type`.
     is_error: bool,
 }
 
@@ -182,7 +182,7 @@ impl XmlElement {
     }
 }
 
-/// The part of an archive with its sheets.
+/// A streaming reader of `content.xml`, which holds the sheets.
 struct SheetXml<'a> {
     xml: quick_xml::Reader<BufReader<Box<dyn Read + 'a>>>,
     buffer: Vec<u8>,
@@ -208,7 +208,8 @@ impl<'a> SheetXml<'a> {
         event.map_err(TableError::damaged)
     }
 
-    /// The next element at any depth before `parent` ends. The document's name is empty.
+    /// Returns the next element at any depth until `parent` ends. An empty `parent` means the whole
+    /// document.
     fn next_child_of(&mut self, parent: &str) -> Result<Option<XmlElement>, TableError> {
         loop {
             match self.next()? {
@@ -229,7 +230,7 @@ impl<'a> SheetXml<'a> {
         }
     }
 
-    /// Passes the rest of the element that has just begun.
+    /// Skips the rest of the element that was just opened.
     fn skip(&mut self, tag: &str) -> Result<(), TableError> {
         let name = quick_xml::name::QName(tag);
         let skipped = self.xml.read_to_end_into(name, &mut self.buffer);

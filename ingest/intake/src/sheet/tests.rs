@@ -1,4 +1,4 @@
-//! Workbooks, most of them written here.
+//! Tests of the workbook readers, mostly on files that the tests generate.
 
 use crate::{Table, TableError, TableLayout};
 use serde_json::{Value, json};
