@@ -3,60 +3,58 @@
 use crate::proxies::ProxyNetworks;
 use api_types::access::KeyLimits;
 
-/// Every limit that a request can meet, with its default.
+/// The limits and options of the HTTP interface.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ApiSettings {
     /// The longest body of a request with one envelope, in bytes. Default 262,144: twice the
     /// longest canonical body.
     pub body_bytes_max: usize,
     /// The longest body of a request with a source, in bytes. Default 2,457,600: about twice the
-    /// longest canonical body of one.
+    /// longest canonical source.
     pub source_bytes_max: usize,
-    /// The longest line of `POST /v1/records`, in bytes, its end not counted. Default 2,457,600: a
-    /// source may stand in it.
+    /// The longest line of `POST /v1/records`, in bytes, excluding the newline. Default 2,457,600,
+    /// so that a source fits.
     pub line_bytes_max: usize,
-    /// The most lines that are handed to the database at once. Default 512.
+    /// The maximum number of lines submitted to the database as one batch. Default 512.
     pub batch_lines_max: usize,
-    /// A batch is handed over once its lines have this many bytes. Default 1,048,576.
+    /// A batch is submitted once its lines have this many bytes. Default 1,048,576.
     pub batch_bytes_max: usize,
     /// How long a batch that is not full waits for more lines, in milliseconds. Default 2.
     pub batch_linger_ms: u64,
     /// The most batches of one `POST /v1/records` that are under way at once. Default 4.
     pub batches_in_flight_max: usize,
-    /// How much of the results of one `POST /v1/records` waits until the request is whole, in
-    /// bytes; beyond that the answer begins earlier. Default 67,108,864: those of some 400,000
-    /// lines.
+    /// How many bytes of results one `POST /v1/records` buffers until its request is complete.
+    /// Beyond that, the response begins early. Default 67,108,864: about 400,000 lines.
     pub results_bytes_max: usize,
     /// The most requests under way at once; more get 503. Default 1,024. Health, readiness and
     /// metrics do not count.
     pub inflight_requests_max: usize,
-    /// How long a request may take until its answer begins, in milliseconds; then 503. Default
-    /// 30,000. Streams, erasure and compaction are not bound by it.
+    /// The timeout until a response begins, in milliseconds, after which the status is 503. Default
+    /// 30,000. Streams, erasure and compaction are exempt.
     pub request_ms_max: u64,
     /// How long a client may pause while it sends a body, in milliseconds; then 408. Default
     /// 30,000.
     pub body_pause_ms_max: u64,
-    /// The origins of the pages that browsers let ask here, like `https://app.example.com`; `*`
-    /// names all. Default: none.
+    /// The origins allowed by CORS, like `https://app.example.com`; `*` allows all. Default: none.
     pub cors_origins: Vec<String>,
-    /// The names that requests may be for, besides IP addresses and `localhost`. Default: all.
+    /// The names accepted in the `Host` header, besides IP addresses and `localhost`. Default: all.
     pub hosts: Vec<String>,
-    /// Whether clients are served on loopback and without TLS. A cluster without keys then refuses
-    /// foreign names although `hosts` lists none. Default: no.
+    /// Whether the client listener is on loopback without TLS. A cluster without keys then refuses
+    /// foreign host names even if `hosts` is empty. Default: no.
     pub is_local: bool,
-    /// The same for operators.
+    /// Whether the admin listener is on loopback without TLS, with the same effect as `is_local`.
     pub is_admin_local: bool,
-    /// The proxies whose word counts on where a request comes from. Default: none.
+    /// The proxies that are trusted to report a client's address. Default: none.
     pub proxies: ProxyNetworks,
     /// How many questions a page answers unless `limit` says otherwise. Default 100.
     pub page_default: usize,
     /// The most questions that `limit` may ask for. Default 1,000.
     pub page_max: usize,
-    /// The most bytes of the answer to one question; a longer one lists only its strongest claims.
-    /// Default: any number.
+    /// The maximum size of the answer to one question, in bytes. A longer one lists only its
+    /// strongest claims. Default: unlimited.
     pub answer_bytes_max: usize,
-    /// What each client address may use in a cluster without keys. Default: no limit, and use is
-    /// not counted.
+    /// The limits for each client address in a cluster without keys. Default: no limits, and no
+    /// metering.
     pub meter: Option<KeyLimits>,
     /// The console and the dashboard. Default: neither.
     pub pages: WebPages,
@@ -71,12 +69,12 @@ pub struct WebPages {
     pub dashboard: &'static [StaticFile],
 }
 
-/// A file that is served as it is, and to anybody.
+/// A static file that is served without a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StaticFile {
-    /// The path in its URL. The extension gives the media type; without one it is HTML.
+    /// The URL path. Its extension gives the media type; without one the file is HTML.
     pub path: &'static str,
-    /// Its text.
+    /// The text of the file.
     pub content: &'static str,
 }
 

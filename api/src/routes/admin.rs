@@ -302,8 +302,8 @@ pub(crate) async fn nodes(app: App) -> Result<Json<NodeReports>, RequestFault> {
 
 /// Whether this node may stop now.
 ///
-/// It may if all other members are ready, have its records, and can take writes and elect a leader
-/// without it. The answer reserves nothing, so ask and stop one node at a time.
+/// The node may stop if all other members are ready, have its records, and can accept writes and
+/// elect a leader without it. The response reserves nothing, so ask and stop one node at a time.
 #[utoipa::path(
     get, path = "/v1/admin/ok-to-stop", tag = "admin",
     responses((status = 200, description = "The verdict.", body = StopAdvice), AdminProblems),

@@ -1,8 +1,8 @@
 //! The names of agents: each agent can claim a name for itself, on the subject `agent://` with its
 //! id.
 //!
-//! Names stand beside an answer like the titles of sources, so that its result is the same
-//! everywhere. Anybody may take any name: only the key tells agents apart.
+//! Like the titles of sources, names go in an answer's `meta`, so that its `result` is the same on
+//! every node. Anybody may take any name: only the key identifies an agent.
 
 use super::looked_up::LookedUp;
 use crate::database::{ClaimFilter, Database, DatabaseReads, QueryPlan, ValidAt};
@@ -14,26 +14,26 @@ use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The most agents that are named beside one answer.
+/// The maximum number of agent names in one response.
 const NAMED_MAX: usize = 100;
-/// How many of them are looked up at once.
+/// The maximum number of concurrent name lookups.
 const IN_FLIGHT_MAX: usize = 8;
-/// How much of each answer is gone over for them, in bytes.
+/// How many bytes of each answer are scanned for author ids.
 const LOOKED_AT_MAX: usize = 1 << 20;
-/// What stands before the ids of authors. No text of a claim has it: there each quotation mark has
-/// a backslash before it.
+/// The JSON text that precedes author ids. It cannot occur inside a claim's text, where quotation
+/// marks are escaped.
 const FIELD: &str = "\"authors\":[";
-/// An id with its quotation marks.
+/// The length of a hex id, including its quotation marks.
 const QUOTED_ID_CHARS: usize = 66;
-/// The property of an agent that is its name.
+/// The predicate that holds an agent's name.
 const NAME: &str = "name";
 
-/// The names that were looked up last.
+/// A cache of agent names.
 #[derive(Debug, Default)]
 pub(crate) struct KnownAgents(LookedUp<AgentId, String>);
 
 impl KnownAgents {
-    /// What the authors of the claims in these answers call themselves, by their ids.
+    /// Returns the self-declared names of the authors in these answers, by agent id.
     pub(crate) async fn of(
         &self,
         database: &dyn Database,
@@ -51,7 +51,7 @@ impl KnownAgents {
         named.into_iter().flatten().collect()
     }
 
-    /// What one agent calls itself.
+    /// Returns one agent's self-declared name.
     pub(crate) async fn one(&self, database: &dyn Database, agent: AgentId) -> Option<String> {
         let found = look_up(database, agent);
         let name = self.0.get(agent, database.monotonic(), found).await?;
@@ -72,7 +72,7 @@ fn authors(answer: &str) -> impl Iterator<Item = AgentId> {
     })
 }
 
-/// What an agent alone says of its own name.
+/// Looks up an agent's latest claim of its own name, which must have no co-author.
 pub(super) async fn look_up(database: &dyn DatabaseReads, agent: AgentId) -> Option<String> {
     let question = Question {
         subject: Subject::new(format!("agent://{agent}")).ok()?,

@@ -1,4 +1,4 @@
-//! Lists the aliases that count.
+//! Lists the aliases in force.
 
 use super::App;
 use super::describe::QueryProblems;
@@ -11,9 +11,9 @@ use axum::extract::RawQuery;
 
 /// List the aliases of subjects and of predicates.
 ///
-/// Anybody may sign an alias; it is listed if a curator did, and until it is retracted. A key with
-/// prefixes sees an alias of subjects only if it may read both, and one of predicates only if it
-/// may read a claim under one of their names.
+/// Anybody may sign an alias; it is listed if a curator did, and until it is retracted. A key
+/// restricted to prefixes sees a subject alias only if it may read both subjects, and a predicate
+/// alias only if it may read a claim under one of the names.
 #[utoipa::path(
     get, path = "/v1/aliases", tag = "read", params(AliasesQuery),
     responses((status = 200, description = "One page of aliases.", body = Aliases), QueryProblems),
@@ -24,7 +24,7 @@ pub(crate) async fn aliases(
 ) -> Result<Json<Aliases>, RequestFault> {
     let mut plan = query::aliases(query.as_deref(), &app.settings)?;
     let limit = plan.limit;
-    // One more tells whether another page follows.
+    // Fetch one extra alias to learn whether another page follows.
     plan.limit += 1;
     let mut listed = app.database()?.aliases(plan).await?;
     let has_more = listed.len() > limit;

@@ -1,8 +1,7 @@
-//! Requests whose bodies are still arriving: a request takes an in-flight place only once there is
+//! Buffers arriving request bodies, so that a request takes an in-flight slot only once there is
 //! work to do.
 //!
-//! Until then it holds a place among the requests that wait for their bodies. There are more of
-//! these places, since each costs little.
+//! Until then it holds a slot in a separate pool. That pool is larger, since waiting costs little.
 
 use super::body::BodyPace;
 use super::context::SharedState;
@@ -14,12 +13,12 @@ use futures_util::{StreamExt as _, stream};
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How much of a body is waited for. The rest of a longer one comes while the request has its
-/// place.
+/// How much of a body is buffered first. The rest arrives while the request holds an in-flight
+/// slot.
 const BYTES_MAX: usize = 64 * 1024;
 
-/// The same request with its body, or the beginning of it. Where too many wait already, it comes
-/// back at once.
+/// Waits for a request's body, or its first `BYTES_MAX` bytes. Returns at once if too many requests
+/// are already waiting.
 pub(super) async fn arrived(
     app: &SharedState,
     (client, now): (Option<ClientNetwork>, Duration),
@@ -56,7 +55,7 @@ pub(super) async fn arrived(
     Ok(Request::from_parts(parts, Body::from_stream(body)))
 }
 
-/// A body of which every piece is here. Mostly it is one.
+/// Joins the chunks of a complete body. Usually there is only one, which is not copied.
 fn whole(mut pieces: Vec<Bytes>) -> Body {
     match (pieces.len(), pieces.pop()) {
         (1, Some(piece)) => piece.into(),

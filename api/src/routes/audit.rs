@@ -1,5 +1,5 @@
-//! The audit log: notes the client and question of every answer, and serves these entries and those
-//! of other requests.
+//! Logs every answered query with its client, and serves the audit log of queries and other
+//! requests.
 
 use super::describe::ExportProblems;
 use super::reply;
@@ -23,7 +23,7 @@ use model::record::Subject;
 use serde::Serialize;
 use utoipa_axum::routes;
 
-/// What is noted of an answer before it is rendered.
+/// The details of an answer that the audit log needs, collected before it is rendered.
 #[derive(Debug, Default)]
 pub(crate) struct AnswerFacts {
     as_of: model::Stamp,
@@ -31,12 +31,12 @@ pub(crate) struct AnswerFacts {
     ids: Vec<RecordId>,
     claims: u64,
     pub(super) is_aliased: bool,
-    /// Of the result, if others may have been sent the same.
+    /// The digest of the result, shared with other requests that got the same result.
     pub(crate) digest: ResultDigest,
 }
 
 impl AnswerFacts {
-    /// Of two answers that are sent together.
+    /// Combines the details of two answers that are sent in one response.
     pub(crate) fn and(mut self, other: Self) -> Self {
         self.ids.extend(other.ids);
         self.ids.truncate(AUDITED_IDS_MAX);
@@ -50,7 +50,7 @@ impl AnswerFacts {
         }
     }
 
-    /// Of a page.
+    /// Collects the audit details of a page.
     pub(crate) fn of(page: &AnswerPage) -> Self {
         let lens_version = Some(page.lenses.version.number());
         let is_aliased = page.names.len() > 1
@@ -85,21 +85,21 @@ impl AnswerFacts {
     }
 }
 
-/// A question, as far as it is known before there is an answer.
+/// The details of a query that the audit log needs, apart from its answer.
 #[derive(Debug)]
 pub(crate) struct AuditedQuestion<'a> {
-    /// The path that was asked.
+    /// The path of the request.
     pub(crate) route: &'static str,
-    /// As they came.
+    /// The parameters as the client sent them.
     pub(crate) parameters: &'a QueryParameters,
-    /// What the node put in the place of parameters that did not come.
+    /// The values that the node used for omitted parameters.
     pub(crate) filled_in: &'a [(&'a str, String)],
     pub(crate) lens: Lens,
     pub(crate) subject: Option<&'a Subject>,
 }
 
-/// Sends an answer, its result and what is said of it, and has it noted who got it. The request
-/// does not wait for that.
+/// Builds the response from `result` and `meta`, and logs the query in the audit log without
+/// waiting.
 pub(crate) fn noted(
     app: &App,
     who: Requester,
@@ -112,7 +112,7 @@ pub(crate) fn noted(
     Ok(response)
 }
 
-/// Has it noted who got a result.
+/// Logs in the audit log which client received a result.
 pub(super) fn note(
     app: &App,
     who: Requester,
@@ -157,7 +157,7 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(requests))
 }
 
-/// Who asked this node what, and which claims they were shown.
+/// List the queries that this node answered, with their clients and the claims shown.
 ///
 /// Newest first. Each node keeps its own audit log, within the limits of `audit.keep_days` and
 /// `audit.bytes_max`; to cover the cluster, ask every node, as `stemedb audit` does. A page may be
@@ -185,7 +185,7 @@ pub(crate) async fn audit(
     }))
 }
 
-/// Who did what else at this node.
+/// List the requests other than queries that this node received.
 ///
 /// Writes, exports, feeds, reads of records by id, changes by operators, and all requests refused
 /// because of who sent them; newest first. Writes list their records. Otherwise like `/v1/audit`. A

@@ -1,4 +1,4 @@
-//! The body of a request, within its limits.
+//! Reads request bodies, enforcing limits on size and speed.
 
 use super::App;
 use crate::problem::RequestFault;
@@ -11,26 +11,26 @@ use model::{InputRefusal, RefusalCode};
 use std::io::Write as _;
 use std::time::Duration;
 
-/// How much of a packed body is unpacked at a time: it becomes 1 MiB at most.
+/// How many compressed bytes are decompressed at a time. They expand to at most 1 MiB.
 const PACKED_BYTES: usize = 1024;
-/// A piece of an unpacked body is handed on once it has so many bytes.
+/// The size at which a decompressed chunk is passed on.
 const UNPACKED_BYTES: usize = 64 * 1024;
 
-/// While places for requests are scarce, a body that comes slower than this is refused.
+/// While request slots are scarce, a body that arrives more slowly than this is refused.
 const BYTES_PER_SECOND_MIN: f64 = 1024.0;
-/// For how long a body is waited for until its speed is looked at.
+/// The waiting time over which a body's speed is measured.
 const PACE_OVER: Duration = Duration::from_secs(2);
 
 /// The media types of one JSON object.
 pub(crate) const JSON: &[&str] = &["application/json"];
-/// The media types of a JSON object a line.
+/// The media types of newline-delimited JSON.
 pub(crate) const NDJSON: &[&str] = &[
     "application/x-ndjson",
     "application/ndjson",
     "application/jsonl",
 ];
 
-/// Refuses a body that says it is something else. A body that says nothing is taken at its word.
+/// Refuses a `Content-Type` that is not in `taken`. A request without that header is accepted.
 pub(crate) fn check_media_type(
     headers: &HeaderMap,
     taken: &'static [&'static str],
@@ -56,7 +56,7 @@ pub(crate) fn check_media_type(
     }
 }
 
-/// Reads the whole body, at most `max` bytes, unpacked.
+/// Reads and decompresses the whole body. Fails if it exceeds `max` bytes.
 pub(crate) async fn read(
     app: &App,
     max: usize,
@@ -80,7 +80,7 @@ pub(crate) async fn read(
     Ok(bytes)
 }
 
-/// What an operator sends: one JSON object, which the audit keeps.
+/// Reads and parses the JSON body of an operator's request, and keeps it for the audit log.
 pub(crate) async fn order<T: RequestBody>(
     app: &App,
     headers: &HeaderMap,
@@ -92,7 +92,7 @@ pub(crate) async fn order<T: RequestBody>(
     T::parse(&bytes).map_err(RequestFault::Body)
 }
 
-/// A body as it arrives, unpacked if it is packed.
+/// The chunks of a body as they arrive, decompressed if necessary.
 pub(crate) struct BodyPieces {
     body: BodyDataStream,
     pace: BodyPace,
@@ -100,7 +100,7 @@ pub(crate) struct BodyPieces {
 }
 
 impl BodyPieces {
-    /// Those of the body of a request with these headers.
+    /// Wraps a request body according to its `Content-Encoding`.
     pub(crate) fn of(headers: &HeaderMap, body: Body) -> Result<Self, RequestFault> {
         let encoding = headers
             .get(header::CONTENT_ENCODING)
@@ -124,8 +124,8 @@ impl BodyPieces {
         })
     }
 
-    /// The next piece; nothing at the end of the body. Bytes that have arrived are kept if the
-    /// future is dropped.
+    /// Returns the next chunk, or `None` at the end of the body. Cancel-safe: dropping the future
+    /// loses no bytes.
     pub(crate) async fn next(&mut self, app: &App) -> Result<Option<Bytes>, RequestFault> {
         loop {
             if let Some(piece) = self
@@ -153,7 +153,7 @@ impl BodyPieces {
     }
 }
 
-/// How fast a body comes, while it is waited for.
+/// Measures how fast a body arrives, counting only the time spent waiting for it.
 #[derive(Debug, Default)]
 pub(super) struct BodyPace {
     waited: Duration,
@@ -161,7 +161,8 @@ pub(super) struct BodyPace {
 }
 
 impl BodyPace {
-    /// Notes a piece. Returns whether the last pieces came slower than [`BYTES_PER_SECOND_MIN`].
+    /// Records a chunk. Returns whether the recent chunks arrived more slowly than
+    /// [`BYTES_PER_SECOND_MIN`].
     pub(super) fn is_slow(&mut self, waited: Duration, arrived: usize) -> bool {
         self.waited += waited;
         self.arrived = self.arrived.saturating_add(arrived);
@@ -173,11 +174,11 @@ impl BodyPace {
     }
 }
 
-/// A gzip stream, unpacked little by little: the output can be a thousand times as large as the
-/// input.
+/// A gzip stream, decompressed in small steps because the output can be a thousand times as large
+/// as the input.
 struct GzipBody {
     decoder: MultiGzDecoder<Vec<u8>>,
-    /// What has arrived and is not unpacked.
+    /// The received bytes that are not yet decompressed.
     arrived: Bytes,
 }
 
@@ -189,7 +190,7 @@ impl GzipBody {
         }
     }
 
-    /// Unpacks until there is a piece, or nothing is left.
+    /// Decompresses until a chunk is full or the received bytes run out.
     fn unpack(&mut self) -> Result<Bytes, RequestFault> {
         while !self.arrived.is_empty() && self.decoder.get_ref().len() < UNPACKED_BYTES {
             let step = self.arrived.split_to(self.arrived.len().min(PACKED_BYTES));
@@ -200,7 +201,7 @@ impl GzipBody {
         Ok(std::mem::take(self.decoder.get_mut()).into())
     }
 
-    /// What is left once all has arrived.
+    /// Finishes the stream, and returns any remaining output.
     fn end(&mut self) -> Result<Option<Bytes>, RequestFault> {
         self.decoder
             .try_finish()
@@ -210,7 +211,7 @@ impl GzipBody {
     }
 }
 
-/// The next piece of a body as it was sent; nothing at its end.
+/// Returns the next raw chunk of a body, or `None` at its end.
 async fn next_chunk(app: &App, stream: &mut BodyDataStream) -> Result<Option<Bytes>, RequestFault> {
     let pause = Duration::from_millis(app.settings.body_pause_ms_max);
     match tokio::time::timeout(pause, stream.next()).await {
@@ -221,7 +222,7 @@ async fn next_chunk(app: &App, stream: &mut BodyDataStream) -> Result<Option<Byt
     }
 }
 
-/// The refusal of a body or a line beyond `max` bytes.
+/// The error for a body or a line longer than `max` bytes.
 pub(crate) fn too_large(max: usize) -> RequestFault {
     RequestFault::Body(InputRefusal::new(
         RefusalCode::TooLarge,

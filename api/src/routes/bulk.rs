@@ -1,4 +1,4 @@
-//! Many records in one request: a line each in, a line each out, in order.
+//! Bulk writes: one record per request line, and one result per response line, in the same order.
 //!
 //! Lines are gathered into batches, a bounded number of batches is under way at once, and the body
 //! is read no faster than they are stored. Memory is bounded by `batch_bytes_max` times
@@ -26,7 +26,8 @@ use std::collections::BTreeSet;
 use std::io::BufRead;
 use std::time::Duration;
 
-/// A client that sends nothing for so long though its request is not at its end waits for results.
+/// A client that pauses this long in the middle of its request is assumed to be waiting for
+/// results.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
 /// Store many records of any kind.
@@ -117,8 +118,8 @@ pub(crate) async fn records(
     Ok(([(header::CONTENT_TYPE, media_type)], answer).into_response())
 }
 
-/// Lines that are handed over together: what was read of each, with its number. Without any, the
-/// client pauses.
+/// Lines that are submitted together, each with its number and its envelope or error. An empty
+/// batch signals that the client has paused.
 #[derive(Default)]
 struct LineBatch {
     lines: Vec<(u64, Option<Problem>)>,
@@ -136,14 +137,15 @@ impl LineBatch {
     }
 }
 
-/// A [`LineBatch`], with an answer in place of each envelope.
+/// A [`LineBatch`] with a write result in place of each envelope.
 struct AnsweredBatch {
     lines: Vec<(u64, Option<Problem>)>,
     answers: Vec<Result<WriteReceipt, SubmitError>>,
 }
 
 impl AnsweredBatch {
-    /// Leaves a token only in the last receipt, for this batch and all `earlier` ones.
+    /// Merges the write tokens of this batch and all `earlier` ones into the last receipt, and
+    /// removes them from the others.
     fn keep_last_token(&mut self, earlier: &mut JoinedTokens) {
         let receipts = self.answers.iter_mut().flatten();
         for token in receipts
@@ -186,7 +188,8 @@ fn print(batch: AnsweredBatch) -> LineResults {
                 line_result(number, answer)
             }
         };
-        // A line of plain values always prints; the reader would miss one that did not.
+        // Serialising plain values cannot fail. If it did, the client would notice the missing
+        // line.
         if serde_json::to_writer(&mut out, &result).is_ok() {
             out.push(b'\n');
         }
@@ -207,15 +210,15 @@ fn line_result(number: u64, result: Result<WriteReceipt, SubmitError>) -> LineRe
 struct BodyLines {
     app: App,
     body: BodyPieces,
-    /// What of the last piece of the body is not yet read.
+    /// The unread part of the latest chunk.
     piece: Bytes,
     /// The beginning of a line whose end has not arrived.
     partial: Vec<u8>,
-    /// Whether that line is too long already; then it is not kept.
+    /// Whether the partial line is already too long, in which case it is discarded.
     overlong: bool,
     number: u64,
     ended: bool,
-    /// Whether the client has paused before; it is told of once.
+    /// Whether the client has paused before. Only the first pause is signalled.
     paused: bool,
 }
 
@@ -233,8 +236,8 @@ impl BodyLines {
         }
     }
 
-    /// The next batch: full, or all that arrived within `batch_linger_ms`; an empty one when the
-    /// client pauses for the first time; nothing at the end of the body.
+    /// Returns the next batch once it is full or `batch_linger_ms` has passed. Returns an empty
+    /// batch at the client's first pause, and `None` at the end of the body.
     async fn batch(&mut self) -> Option<LineBatch> {
         let mut batch = LineBatch::default();
         let app = self.app.clone();
@@ -270,7 +273,8 @@ impl BodyLines {
         (!batch.lines.is_empty()).then_some(batch)
     }
 
-    /// Moves whole lines from the piece to the batch until either is at its end.
+    /// Moves complete lines from the current chunk to the batch, until the chunk is empty or the
+    /// batch is full.
     fn take_lines(&mut self, batch: &mut LineBatch) {
         while !batch.is_full(&self.app.settings) && !self.piece.is_empty() {
             let end = line_end(&self.piece);
@@ -310,7 +314,7 @@ impl BodyLines {
         }
     }
 
-    /// Reads one whole line.
+    /// Parses one complete line, and adds it to the batch.
     fn line(&mut self, line: &[u8], batch: &mut LineBatch) {
         self.number += 1;
         let line = line.trim_ascii();
@@ -333,7 +337,7 @@ impl BodyLines {
         }
     }
 
-    /// The body is at its end; a last line needs no line end.
+    /// Handles the end of the body. The last line needs no newline.
     fn end(&mut self, batch: &mut LineBatch) {
         self.ended = true;
         if self.overlong || !self.partial.is_empty() {
@@ -341,14 +345,14 @@ impl BodyLines {
         }
     }
 
-    /// The body broke off: an incomplete last line does not count.
+    /// Handles an interrupted body, refusing the incomplete last line.
     fn break_off(&mut self, batch: &mut LineBatch, fault: RequestFault) {
         self.ended = true;
         batch.refuse(self.number + 1, fault);
     }
 }
 
-/// Just after the first line end in `bytes`.
+/// Returns the offset just after the first newline in `bytes`.
 fn line_end(bytes: &[u8]) -> Option<usize> {
     let mut rest = bytes;
     let end = rest.skip_until(b'\n').ok()?;

@@ -1,6 +1,6 @@
 //! The static files of both listeners: the console for operators, and the dashboard for clients.
 //!
-//! The files hold no data, so they need no key. The program hands them in.
+//! The files hold no data, so they need no key. The binary supplies them through the settings.
 
 use super::context::SharedState;
 use crate::settings::StaticFile;
@@ -8,8 +8,8 @@ use axum::Router;
 use axum::http::header;
 use axum::routing::get;
 
-/// The pages hold a key, so they run only their own scripts, and no text can become markup. An
-/// issuer may give tokens at any host.
+/// The content security policy. The pages hold a key, so they run only their own scripts, and no
+/// text can become markup. Connections are unrestricted, because a login issuer may be on any host.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
                       connect-src *; form-action 'none'; base-uri 'none'; frame-ancestors 'none'; \
                       require-trusted-types-for 'script'";

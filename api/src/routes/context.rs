@@ -29,23 +29,24 @@ use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// How often a request looks whether the node knows by now if there are keys, and how many times.
+/// How often a waiting request checks whether the node has learned if the cluster has keys.
 const KEYS_LOOK_EVERY: Duration = Duration::from_millis(10);
 const KEYS_LOOKS_MAX: u32 = 100;
 
-/// What all requests share.
+/// The state that all requests share.
 pub(crate) struct HandlerState {
-    /// Handlers reach it through [`App::database`], or unguarded through this file's other methods.
+    /// The unrestricted database. Handlers reach it through [`App::database`], or unguarded through
+    /// this file's other methods.
     database: Arc<dyn Database>,
     pub(crate) settings: ApiSettings,
     pub(crate) inflight: Arc<SharedPlaces>,
-    /// Of those in flight, the places for uploads and exports.
+    /// The slots for uploads and exports, which also hold an `inflight` slot.
     pub(crate) streams: Arc<SharedPlaces>,
-    /// For requests whose bodies are on their way.
+    /// The slots for requests whose bodies are still arriving.
     pub(crate) arriving: Arc<SharedPlaces>,
-    /// For the results of uploads that wait for the end of their request.
+    /// The memory budget for upload results that are buffered until their request ends.
     pub(crate) results_room: Arc<Semaphore>,
-    /// The OpenAPI document as JSON, made at the first request for it.
+    /// The OpenAPI document as JSON, built on first use.
     pub(crate) openapi: LazyLock<String>,
     sources: KnownSources,
     agents: KnownAgents,
@@ -54,18 +55,18 @@ pub(crate) struct HandlerState {
 /// The state of the routers.
 pub(crate) type SharedState = Arc<HandlerState>;
 
-/// A request, as its handler sees it.
+/// A handler's context: the shared state, and the rights of one request.
 #[derive(Clone)]
 pub(crate) struct App {
     shared: SharedState,
-    /// Takes the place of the shared database, if the request has write tokens.
+    /// Replaces the shared database if the request has write tokens.
     with_writes: Option<Arc<dyn Database>>,
     access: Result<Access, AccessDenied>,
-    /// Its entry in the audit, unless it only reads.
+    /// The request's audit entry; `None` for a GET request.
     noted: Option<Arc<NotedRequest>>,
 }
 
-/// What [`HandlerState::admit`] found, for the handler.
+/// The result of [`HandlerState::admit`], passed on to the handler.
 #[derive(Clone, Debug)]
 pub(crate) struct AdmittedAccess(pub(crate) Result<Access, AccessDenied>);
 
@@ -90,7 +91,8 @@ impl HandlerState {
         }
     }
 
-    /// What the authors of these answers call themselves, by their ids, if the request asks for it.
+    /// Returns the self-declared names of the authors in these answers, by id, if the request has
+    /// `names=true`.
     pub(crate) async fn agents_of(
         &self,
         parameters: &QueryParameters,
@@ -102,7 +104,8 @@ impl HandlerState {
         Ok(Box::pin(self.agents.of(self.database.as_ref(), answers)).await)
     }
 
-    /// What an author calls itself whose claims the request may read.
+    /// Returns an author's self-declared name. Call this only for authors whose claims the request
+    /// may read.
     pub(crate) async fn agent_name(&self, agent: AgentId) -> Option<String> {
         self.agents.one(self.database.as_ref(), agent).await
     }
@@ -112,7 +115,8 @@ impl HandlerState {
         self.inflight.are_scarce() || self.streams.are_scarce()
     }
 
-    /// Waits a moment for a node that may have missed keys: mostly the others answer it at once.
+    /// Waits up to a second while the node may be missing keys. Other nodes usually respond at
+    /// once.
     pub(crate) async fn until_keys_are_known(&self) {
         for _ in 0..KEYS_LOOKS_MAX {
             if !self.database.may_miss_keys() {
@@ -122,12 +126,12 @@ impl HandlerState {
         }
     }
 
-    /// As [`crate::database::DatabaseReads::after_writes`], if there are any.
+    /// Calls [`crate::database::DatabaseReads::after_writes`]; `None` if there are no tokens.
     pub(super) fn after_writes(&self, tokens: &JoinedTokens) -> Option<Arc<dyn Database>> {
         (!tokens.is_empty()).then(|| self.database.after_writes(tokens))?
     }
 
-    /// What a request with these headers may do.
+    /// Authenticates a request by its `Authorization` header.
     pub(crate) fn admit(&self, headers: &HeaderMap) -> AdmittedAccess {
         let token = headers.get(header::AUTHORIZATION).map(|value| {
             let text = value.to_str().unwrap_or_default();
@@ -137,7 +141,8 @@ impl HandlerState {
             }
         });
         let now = self.database.wall_ms();
-        // Before the ring is taken: one from before the confirmation may lack a revocation.
+        // Check this before fetching the key ring: a ring from before the confirmation may lack a
+        // revocation.
         let is_unconfirmed = token.is_some_and(|token| {
             !self.database.has_cluster_keys()
                 && matches!(AccessToken::parse(token), Some(AccessToken::Key(..)))
@@ -149,17 +154,18 @@ impl HandlerState {
         AdmittedAccess(ring.admit(token, now))
     }
 
-    /// As [`crate::database::DatabaseKeys::issuer`].
+    /// Forwards to [`crate::database::DatabaseKeys::issuer`].
     pub(crate) fn issuer(&self) -> Option<TokenIssuer> {
         self.database.issuer()
     }
 
-    /// As [`crate::database::DatabaseKeys::takes_logins`].
+    /// Forwards to [`crate::database::DatabaseKeys::takes_logins`].
     pub(crate) fn takes_logins(&self) -> bool {
         self.database.takes_logins()
     }
 
-    /// As [`crate::database::DatabaseKeys::log_in`]. A cluster without keys stays open.
+    /// Calls [`crate::database::DatabaseKeys::log_in`]. Refused in a cluster without keys, so that
+    /// a login cannot close it.
     pub(crate) async fn login(&self, tokens: LoginTokens) -> Result<IssuedKey, RequestFault> {
         if self.database.key_ring().is_open() {
             let why = "the cluster is open, and no client needs a key; `stemedb key add --root` \
@@ -169,53 +175,54 @@ impl HandlerState {
         Ok(self.database.log_in(tokens).await?)
     }
 
-    /// As [`crate::database::DatabaseHealth::is_zone_cut_off`].
+    /// Forwards to [`crate::database::DatabaseHealth::is_zone_cut_off`].
     pub(crate) fn is_zone_cut_off(&self) -> bool {
         self.database.is_zone_cut_off()
     }
 
-    /// The header that marks an answer without a `meta` object while records are lost.
+    /// The `stemedb-may-be-incomplete` header if records are lost, for responses without a `meta`
+    /// object.
     pub(crate) fn loss_header(&self) -> AppendHeaders<Option<(&'static str, &'static str)>> {
         let header = (api_types::MAY_BE_INCOMPLETE, "true");
         AppendHeaders(self.database.has_lost_records().then_some(header))
     }
 
-    /// As [`crate::database::DatabaseKeys::meter`].
+    /// Forwards to [`crate::database::DatabaseKeys::meter`].
     pub(crate) fn meter(&self) -> Arc<QuotaMeter> {
         self.database.meter()
     }
 
-    /// As [`crate::database::DatabaseHealth::monotonic`].
+    /// Forwards to [`crate::database::DatabaseHealth::monotonic`].
     pub(crate) fn monotonic(&self) -> Duration {
         self.database.monotonic()
     }
 
-    /// As [`crate::database::DatabaseHealth::wall_ms`].
+    /// Forwards to [`crate::database::DatabaseHealth::wall_ms`].
     pub(crate) fn wall_ms(&self) -> u64 {
         self.database.wall_ms()
     }
 
-    /// As [`crate::database::DatabaseHealth::observe`].
+    /// Forwards to [`crate::database::DatabaseHealth::observe`].
     pub(crate) fn observe(&self, observation: HttpObservation<'_>) {
         self.database.observe(observation);
     }
 
-    /// As [`crate::database::DatabaseAudit::note_request`].
+    /// Forwards to [`crate::database::DatabaseAudit::note_request`].
     pub(crate) fn note_request(&self, served: ServedRequest) {
         self.database.note_request(served);
     }
 
-    /// As [`crate::database::DatabaseHealth::identity`].
+    /// Forwards to [`crate::database::DatabaseHealth::identity`].
     pub(crate) fn identity(&self) -> NodeIdentity {
         self.database.identity()
     }
 
-    /// As [`crate::database::DatabaseHealth::versions`].
+    /// Forwards to [`crate::database::DatabaseHealth::versions`].
     pub(crate) fn versions(&self) -> Versions {
         self.database.versions()
     }
 
-    /// What load balancers ask: it tells nothing of claims, and needs no key.
+    /// The readiness report for load balancers. It reveals nothing about claims, and needs no key.
     pub(crate) fn readiness(&self) -> super::describe::Readiness {
         super::describe::Readiness {
             status: "ready",
@@ -226,7 +233,7 @@ impl HandlerState {
 }
 
 impl App {
-    /// The database, cut to what this request may do.
+    /// Returns the database, restricted to this request's rights.
     pub(crate) fn database(&self) -> Result<GuardedDatabase<'_>, RequestFault> {
         let access = self.access.as_ref().map_err(|denied| *denied)?;
         GuardedDatabase::new(self.unguarded(), access)
@@ -236,7 +243,7 @@ impl App {
         self.with_writes.as_ref().unwrap_or(&self.shared.database)
     }
 
-    /// The same request, whose reads show the writes of these tokens.
+    /// Returns a copy of this context whose reads include the writes of these tokens.
     pub(super) fn showing(&self, tokens: &JoinedTokens) -> Self {
         Self {
             with_writes: self.after_writes(tokens),
@@ -244,13 +251,12 @@ impl App {
         }
     }
 
-    /// Whether what the request has read may lack lost records, or writes of its tokens.
+    /// Whether the request's reads may be missing lost records, or writes of its tokens.
     pub(crate) fn may_be_incomplete(&self) -> bool {
         self.unguarded().has_lost_records() || self.unguarded().may_miss_writes()
     }
 
-    /// The sources on which the claims of these answers rest, by their ids, as far as the request
-    /// may read them.
+    /// Returns the sources cited in these answers that the request may read, by id.
     pub(crate) async fn sources_of(
         &self,
         answers: &[Arc<RawValue>],
@@ -259,7 +265,7 @@ impl App {
         Ok(self.shared.sources.of(databases, answers).await)
     }
 
-    /// What stands beside a page with the claims in this JSON.
+    /// Builds the `meta` object for a page, naming the sources and authors found in `printed`.
     pub(crate) async fn page_meta(
         &self,
         parameters: &QueryParameters,
@@ -280,21 +286,21 @@ impl App {
         self.shared.sources.one(databases, id, Vec::new).await
     }
 
-    /// Has the audit keep the body of a request, if an operator sent it.
+    /// Keeps the request body for the audit log, if an operator sent it.
     pub(crate) fn note_body(&self, body: &[u8]) {
         if let Some(noted) = &self.noted {
             noted.set_body(body);
         }
     }
 
-    /// Has the audit name these records in the entry of the request.
+    /// Adds these records to the request's audit entry.
     pub(crate) fn note_records(&self, ids: Vec<RecordId>) {
         if let Some(noted) = &self.noted {
             noted.add_records(ids);
         }
     }
 
-    /// As [`GuardedDatabase::submit`], and has the audit note who sent the records.
+    /// Calls [`GuardedDatabase::submit`], and adds the records to the request's audit entry.
     pub(crate) async fn submit(
         &self,
         batch: Vec<Envelope>,
@@ -310,7 +316,7 @@ impl App {
         Ok(outcomes)
     }
 
-    /// Has the audit note who was answered what.
+    /// Logs an answered query in the audit log, with the name of the request's key.
     pub(crate) fn note_asked(&self, asked: crate::database::AskedQuestion) {
         let key = self.database().ok().and_then(GuardedDatabase::key_name);
         self.shared
@@ -334,7 +340,7 @@ impl FromRequestParts<SharedState> for App {
         parts: &mut Parts,
         shared: &SharedState,
     ) -> Result<Self, RequestFault> {
-        // The layer in front of all routes puts it there.
+        // The middleware inserts this extension on every route.
         let admitted = parts.extensions.get::<AdmittedAccess>();
         let AdmittedAccess(access) = admitted.cloned().ok_or(RequestFault::Internal)?;
         let reading = parts.extensions.get().cloned();

@@ -1,19 +1,20 @@
 //! CORS, as in the Fetch standard: tells browsers which other sites' pages may call this API.
 //!
-//! Only named origins may. The API has no cookies, so it never allows requests with credentials.
+//! Only listed origins are allowed. The API has no cookies, so it never allows requests with
+//! credentials.
 
 use axum::extract::Request;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
-/// For how many seconds a browser need not ask again.
+/// How many seconds a browser may cache a preflight response.
 const MAX_AGE_S: &str = "3600";
-/// Headers of answers that pages may read besides those that they always may.
+/// The response headers that pages may read, besides the CORS-safelisted ones.
 const EXPOSED: &str = "location, retry-after, stemedb-may-be-incomplete, stemedb-received-at, \
                        stemedb-stale, stemedb-target, x-quota-limit, x-quota-remaining, \
                        x-quota-reset";
 
-/// The origin of the page that sent a request, if that is one of those named; `*` names all.
+/// Returns the request's `Origin` if it is listed in `named`, where `*` matches any.
 pub(super) fn origin(named: &[String], headers: &HeaderMap) -> Option<HeaderValue> {
     let origin = headers.get(header::ORIGIN).filter(|_| !named.is_empty())?;
     let is_named =
@@ -21,7 +22,7 @@ pub(super) fn origin(named: &[String], headers: &HeaderMap) -> Option<HeaderValu
     named.iter().any(is_named).then(|| origin.clone())
 }
 
-/// The answer to a browser that asks whether a page may send a request.
+/// Returns the response to a CORS preflight; `None` if the request is not one.
 pub(super) fn preflight(request: &Request) -> Option<Response> {
     let headers = request.headers();
     let method = headers
@@ -42,7 +43,7 @@ pub(super) fn preflight(request: &Request) -> Option<Response> {
     Some(response)
 }
 
-/// Lets the page read an answer.
+/// Adds the headers that let a page of `origin` read the response.
 pub(super) fn allow(origin: HeaderValue, headers: &mut HeaderMap) {
     headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
     headers.insert(

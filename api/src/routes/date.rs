@@ -1,5 +1,5 @@
-//! The `Date` header of answers, from the node's own clock: an HTTP server with a clock owes it
-//! (RFC 9110, 6.6.1).
+//! The `Date` header of responses, from the node's own clock. RFC 9110, 6.6.1 requires it of a
+//! server with a clock.
 //!
 //! It never reads the machine's clock, as the HTTP library would.
 
@@ -8,8 +8,8 @@ use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimePrinter;
 use std::cell::RefCell;
 
-/// A moment, in milliseconds since the Unix epoch, as HTTP writes it; `None` if it lies beyond the
-/// year 9999. Each thread prints a second once.
+/// Formats milliseconds since the Unix epoch as an HTTP date; `None` beyond the year 9999. Each
+/// thread caches the latest second.
 pub(super) fn date(wall_ms: u64) -> Option<HeaderValue> {
     thread_local! {
         static LAST: RefCell<Option<(u64, HeaderValue)>> = const { RefCell::new(None) };

@@ -17,7 +17,8 @@ use model::{AgentId, Assertion, Envelope, Home, Question, RecordBody, RecordId, 
 /// The most claims that are listed as replaced.
 const REPLACED_MAX: usize = 20;
 
-/// What came of `envelope`, which was taken as `id`; nothing if that cannot be found out now.
+/// Returns the effect of `envelope`, which was accepted as `id`; `None` if it cannot be determined
+/// now.
 pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Option<WriteEffect> {
     let authors = envelope.body().authors().as_slice();
     let is_judgement = matches!(
@@ -90,7 +91,7 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
     }
 }
 
-/// What came of a curator's rule, if others keep it from applying as it is written.
+/// Returns the effect of a curator's rule if other rules override or limit it.
 fn among_rules(id: RecordId, rule: &PredicateRule, all: &[ListedRule]) -> Option<WriteEffect> {
     let in_its_place = all.iter().find(|ListedRule { known, .. }| {
         (&known.rule.predicate, &known.rule.prefix) == (&rule.predicate, &rule.prefix)
@@ -131,21 +132,21 @@ fn among_rules(id: RecordId, rule: &PredicateRule, all: &[ListedRule]) -> Option
     Some(WriteEffect::of(true, overlap.or_else(narrower)?))
 }
 
-/// Whether a curator of all subjects that a record names signed it.
+/// Whether one of a record's signers curates all the subjects that it names.
 fn is_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> bool {
     let curators = database.curators();
     let mut reaches = curators.of(body.authors().as_slice());
     reaches.any(|reach| reach.takes(body))
 }
 
-/// Whether it is an alias of a predicate, or the refusal of one.
+/// Whether a record is a predicate alias, or declares two predicates distinct.
 fn is_predicate_alias(body: &RecordBody) -> bool {
     let kinds = [RecordKind::PredicateAlias, RecordKind::DistinctPredicates];
     (kinds.iter()).any(|kind| body.kind_word() == Some(kind.as_str()))
 }
 
-/// The prefixes under which a record about no subject counts, if it is so by curators who have
-/// prefixes alone.
+/// Lists the prefixes that the signers curate. `None` if one of them curates all subjects, or none
+/// is a curator.
 fn confined_to(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<String> {
     let curators = database.curators();
     let reaches = curators.of(signers).map(SubjectScope::prefixes);
@@ -154,7 +155,7 @@ fn confined_to(database: GuardedDatabase<'_>, signers: &[AgentId]) -> Option<Str
     (!prefixes.is_empty()).then(|| prefixes.join(", "))
 }
 
-/// What came of a record of a kind that counts only if a curator signed it.
+/// Returns the effect of a record whose kind counts only if a curator signed it.
 fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteEffect> {
     let signers = body.authors().as_slice();
     if is_predicate_alias(body) && confined_to(database, signers).is_some() {
@@ -191,8 +192,8 @@ fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteE
     Some(WriteEffect::of(true, explanation))
 }
 
-/// What came of a retraction, by the trace of its target; nothing if the owner that was asked was
-/// late for it.
+/// Derives the effect of a retraction from its target's trace. `None` if the owner that was asked
+/// does not have the retraction yet.
 fn of_retraction(
     database: GuardedDatabase<'_>,
     retraction: &Retraction,
@@ -340,7 +341,7 @@ fn why_excluded(reason: ExclusionReason) -> &'static str {
     }
 }
 
-/// A value with its type, as people tell them apart.
+/// Formats a value with its type, so that the text "1" and the number 1 look different.
 fn printed(object: &Object) -> String {
     match object {
         Object::Text(text) => format!(

@@ -1,4 +1,4 @@
-//! The route by which operators erase all that is said about a subject.
+//! The route by which operators erase all records about a subject.
 
 use super::describe::EraseProblems;
 use super::{App, body};

@@ -96,14 +96,14 @@ pub(crate) async fn export(
         .into_response())
 }
 
-/// What an export does about records that it cannot read.
+/// How an export handles records that it cannot read.
 #[derive(Clone, Copy, Debug, Default, ToSchema)]
 #[schema(rename_all = "snake_case")]
 enum WhatOfDamage {
-    /// Break off at the end.
+    /// Abort the response after the last readable record.
     #[default]
     Refuse,
-    /// Pass over them.
+    /// Skip the damaged records.
     Skip,
 }
 
@@ -121,7 +121,7 @@ impl WhatOfDamage {
     }
 }
 
-/// What an export does next, and how many damaged stretches it has passed.
+/// The next step of an export, with the number of damaged log ranges so far.
 enum ExportStep {
     Print(ExportPage, usize),
     End(usize),

@@ -20,9 +20,9 @@ use std::net::SocketAddr;
 
 const SSE: &str = "text/event-stream";
 const NDJSON: &str = "application/x-ndjson";
-/// By which a browser says where to go on.
+/// The header in which a reconnecting browser sends its last cursor.
 const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
-/// Has a proxy pass events on at once.
+/// The header that tells a proxy not to buffer events.
 const NOT_BUFFERED: (HeaderName, &str) = (HeaderName::from_static("x-accel-buffering"), "no");
 /// How long a browser waits before it connects again, in milliseconds.
 const RETRY: &[u8] = b"retry: 500\n\n";
@@ -136,7 +136,7 @@ fn streamed(
     (headers, app.loss_header(), Body::from_stream(sent)).into_response()
 }
 
-/// What is sent next.
+/// The state of a feed's response stream.
 enum FeedStep {
     Begin(Bytes, Box<dyn Feed>),
     GoOn(Box<dyn Feed>),
@@ -149,7 +149,7 @@ enum FeedForm {
 }
 
 impl FeedForm {
-    /// What a client is sent; never nothing, so that it knows that the node is there.
+    /// Serialises items for the client. An empty list becomes a heartbeat.
     fn print(self, items: &[FeedItem]) -> Bytes {
         let mut out = Vec::new();
         for item in items {
@@ -213,7 +213,7 @@ impl FeedForm {
     }
 }
 
-/// The word that stands for a notice, and what it means.
+/// Returns the code of a notice, and its explanation.
 fn notice_text(notice: FeedNotice) -> (&'static str, String) {
     match notice {
         FeedNotice::Restarted => (

@@ -1,9 +1,9 @@
 //! Refuses the requests of other sites' web pages, which a browser sends from inside a network.
 //!
-//! A page reaches a node under the node's address, and its origin gives it away; or it points its
-//! own name at the node (DNS rebinding), and only `Host` does. Nothing here keeps a program out: it
-//! can send any header. A page cannot set or remove those that the Fetch standard forbids it, such
-//! as `Origin`, `Sec-Fetch-Site`, `Accept-Encoding`, `Connection` and `Via`.
+//! A page either uses the node's address, and its origin gives it away; or it points its own host
+//! name at the node (DNS rebinding), which only `Host` reveals. These checks cannot stop a program,
+//! which can send any header. A page cannot set or remove the headers that the Fetch standard
+//! forbids, such as `Origin`, `Sec-Fetch-Site`, `Accept-Encoding`, `Connection` and `Via`.
 
 use super::{cors, probe};
 use crate::problem::RequestFault;
@@ -13,12 +13,14 @@ use axum::extract::Request;
 use axum::http::{HeaderValue, Method, Version, header};
 use std::net::IpAddr;
 
-/// How a page is related to the node. Browsers say so only over HTTPS, and to their own machine.
+/// The header that says how a page's origin relates to the node. Browsers send it only over HTTPS,
+/// or to localhost.
 const SITE: &str = "sec-fetch-site";
-/// The last labels of names that nobody can register.
+/// Top-level domains that nobody can register.
 const PRIVATE_DOMAINS: [&str; 4] = ["internal", "local", "localdomain", "test"];
 
-/// Refuses a request for a foreign name, and one of a foreign page if it `needs_no_key`.
+/// Refuses a request for an unknown host name. With `needs_no_key`, also refuses one from a page of
+/// a foreign origin.
 pub(super) fn refuse(
     settings: &ApiSettings,
     request: &Request,
@@ -38,9 +40,9 @@ pub(super) fn refuse(
     Ok(())
 }
 
-/// Whether a web page has a browser send this, unless it is a read by the console. Programs, and
-/// operators who type an address, name neither an origin nor a site. A page could otherwise change
-/// what it cannot read, since a request without a media type is sent without a preflight.
+/// Whether a web page caused this request, other than a GET by the console. Programs, and operators
+/// who type an address, name neither an origin nor a site. Without this check a page could make
+/// changes, since a request without a media type needs no preflight.
 pub(super) fn is_of_a_page(request: &Request) -> bool {
     let headers = request.headers();
     let is_foreign = |site: &HeaderValue| {
@@ -59,7 +61,8 @@ fn is_listed(settings: &ApiSettings, name: &str) -> bool {
     (settings.hosts.iter()).any(|listed| listed.eq_ignore_ascii_case(name))
 }
 
-/// Whether a request for an unknown name lacks a sign that it is a program's, or a proxy's own.
+/// Whether a request for an unknown host name could be DNS rebinding: nothing shows that it comes
+/// from a program or a proxy.
 fn may_be_rebound(request: &Request, name: &str) -> bool {
     let has = |name: &str| request.headers().contains_key(name);
     let begins = |name, start| text(request, name).is_some_and(|value| value.starts_with(start));
@@ -68,8 +71,9 @@ fn may_be_rebound(request: &Request, name: &str) -> bool {
     // A page can claim to be forwarded, but its browser adds `Connection`.
     let is_proxied =
         request.version() == Version::HTTP_10 || has("via") || (is_forwarded && !has("connection"));
-    // Some browsers let a page replace `User-Agent`. The `fetch` of Node.js names a language too,
-    // but also a mode, which no browser does without a site.
+    // Some browsers let a page replace `User-Agent`, so check `Accept-Language` too. The `fetch` of
+    // Node.js also sends that, but with `Sec-Fetch-Mode`, which browsers never send without
+    // `Sec-Fetch-Site`.
     let is_browser = has("origin")
         || has(SITE)
         || begins("user-agent", "Mozilla/")
@@ -83,11 +87,11 @@ fn may_be_rebound(request: &Request, name: &str) -> bool {
     !(is_program || is_private || is_forwarded || is_proxied)
 }
 
-/// Whether a page sent the request that is neither the node's own nor of a listed origin.
+/// Whether the request comes from a page whose origin is neither the node's own nor listed.
 fn is_of_another_origin(settings: &ApiSettings, request: &Request) -> bool {
     let is_foreign = match (text(request, SITE), text(request, "origin")) {
         (Some("same-origin" | "none"), _) | (None, None) => false,
-        // A link may lead here: the page that has it gets nothing.
+        // Allow following a link: the linking page cannot read the response.
         (Some(_), None) => {
             request.method() != Method::GET || text(request, "sec-fetch-dest") != Some("document")
         }
@@ -99,8 +103,8 @@ fn is_of_another_origin(settings: &ApiSettings, request: &Request) -> bool {
         && cors::origin(&settings.cors_origins, request.headers()).is_none()
 }
 
-/// A proxy may have taken the port from `Host`, or replaced it. A page of another origin cannot add
-/// `X-Forwarded-Host` without a preflight.
+/// Whether `origin` is the node's own. A proxy may have replaced `Host` or removed its port, so
+/// `X-Forwarded-Host` counts too: a foreign page cannot add it without a preflight.
 fn is_own_origin(settings: &ApiSettings, request: &Request, origin: &str) -> bool {
     let Some((_scheme, page)) = origin.split_once("://") else {
         return false;
@@ -129,7 +133,7 @@ fn last_label(name: &str) -> &str {
     name.rsplit_once('.').map_or(name, |(_, last)| last)
 }
 
-/// A header; empty if it is not text.
+/// Returns a header's value, or an empty string if it is not valid text.
 fn text<'a>(request: &'a Request, name: &str) -> Option<&'a str> {
     Some(request.headers().get(name)?.to_str().unwrap_or_default())
 }

@@ -87,7 +87,7 @@ pub(crate) async fn update_key(
     let now = app.wall_ms();
     let keys = database.keys();
     let family = changeable(&keys, id, now)?.family();
-    // The named key is last: once it shows the change, all of the family have it.
+    // Update the named key last, so that once it shows the change, its whole family has it.
     for other in lasting(&keys, family, now)
         .into_iter()
         .filter(|other| *other != id)
@@ -133,7 +133,7 @@ pub(crate) async fn rotate_key(
     };
     let issued = database.issue_key(new).await?;
     let end = now.saturating_add(rotation.grace_ms.unwrap_or(0));
-    // Those that were made anew before, too: somebody may have their secrets.
+    // Also end the keys from earlier rotations: somebody may still have their secrets.
     for id in lasting(&before, family, now) {
         database.end_key(id, Some(end)).await?;
     }
@@ -178,7 +178,7 @@ fn changeable(keys: &[ClientKey], id: KeyId, now_ms: u64) -> Result<&ClientKey, 
     Err(RequestFault::Conflict(why.to_owned()))
 }
 
-/// The keys of a family that have not ended.
+/// The keys of a family that are neither expired nor revoked.
 fn lasting(keys: &[ClientKey], family: Option<KeyId>, now_ms: u64) -> Vec<KeyId> {
     let is_related = |key: &&ClientKey| key.family() == family && key.lasts(now_ms);
     let related = keys.iter().filter(is_related);

@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// The right to be under way; an answer that streams holds it until its end.
+/// A request's in-flight slots. A streaming response holds them until it ends.
 #[derive(Clone, Debug)]
 pub(crate) struct RequestPermit(
     #[expect(dead_code, reason = "held, never read")] Arc<(HeldPlace, Option<HeldPlace>)>,
@@ -35,27 +35,27 @@ pub(crate) struct RequestPermit(
 /// The reads whose parameters may be in the body.
 const LONG_READS: [&str; 4] = ["/v1/query", "/v1/search", "/v1/acts", "/v1/rules/preview"];
 
-/// Which requests are let through.
+/// The admission policy of a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RequestAdmission {
-    /// All, however busy the node is.
+    /// Admits all requests, however busy the node is.
     Free,
-    /// The same, but for those of other web pages than the console.
+    /// Admits all requests regardless of load, except those from web pages other than the console.
     Operators,
-    /// As the last, also of those who have no key yet.
+    /// Like `Bounded`, but without a key or a quota: for clients that have yet to log in.
     Strangers,
-    /// All, as long as the client is within its limits: the database says how many there may be.
+    /// Admits any client within its quota, without a slot: the database limits the number of feeds.
     Endless,
-    /// No more at once than `inflight_requests_max`, together with the next, and half of that by
-    /// themselves: a client may send or read for as long as it likes, and others need their places.
+    /// Shares `inflight_requests_max` with `Bounded`, but may use only half of it: a stream can
+    /// last indefinitely, and other requests need slots too.
     Streams,
-    /// No more at once than `inflight_requests_max`, and an answer must begin within
+    /// Admits at most `inflight_requests_max` requests at once. The response must begin within
     /// `request_ms_max`.
     Bounded,
 }
 
-/// Counts, times and dates the answer to a request, and turns whatever goes wrong, a panic too,
-/// into problem details.
+/// The middleware of every route. Counts and times the request, dates the response, and turns any
+/// error or panic into problem details.
 pub(crate) async fn front(
     State((app, admission)): State<(SharedState, RequestAdmission)>,
     mut request: Request,
@@ -110,7 +110,7 @@ pub(crate) async fn front(
     response
 }
 
-/// Puts the address of the client in the place of that of a known proxy.
+/// Replaces the address of a known proxy with that of its client.
 fn unmask(app: &SharedState, request: &mut Request) {
     let peer = request.extensions().get::<ConnectInfo<SocketAddr>>();
     let Some(ConnectInfo(peer)) = peer.copied() else {
@@ -123,8 +123,8 @@ fn unmask(app: &SharedState, request: &mut Request) {
     }
 }
 
-/// Has a request answered if it may be under way, and gives up on an answer that does not begin in
-/// time.
+/// Runs the handler if the request passes its admission policy, and times out a response that does
+/// not begin in time.
 async fn admit(
     app: &SharedState,
     admission: RequestAdmission,
@@ -134,7 +134,7 @@ async fn admit(
 ) -> Response {
     let needs_no_key = admitted.as_ref().is_ok_and(Access::is_anybody);
     match foreign_pages::refuse(&app.settings, &request, needs_no_key) {
-        // No setting lets a page in there.
+        // Do not suggest `http.cors_origins`: no setting lets a page use the admin routes.
         Err(RequestFault::Origin) if admission == RequestAdmission::Operators => {
             return RequestFault::Page.into_response();
         }
@@ -166,7 +166,8 @@ async fn admit(
     match RequestMeter::begin(app, &access, client, (now, is_timed)) {
         Ok(None) => take_place(app, admission, (client, now), request, next).await,
         Ok(Some(mut meter)) => {
-            // A write's body may arrive slowly, and would hold up the client's other requests.
+            // Only reads wait for a turn: a write's body may arrive slowly, and would hold up the
+            // client's other requests.
             let is_read =
                 request.method() == Method::GET || LONG_READS.contains(&request.uri().path());
             let turn = match is_timed && is_read {
@@ -186,7 +187,7 @@ async fn admit(
     }
 }
 
-/// Has a request answered once there is a place for it.
+/// Takes an in-flight slot and runs the handler. Responds with 503 if no slot is available.
 async fn take_place(
     app: &SharedState,
     admission: RequestAdmission,
@@ -249,12 +250,12 @@ fn as_problem(mut response: Response) -> Response {
     problem
 }
 
-/// The answer to a path that matches no route.
+/// The response for a path that matches no route.
 pub(crate) async fn no_such_path() -> RequestFault {
     RequestFault::NotFound("there is no such path")
 }
 
-/// The answer in place of that of a handler that panicked.
+/// Logs a handler's panic, and returns an internal error response.
 fn panicked(payload: &(dyn Any + Send)) -> Response {
     let said = payload
         .downcast_ref::<&str>()

@@ -1,4 +1,4 @@
-//! The route by which operators have a node learn which authors to believe.
+//! The route by which operators start learning the reliability of authors.
 
 use super::describe::ChangeProblems;
 use super::{App, agent_names, body};
@@ -10,7 +10,7 @@ use axum::body::Body;
 use axum::http::HeaderMap;
 use model::AgentId;
 
-/// Of so many authors at each end of the list, the names that they gave themselves are looked up.
+/// The number of authors at each end of the list whose self-declared names are looked up.
 const NAMED_MAX: usize = 50;
 
 /// Learn how reliable each author is, from how claims agree and from gold standards.

@@ -1,4 +1,4 @@
-//! People who log in with a token of the cluster's issuer, and get a key for some hours.
+//! Login routes, which exchange a token from the cluster's issuer for a temporary access key.
 
 use super::App;
 use super::body::{self, JSON};
@@ -10,7 +10,7 @@ use axum::Json;
 use axum::body::Body;
 use axum::http::{HeaderMap, StatusCode};
 
-/// The longest body with tokens, in bytes.
+/// The maximum size of a login request's body, in bytes.
 const TOKEN_BYTES_MAX: usize = 64 * 1024;
 const NO_ISSUER: RequestFault =
     RequestFault::NotFound("login is not set up here: `login.issuer` is not set on this node");

@@ -6,11 +6,11 @@ use std::future::Future;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// How much is kept, and for how long.
+/// The maximum number of cached entries.
 const KEPT_MAX: usize = 4_096;
 const KEPT_FOR: Duration = Duration::from_secs(10);
 
-/// Values by what they were looked up by.
+/// A short-lived cache of lookup results.
 #[derive(Debug)]
 pub(super) struct LookedUp<K, V>(Mutex<BTreeMap<K, KeptValue<V>>>);
 
@@ -28,7 +28,7 @@ impl<K, V> Default for LookedUp<K, V> {
 }
 
 impl<K: Ord, V> LookedUp<K, V> {
-    /// The value that is kept, or what `find` finds. `now` is monotonic.
+    /// Returns the cached value, or awaits `find` and caches its result. `now` is monotonic.
     pub(super) async fn get(
         &self,
         key: K,

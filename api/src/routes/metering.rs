@@ -11,28 +11,29 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::OwnedSemaphorePermit;
 
-/// A request with a longer body is counted as it arrives: perhaps not all of it comes.
+/// The largest request body that is charged in one step. A longer one is charged as it arrives,
+/// since it may never arrive in full.
 const BYTES_AT_ONCE: u64 = 64 * 1024;
-/// A stream that is over its limit goes on after this at the latest, so that the client does not
-/// take it for broken.
+/// The longest pause of a throttled stream, so that the client does not consider it broken.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
 const LIMIT: HeaderName = HeaderName::from_static("x-quota-limit");
 const LEFT: HeaderName = HeaderName::from_static("x-quota-remaining");
 const RESET: HeaderName = HeaderName::from_static("x-quota-reset");
 
-/// A request whose use is counted. If it is dropped before it ends, the client no longer waits for
-/// the answer; the work was done all the same.
+/// Meters one request. If it is dropped early because the client left, the work done is still
+/// charged.
 pub(super) struct RequestMeter {
     counter: BodyCounter,
     began: Duration,
-    /// What came with the request and is not counted yet.
+    /// The body bytes that are not yet charged.
     bytes: u64,
-    /// Whether the time until the answer begins counts: that of a stream is its client's.
+    /// Whether the time until the response begins is charged. It is not for a stream, whose pace
+    /// the client sets.
     is_timed: bool,
     is_ended: bool,
 }
 
-/// Counts what passes.
+/// Charges a client for the bytes of a streamed body.
 #[derive(Clone)]
 struct BodyCounter {
     app: SharedState,
@@ -40,7 +41,8 @@ struct BodyCounter {
 }
 
 impl RequestMeter {
-    /// Counts a request, if its client is counted and within its limits.
+    /// Starts metering a request. Returns `None` for an unmetered client, and an error for one that
+    /// is over a limit.
     pub(super) fn begin(
         app: &SharedState,
         access: &Access,
@@ -67,8 +69,8 @@ impl RequestMeter {
         }))
     }
 
-    /// Waits until it is the turn of a read, if its client has a limit for time. A waiting read
-    /// uses no time, but the client's other reads may use it up meanwhile.
+    /// Waits for a read's turn, if its client has a processing time limit. Waiting is not charged,
+    /// but the client's other reads may use up the limit meanwhile.
     pub(super) async fn turn(
         &mut self,
         app: &SharedState,
@@ -92,7 +94,7 @@ impl RequestMeter {
         }
     }
 
-    /// Counts the answer, and tells the client where it stands.
+    /// Charges for the response, and adds the quota headers.
     pub(super) fn end(mut self, response: Response) -> Response {
         let (mut head, body) = response.into_parts();
         let announced = head.headers.get(header::CONTENT_LENGTH);
@@ -134,7 +136,7 @@ impl Drop for RequestMeter {
 }
 
 impl BodyCounter {
-    /// Counts a body as it passes, and has it pass more slowly once its client has reached a limit.
+    /// Charges for a body as it streams, and throttles it once the client has reached a limit.
     fn count(&self, body: Body) -> Body {
         let Self { app, pass } = self.clone();
         let pieces = body.into_data_stream().then(move |piece| {
@@ -155,7 +157,7 @@ impl BodyCounter {
 }
 
 impl QuotaStanding {
-    /// As clients are told.
+    /// The `x-quota-*` response headers.
     pub(crate) fn headers(self) -> [(HeaderName, HeaderValue); 3] {
         [
             (LIMIT, self.limit.into()),
@@ -165,7 +167,8 @@ impl QuotaStanding {
     }
 }
 
-/// Whether a request was refused because of what it said: it will be refused again.
+/// Whether the status means that the request itself is at fault, so that a retry would be refused
+/// too.
 fn is_refused(status: StatusCode) -> bool {
     [400, 403, 405, 413, 415, 422].contains(&status.as_u16())
 }

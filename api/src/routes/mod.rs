@@ -62,13 +62,14 @@ use utoipa_swagger_ui::{Config, SwaggerUi};
 /// Routes, each with its part of the OpenAPI document.
 type DescribedRoutes = OpenApiRouter<SharedState>;
 
-/// Those of all requests of clients, of uploads and exports, and of bodies that are on their way.
+/// The slot pools: for all client requests, for uploads and exports, and for arriving bodies.
 type Places = [Arc<SharedPlaces>; 3];
 
-/// How many times more requests may wait for their bodies than be worked on.
+/// The number of requests that may wait for their bodies, as a multiple of the in-flight limit.
 const ARRIVING: usize = 4;
 
-/// The interfaces for clients and for operators. Both tell whether clients find places.
+/// Builds the client router and the admin router. They share slot pools, so both report when client
+/// requests are stuck.
 pub fn routers(database: Arc<dyn Database>, settings: ApiSettings) -> (Router, Router) {
     let max = settings.inflight_requests_max;
     let counts = [max, max.div_ceil(2), max.saturating_mul(ARRIVING)];
@@ -79,8 +80,8 @@ pub fn routers(database: Arc<dyn Database>, settings: ApiSettings) -> (Router, R
     )
 }
 
-/// The interface for clients: everything under `/v1` but the administration, `/metrics`,
-/// `/docs` and the dashboard.
+/// Builds the client router: `/metrics`, `/docs`, the dashboard, and everything under `/v1` except
+/// `/v1/admin`.
 fn client_router(database: Arc<dyn Database>, settings: ApiSettings, places: Places) -> Router {
     let dashboard = console::routes(settings.pages.dashboard);
     let app = share(database, settings, places, || {
@@ -103,7 +104,7 @@ fn client_router(database: Arc<dyn Database>, settings: ApiSettings, places: Pla
 /// metrics. Only for an internal network.
 fn admin_router(database: Arc<dyn Database>, settings: ApiSettings, places: Places) -> Router {
     let console = console::routes(settings.pages.console);
-    // Pages never administer a node.
+    // Disable CORS: pages of other origins must never administer a node.
     let settings = ApiSettings {
         cors_origins: Vec::new(),
         is_local: settings.is_admin_local,
@@ -137,7 +138,7 @@ fn admin_openapi() -> utoipa::openapi::OpenApi {
     describe::document(routes.merge(logins()).merge(logouts()).into_openapi())
 }
 
-/// Routes whose answer must begin within `request_ms_max`.
+/// Routes whose response must begin within `request_ms_max`.
 fn answers() -> DescribedRoutes {
     DescribedRoutes::default()
         .merge(write::routes())
@@ -158,19 +159,19 @@ fn logouts() -> DescribedRoutes {
     DescribedRoutes::default().routes(routes!(login::logout))
 }
 
-/// Routes for those who have no key yet.
+/// Routes for clients that have no key yet.
 fn logins() -> DescribedRoutes {
     DescribedRoutes::default().routes(routes!(login::issuer, login::login))
 }
 
-/// Routes whose answer is as long as what they are about.
+/// Routes that stream data of any size: uploads, exports and table files.
 fn streams() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(bulk::records, export::export))
         .merge(table::file_routes())
 }
 
-/// Routes whose answer never ends by itself; the database limits how many there are.
+/// Routes whose response never ends by itself. The database limits how many are open.
 fn endless() -> DescribedRoutes {
     DescribedRoutes::default()
         .routes(routes!(feed::feed))
@@ -200,8 +201,8 @@ fn share(
     ))
 }
 
-/// Routes behind the one layer that stands in front of all: each more would cost every request some
-/// allocations.
+/// Wraps routes in the middleware. It is a single layer, because each further one would add
+/// allocations to every request.
 fn behind(
     app: &SharedState,
     admission: RequestAdmission,
@@ -211,7 +212,8 @@ fn behind(
     router.layer(from_fn_with_state((app.clone(), admission), layers::front))
 }
 
-/// The same for what is not described, and for paths that match no route.
+/// Wraps routes that are not in the OpenAPI document in the middleware, with a fallback for
+/// unmatched paths.
 fn elsewhere(app: &SharedState, routes: Router<SharedState>) -> Router<SharedState> {
     let router = routes.fallback(layers::no_such_path);
     router.layer(from_fn_with_state(

@@ -1,5 +1,5 @@
-//! What a page needs to know before it shows anything: the rights of its key, and the state of the
-//! cluster.
+//! Routes that a web page needs before it shows anything: the rights of its key, and the state of
+//! the cluster.
 
 use super::describe::{AdminProblems, ExportProblems};
 use super::{App, DescribedRoutes, admin, keys};
@@ -16,14 +16,14 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use utoipa_axum::routes;
 
-/// What operators can read of a cluster.
+/// An overview of the cluster for operators.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ClusterOverview {
     /// The node that was asked, a summary of the cluster, and the findings.
     status: StatusReport,
     /// Counters, free space and the age of the backup, of the node that was asked.
     gauges: NodeGauges,
-    /// Every node; empty if this node cannot tell of the cluster now.
+    /// Every node; empty if this node cannot report on the cluster now.
     nodes: Vec<NodeReport>,
     /// Repair between this node and its peers.
     repair: RepairStatus,
@@ -38,7 +38,7 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(cluster_overview))
 }
 
-/// What the key of this request may do, and where an agent is a curator.
+/// Get the rights of this request's key, and the prefixes that an agent curates.
 #[utoipa::path(
     get, path = "/v1/access", tag = "read", params(AccessQuery),
     responses((status = 200, description = "The rights.", body = OwnRights), ExportProblems),
@@ -51,10 +51,10 @@ pub(crate) async fn own_rights(
     Ok(Json(app.database()?.rights(agent)))
 }
 
-/// The state of the cluster, to read.
+/// Get a read-only overview of the cluster.
 ///
-/// Needs the right `operate`. A cluster without keys does not answer this through a proxy, which
-/// also keeps its metrics and its administration from clients.
+/// Needs the right `operate`. A cluster without keys refuses this request through a proxy, since a
+/// proxy is also what hides its metrics and admin routes from clients.
 #[utoipa::path(
     get, path = "/v1/cluster", tag = "read",
     responses((status = 200, description = "The cluster.", body = ClusterOverview), AdminProblems),

@@ -17,7 +17,7 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(openapi))
 }
 
-/// Whether a load balancer asks for this path, and waits only briefly.
+/// Whether the path is a load balancer's probe, which must be answered quickly.
 pub(super) fn is_probe(path: &str) -> bool {
     matches!(path, "/v1/health" | "/v1/ready")
 }

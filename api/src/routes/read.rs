@@ -1,4 +1,4 @@
-//! Questions in, resolved answers out; and one record by its id.
+//! Routes that answer queries, and that fetch one record by its id.
 
 use super::audit::{AnswerFacts, AuditedQuestion, noted};
 use super::body;
@@ -29,15 +29,15 @@ use model::{RecordId, RefusalCode};
 
 use utoipa_axum::routes;
 
-/// The most questions that one request for constraints has the database answer at once.
+/// The maximum number of concurrent queries for one constraints request.
 const QUESTIONS_IN_FLIGHT_MAX: usize = 8;
-/// Where a question may name its lens.
+/// The path of the general query route, on which the client may choose the lens.
 pub(crate) const QUERY: &str = "/v1/query";
-/// The media types of a question in a body.
+/// The media types of a body with query parameters.
 const QUESTION: &[&str] = &["application/json", "application/x-www-form-urlencoded"];
-/// Says when a record was accepted; it is no part of the envelope.
+/// The header that says when a record was accepted, which is not part of the envelope.
 const RECEIVED_AT: HeaderName = HeaderName::from_static("stemedb-received-at");
-/// Says of a vote what is known of its target here.
+/// The header that gives the state of a vote's target on this node.
 const TARGET: HeaderName = HeaderName::from_static("stemedb-target");
 
 /// The routes of this file.
@@ -91,7 +91,7 @@ pub(crate) async fn long_query(
     resolve(&app, who, QUERY, Some(&query), None).await
 }
 
-/// The query string that says what a body does.
+/// Reads parameters from a JSON or form body, and returns them as a query string.
 pub(super) async fn parameters_in_body(
     app: &App,
     query: Option<String>,
@@ -163,7 +163,7 @@ pub(crate) async fn layered(
     .await
 }
 
-/// What an agent that is about to act must use, and what it must not.
+/// List what an agent must and must not use when it acts on a subject.
 ///
 /// Claims with the predicate `must_use` or `forbidden` are rules. Rules on `context` and on every
 /// subject above it are binding, except those of superseded epochs.
@@ -214,7 +214,7 @@ pub(crate) async fn constraints(
     )
 }
 
-/// Answers a question under a rule, or under the lens that it names.
+/// Answers a query with the route's fixed `rule`, or else with the lens that the request names.
 pub(crate) async fn resolve(
     app: &App,
     who: Requester,
@@ -229,7 +229,8 @@ pub(crate) async fn resolve(
         relayed.any(|relayed| relayed.text.get().len() > bytes_max)
     };
     let mut page = match ask(app, request.plan.clone()).await? {
-        // An answer that another node rendered cannot be cut here.
+        // An answer that another node rendered cannot be shortened here, so query again without
+        // relaying.
         page if is_long(&page) => ask(app, request.plan.clone().unrelayed()).await?,
         page => page,
     };
@@ -243,7 +244,7 @@ pub(crate) async fn resolve(
         _ => None,
     };
     let mut answer = answer::render(&request.plan, || request.digest(), page, bytes_max);
-    // Only those who get the whole answer share its digest.
+    // The cached digest is valid only for the complete answer.
     let is_whole = request.plan.claims == ClaimWindow::ALL && answer.meta.more_claims.is_empty();
     if let Some(digest) = digest.filter(|_| is_whole) {
         facts.digest = digest;
@@ -254,7 +255,7 @@ pub(crate) async fn resolve(
     let query::QueryRequest {
         plan, parameters, ..
     } = &request;
-    // The default lens is read at `as_of`, so the question is asked again without one.
+    // The logged query needs no lens filled in, because `as_of` determines the default lens.
     let filled_in = [("limit", plan.limit.to_string())];
     let subject = plan.selection.subject.as_ref();
     let question = AuditedQuestion {
@@ -273,7 +274,7 @@ pub(crate) async fn resolve(
     )
 }
 
-/// Has the database answer, and counts it.
+/// Runs a query, and records its duration in the metrics.
 pub(super) async fn ask(app: &App, plan: QueryPlan) -> Result<AnswerPage, RequestFault> {
     let named = plan.lens;
     let before = app.monotonic();

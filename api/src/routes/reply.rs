@@ -1,4 +1,4 @@
-//! The response to a read: its `result`, which is printed already, and its `meta`.
+//! Builds the response to a read from its already serialised `result`, and its `meta`.
 
 use crate::problem::RequestFault;
 use axum::body::{Body, Bytes};
@@ -8,12 +8,13 @@ use futures_util::stream;
 use serde::Serialize;
 use std::convert::Infallible;
 
-/// A longer piece is sent from where it is: to copy it would cost more than a frame of its own.
+/// The largest chunk that is copied into the response buffer. A longer one is cheaper to send as
+/// its own frame.
 const COPIED_BYTES_MAX: usize = 8 << 10;
-/// Room for an ordinary `meta`, and for the JSON around it and the result.
+/// The capacity reserved for a typical `meta` and the enclosing JSON.
 const META_BYTES: usize = 256;
 
-/// The response with both. An ordinary one is a single buffer.
+/// Builds the JSON response with `result` and `meta`. A typical response is a single buffer.
 pub(super) fn json(result: &[Bytes], meta: &impl Serialize) -> Result<Response, RequestFault> {
     let (mut frames, last) = frames(result, meta).or(Err(RequestFault::Internal))?;
     let mut response = if frames.is_empty() {
@@ -31,7 +32,7 @@ pub(super) fn json(result: &[Bytes], meta: &impl Serialize) -> Result<Response, 
     Ok(response)
 }
 
-/// The frames of the body up to its last long piece, and the bytes after that.
+/// Returns the frames of the body up to its last long chunk, and the bytes after that.
 fn frames(result: &[Bytes], meta: &impl Serialize) -> serde_json::Result<(Vec<Bytes>, Vec<u8>)> {
     let is_copied = |piece: &Bytes| piece.len() <= COPIED_BYTES_MAX;
     let copied = result.iter().filter(|piece| is_copied(piece));

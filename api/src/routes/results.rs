@@ -1,10 +1,10 @@
 //! Decides when the results of a bulk upload are sent: after the request has ended, or while it
 //! still arrives.
 //!
-//! nginx and many clients stop sending a request when its answer begins. So results wait for the
-//! request's end, unless the client evidently reads while it sends. Waiting results are bounded by
-//! `results_bytes_max` for one request, and [`SHARES`] times that for all. Beyond that bound the
-//! answer begins, and the client's reading pace bounds the memory.
+//! nginx and many clients stop sending a request when its response begins. So results are buffered
+//! until the request ends, unless the client evidently reads while it sends. The buffer is bounded
+//! by `results_bytes_max` for one request, and [`SHARES`] times that for all. Beyond that bound the
+//! response begins, and the client's reading pace bounds the memory.
 
 use super::App;
 use crate::database::SubmitError;
@@ -20,21 +20,22 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout_at};
 use utoipa::ToSchema;
 
-/// How many requests may keep as many results as one of them may.
+/// The total budget for buffered results, as a multiple of one request's limit.
 const SHARES: usize = 4;
-/// What one permit stands for.
+/// The bytes of buffered results that one semaphore permit covers.
 const PERMIT_BYTES: usize = 1024;
-/// How long the results of a stream wait at most: a small batch is whole by then.
+/// The longest that a streaming request's results are held back. A small upload is complete by
+/// then.
 const EARLY_MAX: Duration = Duration::from_secs(1);
 
-/// When an answer begins.
+/// When the response to a bulk write begins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ToSchema)]
 #[schema(rename_all = "snake_case")]
 #[schema(as = Begins)]
 pub(super) enum ResultStart {
-    /// When the request is whole.
+    /// After the request has fully arrived.
     Late,
-    /// While it still comes.
+    /// While the request is still arriving.
     Early,
 }
 
@@ -58,18 +59,19 @@ impl ResultStart {
     }
 }
 
-/// What became of some lines. Without any, the client waits for the results of those before.
+/// The results of a batch of lines. An empty batch signals that the client is waiting for earlier
+/// results.
 #[derive(Debug, Default)]
 pub(super) struct LineResults {
-    /// A line each.
+    /// The results as JSON, one per line.
     pub(super) lines: Bytes,
-    /// Whether one was taken, or refused for good.
+    /// Whether any line was accepted, or permanently refused.
     pub(super) is_settled: bool,
-    /// Why one could not be taken for now.
+    /// The error of a line that failed temporarily, if any.
     pub(super) failure: Option<SubmitError>,
 }
 
-/// Room for the results that wait, of all requests together.
+/// Creates the memory budget for buffered results, shared by all requests.
 pub(super) fn room(results_bytes_max: usize) -> Arc<Semaphore> {
     let permits = permits(results_bytes_max).saturating_mul(SHARES);
     Arc::new(Semaphore::new(permits.min(Semaphore::MAX_PERMITS)))
@@ -79,12 +81,12 @@ fn permits(bytes: usize) -> usize {
     bytes.div_ceil(PERMIT_BYTES)
 }
 
-/// The body of the answer, once it may begin.
+/// Waits until the response may begin, and returns its body.
 ///
 /// # Errors
 ///
-/// [`RequestFault::Submit`] if the request is whole and nothing of it could be stored for now: then
-/// another node may.
+/// [`RequestFault::Submit`] if the request is complete and every line failed temporarily, so that
+/// the client can try another node.
 pub(super) async fn answer(
     app: &App,
     begins: ResultStart,
@@ -115,7 +117,7 @@ pub(super) async fn answer(
     Ok(body(stream::iter(waiting.into_lines()).chain(to_come)))
 }
 
-/// Results that wait.
+/// Results that are buffered until the response begins.
 #[derive(Default)]
 struct WaitingResults {
     pieces: Vec<(Bytes, Option<OwnedSemaphorePermit>)>,
@@ -125,7 +127,7 @@ struct WaitingResults {
 }
 
 impl WaitingResults {
-    /// Adds some; whether there is room for more.
+    /// Buffers results. Returns whether there is room for more.
     fn keep(&mut self, app: &App, results: LineResults) -> bool {
         let LineResults {
             lines,
@@ -154,7 +156,7 @@ impl WaitingResults {
         }
     }
 
-    /// The lines, which make room as they are sent.
+    /// Yields the buffered lines, releasing their permits as they are sent.
     fn into_lines(self) -> impl Iterator<Item = Bytes> + Send + 'static {
         self.pieces.into_iter().map(|(lines, _permit)| lines)
     }

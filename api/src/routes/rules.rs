@@ -1,4 +1,4 @@
-//! Lists the curators' rules for predicates, and tries rules before they are signed.
+//! Lists the curators' rules for predicates, and previews rules before they are signed.
 
 use super::describe::{EnvelopeLines, LongQueryProblems, QueryProblems};
 use super::served::Requester;
@@ -25,7 +25,7 @@ pub(super) fn routes() -> DescribedRoutes {
         .routes(routes!(preview_rules))
 }
 
-/// List the rules for predicates that count on subjects that the key may read.
+/// List the predicate rules in force on the subjects that the key may read.
 #[utoipa::path(
     get, path = "/v1/rules", tag = "read",
     params(
@@ -101,8 +101,7 @@ async fn list_rules(app: App, RawQuery(query): RawQuery) -> Result<Json<RuleList
 
 /// List the answers that would change if curators signed some rules.
 ///
-/// Nothing is stored. The pages are those of `GET /v1/changes`: send the same rules with each
-/// cursor.
+/// Nothing is stored. Paging works as in `GET /v1/changes`: send the same rules with each cursor.
 #[utoipa::path(
     post, path = "/v1/rules/preview", tag = "read", params(RulePreviewQuery),
     request_body(

@@ -39,9 +39,9 @@ pub(super) fn routes() -> DescribedRoutes {
 
 /// Search claims by their words, their vectors, and ranges of their values.
 ///
-/// Finds the questions with the best claims, and answers each like `GET /v1/query`. Replaced and
-/// retracted claims do not match. Every node gives the same hits in the same order, and all pages
-/// are as of the first.
+/// Finds the questions with the best-matching claims, and answers each like `GET /v1/query`.
+/// Replaced and retracted claims do not match. Every node gives the same hits in the same order,
+/// and all pages are read as of the first page's time.
 #[utoipa::path(
     get, path = "/v1/search", tag = "read", params(SearchQuery),
     responses(
@@ -61,7 +61,7 @@ pub(crate) async fn search(
     found(&app, who, query.as_deref()).await
 }
 
-/// The same search with its parameters in the body, for a long vector.
+/// Search claims with the parameters in the body, for a vector too long for a URL.
 #[utoipa::path(
     post, path = "/v1/search", tag = "read", request_body = SearchBody,
     responses(

@@ -1,5 +1,4 @@
-//! Chooses the requests, other than questions, that the audit log notes, and the details that it
-//! keeps.
+//! Chooses which requests other than queries go in the audit log, and with which details.
 
 use super::context::{AdmittedAccess, SharedState};
 use crate::access::Access;
@@ -13,15 +12,15 @@ use std::convert::Infallible;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-/// The longest name of a client that is kept, in bytes.
+/// The maximum logged length of a client's name, in bytes.
 const AGENT_BYTES_MAX: usize = 256;
-/// The longest path with parameters, and the longest body of an operator, in bytes.
+/// The maximum logged length of a request line or of an operator's body, in bytes.
 const TEXT_BYTES_MAX: usize = 1024;
-/// So many records of an upload are noted before its answer begins.
+/// The number of buffered record ids at which an upload is logged before its response begins.
 const RECORDS_WAITING_MAX: usize = 1024;
-/// The status of a request whose client left before the answer, as nginx has it.
+/// The status logged when a client disconnects before the response, as in nginx.
 const ABANDONED: u16 = 499;
-/// Routes that are audited with their answer, or not at all.
+/// Routes that are audited as queries, or not at all.
 const ELSEWHERE: &[&str] = &[
     "/v1/query",
     "/v1/skeptic",
@@ -34,15 +33,15 @@ const ELSEWHERE: &[&str] = &[
     "/metrics",
 ];
 
-/// Who asks, as far as that can be told.
+/// The address and self-declared name of a client, if known.
 #[derive(Clone, Debug)]
 pub(crate) struct Requester {
     pub(crate) address: Option<IpAddr>,
     pub(crate) agent: Option<String>,
 }
 
-/// A request, as far as it may be noted. A change is noted even if its client does not wait for
-/// the answer, since it may be made all the same.
+/// A request's pending audit entry. A change is logged even if its client disconnects, since it may
+/// still take effect.
 pub(crate) struct NotedRequest {
     app: SharedState,
     method: Method,
@@ -50,16 +49,16 @@ pub(crate) struct NotedRequest {
     address: Option<IpAddr>,
     agent: Option<HeaderValue>,
     access: Option<Access>,
-    /// Whether it came to a route for operators, whose bodies are kept.
+    /// Whether the request is for an admin route, whose bodies are logged.
     is_operators: bool,
     body: OnceLock<String>,
-    /// Set when the answer begins.
+    /// The HTTP status, set when the response begins.
     status: OnceLock<u16>,
-    /// Those that are not noted yet.
+    /// The request's record ids that are not logged yet.
     records: Mutex<Vec<RecordId>>,
 }
 
-/// The records of a batch on its way to the disks. They are noted when this is dropped.
+/// The record ids of a batch being written. They are added to the audit entry when this is dropped.
 pub(super) struct SentRecords<'a> {
     request: &'a NotedRequest,
     ids: Vec<RecordId>,
@@ -79,7 +78,7 @@ impl<S: Sync> FromRequestParts<S> for Requester {
 }
 
 impl NotedRequest {
-    /// What is known before there is an answer.
+    /// Starts the audit entry for an incoming request.
     pub(super) fn of(
         app: &SharedState,
         request: &Request,
@@ -101,7 +100,7 @@ impl NotedRequest {
         })
     }
 
-    /// Keeps its body, if an operator sent it.
+    /// Keeps the request body, if an operator sent it.
     pub(super) fn set_body(&self, body: &[u8]) {
         if self.is_operators {
             let text = String::from_utf8_lossy(body).into_owned();
@@ -109,7 +108,7 @@ impl NotedRequest {
         }
     }
 
-    /// Takes the ids of a batch before it is submitted.
+    /// Collects the record ids of a batch before it is submitted.
     pub(super) fn sends(&self, batch: &[Envelope]) -> SentRecords<'_> {
         let id =
             |envelope: &Envelope| canonical::id_of(&canonical::canonical_bytes(envelope.body()));
@@ -119,7 +118,8 @@ impl NotedRequest {
         }
     }
 
-    /// Names records in its entry. An upload goes on after its answer has begun.
+    /// Adds record ids to the audit entry. If the response has begun, as it may during an upload,
+    /// they are logged at once.
     pub(super) fn add_records(&self, ids: Vec<RecordId>) {
         let mut records = self.records();
         records.extend(ids);
@@ -129,7 +129,8 @@ impl NotedRequest {
         }
     }
 
-    /// Notes it with the status of its answer, if nothing else does.
+    /// Logs the request with its status. Queries, probes and admin reads are logged here only on a
+    /// 401, 403 or 429.
     pub(super) fn end(&self, matched: Option<&MatchedPath>, status: u16) {
         self.status.get_or_init(|| status);
         let route = matched.map_or("", MatchedPath::as_str);

@@ -1,7 +1,7 @@
-//! Looks up the titles of the sources on which an answer's claims rest.
+//! Looks up the titles of the sources that an answer's claims cite.
 //!
-//! An answer names them by their ids alone, so that its result is the same everywhere. The titles
-//! stand beside it, and are kept for some seconds: a source may be erased.
+//! An answer's `result` has only their ids, so that it is the same on every node. The titles go in
+//! `meta`, and are cached for only a few seconds because a source may be erased.
 
 use super::looked_up::LookedUp;
 use crate::access::GuardedDatabase;
@@ -15,29 +15,28 @@ use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock, OnceLock};
 
-/// The most sources that are named beside one answer.
+/// The maximum number of source titles in one response.
 const NAMED_MAX: usize = 100;
-/// How much of each answer is gone over for them, in bytes.
+/// How many bytes of each answer are scanned for source ids.
 const LOOKED_AT_MAX: usize = 1 << 20;
-/// What stands before the id of a source. No text of a claim has it: there each quotation mark has
-/// a backslash before it.
+/// The JSON text that precedes a source id. It cannot occur inside a claim's text, where quotation
+/// marks are escaped.
 const FIELD: &str = "\"source_hash\":\"";
 const ID_CHARS: usize = 64;
 
-/// What was looked up last.
+/// A cache of source titles, and of which keys may read them.
 #[derive(Debug, Default)]
 pub(crate) struct KnownSources {
     named: LookedUp<RecordId, NamedSource>,
-    /// Whether a key with prefixes may read a source.
+    /// Caches whether a key restricted to prefixes may read a source.
     readable: LookedUp<(KeyId, RecordId), ()>,
 }
 
-/// The whole database, and the same as a request may use it.
+/// The unrestricted database, and the view restricted to one request's rights.
 type Databases<'a> = (&'a dyn Database, GuardedDatabase<'a>);
 
 impl KnownSources {
-    /// The sources on which the claims of these answers rest, by their ids, as far as the request
-    /// may read them.
+    /// Returns the sources cited in these answers that the request may read, by id.
     pub(crate) async fn of(
         &self,
         databases: Databases<'_>,
@@ -60,7 +59,7 @@ impl KnownSources {
         named
     }
 
-    /// One source, if the request may read it. `citing` gives authors of claims that rest on it and
+    /// Returns one source, if the request may read it. `citing` gives the authors of citing claims
     /// that the request was shown.
     pub(crate) async fn one(
         &self,
@@ -82,7 +81,7 @@ impl KnownSources {
     }
 }
 
-/// The authors of the claims in these answers, by the source that they rest on.
+/// Groups the authors of the claims in these answers by the source that they cite.
 fn authors_by_source(answers: &[Arc<RawValue>]) -> BTreeMap<RecordId, BTreeSet<AgentId>> {
     let short = answers.iter().map(|answer| answer.get());
     let short = short.filter(|answer| answer.len() <= LOOKED_AT_MAX);

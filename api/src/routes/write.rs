@@ -1,4 +1,4 @@
-//! One record in, one receipt out.
+//! Routes that store one record and return its receipt.
 
 use super::body::{self, JSON};
 use super::describe::{
@@ -22,7 +22,7 @@ use axum::http::{HeaderMap, HeaderName, StatusCode, header};
 use model::{RecordKind, RefusalCode};
 use utoipa_axum::routes;
 
-/// The answer to one record that was taken: 201 for a new one, 200 for one that was there.
+/// The response for an accepted record: 201 if it is new, 200 if it already existed.
 type WriteResponse = (StatusCode, [(HeaderName, String); 1], Json<Receipt>);
 
 /// The routes of this file. Three paths also list what was written there.
@@ -271,8 +271,8 @@ pub(crate) async fn define_predicate(
 
 /// Submit the rule for a predicate: which source to believe, and which values mean the same.
 ///
-/// It counts if a curator of its prefix signed it, until it is retracted or replaced by a newer
-/// one. A rule without sources, a fallback and synonyms ends the one before it.
+/// The rule counts if a curator of its prefix signed it, until it is retracted or replaced by a
+/// newer one. A rule with no sources, fallback or synonyms cancels the previous one.
 #[utoipa::path(
     post, path = "/v1/rules", tag = "write",
     params(WriteParameters),
@@ -353,7 +353,7 @@ async fn take(
     ))
 }
 
-/// The parameter `ack`.
+/// Parses the parameter `ack`.
 pub(crate) fn ack(parameters: &QueryParameters) -> Result<AckLevel, RequestFault> {
     let read = |word: &str| AckLevel::ALL.into_iter().find(|ack| ack.as_str() == word);
     Ok(parameters

@@ -14,12 +14,12 @@ use utoipa::PartialSchema as _;
 use utoipa::openapi::OpenApi;
 use utoipa::openapi::path::{ParameterBuilder, ParameterIn};
 
-/// The database of a request with write tokens, or why they are refused.
+/// The database view for a request with write tokens, or the error if they are invalid.
 #[derive(Clone)]
 pub(super) struct TokenReading(pub(super) Result<Arc<dyn Database>, RequestFault>);
 
 impl TokenReading {
-    /// Prepares the handler of a request, if that has tokens.
+    /// Attaches the database view to a request that has write tokens, for its handler.
     pub(super) fn begin(state: &HandlerState, request: &mut Request) -> Option<Self> {
         let database = tokens_in(request.headers()).map(|tokens| state.after_writes(&tokens));
         let reading = Self(database.transpose()?);
@@ -27,7 +27,7 @@ impl TokenReading {
         Some(reading)
     }
 
-    /// Marks an answer that may lack one of the writes.
+    /// Marks the response if it may lack one of the tokens' writes.
     pub(super) fn end(self, response: &mut Response) {
         if self.0.is_ok_and(|database| database.may_miss_writes()) {
             (response.headers_mut()).insert(MAY_BE_INCOMPLETE, HeaderValue::from_static("true"));
@@ -35,7 +35,7 @@ impl TokenReading {
     }
 }
 
-/// The tokens of a request.
+/// Parses the write tokens in a request's headers.
 pub(super) fn tokens_in(headers: &HeaderMap) -> Result<JoinedTokens, RequestFault> {
     let mut tokens = JoinedTokens::default();
     for value in headers.get_all(WRITE_TOKEN) {
@@ -48,7 +48,7 @@ pub(super) fn tokens_in(headers: &HeaderMap) -> Result<JoinedTokens, RequestFaul
     Ok(tokens)
 }
 
-/// Adds the header to the description of every read.
+/// Adds the write token header to the OpenAPI description of every read.
 pub(super) fn describe(document: &mut OpenApi) {
     let about = "The `write_token` of a receipt, or several with commas between them. The answer \
         shows these writes, or has the status 503 or the header `stemedb-may-be-incomplete`.";

@@ -4,10 +4,10 @@ use crate::escaping::csv_cell;
 use serde::{Deserialize, Serialize};
 use serde_json::{Number, Value};
 
-/// What stands between the items of a list in CSV.
+/// The separator between the items of a list in CSV.
 const ITEM_SEPARATOR: &str = "; ";
 
-/// What the cells of a column are.
+/// The type of a column's cells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ColumnType {
     /// A text that is never missing.
@@ -20,22 +20,22 @@ pub enum ColumnType {
     Integer,
     /// Booleans.
     Boolean,
-    /// A text like 2026-07-14.
+    /// A date, held as text like 2026-07-14.
     Day,
 }
 
-/// A column of rows.
+/// The name and type of a column.
 #[derive(Clone, Debug)]
 pub struct RowColumn {
-    /// Its heading.
+    /// The column heading.
     pub name: String,
-    /// The type of its cells.
+    /// The type of the column's cells.
     pub of: ColumnType,
-    /// Whether some of its cells are lists.
+    /// Whether any of the column's cells is a list.
     pub is_list: bool,
 }
 
-/// A cell. A number may be missing.
+/// The value of a cell. `Number(None)` stands for a missing value.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum RowCell {
     /// Text.
@@ -51,7 +51,7 @@ pub enum RowCell {
 }
 
 impl RowColumn {
-    /// Its heading as a field of CSV.
+    /// Formats the heading as a CSV field.
     pub fn csv(&self, is_raw: bool) -> String {
         RowCell::Text(self.name.clone()).csv(is_raw)
     }
@@ -70,7 +70,7 @@ impl RowCell {
     /// A cell without a value, in a column of any type.
     pub const MISSING: Self = Self::Number(None);
 
-    /// Its items: none if it is missing, one unless it is a list.
+    /// The cell's values: none if it is missing, the items of a list, or else the cell itself.
     pub fn items(&self) -> &[Self] {
         match self {
             Self::List(items) => items,
@@ -81,7 +81,7 @@ impl RowCell {
         }
     }
 
-    /// As text. A list in which an item has the separator is written as JSON.
+    /// Formats the cell as text. A list is written as JSON if an item contains the separator.
     pub fn text(&self) -> String {
         match self {
             Self::Text(text) | Self::Numeral(text) => text.clone(),
@@ -97,7 +97,8 @@ impl RowCell {
         }
     }
 
-    /// As a field of CSV. Unless it `is_raw`, no text acts in a spreadsheet.
+    /// Formats the cell as a CSV field. Unless `is_raw`, text is escaped so that a spreadsheet does
+    /// not run it as a formula.
     pub fn csv(&self, is_raw: bool) -> String {
         match self {
             Self::Text(text) if !is_raw => csv_cell(text),
@@ -110,7 +111,7 @@ impl RowCell {
         }
     }
 
-    /// As JSON, in a column of this type.
+    /// Converts the cell to JSON, for a column of type `of`.
     #[expect(clippy::cast_possible_truncation, reason = "the column is of integers")]
     pub fn json(&self, of: ColumnType) -> Value {
         match self {

@@ -1,10 +1,11 @@
-//! A file of the resolved table, piece by piece, for the body of a response.
+//! Encodes the resolved table as a file in chunks, for a streaming response.
 
 use crate::{ParquetRows, TableLayout};
 use api_types::answer::ResolvedRow;
 use std::io;
 
-/// Smaller than the row groups of a command: a node writes many files at once.
+/// The size of a Parquet row group. It is smaller than in the CLI, because a node writes many files
+/// at once.
 const GROUP_BYTES_MAX: usize = 2 << 20;
 
 /// The format of a file.
@@ -12,7 +13,7 @@ const GROUP_BYTES_MAX: usize = 2 << 20;
 pub enum FileFormat {
     /// Comma-separated values.
     Csv {
-        /// Whether texts stay as they were signed.
+        /// Whether text is written exactly as signed, without escaping formulas.
         is_raw: bool,
     },
     /// Apache Parquet.
@@ -37,7 +38,7 @@ impl FileChunks {
     ///
     /// # Errors
     ///
-    /// If Parquet has no schema for the columns.
+    /// If no Parquet schema can be built for the columns.
     pub fn new(layout: TableLayout, format: FileFormat) -> io::Result<Self> {
         let encoder = match format {
             FileFormat::Csv { is_raw } => ChunkEncoder::Csv {
@@ -53,7 +54,7 @@ impl FileChunks {
         Ok(Self { layout, encoder })
     }
 
-    /// The bytes that are ready after these rows; there may be none.
+    /// Encodes rows, and returns the bytes that are ready to send, which may be none.
     ///
     /// # Errors
     ///
@@ -86,11 +87,11 @@ impl FileChunks {
         }
     }
 
-    /// The last bytes.
+    /// Ends the file, and returns its remaining bytes.
     ///
     /// # Errors
     ///
-    /// If Parquet refuses the last rows.
+    /// If the last rows cannot be encoded as Parquet.
     pub fn finish(mut self) -> io::Result<Vec<u8>> {
         match self.encoder {
             ChunkEncoder::Csv { .. } => self.push(&[]),

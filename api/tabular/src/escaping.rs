@@ -1,23 +1,23 @@
-//! Keeps users' text from acting in what shows it: a terminal, a spreadsheet, Markdown or HTML.
+//! Escapes untrusted text for a terminal, a spreadsheet, Markdown or HTML.
 //!
-//! Pure functions. None of them is applied twice to one text.
+//! The functions are pure. Apply each at most once to a text.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// Stands for a character that would act.
+/// The visible replacement for a control character.
 const REPLACEMENT: char = '␣';
 const ESCAPE: char = '\u{1b}';
 
-/// A text for one line or cell of a terminal: it cannot move the cursor, begin a line or turn the
-/// direction of what follows.
+/// Sanitises text for one line or cell of a terminal, so that it cannot move the cursor, start a
+/// line or change the text direction.
 pub fn harmless(text: &str) -> String {
     let shown = |c| if acts(c) { REPLACEMENT } else { c };
     text.chars().map(shown).collect()
 }
 
-/// Whole lines of output, with each character that acts written as `\u202e`. JSON keeps its
-/// meaning. Line feeds and tabs stay, and so do colours if `is_colored`.
+/// Escapes control characters in lines of output, as in `\u202e`, so JSON keeps its meaning. Keeps
+/// line feeds and tabs, and colour codes if `is_colored`.
 pub fn printable(text: &str, is_colored: bool) -> Cow<'_, str> {
     let is_suspect = |c| acts(c) && !matches!(c, '\n' | '\t');
     if !text.contains(is_suspect) {
@@ -34,8 +34,8 @@ pub fn printable(text: &str, is_colored: bool) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// A cell that a spreadsheet shows and does not compute: an apostrophe stands before what looks
-/// like a formula. Line ends and tabs stay.
+/// Escapes a cell for spreadsheets: text that looks like a formula gets a leading apostrophe.
+/// Control characters are replaced, except line endings and tabs.
 pub fn csv_cell(text: &str) -> String {
     const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
     let mut cell = String::with_capacity(text.len() + 1);
@@ -54,7 +54,7 @@ pub fn csv_cell(text: &str) -> String {
     cell
 }
 
-/// A text that is no markup, for an element or a quoted attribute.
+/// Escapes text for an HTML element or a quoted attribute.
 pub fn html_text(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in harmless(text).chars() {
@@ -67,7 +67,7 @@ pub fn html_text(text: &str) -> String {
     out
 }
 
-/// A text that is neither Markdown nor HTML, inside a line or a cell.
+/// Escapes Markdown and HTML syntax in text for a line or a table cell.
 pub fn markdown_text(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let text = harmless(text);
@@ -83,8 +83,8 @@ pub fn markdown_text(text: &str) -> String {
     out
 }
 
-/// The address of a link, percent-encoded so that it cannot end the link; none unless it is one of
-/// the web.
+/// Percent-encodes a URL so that it cannot break out of a link. Returns `None` unless it is HTTP or
+/// HTTPS.
 pub fn web_address(url: &str) -> Option<String> {
     if !url.starts_with("http://") && !url.starts_with("https://") {
         return None;
@@ -100,8 +100,8 @@ pub fn web_address(url: &str) -> Option<String> {
     Some(out)
 }
 
-/// Whether a character does something rather than show: the controls, the separators of lines and
-/// paragraphs, and Unicode's `Bidi_Control`.
+/// Whether a character controls the display: a control character, a line or paragraph separator, or
+/// one of Unicode's `Bidi_Control`.
 fn acts(c: char) -> bool {
     c.is_control()
         || matches!(

@@ -1,30 +1,30 @@
 //! The typed columns of the resolved table: one for each predicate and unit.
 //!
-//! They are known only after the last row, so a file takes two passes over the rows.
+//! The columns are known only after the last row, so writing a file takes two passes over the rows.
 
 use crate::{ColumnType, RowCell, RowColumn};
 use api_types::answer::{ResolvedCell, ResolvedRow};
 use model::lens::ClaimValue;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most columns of values: a spreadsheet has 16,384.
+/// The maximum number of value columns. A spreadsheet has room for 16,384 columns.
 const COLUMNS_MAX: usize = 16_000;
-/// Beyond this a double does not hold every whole number.
+/// 2^53, beyond which a double cannot represent every integer.
 const INTEGER_MAX: f64 = 9_007_199_254_740_992.0;
 
-/// What is told of a cell beside its value.
+/// The details to include with each cell's value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CellDetails {
-    /// Whether it is contested, or a tie.
+    /// Whether to mark contested and tied cells.
     pub marks: bool,
-    /// Who supports it.
+    /// Whether to list the sources that support each value.
     pub sources: bool,
 }
 
-/// Why rows make no file.
+/// Why rows cannot be written as a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LayoutError {
-    /// Choose some columns.
+    /// The table has too many columns. Select fewer.
     #[error("the table would have more than 16,000 columns")]
     TooWide,
     /// A record has arrived late, between the two passes. Retry.
@@ -32,32 +32,33 @@ pub enum LayoutError {
     Changed,
 }
 
-/// The columns of the rows so far.
+/// The columns found in the rows seen so far.
 #[derive(Debug, Default)]
 pub struct FoundColumns {
-    /// By predicate, and then by unit.
+    /// The columns, by predicate and then by unit.
     found: BTreeMap<String, BTreeMap<String, RowColumn>>,
     count: usize,
     has_periods: bool,
 }
 
-/// Where each cell of a row goes.
+/// Maps the cells of a row to the columns of a file.
 #[derive(Debug)]
 pub struct TableLayout {
-    /// In their order.
+    /// The columns, in output order.
     pub columns: Vec<RowColumn>,
-    /// For each predicate its first column, and the units of its columns. Its details follow them.
+    /// For each predicate, the index of its first column and the unit of each value column. Its
+    /// detail columns follow those.
     places: BTreeMap<String, (usize, Vec<String>)>,
     has_periods: bool,
     details: CellDetails,
 }
 
 impl FoundColumns {
-    /// Widens the columns so that they hold a row.
+    /// Adds columns and widens their types so that `row` fits.
     ///
     /// # Errors
     ///
-    /// [`LayoutError::TooWide`].
+    /// [`LayoutError::TooWide`] if there would be too many columns.
     pub fn take(&mut self, row: &ResolvedRow) -> Result<(), LayoutError> {
         self.has_periods |= row.period.is_some();
         for (predicate, cell) in &row.cells {
@@ -89,8 +90,8 @@ impl FoundColumns {
             .map(|(predicate, units)| (predicate.as_str(), units.len()))
     }
 
-    /// The `wanted` predicates stand in that order, others by name. A wanted one has a column even
-    /// if these rows have no value for it, unless it is `absent` from the table.
+    /// Builds the layout, with the `wanted` predicates in the given order and others by name. A
+    /// wanted predicate gets a column even without values, unless it is `absent` from the table.
     pub fn into_layout(
         mut self,
         wanted: &[String],
@@ -157,11 +158,11 @@ impl FoundColumns {
 }
 
 impl TableLayout {
-    /// A row, in the order of the columns.
+    /// Returns the cells of a row in column order.
     ///
     /// # Errors
     ///
-    /// [`LayoutError::Changed`] if the columns were not made for it.
+    /// [`LayoutError::Changed`] if the row does not fit the columns.
     pub fn cells(&self, row: &ResolvedRow) -> Result<Vec<RowCell>, LayoutError> {
         let mut cells = Vec::with_capacity(self.columns.len());
         cells.push(RowCell::Text(row.subject.clone()));
@@ -248,7 +249,7 @@ fn type_of(value: ClaimValue<'_>) -> ColumnType {
     }
 }
 
-/// The type that holds the values of both.
+/// Returns a column type that can hold the values of both types.
 fn wider(one: ColumnType, other: ColumnType) -> ColumnType {
     use ColumnType::{Integer, Number, Text};
     match (one, other) {

@@ -1,4 +1,5 @@
-//! Rows as CSV and Parquet, so that a file is the same from a node and from a command.
+//! Writes rows as CSV and Parquet. Nodes and commands share this crate, so that they produce the
+//! same files.
 
 mod cells;
 mod chunks;

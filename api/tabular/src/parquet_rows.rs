@@ -22,7 +22,8 @@ pub struct ParquetRows<W: Write> {
 
 #[expect(clippy::missing_errors_doc, reason = "all are those of the output")]
 impl<W: Write + Send> ParquetRows<W> {
-    /// About `group_bytes_max` of cells are a row group, and are in memory until it is whole.
+    /// Starts a Parquet file. Rows are buffered in memory until they form a row group of about
+    /// `group_bytes_max`.
     pub fn new(
         file: W,
         columns: &[RowColumn],
@@ -43,7 +44,7 @@ impl<W: Write + Send> ParquetRows<W> {
         })
     }
 
-    /// Takes a row, in the order of the columns.
+    /// Appends a row, whose cells must be in column order.
     pub fn write(&mut self, row: Vec<RowCell>, columns: &[RowColumn]) -> Result<(), ParquetError> {
         self.group_bytes += row.iter().map(bytes).sum::<usize>();
         self.group.push(row);

@@ -22,7 +22,7 @@ impl TestHttp {
             .await
     }
 
-    /// Makes a key with these scopes, and returns what its holder sends.
+    /// Creates a key with these scopes, and returns its token.
     async fn key(&self, scopes: &[&str]) -> String {
         let name = format!("key {}", self.fake.keys.lock().unwrap().len());
         let body = json!({"name": name, "scopes": scopes}).to_string();

@@ -1,5 +1,5 @@
-//! Tests of the audit log: it notes every answered question in a repeatable form, with its client
-//! and answer.
+//! Tests that the audit log records every answered query in a repeatable form, with its client and
+//! answer.
 
 use crate::{TestHttp, page};
 use api::database::AuditPosition;

@@ -1,4 +1,4 @@
-//! The types of unsigned requests and of answers to operators, as nodes and commands read them.
+//! Tests the parsing of unsigned request bodies and of admin responses.
 
 use api_types::access::{KeyId, KeyLimits, KeyScope, LoginTokens, NewKey};
 use api_types::admin::{
@@ -27,7 +27,8 @@ fn parse<T: RequestBody>(text: &str) -> Result<T::Checked, InputRefusal> {
     T::parse(text.as_bytes())
 }
 
-/// Checks lines of a code, a field, and a body that is refused with them.
+/// Checks cases of the form `CODE FIELD BODY`, one per line: each body must be refused with that
+/// code and field.
 fn assert_refused<T: RequestBody>(cases: &str) {
     for case in cases.trim().lines().map(str::trim) {
         let text = case.splitn(3, ' ').last().unwrap();

@@ -29,12 +29,12 @@ use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// What the tests set and look at.
+/// An in-memory database whose state tests set and inspect.
 pub(crate) struct FakeDatabase {
     pub(crate) records: Mutex<BTreeMap<RecordId, Envelope>>,
     pub(crate) erased: Mutex<Vec<RecordId>>,
-    /// Answers to queries, each as far as it was asked for; none: the handler panics, as a faulty
-    /// one would.
+    /// The result of queries, filtered to the questions asked. `None` makes the handler panic, to
+    /// simulate a bug.
     pub(crate) page: Mutex<Option<Result<AnswerPage, ReadError>>>,
     pub(crate) plans: Mutex<Vec<QueryPlan>>,
     pub(crate) refuse_writes: Mutex<Option<SubmitError>>,
@@ -42,7 +42,7 @@ pub(crate) struct FakeDatabase {
     pub(crate) requests: Mutex<Vec<(String, u16)>>,
     pub(crate) parts: Mutex<Vec<ReadinessPart>>,
     pub(crate) findings: Mutex<Vec<ReportedFinding>>,
-    /// The figures of this node; none: it is not ready to tell.
+    /// The node's statistics; `None` makes the node report that it is not ready.
     pub(crate) status: Mutex<Option<NodeStatus>>,
     pub(crate) cluster: Mutex<Cluster>,
     pub(crate) nodes: Mutex<Result<Vec<NodeView>, ReadError>>,
@@ -53,23 +53,23 @@ pub(crate) struct FakeDatabase {
     pub(crate) meter: Arc<QuotaMeter>,
     /// Whether people can log in.
     pub(crate) has_issuer: Mutex<bool>,
-    /// Whether it hears nothing of the control plane.
+    /// Whether the node is cut off from the control plane.
     pub(crate) cut_off: Mutex<bool>,
-    /// How many copies each batch was to have.
+    /// The `ack` level of each submitted batch.
     pub(crate) acks: Mutex<Vec<AckLevel>>,
-    /// What the next subscriber is told, part by part; none: its cursor is none.
+    /// The batches of items for the next subscriber; `None` rejects its cursor.
     pub(crate) feed: Mutex<Option<VecDeque<Vec<FeedItem>>>>,
     pub(crate) feeds: Mutex<Vec<FeedPlan>>,
-    /// What searches find, the best first.
+    /// The matches that searches return, best first.
     pub(crate) found: Mutex<Vec<FoundClaim>>,
-    /// Who asked what.
+    /// The queries sent to the audit log.
     pub(crate) asked: Mutex<Vec<AskedQuestion>>,
     pub(crate) audits: Mutex<Vec<AuditPlan>>,
-    /// Who did what else.
+    /// The requests other than queries sent to the audit log.
     pub(crate) served: Mutex<Vec<ServedRequest>>,
-    /// For how long no request has got a place, as it was told last.
+    /// The last reported duration for which no request got a slot.
     pub(crate) stuck: Mutex<Option<Duration>>,
-    /// A write waits for a permit.
+    /// Lets a test hold up writes: each one waits for a permit.
     pub(crate) gate: Semaphore,
 }
 
@@ -153,7 +153,7 @@ impl FakeDatabase {
     }
 }
 
-/// Tells what it was handed, and ends.
+/// A feed that yields the given batches, and then ends.
 #[derive(Debug)]
 struct FakeFeed(VecDeque<Vec<FeedItem>>);
 
@@ -363,7 +363,7 @@ impl DatabaseReads for FakeDatabase {
     ) -> DatabaseFuture<'_, Result<GoldPage, ReadError>> {
         let is_gold =
             |envelope: &&Envelope| envelope.body().kind() == Some(model::RecordKind::GoldStandard);
-        // One a millisecond.
+        // Stamp the gold standards one millisecond apart.
         let stored = |(envelope, ms): (&Envelope, u64)| StoredEnvelope {
             envelope: envelope.clone(),
             received_at: Stamp::new(ms, 0).unwrap(),
@@ -423,7 +423,8 @@ impl DatabaseReads for FakeDatabase {
         Box::pin(async move {
             let records = self.records.lock().unwrap();
             let start = after.map_or(0, |after| usize::try_from(after.0).unwrap());
-            // A stretch may be shorter than asked for: one record each shows that all are followed.
+            // A page may be shorter than requested. One record per page checks that the export
+            // follows all pages.
             let envelopes: Vec<_> = records
                 .values()
                 .skip(start)
@@ -457,7 +458,7 @@ impl DatabaseErasures for FakeDatabase {
         })
     }
 
-    /// Backups expire at a time of their own, and are rewritten at once but for those of one node.
+    /// Reports a fixed expiry time or, if a rewrite is requested, one node that has not finished.
     fn erase_in_backups(
         &self,
         order: ErasureOrder,

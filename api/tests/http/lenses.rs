@@ -24,7 +24,8 @@ use tower::ServiceExt;
 
 const AS_OF_MS: u64 = 1_785_000_000_000;
 
-/// A claim of one author whose id is all `id`, made `id` ms after the others.
+/// Builds a claim by one author. `id` is both the repeated byte of its id and its time offset in
+/// milliseconds.
 fn claim(
     id: u8,
     author: u8,
@@ -56,7 +57,7 @@ fn claim(
     }
 }
 
-/// What a node answers: one resolved question for each that the claims are about.
+/// Resolves the claims as a node would, into one answer per question.
 fn page(lens: Lens, mut claims: Vec<ClaimView>, context: &LensContext) -> AnswerPage {
     let question = |view: &ClaimView| Question {
         subject: view.assertion.subject.clone(),
@@ -145,8 +146,8 @@ async fn get(fake: &Arc<FakeDatabase>, path: &str) -> Json {
     serde_json::from_slice(&bytes).unwrap()
 }
 
-/// Two for `blue`, one for `red` who claims more than is granted; votes, a retraction, a source and
-/// an epoch that are gone.
+/// A dispute: two authors for `blue`, and one for `red` who declares a higher tier than was
+/// granted. It also has votes, a retraction, a withdrawn source and a superseded epoch.
 fn disputed() -> (Vec<ClaimView>, LensContext) {
     let about = |value| ("sky", "colour", value);
     let claims = vec![

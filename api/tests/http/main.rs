@@ -63,7 +63,8 @@ impl TestReply {
             .map_or("", |value| value.to_str().unwrap())
     }
 
-    /// Status, code and field of a problem, which must be whole.
+    /// Asserts that the response has complete problem details, and returns their status, code and
+    /// field.
     fn problem(&self) -> String {
         assert_eq!(
             self.header("content-type"),
@@ -129,7 +130,7 @@ impl TestHttp {
     }
 }
 
-/// Envelopes from the vectors, one an id, as a client would send them.
+/// Envelopes from the test vectors, one per id, as a client would send them.
 fn envelopes() -> Vec<String> {
     let mut records: Vec<Value> = serde_json::from_str(RECORDS).unwrap();
     let mut seen = BTreeSet::new();

@@ -12,7 +12,7 @@ use axum::http::Request;
 use expect_test::{expect, expect_file};
 use serde_json::Value;
 
-/// Three nodes: this one, one that lives, and one that does not.
+/// Three nodes: this one, a live peer, and a peer that is down.
 fn nodes() -> (Cluster, Vec<NodeView>) {
     let member = |name: &str, homes| {
         let addresses = Addresses {

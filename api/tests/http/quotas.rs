@@ -27,7 +27,7 @@ impl LimitedClient {
         Self { http, token }
     }
 
-    /// Sends these records, and returns what became of each.
+    /// Sends these records, and returns the status or error code of each.
     async fn store(&self, path: &str, envelopes: &[String]) -> String {
         let lines = envelopes.iter().map(|envelope| format!("{envelope}\n"));
         let request = Request::post(path).header("authorization", bearer(&self.token));
@@ -123,7 +123,7 @@ async fn a_key_at_its_storage_limit_still_reads_and_gets_its_receipts() {
     );
     assert_eq!(stored().await, first, "a stored record costs nothing");
 
-    // The last one may go beyond the limit.
+    // A batch that starts below the storage limit may exceed it.
     assert_eq!(
         client
             .store(path, &["source", "epoch", "alias"].map(envelope_of))

@@ -320,9 +320,9 @@ async fn as_many_copies_are_asked_for_as_the_client_wants() {
     assert_eq!(*http.fake.acks.lock().unwrap(), wanted);
 }
 
-/// After how many seconds an answer begins to a request of four lines, each a second after the one
-/// before; or, where it `pauses`, the last ten seconds later. `said` is what the request says of
-/// itself.
+/// Sends four lines a second apart, and returns the seconds until the response begins. With
+/// `pauses`, the last line takes ten seconds. `said` is a query string and a choice of header,
+/// separated by a space.
 async fn begins_after(settings: ApiSettings, said: &str, pauses: bool) -> u64 {
     let (query, header) = said.split_once(' ').unwrap();
     let lines = stream::iter(0..4).then(move |line| async move {
@@ -409,7 +409,7 @@ async fn lines_of_which_none_could_be_stored_may_be_sent_to_another_node() {
     );
 }
 
-/// As `gzip` does it.
+/// Compresses text with gzip.
 fn packed(text: &str) -> Vec<u8> {
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(text.as_bytes()).unwrap();

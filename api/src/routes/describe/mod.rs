@@ -49,10 +49,10 @@ pub fn openapi() -> OpenApi {
 )]
 struct Head;
 
-/// What the keys of clients are called in the document.
+/// The name of the security scheme for access keys in the OpenAPI document.
 const KEY_SCHEME: &str = "key";
 
-/// Adds to the described routes what is said once for all of them.
+/// Completes the OpenAPI document with the parts common to all routes.
 pub(crate) fn document(routes: OpenApi) -> OpenApi {
     let mut document = Head::openapi();
     document.merge(routes);
@@ -61,7 +61,7 @@ pub(crate) fn document(routes: OpenApi) -> OpenApi {
     if let Some(components) = &mut document.components {
         components.add_security_scheme(KEY_SCHEME, SecurityScheme::Http(bearer));
     }
-    // Without keys a cluster is open.
+    // The empty requirement makes the key optional, since a cluster without keys is open.
     document.security = Some(vec![
         SecurityRequirement::default(),
         SecurityRequirement::new(KEY_SCHEME, Vec::<String>::new()),
@@ -86,36 +86,35 @@ macro_rules! problems {
 }
 
 problems! {
-    /// Of a route that takes one record.
+    /// The error responses of a route that writes one record.
     WriteProblems: 400 408 410 413 415 422 429 500 503 507;
-    /// Of a route that takes a stream of records; the error of a single record is reported in its
-    /// line.
+    /// The error responses of a bulk write. The error of a single record is reported in its line.
     StreamProblems: 400 415 429 500 503 507;
-    /// Of a route that gives a stream of records.
+    /// The error responses of a route that returns a stream of records.
     ExportProblems: 400 429 500 503;
-    /// Of a query.
+    /// The error responses of a query.
     QueryProblems: 400 422 429 500 503;
-    /// Of a query whose parameters are in the body.
+    /// The error responses of a query whose parameters are in the body.
     LongQueryProblems: 400 408 413 415 422 429 500 503;
-    /// Of an act.
+    /// The error responses of drafting an act.
     ActProblems: 400 408 409 413 415 422 429 500 503;
-    /// Of a read by id.
+    /// The error responses of a read by id.
     RecordProblems: 400 404 410 429 500 503;
-    /// Of an erasure.
+    /// The error responses of an erasure.
     EraseProblems: 400 404 408 413 415 422 500 503 507;
-    /// Of a change of the cluster.
+    /// The error responses of a change to the cluster.
     ChangeProblems: 400 408 409 413 415 422 500 503;
-    /// Of a change of what one node does.
+    /// The error responses of a change to one node's behaviour.
     SteeringProblems: 400 408 413 415 422 500 503;
-    /// Of a backup.
+    /// The error responses of a backup.
     BackupProblems: 409 500 503;
-    /// Of what needs a key and cannot fail otherwise.
+    /// The error responses of a route that can fail only on access control.
     KeyProblems: ;
-    /// Of other administration.
+    /// The error responses of the remaining admin routes.
     AdminProblems: 500 503;
 }
 
-/// Of a login, whose client has no key yet.
+/// The error responses of a login, whose client has no key yet.
 pub(crate) struct LoginProblems;
 
 impl IntoResponses for LoginProblems {
@@ -127,7 +126,7 @@ impl IntoResponses for LoginProblems {
     }
 }
 
-/// Of a probe, which needs no key.
+/// The error responses of a probe, which needs no key.
 pub(crate) struct ProbeProblems;
 
 impl IntoResponses for ProbeProblems {
@@ -136,7 +135,7 @@ impl IntoResponses for ProbeProblems {
     }
 }
 
-/// One status with problem details.
+/// Describes the error response with this status.
 fn problem(status: u16) -> Response {
     let what = match status {
         400 => {

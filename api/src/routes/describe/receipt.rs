@@ -43,7 +43,7 @@ pub(crate) enum LineResult {
         /// The field at fault.
         #[serde(skip_serializing_if = "Option::is_none")]
         field: Option<String>,
-        /// What would have been accepted.
+        /// A description of the input that would have been accepted.
         #[serde(skip_serializing_if = "Option::is_none")]
         expected: Option<String>,
     },
@@ -87,7 +87,7 @@ pub(crate) struct Health {
     pub(crate) version: String,
     /// The node's permanent id.
     pub(crate) node_id: String,
-    /// The versions of formats and protocol that it supports.
+    /// The format and protocol versions that the node supports.
     pub(crate) speaks: Speaks,
     /// The version that the node uses; null before there is a cluster, and while the node does not
     /// support the active version.

@@ -8,7 +8,7 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use utoipa::{IntoParams, ToSchema};
 
-/// What a write may ask for besides.
+/// The query parameters of a single write.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "describes what `ack` reads")]
@@ -25,7 +25,7 @@ pub(crate) struct WriteParameters {
     signed: Option<bool>,
 }
 
-/// What a stream of records may ask for besides.
+/// The query parameters of a bulk write.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
 #[expect(dead_code, reason = "describes what `ack` reads")]
@@ -66,11 +66,12 @@ pub(crate) struct StreamParameters {
 )]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AssertionEnvelope {
-    /// 1, which may be left out. It is 2 exactly if a bound of validity from 0 to 719,528 means
-    /// milliseconds, not days since the year 0, and the other bound is not negative.
+    /// The format version; 1 if omitted. In version 1, a validity bound from 0 to 719,528 means
+    /// days since the year 0. Use 2 exactly when such a bound means milliseconds and the other
+    /// bound is not negative.
     #[schema(required = false, minimum = 1, maximum = 2)]
     v: u8,
-    /// `assertion`; may be left out where the path says it.
+    /// `assertion`; may be omitted if the path implies it.
     #[schema(required = false, pattern = "^assertion$")]
     kind: String,
     /// The public keys of the authors, ascending; if left out, the signers are the authors.
@@ -79,7 +80,7 @@ pub(crate) struct AssertionEnvelope {
     /// When the authors make the claim, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
-    /// What it is about, 1 to 1,024 bytes of UTF-8 without control characters.
+    /// The subject, 1 to 1,024 bytes of UTF-8 without control characters.
     #[schema(min_length = 1, max_length = 1024)]
     subject: String,
     /// The predicate, 1 to 256 bytes of UTF-8 without control characters.
@@ -96,25 +97,25 @@ pub(crate) struct AssertionEnvelope {
     /// The claim's lifecycle state.
     #[schema(pattern = "^(proposed|under_review|approved|deprecated|rejected)$")]
     lifecycle: String,
-    /// The source it cites.
+    /// The id of the source that the claim cites.
     #[schema(nullable = false)]
     source_hash: Option<Hex64>,
-    /// The claim it follows.
+    /// The id of the earlier claim that this one follows.
     #[schema(nullable = false)]
     parent_hash: Option<Hex64>,
-    /// The epoch it belongs to.
+    /// The id of the epoch that the claim belongs to.
     #[schema(nullable = false)]
     epoch: Option<Hex64>,
-    /// The image it is about.
+    /// The perceptual hash of the image that the claim is about.
     #[schema(nullable = false, pattern = "^[0-9a-f]{16}$")]
     visual_hash: Option<String>,
     /// The claim's embedding: numbers that are exact 32-bit floats.
     #[schema(nullable = false, min_items = 1, max_items = 4096)]
     vector: Option<Vec<f32>>,
-    /// The first moment at which it holds; negative before 1970, from format version 3 on.
+    /// The first moment at which the claim holds; negative before 1970, from format version 3 on.
     #[schema(nullable = false, maximum = 9007199254740991u64)]
     valid_from: Option<i64>,
-    /// The first moment at which it no longer holds.
+    /// The first moment at which the claim no longer holds.
     #[schema(nullable = false, maximum = 9007199254740991u64)]
     valid_to: Option<i64>,
     /// Free-form metadata: at most 32 entries of at most 1,024 bytes, key and value together.
@@ -132,13 +133,13 @@ pub(crate) struct VoteEnvelope {
     /// The version of the format; may be left out.
     #[schema(required = false, minimum = 1, maximum = 1)]
     v: u8,
-    /// `vote`; may be left out where the path says it.
+    /// `vote`; may be omitted if the path implies it.
     #[schema(required = false, pattern = "^vote$")]
     kind: String,
     /// The public keys of the voters, ascending; if left out, the signers are the voters.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
-    /// When they vote, in milliseconds since the Unix epoch.
+    /// The time of the vote, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
     /// The subject of the claim voted on.
@@ -161,13 +162,13 @@ pub(crate) struct AliasEnvelope {
     /// The version of the format; may be left out.
     #[schema(required = false, minimum = 1, maximum = 1)]
     v: u8,
-    /// `alias`; may be left out where the path says it.
+    /// `alias`; may be omitted if the path implies it.
     #[schema(required = false, pattern = "^alias$")]
     kind: String,
     /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
-    /// When the authors state it, in milliseconds since the Unix epoch.
+    /// When the authors state the alias, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
     /// A subject, 1 to 1,024 bytes of UTF-8 without control characters.
@@ -189,13 +190,13 @@ pub(crate) struct RetractionEnvelope {
     /// The version of the format; may be left out.
     #[schema(required = false, minimum = 1, maximum = 1)]
     v: u8,
-    /// `retraction`; may be left out where the path says it.
+    /// `retraction`; may be omitted if the path implies it.
     #[schema(required = false, pattern = "^retraction$")]
     kind: String,
     /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
-    /// When the authors state it, in milliseconds since the Unix epoch.
+    /// When the authors make the retraction, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
     /// The claim to retract, or the source to withdraw.
@@ -203,10 +204,11 @@ pub(crate) struct RetractionEnvelope {
     /// The subject of the claim; left out where a source is withdrawn.
     #[schema(nullable = false, min_length = 1, max_length = 1024)]
     subject: Option<String>,
-    /// `true` if the claim is only set aside, else left out. It needs format version 3.
+    /// `true` to quarantine the claim rather than retract it; otherwise omitted. Requires format
+    /// version 3.
     #[schema(nullable = false)]
     quarantine: Option<bool>,
-    /// Why, at most 1,024 bytes of UTF-8.
+    /// The reason for the retraction, at most 1,024 bytes of UTF-8.
     #[schema(max_length = 1024)]
     reason: String,
     /// One signature for each author, ascending by `agent_id`.
@@ -221,22 +223,22 @@ pub(crate) struct SourceEnvelope {
     /// The version of the format; may be left out.
     #[schema(required = false, minimum = 1, maximum = 1)]
     v: u8,
-    /// `source`; may be left out where the path says it.
+    /// `source`; may be omitted if the path implies it.
     #[schema(required = false, pattern = "^source$")]
     kind: String,
     /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
-    /// When the authors state it, in milliseconds since the Unix epoch.
+    /// When the authors record the source, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
     /// The source's title, at most 1,024 bytes of UTF-8.
     #[schema(max_length = 1024)]
     title: String,
-    /// Where it was found, at most 1,024 bytes of UTF-8; may be empty.
+    /// The source's URL, at most 1,024 bytes of UTF-8; may be empty.
     #[schema(max_length = 1024)]
     url: String,
-    /// What it says, at most 1,048,576 bytes of UTF-8; may be empty.
+    /// The source's text, at most 1,048,576 bytes of UTF-8; may be empty.
     #[schema(max_length = 1048576)]
     content: String,
     /// The tier of the source: no claim that cites it has a stronger one.
@@ -254,22 +256,22 @@ pub(crate) struct EpochEnvelope {
     /// The version of the format; may be left out.
     #[schema(required = false, minimum = 1, maximum = 1)]
     v: u8,
-    /// `epoch`; may be left out where the path says it.
+    /// `epoch`; may be omitted if the path implies it.
     #[schema(required = false, pattern = "^epoch$")]
     kind: String,
     /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
-    /// When the authors state it, in milliseconds since the Unix epoch.
+    /// When the authors declare the epoch, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
     /// The epoch's name, at most 1,024 bytes of UTF-8.
     #[schema(max_length = 1024)]
     name: String,
-    /// The epochs that it supersedes, ascending; left out where there are none.
+    /// The epochs that this one supersedes, ascending; omitted if there are none.
     #[schema(nullable = false, min_items = 1, max_items = 256)]
     supersedes: Option<Vec<Hex64>>,
-    /// How it supersedes them; given with `supersedes` and never without.
+    /// How this epoch supersedes the others. Present exactly when `supersedes` is.
     #[schema(nullable = false, pattern = "^(replaces|refines|corrects)$")]
     supersession: Option<String>,
     /// One signature for each author, ascending by `agent_id`.
@@ -285,16 +287,16 @@ pub(crate) struct GoldStandardEnvelope {
     /// The version of the format; may be left out.
     #[schema(required = false, minimum = 1, maximum = 1)]
     v: u8,
-    /// `gold_standard`; may be left out where the path says it.
+    /// `gold_standard`; may be omitted if the path implies it.
     #[schema(required = false, pattern = "^gold_standard$")]
     kind: String,
     /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
-    /// When the authors state it, in milliseconds since the Unix epoch.
+    /// When the authors state the gold standard, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
-    /// What it is about, 1 to 1,024 bytes of UTF-8 without control characters.
+    /// The subject, 1 to 1,024 bytes of UTF-8 without control characters.
     #[schema(min_length = 1, max_length = 1024)]
     subject: String,
     /// The predicate, 1 to 256 bytes of UTF-8 without control characters.
@@ -315,13 +317,13 @@ pub(crate) struct OutcomeEnvelope {
     /// The version of the format; may be left out.
     #[schema(required = false, minimum = 1, maximum = 1)]
     v: u8,
-    /// `outcome`; may be left out where the path says it.
+    /// `outcome`; may be omitted if the path implies it.
     #[schema(required = false, pattern = "^outcome$")]
     kind: String,
     /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
-    /// When the authors state it, in milliseconds since the Unix epoch.
+    /// When the authors state the outcome, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
     /// The author of the claim.
@@ -337,7 +339,7 @@ pub(crate) struct OutcomeEnvelope {
     signatures: Vec<AuthorSignature>,
 }
 
-/// What a predicate means. It is signed over its canonical bytes, RFC 8785 of all fields but
+/// A signed predicate definition. It is signed over its canonical bytes, RFC 8785 of all fields but
 /// `signatures`.
 #[derive(Serialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -345,30 +347,30 @@ pub(crate) struct PredicateEnvelope {
     /// The version of the format; may be left out.
     #[schema(required = false, minimum = 1, maximum = 1)]
     v: u8,
-    /// `predicate`; may be left out where the path says it.
+    /// `predicate`; may be omitted if the path implies it.
     #[schema(required = false, pattern = "^predicate$")]
     kind: String,
     /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
-    /// When the authors state it, in milliseconds since the Unix epoch.
+    /// When the authors state the definition, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
-    /// Which predicate.
+    /// The predicate being defined.
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
     /// `one`: an author's new value replaces its earlier one. `many`: each value stands until it is
     /// retracted.
     #[schema(pattern = "^(one|many)$")]
     cardinality: String,
-    /// What it means; left out if empty.
+    /// The meaning of the predicate; omitted if empty.
     #[schema(required = false, min_length = 1, max_length = 1024)]
     description: String,
-    /// The type of its values.
+    /// The type of the predicate's values.
     #[serde(rename = "type")]
     #[schema(required = false, pattern = "^(Text|Number|Boolean|Reference)$")]
     object_type: String,
-    /// The unit of its values; left out if empty.
+    /// The unit of the predicate's values; omitted if empty.
     #[schema(required = false, min_length = 1, max_length = 1024)]
     unit: String,
     /// The lens for queries that name none; it must pick a winner.
@@ -380,7 +382,7 @@ pub(crate) struct PredicateEnvelope {
     /// How much numbers may differ and still agree: a number, or a percentage.
     #[schema(required = false, examples("0.5%"))]
     tolerance: String,
-    /// With `median`, `evidence` answers with the weighted median.
+    /// With `median`, the lens `evidence` answers with the weighted median.
     #[schema(required = false, pattern = "^median$")]
     aggregate: String,
     /// One signature for each author, ascending by `agent_id`.
@@ -395,19 +397,19 @@ pub(crate) struct RuleEnvelope {
     /// The version of the format; may be left out.
     #[schema(required = false, minimum = 1, maximum = 1)]
     v: u8,
-    /// `predicate_rule`; may be left out where the path says it.
+    /// `predicate_rule`; may be omitted if the path implies it.
     #[schema(required = false, pattern = "^predicate_rule$")]
     kind: String,
     /// The public keys of the authors, ascending; if left out, the signers are the authors.
     #[schema(required = false, min_items = 1, max_items = 16)]
     authors: Vec<Hex64>,
-    /// When the authors state it, in milliseconds since the Unix epoch.
+    /// When the authors state the rule, in milliseconds since the Unix epoch.
     #[schema(maximum = 9007199254740991u64)]
     timestamp: u64,
-    /// Which predicate.
+    /// The predicate that the rule applies to.
     #[schema(min_length = 1, max_length = 256)]
     predicate: String,
-    /// The subject on which, and below which, it applies; left out for all subjects.
+    /// The rule applies to this subject and those below it; if omitted, to all subjects.
     #[schema(required = false, min_length = 1, max_length = 1024)]
     prefix: String,
     /// The public keys of the authors to believe, the best first.
@@ -416,13 +418,14 @@ pub(crate) struct RuleEnvelope {
     /// The value to take where `sources` do not decide.
     #[schema(required = false, pattern = "^(newest|largest|smallest|longest)$")]
     fallback: String,
-    /// With `strict`, sources and fallback go before the evidence. Otherwise they break its ties.
+    /// With `strict`, `sources` and `fallback` override the evidence. Otherwise they only break
+    /// ties.
     #[schema(required = false, pattern = "^strict$")]
     order: String,
-    /// Sets of two or more values that mean the same, each with the one to show first.
+    /// Sets of two or more synonymous values. The first value of each set is the one shown.
     #[schema(required = false, min_items = 1)]
     synonyms: Vec<Vec<String>>,
-    /// Other predicates whose values come from the same source as that of this one.
+    /// Other predicates whose values are taken from the same source as this predicate's.
     #[schema(required = false, min_items = 1, max_items = 7)]
     together: Vec<String>,
     /// One signature for each author, ascending by `agent_id`.

@@ -1,4 +1,4 @@
-//! The authors by their reliability, and the profile of one.
+//! Routes that list authors by reliability, and show one author's profile.
 
 use crate::database::{AuthorTally, AuthorsPlan, SurveyedAuthors};
 use crate::problem::RequestFault;
@@ -12,7 +12,7 @@ use axum::extract::{Path, RawQuery};
 use futures_util::{StreamExt as _, stream};
 use model::{AgentId, RefusalCode};
 
-/// How many authors are named at once.
+/// The maximum number of concurrent lookups of author names.
 const IN_FLIGHT_MAX: usize = 16;
 
 /// List the authors, the most reliable first, with how they fare in disputes.
@@ -112,7 +112,8 @@ async fn summary(app: &App, tally: AuthorTally) -> AuthorSummary {
     let cited = async {
         let id = tally.source?;
         let named = app.source(id).await?.as_ref().clone();
-        // Who only cites a source must not pass for it.
+        // Show the source only if the author signed it: merely citing it must not let an author
+        // pose as the source.
         named.authors.contains(&tally.id).then(|| CitedSource {
             id: id.to_string(),
             named,

@@ -76,7 +76,7 @@ pub(crate) async fn contested(
     noted(&app, who, &question, facts.unwrap_or_default(), sent)
 }
 
-/// Nothing if the question has no claims any more.
+/// Renders a dispute as a row of the list; `None` if the question no longer has claims.
 fn listed(row: &AnsweredDispute, plan: &ContestedPlan) -> Option<ListedConflict<PrintedAnswer>> {
     let AnsweredDispute {
         conflict,

@@ -34,7 +34,8 @@ pub(crate) async fn changes(
     compare(&app, who, "/v1/changes", request, Vec::new()).await
 }
 
-/// One page of the changes that a request asks for, with `trial` counting at the later time.
+/// Responds with one page of changed answers, applying the unsigned rules in `trial` at the later
+/// time.
 pub(in crate::routes) async fn compare(
     app: &App,
     who: Requester,
@@ -50,7 +51,7 @@ pub(in crate::routes) async fn compare(
     };
     let (before_import, after_import) = import.map(RangeInclusive::into_inner).unzip();
     let to = terms.as_of.or(after_import).unwrap_or(present.as_of);
-    // A `from` after the import, or after now, has seen no change.
+    // Clamp `from` to `to`: a `from` after the import, or in the future, yields no changes.
     let from = request.from.or(before_import).unwrap_or(to).min(to);
     let plan = ChangesPlan {
         terms: terms.clone(),

@@ -43,7 +43,7 @@ pub(crate) async fn history(
     if !history.steps.is_empty() {
         page.as_of = history.as_of;
     }
-    // The audit notes every claim that a step shows or rests on.
+    // The audit log records every claim that a step shows or depends on.
     for step in history.steps {
         page.answers.extend(step.answer.map(|mut answer| {
             answer.claims.extend(step.claims);

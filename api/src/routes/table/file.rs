@@ -24,18 +24,18 @@ use std::num::NonZeroUsize;
 use tabular::{FileChunks, FileFormat, FoundColumns};
 use utoipa::ToSchema;
 
-/// The most rows that are encoded without a pause for other requests.
+/// The maximum number of rows encoded before yielding to other requests.
 const CHUNK_ROWS_MAX: usize = 128;
 
-/// A file of Apache Parquet.
+/// An Apache Parquet file.
 #[derive(Serialize, ToSchema)]
 #[schema(format = Binary)]
 struct ParquetFile(String);
 
 /// Get the table as CSV.
 ///
-/// The header `stemedb-as-of` has its time, and `stemedb-gaps` counts what it lacks. If the node
-/// cannot go on, the response is aborted, so that no client takes it for complete.
+/// The header `stemedb-as-of` gives the table's time, and `stemedb-gaps` counts its omissions. If
+/// the node cannot continue, the response is aborted, so that no client mistakes it for complete.
 #[utoipa::path(
     get, path = "/v1/table.csv", tag = "read", params(TableFileQuery),
     responses(
@@ -56,7 +56,7 @@ pub(super) async fn table_csv(
 
 /// Get the table as Parquet, with typed columns.
 ///
-/// Otherwise as `/v1/table.csv`.
+/// Headers and errors are the same as for `/v1/table.csv`.
 #[utoipa::path(
     get, path = "/v1/table.parquet", tag = "read", params(TableFileQuery),
     responses(
@@ -123,7 +123,8 @@ async fn file(
             .or(Err(too_wide()))?;
         meta.append(reading.into_meta(None));
     }
-    // A file has no place for a warning that people would see.
+    // A file cannot carry a visible warning, so fail if it is empty and a condition names a column
+    // without values.
     let is_tested = |name: &&String| {
         plan.conditions
             .iter()
@@ -184,7 +185,7 @@ fn headers(media_type: &str, meta: TableMeta) -> AppendHeaders<Vec<(&'static str
     AppendHeaders(headers)
 }
 
-/// The pages of a plan, up to its limit.
+/// Iterates over the pages of a table, up to the plan's row limit.
 struct TablePages {
     app: App,
     rest: Option<TablePlan>,
@@ -214,7 +215,7 @@ impl TablePages {
 
 struct FileBody {
     pages: TablePages,
-    /// Those of the last page that are not sent yet.
+    /// The rows of the current page that are not sent yet.
     rows: std::vec::IntoIter<ResolvedRow>,
     chunks: Option<FileChunks>,
     _permit: RequestPermit,

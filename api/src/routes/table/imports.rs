@@ -1,4 +1,4 @@
-//! What an import asks of the table's scan: what its sources said before, and what it changed.
+//! Table scans for imports: the earlier statements of their sources, and counts of changed answers.
 
 use super::{audited, printed};
 use crate::database::TablePage;
@@ -15,7 +15,7 @@ use model::lens::LensVersion;
 use model::search::SubjectPart;
 use serde::Serialize;
 
-/// List what authors say last on each question and period.
+/// List each author's latest statement on each question and period.
 ///
 /// An importer compares a file with the digests, and signs only what differs. Aliases are not
 /// followed. A page may be empty although `meta.cursor` says that more follows.

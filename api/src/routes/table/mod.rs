@@ -61,7 +61,7 @@ async fn table(
     reply::json(&result, &meta)
 }
 
-/// Count the rows of the table, in all or by the values of a column.
+/// Count the rows of the table, in total or grouped by a column.
 #[utoipa::path(
     get, path = "/v1/table/count", tag = "read", params(RowCountQuery),
     responses((status = 200, description = "The counts.", body = RowCountAnswer), QueryProblems),
@@ -81,8 +81,7 @@ async fn count_rows(
 
 /// List the cells that curators have decided, the newest first.
 ///
-/// Gold standards and the judgements of reviews are among them. Each page goes over the whole
-/// table.
+/// The list includes gold standards and the judgements of reviews. Each page scans the whole table.
 #[utoipa::path(
     get, path = "/v1/decisions", tag = "read", params(DecisionsQuery),
     responses((status = 200, description = "One page.", body = DecisionList), QueryProblems),
@@ -112,7 +111,7 @@ fn printed(result: &impl Serialize) -> Result<Vec<Bytes>, RequestFault> {
     ])
 }
 
-/// What the audit keeps. Rows name no claims.
+/// Builds the audit details of a table read. They list no claims, since rows name none.
 fn audited<'a>(
     route: &'static str,
     request: &'a TableRequest,

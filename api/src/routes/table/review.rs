@@ -20,8 +20,8 @@ const NAMED_SOURCES_MAX: usize = 5;
 
 /// Draw questions for a curator to judge, and estimate how often the table is right.
 ///
-/// Each request goes over the whole table, and stores nothing. Ask again after a judgement, with
-/// its write token.
+/// Each request scans the whole table, and stores nothing. After a judgement, repeat the request
+/// with that judgement's write token.
 #[utoipa::path(
     get, path = "/v1/review", tag = "read", params(ReviewQuery),
     responses(
@@ -65,7 +65,7 @@ fn explanation(state: &ReviewState) -> String {
     let judged = tally.contested.judged + tally.uncontested.judged;
     let about = |it: AccuracyInterval, what: &str| {
         let (low, high) = ((it.low * 100.0).floor(), (it.high * 100.0).ceil());
-        // A sample cannot show that all are right.
+        // Cap at 99 %: a sample cannot show that all answers are right.
         let estimate = (it.estimate * 100.0).round().min(99.0);
         format!("About {estimate} % of {what} are right ({low} to {high} %, from {judged} judged).")
     };
@@ -127,7 +127,7 @@ fn tolerance(proposed: ProposedDefinition) -> Result<ReviewProposal, RequestFaul
     })
 }
 
-/// A record without the fields that its signer gives.
+/// Returns a record's fields without `authors` and `timestamp`, which the signer supplies.
 fn unsigned(record: impl OpaqueKind) -> Result<Map<String, Value>, RequestFault> {
     let fields = serde_json::from_slice(&record.into_opaque().canonical);
     let mut fields: Map<_, _> = fields.or(Err(RequestFault::Internal))?;
