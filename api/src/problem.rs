@@ -304,8 +304,8 @@ impl Problem {
             QuotaLimit::Refused => {
                 format!("the last {most} requests were refused as invalid: correct them first")
             }
-            QuotaLimit::Records => format!("at most {most} records a second of each agent"),
-            QuotaLimit::AgentBytes => format!("at most {most} bytes a second of each agent"),
+            QuotaLimit::Records => format!("at most {most} records a second per agent"),
+            QuotaLimit::AgentBytes => format!("at most {most} bytes a second per agent"),
         };
         let detail = format!("{what}; try again in {wait} s");
         let title = "Rate limit exceeded";
@@ -473,7 +473,7 @@ impl From<RequestFault> for Problem {
                 StatusCode::BAD_REQUEST,
                 "broken_body",
                 "The body is incomplete",
-                "the body ended before its announced end",
+                "the body ended before its declared length",
             ),
             RequestFault::Late => Self::unavailable(
                 "timeout",

@@ -324,7 +324,7 @@ impl<'a> GuardedDatabase<'a> {
             .seen(id, found, |stored: &StoredEnvelope| &stored.envelope)
             .await?;
         if *self.reads()? != SubjectScope::Every {
-            stored.target = None; // it may be a record that the key may not see
+            stored.target = None; // the key may not be allowed to see the vote's target
         }
         Ok(stored)
     }

@@ -79,7 +79,7 @@ pub enum AccessDenied {
     Ended,
     /// The node has not received the cluster's keys yet. Retry, or ask another node.
     #[error(
-        "keys: this node does not have those of a cluster yet; ask another node, or send the \
+        "keys: this node has not received the cluster's keys yet; ask another node, or send the \
          request from the node's machine"
     )]
     Unconfirmed,
@@ -261,7 +261,7 @@ impl KeyGrant {
         let allows = |scope: &KeyScope| match scope {
             KeyScope::Read(prefix) => self.read.includes(&SubjectScope::of([prefix])),
             KeyScope::Write(prefix) => self.write.includes(&SubjectScope::of([prefix])),
-            KeyScope::Sign(_) | KeyScope::Enrol(_) => true, // they restrict: see below
+            KeyScope::Sign(_) | KeyScope::Enrol(_) => true, // restrictions, checked below
             KeyScope::Feed
             | KeyScope::Export
             | KeyScope::Audit

@@ -377,7 +377,7 @@ impl AnswerPage {
                 .freshness_ms
                 .zip(other.freshness_ms)
                 .map(|(a, b)| a.max(b)),
-            stable_at: self.stable_at.min(other.stable_at), // `None` is the least
+            stable_at: self.stable_at.min(other.stable_at), // `None` sorts first
             ..self
         }
     }

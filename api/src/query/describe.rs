@@ -203,8 +203,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "q",
         takes: Takes::Text { bytes_max: 1024 },
-        what: "Words of subject, predicate, value, notes, source or the subject's name, in any \
-               order and form. Words that occur nowhere are treated as prefixes or as \
+        what: "Words to find in the subject, predicate, value, notes, source or the subject's \
+               name, in any order and form. Words that occur nowhere are treated as prefixes or as \
                misspellings.",
     },
     Described {
@@ -226,8 +226,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "role",
         takes: Takes::Words(ROLES),
-        what: "With `loses` (if not given), the author opposes the answer. With `decides`, the \
-               answer would be another without it.",
+        what: "With `loses` (the default), the author opposes the answer. With `decides`, the \
+               answer would be different without the author.",
     },
     Described {
         name: "wait_ms",
@@ -256,8 +256,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "columns",
         takes: Takes::Text { bytes_max: 16_384 },
-        what: "The predicates to show, with commas between them; all if not given. A name with a \
-               comma or a sign needs quotes.",
+        what: "The comma-separated predicates to show; all if not given. Quote a name that \
+               contains a comma or a symbol.",
     },
     Described {
         name: "where",
@@ -284,8 +284,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "seed",
         takes: Takes::Pattern("^[0-9]{1,19}$"),
-        what: "Fixes the order in which questions are drawn; 0 if not given. Keep it during a \
-               review, and take another to pass over the questions that were skipped.",
+        what: "The seed for drawing questions; 0 if not given. Keep it during a review, or change \
+               it to get past the questions that were skipped.",
     },
     Described {
         name: "proposals",
@@ -300,29 +300,29 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "sources",
         takes: Takes::Words(TRUTH),
-        what: "With `true`, each cell names those who support its value.",
+        what: "With `true`, each cell names the sources that support its value.",
     },
     Described {
         name: "values",
         takes: Takes::Words(TRUTH),
         what: "With `true`, there is a cell for each claim that counts at some time, with its \
-               value in place of a digest. One of several authors stands under the first.",
+               value in place of a digest. A claim with several authors is listed under the first.",
     },
     Described {
         name: "raw",
         takes: Takes::Words(TRUTH),
-        what: "With `true`, CSV has texts exactly as they were signed. Otherwise an apostrophe \
-               stands before what a spreadsheet would run as a formula.",
+        what: "With `true`, CSV has text exactly as it was signed. Otherwise text that a \
+               spreadsheet would run as a formula gets a leading apostrophe.",
     },
     Described {
         name: "min",
         takes: Takes::Text { bytes_max: 64 },
-        what: "Only values from this one up: numbers, or days and times.",
+        what: "The minimum value, inclusive: a number, a day or a time.",
     },
     Described {
         name: "max",
         takes: Takes::Text { bytes_max: 64 },
-        what: "Only values up to this one. A day means its end.",
+        what: "The maximum value, inclusive. A day means the end of that day.",
     },
     Described {
         name: "since",
@@ -446,10 +446,9 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "open",
         takes: Takes::Words(OPEN),
-        what: "Only conflicts that wait for a curator: contested ones, or with a `kind` other than \
-               `substance` all of that kind that are not decided. With `valid_at=each`, \
-               `questions` keeps the most contested period of each question, and of equal ones \
-               the latest.",
+        what: "Only undecided conflicts that await a curator. They must be contested, unless a \
+               `kind` other than `substance` is given. With `valid_at=each`, `questions` keeps \
+               only the most contested period of each question; the latest wins a tie.",
     },
     Described {
         name: "compare",
@@ -526,8 +525,8 @@ const PARAMETERS: &[Described] = &[
     Described {
         name: "limit",
         takes: Takes::Count,
-        what: "The most entries on a page; 100 if not given, 10 in a search, 20 contested \
-               questions (at most 100), and 50 steps of a history. A file has all rows.",
+        what: "The maximum number of entries per page. The default is 100, except for searches \
+               (10), contested questions (20, at most 100), histories (50) and files (all rows).",
     },
     Described {
         name: "cursor",

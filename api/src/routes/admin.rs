@@ -92,7 +92,7 @@ pub(crate) async fn erase(
 #[utoipa::path(
     post, path = "/v1/admin/compact", tag = "admin",
     responses(
-        (status = 200, description = "What was rewritten.", body = CompactionReport),
+        (status = 200, description = "The result of the compaction.", body = CompactionReport),
         AdminProblems,
     ),
 )]
@@ -361,7 +361,7 @@ pub(crate) async fn steer_repair(
 #[utoipa::path(
     post, path = "/v1/admin/repair/accept-loss", tag = "admin",
     responses(
-        (status = 200, description = "What was accepted.", body = AcceptedLosses),
+        (status = 200, description = "The accepted losses.", body = AcceptedLosses),
         BackupProblems,
     ),
 )]

@@ -165,7 +165,7 @@ pub(super) fn routes() -> DescribedRoutes {
 #[utoipa::path(
     get, path = "/v1/audit", tag = "read", params(AuditQuery),
     responses(
-        (status = 200, description = "A page of questions.", body = AuditedQuestions),
+        (status = 200, description = "A page of queries.", body = AuditedQuestions),
         ExportProblems,
     ),
 )]

@@ -152,7 +152,7 @@ impl AnsweredBatch {
             .filter_map(|receipt| receipt.token.take())
             .collect::<BTreeSet<_>>()
         {
-            earlier.add(&token).ok(); // the database made it
+            earlier.add(&token).ok(); // a token from the database is always valid
         }
         if let Some(last) = self.answers.iter_mut().flatten().next_back() {
             last.token = (!earlier.is_empty()).then(|| earlier.to_string().into());

@@ -29,7 +29,7 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
         return Some(WriteEffect::none(why));
     }
     if is_judgement && !app.database().ok()?.may_read(envelope.body()) {
-        return None; // its target would seem unknown
+        return None; // a hidden target would be reported as unknown
     }
     match envelope.body() {
         RecordBody::Assertion(claim) => {
@@ -63,7 +63,7 @@ pub(crate) async fn effect(app: &App, id: RecordId, envelope: &Envelope) -> Opti
                 Ok(traced) => of_retraction(app.database().ok()?, retraction, &traced),
             }
         }
-        RecordBody::Source(_) => Some(WriteEffect::of(true, "Claims can rest on it.")),
+        RecordBody::Source(_) => Some(WriteEffect::of(true, "Claims can cite it.")),
         RecordBody::Epoch(epoch) if epoch.succession.is_none() => {
             Some(WriteEffect::of(true, "Claims can belong to it."))
         }
@@ -98,7 +98,7 @@ fn among_rules(id: RecordId, rule: &PredicateRule, all: &[ListedRule]) -> Option
     })?;
     let own = &in_its_place.known;
     if own.id != id {
-        let why = format!("the newer rule {:.8} is in its place", own.id.to_string());
+        let why = format!("the newer rule {:.8} replaces it", own.id.to_string());
         return Some(WriteEffect::none(why));
     }
     let others = || all.iter().map(|it| &it.known);
@@ -185,7 +185,7 @@ fn of_curated(database: GuardedDatabase<'_>, body: &RecordBody) -> Option<WriteE
     let explanation = match confined_to(database, signers).filter(|_| rule.is_none()) {
         Some(prefixes) => format!("It counts under {prefixes}, as their curator signed it."),
         None if rule.is_some_and(|rule| rule.terms == RuleTerms::default()) => {
-            "It ends the rule before it.".to_owned()
+            "It cancels the previous rule.".to_owned()
         }
         None => "It counts, as a curator signed it.".to_owned(),
     };
@@ -289,7 +289,7 @@ fn of_vote(vote: &Vote, target: Result<Envelope, RequestFault>) -> Option<WriteE
 /// The effect of a claim, in words.
 fn of_claim(claim: &Assertion, effect: Option<ClaimEffect>) -> WriteEffect {
     let Some(effect) = effect else {
-        return WriteEffect::none("your later claims on this question count");
+        return WriteEffect::none("your later claims on this question count instead");
     };
     let value = printed(&claim.object);
     let when = match claim.validity.is_bounded() {

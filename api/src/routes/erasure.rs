@@ -21,7 +21,7 @@ use axum::response::IntoResponse;
 #[utoipa::path(
     post, path = "/v1/admin/erase/subject", tag = "admin", request_body = SubjectErasureRequest,
     responses(
-        (status = 200, description = "What was found, and what is left.", body = SubjectErasure),
+        (status = 200, description = "The progress of the erasure.", body = SubjectErasure),
         EraseProblems,
     ),
 )]

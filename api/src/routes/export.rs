@@ -33,7 +33,7 @@ const STRETCH: usize = 256;
         (
             "damaged" = inline(Option<WhatOfDamage>),
             Query,
-            description = "What to do about damage: `refuse` by default."
+            description = "How to handle damaged records; `refuse` by default."
         ),
     ),
     responses(

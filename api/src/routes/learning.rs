@@ -22,7 +22,7 @@ const NAMED_MAX: usize = 50;
 #[utoipa::path(
     post, path = "/v1/admin/learn", tag = "admin", request_body = LearningRequest,
     responses(
-        (status = 200, description = "What was learned.", body = LearningReport),
+        (status = 200, description = "The result of the run.", body = LearningReport),
         ChangeProblems,
     ),
 )]

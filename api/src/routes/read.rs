@@ -298,7 +298,7 @@ pub(super) async fn ask(app: &App, plan: QueryPlan) -> Result<AnswerPage, Reques
         (
             "subject" = Option<String>,
             Query,
-            description = "Its subject, if known: then only its owners are asked.",
+            description = "The record's subject, if known, so that only its owners are asked.",
             min_length = 1,
             max_length = 1024
         ),

@@ -74,8 +74,11 @@ async fn list_rules(app: App, RawQuery(query): RawQuery) -> Result<Json<RuleList
             all
         }
         (Some(_), None) => {
-            let refusal =
-                InputRefusal::new(RefusalCode::MissingField, "predicate", "one for `subject`");
+            let refusal = InputRefusal::new(
+                RefusalCode::MissingField,
+                "predicate",
+                "required with `subject`",
+            );
             return Err(RequestFault::Parameter(refusal));
         }
     };

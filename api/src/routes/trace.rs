@@ -34,7 +34,7 @@ pub(super) fn routes() -> DescribedRoutes {
         (
             "subject" = Option<String>,
             Query,
-            description = "Its subject, if known: then only its owners are asked.",
+            description = "The record's subject, if known, so that only its owners are asked.",
             min_length = 1,
             max_length = 1024
         ),

@@ -40,7 +40,7 @@ pub(super) fn tokens_in(headers: &HeaderMap) -> Result<JoinedTokens, RequestFaul
     let mut tokens = JoinedTokens::default();
     for value in headers.get_all(WRITE_TOKEN) {
         if !value.to_str().is_ok_and(|text| tokens.add(text).is_ok()) {
-            let expected = "the `write_token` of a receipt, or several with commas between them";
+            let expected = "the `write_token` of a receipt, or a comma-separated list of them";
             let refusal = InputRefusal::new(RefusalCode::UnknownValue, WRITE_TOKEN, expected);
             return Err(RequestFault::Parameter(refusal));
         }
@@ -50,8 +50,9 @@ pub(super) fn tokens_in(headers: &HeaderMap) -> Result<JoinedTokens, RequestFaul
 
 /// Adds the write token header to the OpenAPI description of every read.
 pub(super) fn describe(document: &mut OpenApi) {
-    let about = "The `write_token` of a receipt, or several with commas between them. The answer \
-        shows these writes, or has the status 503 or the header `stemedb-may-be-incomplete`.";
+    let about = "The `write_token` of a receipt, or a comma-separated list of them. The response \
+                 includes these writes, or has the status 503 or the header \
+                 `stemedb-may-be-incomplete`.";
     let header = (ParameterBuilder::new().name(WRITE_TOKEN))
         .parameter_in(ParameterIn::Header)
         .description(Some(about))

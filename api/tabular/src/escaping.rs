@@ -28,7 +28,7 @@ pub fn printable(text: &str, is_colored: bool) -> Cow<'_, str> {
         if !is_suspect(c) || (is_colored && text.get(at..).is_some_and(begins_with_color)) {
             out.push(c);
         } else {
-            write!(out, "\\u{:04x}", u32::from(c)).ok(); // a string takes every text
+            write!(out, "\\u{:04x}", u32::from(c)).ok(); // writing to a string cannot fail
         }
     }
     Cow::Owned(out)
@@ -94,7 +94,7 @@ pub fn web_address(url: &str) -> Option<String> {
         if byte.is_ascii_graphic() && !b"<>\"'`\\|{}".contains(&byte) {
             out.push(char::from(byte));
         } else {
-            write!(out, "%{byte:02X}").ok(); // a string takes every text
+            write!(out, "%{byte:02X}").ok(); // writing to a string cannot fail
         }
     }
     Some(out)

@@ -321,7 +321,7 @@ async fn uploads_that_dawdle_leave_half_of_the_places_to_others() {
         http.post("/v1/records", Body::from_stream(body))
     };
     let others = async {
-        tokio::task::yield_now().await; // the first upload has its place
+        tokio::task::yield_now().await; // let the first upload take its slot
         let refused = silent().await.problem();
         (
             refused,

@@ -26,7 +26,7 @@ pub trait DatabaseErasures: Send + Sync {
         &self,
         _order: SubjectErasureOrder,
     ) -> DatabaseFuture<'_, Result<SubjectErasure, EraseError>> {
-        let what = "erasure: no subject is erased here".to_owned();
+        let what = "erasure: this node cannot erase subjects".to_owned();
         Box::pin(async { Err(SubmitError::NotReady { what }.into()) })
     }
 

@@ -149,8 +149,8 @@ fn problem(status: u16) -> Response {
         408 => "The body took too long to arrive.",
         410 => "The record was erased.",
         413 => "The body is too large.",
-        415 => "The body is of another media type.",
-        422 => "The content of the request breaks a rule.",
+        415 => "The body has an unsupported media type.",
+        422 => "The content of the request is invalid.",
         429 => "The client exceeded a limit. `Retry-After` says when to try again.",
         500 => "Internal error.",
         503 => {

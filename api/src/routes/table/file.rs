@@ -98,7 +98,7 @@ async fn file(
     let mut pages = TablePages {
         app: app.clone(),
         rest: Some(TablePlan {
-            skips_sorting: has_all_rows, // they have the same columns in any order
+            skips_sorting: has_all_rows, // the order does not affect the set of columns
             ..plan.clone()
         }),
     };
