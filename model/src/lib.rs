@@ -1,9 +1,8 @@
 //! The data model and the rules on which all nodes agree, byte for byte.
 //!
-//! Records, canonical bytes, ids, signatures, homes, sets, sketches, stamps and lenses. Nothing
-//! here does I/O, reads a clock, draws a random number or knows a transport: every function is a
-//! pure function of its arguments, so that any two nodes of any two releases compute the same
-//! answer from the same records.
+//! Records, canonical bytes, ids, signatures, partitions, sets, sketches, stamps and lenses.
+//! Nothing here does I/O, reads a clock, draws a random number or knows a transport. Every function
+//! is pure, so any two nodes of any two releases compute the same answer from the same records.
 
 pub mod acceptance;
 pub mod acts;

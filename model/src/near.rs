@@ -1,31 +1,31 @@
-//! Finds similar claims: by the cosine of their vectors, or by how few bits of their images' hashes
-//! differ.
+//! Finds similar claims, by the cosine of their vectors or the Hamming distance of their image
+//! hashes.
 
 use crate::id::VisualHash;
 use crate::lens::Millionths;
 use crate::record::{ArchivedAssertion, Assertion, Vector};
 
-/// What claims are to look like.
+/// A filter for claims that are similar to a vector or an image.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SimilarityQuery {
-    /// A vector of as many elements, at so small an angle.
+    /// Matches claims whose vector has the same length and a high enough cosine similarity.
     Vector {
         /// The vector.
         vector: Vector,
-        /// The least cosine of the angle, in millionths.
+        /// The minimum cosine similarity, in millionths.
         similarity: Millionths,
     },
-    /// The hash of an image that differs in few bits.
+    /// Matches claims whose image hash differs in few enough bits.
     Image {
         /// The hash.
         hash: VisualHash,
-        /// The most bits that may differ, 0 to 64: the Hamming distance.
+        /// The maximum Hamming distance, 0 to 64.
         bits_max: u32,
     },
 }
 
 impl SimilarityQuery {
-    /// Whether a claim looks like it. Every node agrees: sums of `f64` in the order of the
+    /// Whether a claim matches. All nodes agree, because the `f64` sums follow the order of the
     /// elements. Cost: one pass over the vector.
     pub fn fits(&self, claim: &ArchivedAssertion) -> bool {
         self.is_near(
@@ -34,14 +34,14 @@ impl SimilarityQuery {
         )
     }
 
-    /// How like it a claim is, in millionths: of vectors the cosine, but at least 0, and of images
-    /// the share of equal bits. Nothing of a claim that cannot be compared.
+    /// A claim's similarity to the query, in millionths: the cosine (at least 0) for vectors, or
+    /// the share of equal bits for images. `None` if the claim cannot be compared.
     pub fn likeness(&self, claim: &Assertion) -> Option<Millionths> {
         let image = claim.visual_hash.as_ref().map(|found| &found.0);
         self.measure(image, claim.vector.elements())
     }
 
-    /// The same of an archived claim.
+    /// An archived claim's similarity to the query, as `likeness` computes it.
     pub fn likeness_of_stored(&self, claim: &ArchivedAssertion) -> Option<Millionths> {
         let image = claim.visual_hash.as_ref().map(|found| &found.0);
         self.measure(image, claim.vector.elements())
@@ -60,7 +60,7 @@ impl SimilarityQuery {
         }
     }
 
-    /// As [`SimilarityQuery::fits`], of a claim that is not archived.
+    /// Like [`SimilarityQuery::fits`], for a claim that is not archived.
     pub fn fits_body(&self, claim: &Assertion) -> bool {
         self.is_near(
             claim.visual_hash.as_ref().map(|found| &found.0),
@@ -90,7 +90,7 @@ impl SimilarityQuery {
     reason = "it is from 0 to 1,000,000 by then"
 )]
 fn millionths(cosine: f64) -> Millionths {
-    // A sum may end a little above 1.
+    // Rounding errors may push the cosine slightly above 1.
     (cosine.clamp(0.0, 1.0) * 1e6).round() as Millionths
 }
 
@@ -99,8 +99,7 @@ pub fn bits_apart(one: &[u8; 8], other: &[u8; 8]) -> u32 {
     (u64::from_le_bytes(*one) ^ u64::from_le_bytes(*other)).count_ones()
 }
 
-/// The cosine of the angle between two vectors; none if they differ in length, or one of them has
-/// no direction.
+/// The cosine similarity of two vectors; `None` if their lengths differ or one is all zeros.
 fn cosine(one: &Vector, other: impl ExactSizeIterator<Item = f32>) -> Option<f64> {
     if one.elements().len() != other.len() {
         return None;

@@ -1,9 +1,9 @@
-//! Prefixes of subjects, by which keys and curators are confined.
+//! Subject prefixes, which limit the scope of access keys and curators.
 
 use crate::record::Subject;
 use std::fmt;
 
-/// What stands for every subject.
+/// The wildcard for all subjects.
 const EVERY: &str = "*";
 
 /// A subject and all subjects below it: `hr://team-a` covers `hr://team-a/ada`, and not
@@ -12,7 +12,7 @@ const EVERY: &str = "*";
 pub struct SubjectPrefix(String);
 
 impl SubjectPrefix {
-    /// Reads a subject, or `*` for all of them.
+    /// Parses a subject as a prefix, or `*` for all subjects.
     pub fn parse(text: &str) -> Option<Self> {
         if text == EVERY {
             return Some(Self(String::new()));
@@ -21,17 +21,17 @@ impl SubjectPrefix {
         Some(Self(subject.as_str().to_owned()))
     }
 
-    /// Its text; empty if it covers every subject.
+    /// The prefix as text; empty if it covers every subject.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// Whether it covers a subject. It then also covers all that the subject covers as a prefix.
+    /// Whether this prefix covers `subject`, and so also every subject below it.
     pub fn covers(&self, subject: &str) -> bool {
         Self::text_covers(&self.0, subject)
     }
 
-    /// The same for the text of a prefix.
+    /// Like `covers`, for a prefix given as plain text.
     pub fn text_covers(prefix: &str, subject: &str) -> bool {
         let Some(rest) = subject.strip_prefix(prefix) else {
             return false;

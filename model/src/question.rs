@@ -2,37 +2,36 @@
 
 use crate::record::{Predicate, Subject};
 
-/// What is said about a property of a subject. Ordered by the bytes of the subject, then of the
-/// predicate.
+/// A subject and a predicate. Ordered by the bytes of the subject, then of the predicate.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Question {
-    /// What it is about.
+    /// The entity that the question is about.
     pub subject: Subject,
-    /// Which property.
+    /// The attribute that is asked for.
     pub predicate: Predicate,
 }
 
 /// Selects questions by their names, or by the origin of their claims.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum QuestionSelector {
-    /// Those about one subject.
+    /// The questions about one subject.
     Subject {
         /// The subject.
         subject: Subject,
-        /// Only this one.
+        /// Restricts the selection to this predicate.
         predicate: Option<Predicate>,
     },
-    /// Those about subjects that start with some text.
+    /// The questions whose subjects start with a prefix.
     Prefix {
-        /// The text, at most as long as a subject; empty for all subjects.
+        /// The prefix, no longer than a subject; empty for all subjects.
         prefix: String,
-        /// Only those with this predicate.
+        /// Restricts the selection to this predicate.
         predicate: Option<Predicate>,
     },
-    /// Those with one predicate.
+    /// The questions with this predicate.
     Predicate(Predicate),
-    /// Those with a claim by this agent, or with one that rests on this source: its key, or its id.
+    /// The questions with a claim by this agent (a public key) or from this source (a record id).
     Origin([u8; 32]),
-    /// All.
+    /// All questions.
     All,
 }

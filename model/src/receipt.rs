@@ -6,24 +6,24 @@ use crate::id::{AgentId, RecordId, Signature};
 use crate::time::Stamp;
 use ed25519_dalek::{Signer as _, SigningKey};
 
-/// Every message that a node signs begins so. Authors never sign anything that does.
+/// The prefix of every message that a node signs. No message that authors sign begins with it.
 pub const RECEIPT_TAG: &[u8; 19] = b"stemedb-v1-receipt:";
 
-/// The word of one node that it has synced a record.
+/// A node's signed statement that it has synced a record to disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StorageProof {
     /// The public key of the node. Its first 8 bytes are the node's id.
     pub node: AgentId,
-    /// When the record was accepted, as this node has it.
+    /// The record's stamp on this node.
     pub received_at: Stamp,
-    /// The epoch of the placement table that the node went by.
+    /// The epoch of the placement table that the node used.
     pub epoch: u64,
-    /// Over [`RECEIPT_TAG`], the id of the record, the stamp and the epoch.
+    /// The node's signature over [`RECEIPT_TAG`], the record's id, the stamp and the epoch.
     pub signature: Signature,
 }
 
 impl StorageProof {
-    /// Signs for a record, with the key of the node that has synced it. About 20 us.
+    /// Creates a proof for a record, with the key of the node that has synced it. About 20 us.
     pub fn sign(id: RecordId, received_at: Stamp, epoch: u64, key: &SigningKey) -> Self {
         let signature = key.sign(&message(id, received_at, epoch));
         Self {
@@ -34,14 +34,14 @@ impl StorageProof {
         }
     }
 
-    /// Whether the node did sign this for the record. About 45 us.
+    /// Whether this proof is validly signed for the record `id`. About 45 us.
     pub fn holds(&self, id: RecordId) -> bool {
         let message = message(id, self.received_at, self.epoch);
         verify(&self.node, &message, &self.signature)
     }
 }
 
-/// The tag, the 32 bytes of the id, and stamp and epoch with 8 bytes each, big-endian.
+/// The signed message: the tag, the 32-byte id, then the stamp and epoch as big-endian `u64`s.
 fn message(id: RecordId, received_at: Stamp, epoch: u64) -> Vec<u8> {
     let numbers = [received_at.to_bits().to_be_bytes(), epoch.to_be_bytes()];
     [RECEIPT_TAG.as_slice(), &id.0, numbers.as_flattened()].concat()

@@ -3,28 +3,28 @@
 use super::Lens;
 use crate::comparison::{Tolerance, ValueComparison};
 
-/// What a predicate's definition says about lenses. By default nothing.
+/// The lens settings in a predicate's definition. The default overrides nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PredicatePolicy {
-    /// The lens of queries that name none. It picks a winner.
+    /// The default lens for this predicate. It must be one that picks a winner.
     pub lens: Option<Lens>,
-    /// When two values agree.
+    /// How the predicate's values are compared.
     pub comparison: ValueComparison,
     /// Whether `evidence` answers with the weighted median of the numbers.
     pub takes_median: bool,
 }
 
-/// What a query says about comparing values. It takes precedence over the predicate's definition.
+/// A query's comparison options, which override those of the predicate's definition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RequestedComparison {
-    /// Whether spellings stay apart.
+    /// Whether different spellings count as different values; `None` if the query does not say.
     pub exact: Option<bool>,
-    /// How far numbers may differ and agree.
+    /// The maximum difference between numbers that agree; `None` if the query does not say.
     pub tolerance: Option<Tolerance>,
 }
 
 impl RequestedComparison {
-    /// The comparison of a query on a predicate that is defined with `defined`.
+    /// Applies these options on top of the predicate's `defined` comparison.
     pub(super) fn over(self, defined: ValueComparison) -> ValueComparison {
         let inherited = defined.tolerance.filter(|_| self.exact != Some(true));
         ValueComparison {
@@ -34,7 +34,7 @@ impl RequestedComparison {
     }
 }
 
-/// Reads the word for a comparison: whether it is `exact`, and not `natural`.
+/// Parses a comparison mode: true for `exact`, false for `natural`, and otherwise `None`.
 pub fn is_exact(word: &str) -> Option<bool> {
     match word {
         "exact" => Some(true),

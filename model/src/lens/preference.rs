@@ -8,26 +8,26 @@ use crate::id::AgentId;
 use crate::record::RuleTerms;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The place of a value that a rule says nothing of.
+/// The rank of a value that the rule does not rank.
 const LAST: usize = usize::MAX;
 
-/// Where a rule puts a value. Less is better.
+/// A value's rank under a rule. Lower is better.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct RulePlace {
     source: usize,
     fallback: usize,
 }
 
-/// The places of all values. Without a rule they are equal.
+/// The ranks of all values under a rule. Without a rule, they are all equal.
 #[derive(Debug, Default)]
 pub(super) struct RuleRanking {
-    /// By group.
+    /// The rank of each group of values.
     places: Vec<RulePlace>,
     is_strict: bool,
 }
 
 impl RuleRanking {
-    /// Of `groups` groups of values, by the sources of the claims that count in the deciding tier.
+    /// Ranks each of `groups` groups of values by its most preferred source in the deciding tier.
     pub(super) fn by_sources(
         held: &[HeldClaim<'_, '_, '_>],
         groups: usize,
@@ -52,14 +52,15 @@ impl RuleRanking {
         }
     }
 
-    /// Ranks values by the fallback too: under a strict rule all, else those with the most support.
+    /// Adds the fallback's ranks: for all values if the rule is strict, else for the best-supported
+    /// ones.
     pub(super) fn add_fallback(
         &mut self,
         held: &[HeldClaim<'_, '_, '_>],
         has_most_support: impl Fn(usize) -> bool,
         context: &LensContext,
     ) {
-        // Of many values each stands by its own support, whichever is the largest.
+        // With cardinality `many`, each value holds by its own support, so no fallback applies.
         let terms = context
             .rule_terms()
             .filter(|_| context.cardinality == Cardinality::One);
@@ -80,17 +81,18 @@ impl RuleRanking {
         }
     }
 
-    /// Whether a strict fallback has found anything to compare.
+    /// Whether the rule is strict and its fallback has ranked at least one value.
     pub(super) fn overrules_support(&self) -> bool {
         self.is_strict && self.places.iter().any(|place| place.fallback != LAST)
     }
 
-    /// The place of a group among those of equal support.
+    /// The rank that breaks ties between groups with equal support.
     pub(super) fn in_tie(&self, group: usize) -> RulePlace {
         self.places.get(group).copied().unwrap_or_default()
     }
 
-    /// Its place whatever its support.
+    /// The rank that takes precedence over support. It is the same for all groups unless the rule
+    /// is strict.
     pub(super) fn before_support(&self, group: usize) -> RulePlace {
         match self.is_strict {
             true => self.in_tie(group),
@@ -98,7 +100,7 @@ impl RuleRanking {
         }
     }
 
-    /// Why the rule puts one group before another, if it does. `is_level`: their support is equal.
+    /// Why the rule prefers group `one` to `other`, if it does. `is_level` means equal support.
     pub(super) fn reason(
         &self,
         one: usize,
@@ -114,7 +116,8 @@ impl RuleRanking {
     }
 }
 
-/// The ranks of the claims by the first source of a strict order that states anything, in any tier.
+/// Under a strict rule, the ranks of the claims by the most preferred source that has any, in any
+/// tier. Otherwise empty.
 pub(super) fn preferred_claims(
     held: &[HeldClaim<'_, '_, '_>],
     context: &LensContext,
@@ -128,8 +131,8 @@ pub(super) fn preferred_claims(
     held.iter().filter(preferred).map(|one| one.rank).collect()
 }
 
-/// By exact value, the best place of its sources in the rule. Among near numbers or spellings of
-/// equal weight, it tells which one is shown.
+/// Maps each exact value to the rank of its most preferred source. This decides which of several
+/// near numbers or spellings of equal weight is shown.
 pub(super) fn variant_places(
     held: &[HeldClaim<'_, '_, '_>],
     context: &LensContext,

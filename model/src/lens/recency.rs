@@ -1,14 +1,14 @@
 //! The newest claim wins.
 //!
-//! By the clamped timestamp, never by when a node received it; ties as in [`super::order`].
-//! Decay changes how sure the answer is, not which claim it is.
+//! Claims are ordered by clamped timestamp, never by arrival; ties are broken as in
+//! [`super::order`]. Decay lowers the answer's confidence, but does not change the winner.
 
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, tie};
 use super::resolution::{DecidingReason, WinningClaim};
 use super::statements::{PartingRules, WeighedClaims};
 
-/// The newest of the candidates, which stand newest first.
+/// Picks the newest candidate. The candidates must be sorted newest first.
 pub(super) fn decide(
     candidates: &[OrderedClaim<'_, '_>],
     decay: WeightDecay,

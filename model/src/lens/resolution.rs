@@ -7,35 +7,33 @@ use super::{ClaimAppraisal, Lens, LensVersion, Millionths, ValueSummary, WinnerS
 use crate::id::{AgentId, RecordId};
 use crate::record::{Lifecycle, SourceClass};
 
-/// What a lens made of the claims on one question. Numbers of claims are positions in the slice it
-/// was given.
+/// The result of applying a lens to one question. It refers to claims by their index in the input
+/// slice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resolution {
-    /// The lens that made it.
+    /// The lens that was applied.
     pub lens: Lens,
-    /// What it decided.
+    /// The lens's result.
     pub outcome: LensOutcome,
-    /// The claims that were no candidates, in the order of their ids.
+    /// The excluded claims, sorted by id.
     pub excluded: Vec<ExcludedClaim>,
-    /// What each claim of the slice counts for, in its order, whether the lens asked for that or
-    /// not.
+    /// The appraisal of each input claim, in input order, even if the lens did not use it.
     pub appraisals: Vec<ClaimAppraisal>,
-    /// The same value by value; none under the rules of version 4.
+    /// The result grouped by value; `None` under lens version 4.
     pub summary: Option<ValueSummary>,
-    /// The rules that it went by.
+    /// The lens version that was applied.
     pub version: LensVersion,
-    /// Whether its answer tells of lists and citations: from version 6 on, or if the terms ask.
+    /// Whether the answer includes lists and citations: from version 6 on, or on request.
     pub tells_statements: bool,
 }
 
 impl Resolution {
-    /// The claims that hold, in the order of their list and with its repeats. Empty unless the lens
-    /// picks a winner.
+    /// The winning claims in list order, including repeats. Empty unless the lens picks a winner.
     pub fn held(&self) -> Vec<usize> {
         self.winning().map_or_else(Vec::new, WinningClaim::held)
     }
 
-    /// Whether the same values in another order would be another answer.
+    /// Whether the order of the winning values is significant.
     pub fn is_ordered(&self) -> bool {
         self.winning()
             .is_some_and(|winning| winning.list.is_ordered)
@@ -55,69 +53,72 @@ impl Resolution {
     }
 }
 
-/// What a lens decided.
+/// The result of a lens. Its shape depends on the lens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LensOutcome {
-    /// Of [`LensRule::None`](super::Rule::None): every candidate, newest first, then by id.
+    /// The result of [`Rule::None`](super::Rule::None): every candidate, newest first, then by id.
     All(Vec<usize>),
-    /// Of a lens that picks one claim; nothing if there was no candidate.
+    /// The result of a lens that picks a winner; `None` if there was no candidate.
     Decision(Option<WinningClaim>),
-    /// Of [`LensRule::Skeptic`](super::Rule::Skeptic).
+    /// The result of [`Rule::Skeptic`](super::Rule::Skeptic): the competing values and a conflict
+    /// score.
     Conflict(LensConflict),
-    /// Of [`LensRule::Layered`](super::Rule::Layered).
+    /// The result of [`Rule::Layered`](super::Rule::Layered): one answer per tier.
     Layers(TierAnswers),
-    /// Of [`LensRule::Constraints`](super::Rule::Constraints): a row per distinct value, by tier
-    /// and weight of its first claim.
+    /// The result of [`Rule::Constraints`](super::Rule::Constraints): one row per distinct value,
+    /// sorted by the tier and weight of its best claim.
     Constraints(Vec<RuleValue>),
 }
 
-/// A claim that was no candidate.
+/// A claim that was excluded from resolution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ExcludedClaim {
-    /// Which.
+    /// The claim's index.
     pub claim: usize,
-    /// Why.
+    /// Why the claim was excluded.
     pub reason: ExclusionReason,
 }
 
-/// Why a claim was no candidate. If several reasons hold, the first in this order is given.
+/// Why a claim was excluded. If several reasons apply, the first in this order is given.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExclusionReason {
-    /// An operator has blocked one of its authors, and it was accepted after that.
+    /// The claim was accepted after an operator blocked one of its authors.
     Blocked,
-    /// Only admitted agents count, and one of its authors is none.
+    /// Only admitted agents count, and one of the claim's authors is not admitted.
     NotAdmitted,
-    /// The named retraction takes it back: signed by one of its authors or by a curator.
+    /// An author of the claim or a curator retracted it. Holds the retraction's id.
     Retracted(RecordId),
-    /// A curator has set it aside by the named retraction, until somebody has looked at it.
+    /// A curator set the claim aside for review. Holds the quarantine's id.
     Quarantined(RecordId),
-    /// The source that it rests on was withdrawn.
+    /// The claim's source was retracted.
     SourceWithdrawn {
         /// The source.
         source: RecordId,
-        /// The retraction that withdrew it.
+        /// The retraction that withdrew the source.
         by: RecordId,
     },
-    /// The named claim supersedes it: same question, `parent_hash` names this one, and an author of
-    /// it or a curator signed.
+    /// Another claim on the question names this one as `parent_hash`, and is signed by one of its
+    /// authors or a curator. Holds that claim's id.
     Superseded(RecordId),
-    /// Its epoch is superseded; only under an epoch-aware lens.
+    /// The claim's epoch is superseded. Only an epoch-aware lens checks this.
     SupersededEpoch {
-        /// The epoch.
+        /// The claim's epoch.
         epoch: RecordId,
-        /// One that supersedes it.
+        /// An epoch that supersedes the claim's.
         by: RecordId,
     },
-    /// Its lifecycle is `deprecated` or `rejected`.
+    /// The claim's lifecycle is `deprecated` or `rejected`.
     Inactive(Lifecycle),
-    /// It does not hold at `valid_at`.
+    /// The claim is not valid at `valid_at`.
     NotValid,
-    /// Its authors have said something else since: the named claim, or that it holds no longer.
+    /// The claim's authors have since stated another value, or that this one no longer holds. Holds
+    /// the newer claim's id.
     Outdated(RecordId),
 }
 
 impl ExclusionReason {
-    /// Whether a claim that is excluded so, regardless of validity, may bear on some period.
+    /// Whether a claim that is excluded for this reason when validity is ignored may still affect
+    /// the answer for a particular period.
     pub(crate) fn depends_on_period(self) -> bool {
         matches!(self, Self::Outdated(_) | Self::Inactive(_))
     }
@@ -128,25 +129,24 @@ impl ExclusionReason {
 pub struct WinningClaim {
     /// The winner.
     pub winner: RankedClaim,
-    /// How sure the lens is of it, in millionths: of consensus the part of all support (authors, or
-    /// authors and votes) that its value has, rounded down; of the others the winner's own
-    /// confidence after decay.
+    /// The lens's confidence in the winner, in millionths. For consensus lenses, its value's share
+    /// of all support, rounded down. For `evidence`, see `ConfidenceKind`. For the others, the
+    /// winner's own confidence after decay.
     pub confidence: Millionths,
-    /// The other values that stand beside the winner's without contradicting it, best first: those
-    /// of the same statement, and where a predicate has many values, every other one.
+    /// The other values that hold along with the winner, best first: those of the same statement
+    /// or, with cardinality `many`, all others.
     pub beside: Vec<RankedClaim>,
     /// The other candidates, best first.
     pub runners_up: Vec<RankedClaim>,
-    /// Which comparison decided between the winner and the first runner-up; of `consensus` and
-    /// `evidence`, and where only the id parts it from one that agrees, the first that opposes.
+    /// Why the winner beat the first runner-up. The first opposing claim is compared instead under
+    /// `consensus` and `evidence`, or if the runner-up agrees and lost only by its id.
     pub reason: DecidingReason,
-    /// The claims that hold as a list; empty if none of them has a position.
+    /// The winning claims in list order; empty if none of them has a position.
     pub list: ListedClaims,
 }
 
 impl WinningClaim {
-    /// The claims that hold, in the order of their list and with its repeats; without a list, best
-    /// first.
+    /// The winning claims in list order, including repeats; best first if they are not a list.
     pub fn held(&self) -> Vec<usize> {
         match self.list.claims.is_empty() {
             true => self.standing().map(|ranked| ranked.claim).collect(),
@@ -154,122 +154,124 @@ impl WinningClaim {
         }
     }
 
-    /// The winner, and the claims beside it.
+    /// The winner, followed by the claims that hold along with it.
     pub fn standing(&self) -> impl Iterator<Item = &RankedClaim> {
         [&self.winner].into_iter().chain(&self.beside)
     }
 }
 
-/// Claims in the order of a list, with its repeats.
+/// Claims in list order, including repeated values.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ListedClaims {
-    /// The claims.
+    /// The indices of the claims.
     pub claims: Vec<usize>,
-    /// Whether the order counts; else it is a set.
+    /// True if the order is significant, false for a set.
     pub is_ordered: bool,
 }
 
-/// All that some authors state, where others may state something else.
+/// One of the competing statements on a question: a whole list of values, with its supporters.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RivalStatement {
-    /// The values, as one of these authors states them.
+    /// The values, as one of the supporting authors lists them.
     pub list: ListedClaims,
-    /// Who states them, and what they weigh. The claims stand list by list.
+    /// The supporting authors and their weight. The claims are grouped by list.
     pub support: HeldValue,
 }
 
-/// A candidate with the numbers that placed it.
+/// A candidate with the score by which the lens ranked it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RankedClaim {
-    /// Which claim.
+    /// The claim's index.
     pub claim: usize,
-    /// What the lens compared, in its own unit. Recency: the clamped timestamp in ms; confidence:
-    /// millionths after decay; consensus: the number of authors that hold its value; vote-aware
-    /// consensus: that and the votes on the claims by which they hold it, in millionths;
-    /// evidence: confidence times reliability, 0 outside of the deciding tier; all others:
-    /// confidence times trust in millionths after decay.
+    /// The claim's score, whose meaning depends on the lens:
+    ///
+    /// - recency: the clamped timestamp in milliseconds;
+    /// - confidence: the decayed confidence in millionths;
+    /// - consensus: the number of voices for the value;
+    /// - vote-aware consensus: those voices plus the votes on their claims, in millionths;
+    /// - evidence: confidence times reliability, or 0 outside the deciding tier;
+    /// - all others: decayed confidence times trust, in millionths.
     pub weight: Millionths,
 }
 
-/// Which comparison decided.
+/// Why the winning claim won.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DecidingReason {
     /// There was one candidate.
     OnlyCandidate,
-    /// Its timestamp is newer.
+    /// The winner has the newest timestamp.
     Newest,
-    /// Its authors are surer (decay counted).
+    /// The winner has the highest confidence, after decay.
     HighestConfidence,
-    /// More authors hold its value than any other.
+    /// More authors state the winning value than any other.
     MostAuthors,
-    /// More authors and votes stand behind its value than behind any other.
+    /// The winning value has the most support from authors and votes together.
     MostSupport,
-    /// Its tier is stronger.
+    /// The winner has a stronger tier.
     HigherTier,
-    /// Inside the deciding tier its confidence times trust is higher.
+    /// The winner has the highest confidence times trust in the deciding tier.
     HigherWeightInTier,
-    /// Its confidence times trust is higher, whatever the tier.
+    /// The winner has the highest confidence times trust, regardless of tier.
     HighestWeight,
-    /// All candidates support it, or a value beside it.
+    /// All candidates support the winning value, or a value that holds along with it.
     Unanimous,
-    /// Inside the deciding tier the authors of its value weigh most.
+    /// The winning value's authors have the most weight in the deciding tier.
     MostEvidence,
-    /// It is the weighted median of the deciding tier.
+    /// The winner is the weighted median of the deciding tier.
     WeightedMedian,
-    /// A curator decided on it.
+    /// A curator decided on the value.
     Decided,
-    /// A curator's rule prefers its source.
+    /// A curator's rule prefers the winner's source.
     PreferredSource,
-    /// The fallback of a curator's rule prefers it.
+    /// The fallback of a curator's rule prefers the winning value.
     RuleFallback,
-    /// A curator's rule takes it from the source of the predicates that belong with it.
+    /// A curator's rule takes the value from the same source as related predicates.
     SameSource,
-    /// All equal, the time too, but more authors hold its value.
+    /// Scores and timestamps tied, and more authors state the winning value.
     TieMoreAuthors,
-    /// All equal but the time: it is newer.
+    /// Scores tied, and the winner is newer.
     TieNewer,
-    /// All equal: its id is smaller.
+    /// Everything else tied, and the winner has the smaller id.
     TieSmallerId,
 }
 
 /// How contested a question is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LensConflict {
-    /// A row per distinct value, heaviest first, ties to the newer first claim of the row, then to
-    /// its smaller id.
+    /// One row per distinct value, heaviest first. Ties go to the row whose first claim is newer,
+    /// then has the smaller id.
     pub values: Vec<HeldValue>,
-    /// How far authors disagree, in millionths: the Jensen-Shannon divergence of what they state,
-    /// over the most it could be. Where each states one value, that is the entropy of the shares. 0
-    /// if all state the same; none without any weight.
+    /// How much authors disagree, in millionths: the normalised Jensen-Shannon divergence of their
+    /// statements. If each states one value, this is the entropy of the shares. 0 if all agree;
+    /// `None` if the total weight is 0.
     pub score: Option<Millionths>,
-    /// In a word.
+    /// A one-word summary of the conflict.
     pub verdict: ConflictVerdict,
-    /// The whole statements, heaviest first. Empty if each is one value, if the predicate has many
-    /// values, and between tiers.
+    /// The competing lists, heaviest first. Empty if each statement has one value, if the
+    /// cardinality is `many`, and for the conflict between tiers.
     pub statements: Vec<RivalStatement>,
 }
 
-/// One value and who holds it.
+/// The claims, authors and weight behind one value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeldValue {
-    /// The claims that say so and count (each author's newest), newest first, ties to the smaller
-    /// id. Never empty.
+    /// Each author's newest claim of this value, sorted newest first and then by id. Never empty.
     pub claims: Vec<usize>,
-    /// The authors that hold it, ascending.
+    /// The authors that state this value, in ascending order.
     pub authors: Vec<AgentId>,
-    /// The sum of their weights, in millionths; authors that rest on one source weigh once.
+    /// The total weight of the authors, in millionths. Authors that repeat one source count once.
     pub weight: Millionths,
-    /// The part of all voices that state it, by weight, in millionths, rounded down; none without
-    /// any weight. Where each author states one value, the shares are parts of a whole.
+    /// The value's share of the weight of all voices, in millionths, rounded down; `None` if the
+    /// total is 0. Shares add up to 1 if each author states one value.
     pub share: Option<Millionths>,
 }
 
-/// A conflict in a word.
+/// A one-word summary of how contested a question is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConflictVerdict {
     /// No author states a value.
     Silent,
-    /// All authors state the same: one value, or the same several.
+    /// All authors state the same value, or the same set of values.
     Unanimous,
     /// A conflict score under one half.
     Agreed,
@@ -278,17 +280,17 @@ pub enum ConflictVerdict {
 }
 
 impl ConflictVerdict {
-    /// All of them.
+    /// All verdicts.
     pub const ALL: [Self; 4] = [Self::Silent, Self::Unanimous, Self::Agreed, Self::Contested];
 
-    /// The verdict that a word stands for.
+    /// Parses a verdict's name.
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL
             .into_iter()
             .find(|verdict| verdict.as_str() == word)
     }
 
-    /// The word that stands for it in answers.
+    /// The verdict's name in answers.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Silent => "silent",
@@ -300,7 +302,7 @@ impl ConflictVerdict {
 }
 
 impl DecidingReason {
-    /// The word that stands for it in answers.
+    /// The reason's name in answers.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::OnlyCandidate => "only_candidate",
@@ -342,23 +344,23 @@ impl TierAnswers {
     }
 }
 
-/// What one tier says.
+/// The answer from the claims of one tier.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TierAnswer {
-    /// Which tier.
+    /// The tier that was resolved.
     pub tier: SourceClass,
-    /// Its winner, by the rule of [`LensRule::Authority`](super::Rule::Authority).
+    /// The tier's winner under [`Rule::Authority`](super::Rule::Authority).
     pub decision: WinningClaim,
-    /// The conflict inside it, by the rule of [`LensRule::Skeptic`](super::Rule::Skeptic) on its
-    /// claims alone.
+    /// The conflict among this tier's claims, as [`Rule::Skeptic`](super::Rule::Skeptic) measures
+    /// it.
     pub conflict: LensConflict,
 }
 
-/// One value that claims state as a rule, beside others.
+/// A row of the `constraints` lens: one of several values that all apply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuleValue {
-    /// The claims that say so, by tier and then by weight. Never empty.
+    /// The claims that state the value, sorted by tier and then by weight. Never empty.
     pub claims: Vec<RankedClaim>,
-    /// All their authors, ascending.
+    /// The authors of those claims, in ascending order.
     pub authors: Vec<AgentId>,
 }

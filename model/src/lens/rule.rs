@@ -24,7 +24,7 @@ const EPOCH_AWARE: &str = "epoch_aware:";
 macro_rules! rules {
     ($($(#[$doc:meta])* $rule:ident = $word:literal;)*) => {
         impl Lens {
-            /// The words for lenses, as messages and help texts list them.
+            /// The valid lens names, as listed in error messages and help.
             pub const CHOICES: &str = concat!(
                 "one of ",
                 $("`", $word, "`, ",)*
@@ -39,17 +39,17 @@ macro_rules! rules {
         }
 
         impl Rule {
-            /// All of them.
+            /// All lens rules.
             pub const ALL: &[Self] = &[$(Self::$rule),*];
 
-            /// The word that stands for it.
+            /// The rule's name in requests and answers.
             pub fn as_str(self) -> &'static str {
                 match self { $(Self::$rule => $word,)* }
             }
         }
 
         impl Lens {
-            /// The word that stands for it: that of its rule, or `epoch_aware:` and that.
+            /// The lens's name: that of its rule, prefixed with `epoch_aware:` if applicable.
             pub fn as_str(self) -> &'static str {
                 match self.rule {
                     $(Rule::$rule => if self.epoch_aware {
@@ -68,13 +68,13 @@ rules! {
     None = "none";
     /// The newest claim, by its clamped timestamp.
     Recency = "recency";
-    /// The claim whose authors are surest.
+    /// The claim with the highest confidence.
     Confidence = "confidence";
     /// The value that most authors hold.
     Consensus = "consensus";
-    /// The value behind which most authors and votes stand.
+    /// The value with the most support from authors and votes together.
     VoteAwareConsensus = "vote_aware_consensus";
-    /// The lowest populated tier decides; inside it confidence times trust.
+    /// The highest confidence times trust within the strongest populated tier.
     Authority = "authority";
     /// Confidence times trust, whatever the tier.
     TrustAwareAuthority = "trust_aware_authority";
@@ -82,14 +82,14 @@ rules! {
     Skeptic = "skeptic";
     /// Each populated tier's winner and conflict.
     Layered = "layered";
-    /// Every value that a claim states, strongest tier first: rules that hold side by side.
+    /// Every stated value, strongest tier first, for constraints that all apply at once.
     Constraints = "constraints";
-    /// The strongest tier decides; inside it the authors of a value add up, by their reliability.
+    /// The value whose authors have the most total reliability within the strongest tier.
     Evidence = "evidence";
 }
 
 impl Rule {
-    /// Whether its answer is one winning claim. Only such a rule can be a default.
+    /// Whether this rule picks one winning claim. Only such a rule can be a default lens.
     pub fn picks_winner(self) -> bool {
         match self {
             Self::Recency
@@ -103,7 +103,7 @@ impl Rule {
         }
     }
 
-    /// Whether curators' decisions and gold standards play a part in its answer.
+    /// Whether this rule takes curators' decisions and gold standards into account.
     pub fn heeds_decisions(self) -> bool {
         matches!(self, Self::Evidence | Self::Skeptic)
     }

@@ -1,4 +1,4 @@
-//! What a cluster has decided about lenses: the rules in force, and the default lens.
+//! A cluster's lens settings: the lens version in force, and the default lens.
 //!
 //! Both are histories that a query reads at its `as_of`, so no later change alters an answer.
 
@@ -6,8 +6,8 @@ use super::{Lens, Rule};
 
 /// A version of the rules of all lenses, and of the fields of their answers.
 ///
-/// A node keeps the rules of earlier releases. It goes by them while such a release is in the
-/// cluster, and for every time before the upgrade.
+/// A node keeps the rules of earlier releases. It applies them while such a release is in the
+/// cluster, and to every query as of a time before the upgrade.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LensVersion {
     /// Values are compared exactly, and a tie goes to the newer claim, then to the smaller id.
@@ -37,17 +37,17 @@ impl LensVersion {
 /// The lens settings of a cluster at one time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LensSettings {
-    /// The rules in force.
+    /// The lens version in force.
     pub version: LensVersion,
-    /// The lens of a query that names none, unless the predicate's definition does. It picks a
-    /// winner: [`Rule::picks_winner`].
+    /// The lens used if neither the query nor the predicate's definition names one. It must satisfy
+    /// [`Rule::picks_winner`].
     pub default_lens: Lens,
 }
 
 impl LensSettings {
-    /// Of a cluster at its founding. Version 6 comes with version 3 of the formats.
+    /// The settings of a newly founded cluster. Lens version 6 comes with format version 3.
     pub const FOUNDED: Self = Self::new(LensVersion::V5, Rule::Evidence);
-    /// Of a cluster that an earlier release founded, until all its nodes are upgraded.
+    /// The settings of a cluster founded by an earlier release, until all its nodes are upgraded.
     pub const INHERITED: Self = Self::new(LensVersion::V4, Rule::Authority);
 
     const fn new(version: LensVersion, rule: Rule) -> Self {

@@ -1,4 +1,4 @@
-//! A row for each value, and how contested the question is.
+//! The `skeptic` lens, which lists each value and scores how contested the question is.
 //!
 //! Authors are counted as in [`super::voices`], each with the confidence of its claims after decay;
 //! shares and score are [`super::conflict`]'s. It never picks a winner.
@@ -10,7 +10,7 @@ use super::resolution::LensConflict;
 use super::voices::held;
 use super::{LensContext, lists};
 
-/// The conflict among the candidates, which stand newest first.
+/// Measures the conflict among the candidates, which must be sorted newest first.
 pub(super) fn conflict(
     candidates: &[OrderedClaim<'_, '_>],
     decay: WeightDecay,

@@ -8,8 +8,8 @@
 //! Claims that are `deprecated` or `rejected` say that a value holds no longer. So they replace
 //! older claims of that value and no others, and are replaced by the same.
 //!
-//! Only claims that count otherwise are compared: a retracted statement replaces nothing, and one
-//! that does not hold at `valid_at` neither. Nothing here weighs a claim.
+//! Only otherwise eligible claims are compared: a statement replaces nothing if it is retracted or
+//! not valid at `valid_at`. Nothing here weighs a claim.
 
 use super::decay::WeightDecay;
 use super::order::{OrderedClaim, newest_first};
@@ -18,7 +18,7 @@ use super::{Cardinality, LensVersion, Millionths};
 use crate::id::{ArchivedAgentId, RecordId};
 use crate::record::Lifecycle;
 
-/// The two newest moments at which an author spoke, each by its newest claim.
+/// One claim from each of an author's two newest statements.
 #[derive(Clone, Copy, Debug, Default)]
 struct LastWords<'s, 'c, 'a> {
     last: Option<&'s OrderedClaim<'c, 'a>>,
@@ -26,7 +26,8 @@ struct LastWords<'s, 'c, 'a> {
 }
 
 impl<'s, 'c, 'a> LastWords<'s, 'c, 'a> {
-    /// Of claims in any order; of one moment the first stays.
+    /// Finds the two newest statements among claims in any order. In a tie, the first claim is
+    /// kept.
     fn of(claims: impl IntoIterator<Item = &'s OrderedClaim<'c, 'a>>) -> Self {
         let is_newer = |word: &OrderedClaim<'_, '_>, than: Option<&OrderedClaim<'_, '_>>| {
             than.is_none_or(|than| word.moment() > than.moment())
@@ -46,7 +47,7 @@ impl<'s, 'c, 'a> LastWords<'s, 'c, 'a> {
         words
     }
 
-    /// The newest claim of another moment than that of `claim`, if it is newer.
+    /// The newest claim with a different timestamp from `claim`, if it is newer than `claim`.
     fn newer_than(&self, claim: &OrderedClaim<'_, '_>) -> Option<&'s OrderedClaim<'c, 'a>> {
         let other = [self.last, self.before]
             .into_iter()
@@ -56,9 +57,10 @@ impl<'s, 'c, 'a> LastWords<'s, 'c, 'a> {
     }
 }
 
-/// For each of these claims, which stand newest first, the one that replaces it, if one does.
+/// For each claim, finds the newer claim that replaces it, if any. `claims` must be sorted newest
+/// first.
 ///
-/// Cost: O(n log n) in authors named.
+/// Cost: O(n log n) in the number of (claim, author) pairs.
 pub(super) fn replacements(
     claims: &[OrderedClaim<'_, '_>],
     cardinality: Cardinality,
@@ -74,7 +76,7 @@ pub(super) fn replacements(
         .collect()
 }
 
-/// Whether each claim is by somebody else. It may say no where two keys begin alike.
+/// Whether no author has two claims. May wrongly return false if two keys share a prefix.
 fn all_differ(claims: &[OrderedClaim<'_, '_>]) -> bool {
     let authors = claims.iter().flat_map(|claim| claim.claim.authors);
     let beginning =
@@ -84,11 +86,11 @@ fn all_differ(claims: &[OrderedClaim<'_, '_>]) -> bool {
     beginnings.array_windows().all(|[one, next]| one != next)
 }
 
-/// What each author said last: of anything, and of each value.
+/// Each author's newest statements, overall and per value.
 struct LastWordsByAuthor<'s, 'c, 'a> {
-    /// By author; empty where a predicate has many values.
+    /// The newest statements overall, sorted by author. Empty with cardinality `many`.
     of_anything: Vec<(&'a ArchivedAgentId, LastWords<'s, 'c, 'a>)>,
-    /// By the rank of a claim and the place of the author in it.
+    /// The newest statements of a claim's value, keyed by its rank and the author's index in it.
     of_the_same: Vec<((usize, usize), LastWords<'s, 'c, 'a>)>,
 }
 
@@ -136,7 +138,7 @@ impl<'s, 'c, 'a> LastWordsByAuthor<'s, 'c, 'a> {
         }
     }
 
-    /// The newest of the claims by which all authors of `claim` have moved on.
+    /// The newest claim that replaces `claim`; `None` unless each of its authors has replaced it.
     fn replacement(&self, rank: usize, claim: &OrderedClaim<'_, '_>) -> Option<RecordId> {
         let mut newest: Option<&OrderedClaim<'_, '_>> = None;
         for (place, author) in claim.claim.authors.iter().enumerate() {
@@ -164,7 +166,7 @@ impl<'s, 'c, 'a> LastWordsByAuthor<'s, 'c, 'a> {
     }
 }
 
-/// Whether a claim says that its value holds, and not that it holds no longer.
+/// Whether a claim asserts its value, as opposed to deprecating or rejecting it.
 pub(super) fn is_active(claim: &OrderedClaim<'_, '_>) -> bool {
     match claim.claim.lifecycle {
         Lifecycle::Proposed | Lifecycle::UnderReview | Lifecycle::Approved => true,
@@ -172,24 +174,24 @@ pub(super) fn is_active(claim: &OrderedClaim<'_, '_>) -> bool {
     }
 }
 
-/// A candidate with what the lens compares.
+/// A candidate with its score under the lens.
 pub(super) type WeighedClaim<'s, 'c, 'a> = (Millionths, &'s OrderedClaim<'c, 'a>);
 
-/// What parts the claims beside a winner from its rivals.
+/// The settings that decide whether a claim holds along with the winner or opposes it.
 pub(super) type PartingRules = (Cardinality, LensVersion);
 
-/// The winner of a lens, with the others best first.
+/// A lens's winner, with the other candidates sorted best first.
 pub(super) struct WeighedClaims<'s, 'c, 'a> {
     pub winner: WeighedClaim<'s, 'c, 'a>,
-    /// Of each other value that stands beside the winner's, the best claim.
+    /// The best claim of each other value that holds along with the winner.
     beside: Vec<WeighedClaim<'s, 'c, 'a>>,
     rivals: Vec<WeighedClaim<'s, 'c, 'a>>,
-    /// The place of the first rival that opposes the winner.
+    /// Index of the first rival that opposes the winner.
     opponent: Option<usize>,
 }
 
 impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
-    /// Parts these candidates, which stand best first; none if there is none.
+    /// Splits candidates into the winner, the claims that also hold, and rivals; `None` if empty.
     pub(super) fn new(
         best_first: Vec<WeighedClaim<'s, 'c, 'a>>,
         (cardinality, version): PartingRules,
@@ -227,7 +229,7 @@ impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
         })
     }
 
-    /// The decision; `reason` says why the winner stands before a rival.
+    /// Builds the result. `reason` explains why the winner beats a given rival.
     pub(super) fn decision(
         self,
         decay: WeightDecay,
@@ -242,7 +244,8 @@ impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
             runners_up: self.rivals.iter().map(ranked).collect(),
             reason: match self.rivals.first().map(&reason) {
                 None => DecidingReason::OnlyCandidate,
-                // A lot between claims that agree decides nothing.
+                // A tie-break by id between agreeing claims explains nothing, so use the first
+                // opponent.
                 Some(DecidingReason::TieSmallerId) => {
                     let opponent = self.opponent.and_then(|place| self.rivals.get(place));
                     opponent.map_or(DecidingReason::Unanimous, reason)
@@ -253,7 +256,7 @@ impl<'s, 'c, 'a> WeighedClaims<'s, 'c, 'a> {
     }
 }
 
-/// Whether a claim states another value than the winner's and does not contradict it.
+/// Whether `other` states a different value from the winner without contradicting it.
 fn is_beside(
     winner: &OrderedClaim<'_, '_>,
     other: &OrderedClaim<'_, '_>,

@@ -10,12 +10,12 @@ use crate::learning::AuthorRecord;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What a resolution comes to, value by value. Numbers of claims are those of the resolution.
+/// A resolution summarised by value. Claims have the same indices as in the resolution.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ValueSummary {
-    /// How the candidates differ; none if they state the very same.
+    /// How the candidates' values differ; `None` if they are all equal.
     pub kind: Option<ConflictKind>,
-    /// The unit of the numbers that name none: that of the predicate. May be empty.
+    /// The predicate's unit, which applies to numbers that state none. May be empty.
     pub unit: String,
     /// From version 6 on, the units that decisions without one take from the other claims.
     pub implied_units: BTreeMap<RecordId, String>,
@@ -25,9 +25,9 @@ pub struct ValueSummary {
     pub has_unlike_units: bool,
     /// The curators' decision, under `evidence` and `skeptic`.
     pub decision: Option<CuratorDecision>,
-    /// For each claim, the number of its exact value; none if it is no candidate.
+    /// For each claim, the index of its exact value; `None` if it is not a candidate.
     pub variants: Vec<Option<usize>>,
-    /// Of a lens that picked a winner.
+    /// The support for the winner; `None` unless the lens picked one.
     pub support: Option<WinnerSupport>,
 }
 
@@ -36,76 +36,77 @@ pub struct ValueSummary {
 pub struct WinnerSupport {
     /// A row for each value, best first; the first is the winner's.
     pub rows: Vec<ValueRow>,
-    /// For each claim, the row of its value; none if it is no candidate.
+    /// For each claim, the row of its value; `None` if it is not a candidate.
     pub row_of: Vec<Option<usize>>,
-    /// How many voices speak.
+    /// Total number of voices on the question.
     pub voices: usize,
-    /// What the confidence of the answer is.
+    /// How to interpret the answer's confidence.
     pub confidence_kind: ConfidenceKind,
-    /// How many opposing values the lens finds as good as the winner's. Their rows come first.
+    /// Number of opposing values that tie with the winner. They come first among the opposing rows.
     pub tied: usize,
     /// The curators' rule, if the answer rests on it.
     pub rule: Option<AppliedRule>,
-    /// Of a weighted median.
+    /// The spread of the claimed numbers, if the winner is a weighted median.
     pub spread: Option<NumberSpread>,
-    /// For each claim, the learned record of its most reliable author; empty if nothing is learned.
+    /// For each claim, the track record of its most reliable author; empty without a learned model.
     pub records: Vec<Option<AuthorRecord>>,
 }
 
 impl WinnerSupport {
-    /// Whether the lens finds an opposing value as good as the winner's.
+    /// Whether an opposing value ties with the winner.
     pub fn is_tie(&self) -> bool {
         self.tied > 0
     }
 
-    /// The row of a claim's value; none if the claim is no candidate.
+    /// The row of a claim's value; `None` if the claim is not a candidate.
     pub fn row(&self, claim: usize) -> Option<usize> {
         *self.row_of.get(claim)?
     }
 
-    /// Whether the value of a row holds, or is as good as the winner's.
+    /// Whether a row's value holds or ties with the winner.
     pub fn leads(&self, row: usize) -> bool {
         row < self.rows.partition_point(|it| it.stands) + self.tied
     }
 }
 
-/// A rule that has joined values or, as the [reason](super::DecidingReason) says, chosen one.
+/// A curator's rule that affected an answer, by merging synonyms or by choosing the winner (see the
+/// [reason](super::DecidingReason)).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AppliedRule {
     /// The rule.
     pub known: Arc<KnownRule>,
-    /// Whether values agree only as its synonyms.
+    /// Whether some values agree only because this rule lists them as synonyms.
     pub joins_synonyms: bool,
 }
 
 /// One value, in all its spellings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ValueRow {
-    /// Its best claim.
+    /// Index of the value's best claim.
     pub claim: usize,
     /// The best claim of each other spelling or near number.
     pub variants: Vec<usize>,
-    /// Whether it is the winner's value or stands beside it.
+    /// Whether the value wins, or holds along with the winner.
     pub stands: bool,
-    /// How many voices state it.
+    /// Number of voices that state the value.
     pub voices: usize,
-    /// Under `evidence`, if the deciding tier states it.
+    /// The value's weight. Set only under `evidence`, and if the deciding tier states the value.
     pub weight: Option<ValueWeight>,
 }
 
-/// What the voices of a value weigh.
+/// The combined weight of a value's voices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ValueWeight {
     /// The sum of confidence times reliability.
     pub weight: Millionths,
-    /// Its part of the weight of all voices; none without any weight.
+    /// The value's share of the weight of all voices; `None` if the total is 0.
     pub share: Option<Millionths>,
 }
 
-/// What the confidence of an answer is.
+/// The meaning of an answer's confidence figure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfidenceKind {
-    /// The winner's part of all support.
+    /// The winner's share of the total support.
     Share,
     /// The chance that the winner is right, calibrated by gold standards.
     Probability,
@@ -116,7 +117,7 @@ pub enum ConfidenceKind {
 }
 
 impl ConfidenceKind {
-    /// The word that stands for it in answers.
+    /// The kind's name in answers.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Share => "share",
@@ -130,18 +131,18 @@ impl ConfidenceKind {
 /// The decision of curators on a question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CuratorDecision {
-    /// The claim or the gold standard; of several the newest.
+    /// The id of the newest deciding claim or gold standard.
     pub id: RecordId,
-    /// Whether it is a gold standard.
+    /// True if the decision is a gold standard instead of a claim.
     pub is_gold: bool,
-    /// Who signed it.
+    /// The agents that signed the decision.
     pub curators: Vec<AgentId>,
-    /// Whether a claim that disagrees was accepted after it.
+    /// Whether a disagreeing claim was accepted after the decision.
     pub is_challenged: bool,
 }
 
-/// The rows of a decision among `claims` claims, and the row of each claim. `voices` and `weights`
-/// are by group.
+/// Builds one row per value, and maps each of the `claims` claims to its row. `voices` and
+/// `weights` are indexed by group.
 pub(super) fn rows(
     decision: &WinningClaim,
     (candidates, claims): (&[OrderedClaim<'_, '_>], usize),

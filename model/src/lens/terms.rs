@@ -1,6 +1,6 @@
 //! The terms under which claims are resolved.
 //!
-//! Plain values. Nothing here parses the words of a request.
+//! These are plain values; nothing here parses a request.
 
 use super::RequestedComparison;
 use crate::record::SourceClass;
@@ -9,10 +9,10 @@ use crate::time::{Duration, Stamp, ValidTime};
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 const YEAR_MS: u64 = 365 * DAY_MS;
 
-/// Under which terms claims are resolved.
+/// The query parameters that affect how claims are resolved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LensTerms {
-    /// A claim accepted later is not seen at all: neither candidate nor excluded.
+    /// Claims accepted after this stamp are ignored, and not even listed as excluded.
     pub as_of: Stamp,
     /// If given, claims that do not hold at that moment are excluded.
     pub valid_at: Option<ValidTime>,
@@ -20,14 +20,14 @@ pub struct LensTerms {
     pub half_life: HalfLife,
     /// Whether `deprecated` and `rejected` claims are candidates too.
     pub include_inactive: bool,
-    /// How values are compared, where that is not left to the predicate.
+    /// The query's overrides of how the predicate's values are compared.
     pub comparison: RequestedComparison,
-    /// Whether an answer before version 6 tells of lists and citations too.
+    /// Whether to include lists and citations in answers even before lens version 6.
     pub statements: bool,
 }
 
 impl LensTerms {
-    /// The terms of somebody who only says when: any validity, no decay, no inactive claims.
+    /// The default terms as of a stamp: any validity, no decay and no inactive claims.
     pub fn at(as_of: Stamp) -> Self {
         Self {
             as_of,
@@ -43,17 +43,17 @@ impl LensTerms {
 /// How fast weights decay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HalfLife {
-    /// They do not.
+    /// Weights do not decay.
     Off,
-    /// By class: 10, 5, 2 and 1 years, 180 days, 30 days, from regulatory to anecdotal. A year has
-    /// 365 days.
+    /// A half life per tier, from regulatory to anecdotal: 10, 5, 2 and 1 years, 180 days, 30 days.
+    /// A year has 365 days.
     Class,
-    /// The same for all.
+    /// One half life for all tiers.
     Every(Duration),
 }
 
 impl HalfLife {
-    /// After what time a claim of `class` weighs half as much; `None` if it does not decay.
+    /// The half life of a claim in tier `class`; `None` if it does not decay.
     pub fn of(self, class: SourceClass) -> Option<Duration> {
         match self {
             Self::Off => None,

@@ -1,7 +1,7 @@
 //! Turns candidates into testimonies: what each voice states of each value.
 //!
-//! `evidence` weighs them, and learning estimates reliabilities from them. Of authors who repeat
-//! one source, one speaks for the voice.
+//! `evidence` weighs them, and learning estimates reliabilities from them. If several authors
+//! repeat one source, one of them represents the voice.
 
 use super::decay::WeightDecay;
 use super::voices::HeldClaim;
@@ -15,21 +15,22 @@ pub(super) struct HeardQuestion<'s, 'c, 'a> {
     pub question: ObservedQuestion<'a>,
     /// For each testimony, its claim.
     pub claims: Vec<HeldClaim<'s, 'c, 'a>>,
-    /// For each group of values, its place in the question, if a testimony states it.
+    /// For each group of values, its index in `question.values`; `None` if no testimony states it.
     pub places: Vec<Option<usize>>,
 }
 
-/// Who speaks for authors who repeat one source. Among equals, and before version 6, it is the one
-/// whose claim was accepted first.
+/// Which author represents a voice that several share. In a tie, and before version 6, it is the
+/// one whose claim was accepted first.
 #[derive(Clone, Copy)]
 pub(super) enum VoiceSpeaker {
-    /// The one who weighs most, so that no agreement weakens the voice.
+    /// The author with the most weight, so that an agreeing author never weakens the voice.
     Heaviest,
-    /// The one who signed the source, so that nobody earns its record by citing it.
+    /// The author that signed the source, so that nobody gains its track record by citing it.
     Source,
 }
 
-/// Hears what is held of `groups` groups of values. The values stand in the order of their groups.
+/// Builds one testimony per voice and value. `groups` is the number of value groups, and the
+/// resulting values are in group order.
 pub(super) fn hear<'s, 'c, 'a>(
     mut claims: Vec<HeldClaim<'s, 'c, 'a>>,
     groups: usize,
@@ -88,7 +89,7 @@ pub(super) fn hear<'s, 'c, 'a>(
     }
 }
 
-/// What an author testifies by a claim. The value is its group.
+/// Builds an author's testimony from a claim, with the claim's group index as the value.
 pub(super) fn testimony(
     held: &HeldClaim<'_, '_, '_>,
     decay: WeightDecay,

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 
 /// The trust in an agent about whom nothing is known, in millionths.
 pub const TRUST_AT_START: Millionths = 500_000;
-/// The most that trust lies above or below where it began.
+/// Maximum distance of trust from its initial value, in millionths.
 const DISTANCE_MAX: i64 = 500_000;
 const GAIN: i64 = 50_000;
 const LOSS: i64 = 100_000;
@@ -23,22 +23,22 @@ const HALF_LIFE_MS: u64 = 30 * 24 * 60 * 60 * 1000;
 /// A stored outcome as trust sees it: borrowed from the archive, nothing decoded.
 #[derive(Clone, Copy, Debug)]
 pub struct StoredOutcome<'a> {
-    /// Its name.
+    /// The id of the outcome.
     pub id: RecordId,
-    /// When a node accepted it.
+    /// When a node accepted the outcome.
     pub received_at: Stamp,
-    /// Who judges.
+    /// The agents that signed the outcome.
     pub signers: &'a [rkyv::Archived<AgentId>],
-    /// Whose claim it is about.
+    /// The agent whose claim was judged.
     pub agent: AgentId,
     /// The gold standard.
     pub gold: RecordId,
-    /// Whether the claim says what the gold standard says.
+    /// Whether the claim agrees with the gold standard.
     pub correct: bool,
 }
 
 impl<'a> StoredOutcome<'a> {
-    /// The view of a stored outcome whose name is `id` and which a node accepted at `received_at`.
+    /// Creates the view of the stored outcome `id`, which a node accepted at `received_at`.
     pub fn of(id: RecordId, received_at: Stamp, archived: &'a ArchivedStoredBody<Outcome>) -> Self {
         let outcome = &archived.body;
         Self {
@@ -52,12 +52,12 @@ impl<'a> StoredOutcome<'a> {
     }
 }
 
-/// What was found of the claims of one agent: each gold standard once, by its first outcome. The
-/// same in whatever order outcomes are taken, and however often each.
+/// One agent's results against gold standards, keeping the first outcome for each. The order of
+/// insertion and duplicates have no effect.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AgentFindings(BTreeMap<RecordId, GoldFinding>);
 
-/// Ordered by time, then by name.
+/// The result of one outcome. Ordered by stamp, then by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct GoldFinding {
     received_at: Stamp,
@@ -66,7 +66,7 @@ struct GoldFinding {
 }
 
 impl AgentFindings {
-    /// Takes an outcome, without checking its signer or the agent that it is about. Cost: O(log n).
+    /// Adds an outcome, without checking its signer or the agent that it is about. Cost: O(log n).
     pub fn take(&mut self, outcome: &StoredOutcome<'_>) {
         let StoredOutcome {
             received_at,
@@ -85,7 +85,7 @@ impl AgentFindings {
         );
     }
 
-    /// Takes all of others.
+    /// Merges `others` into these results.
     pub fn join(&mut self, others: Self) {
         if self.0.is_empty() {
             *self = others;
@@ -104,26 +104,26 @@ impl AgentFindings {
             .or_insert(finding);
     }
 
-    /// Those that a node accepted up to this time.
+    /// The results whose outcomes were accepted at or before `time`.
     #[must_use]
     pub fn until(&self, time: Stamp) -> Self {
         let timely = self.0.iter().filter(|(_, found)| found.received_at <= time);
         Self(timely.map(|(gold, found)| (*gold, *found)).collect())
     }
 
-    /// By how many gold standards the agent was measured.
+    /// Number of gold standards that have scored this agent.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Whether by none.
+    /// True if no gold standard has scored this agent.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The trust in the agent as of a time, in millionths; nothing if no outcome had come by then.
-    /// Rounded to the nearest millionth, halves away from one half, at each outcome and at the end.
-    /// Cost: O(n log n).
+    /// The agent's trust at `as_of`, in millionths; `None` if it had no outcome by then. Rounds to
+    /// the nearest millionth, with ties away from 0.5, at each outcome and at the end. Cost: O(n
+    /// log n).
     pub fn trust(&self, as_of: Stamp) -> Option<Millionths> {
         let mut history: Vec<_> = self
             .0
@@ -135,10 +135,9 @@ impl AgentFindings {
     }
 }
 
-/// The trust in every agent of whom an outcome counts, in millionths, as of a time: as
-/// [`AgentFindings::trust`].
+/// Computes [`AgentFindings::trust`] at `as_of` for every agent that has a valid outcome.
 ///
-/// `outcomes` in any order; those that no curator signed, or that came later, do not count.
+/// `outcomes` may be in any order. One is ignored if no curator signed it or it is after `as_of`.
 pub fn trust<'a>(
     outcomes: impl IntoIterator<Item = StoredOutcome<'a>>,
     standing: &AuthorStanding,
@@ -157,7 +156,7 @@ pub fn trust<'a>(
         .collect()
 }
 
-/// The trust in one agent after its outcomes, first to last.
+/// Computes one agent's trust at `as_of` from its outcomes, oldest first.
 fn after(history: &[&GoldFinding], as_of: Stamp) -> Millionths {
     let mut distance = 0;
     let mut since = Stamp::ZERO;
@@ -170,7 +169,7 @@ fn after(history: &[&GoldFinding], as_of: Stamp) -> Millionths {
     TRUST_AT_START.saturating_add_signed(nearer(distance, since, as_of))
 }
 
-/// What is left of the distance from the start some time later.
+/// Decays a distance from the initial trust over the time from `since` to `now`.
 fn nearer(distance: i64, since: Stamp, now: Stamp) -> i64 {
     let Some(half_life) = Duration::from_ms(HALF_LIFE_MS) else {
         return distance;

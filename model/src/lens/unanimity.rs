@@ -1,12 +1,13 @@
-//! Most questions of a merged table have no dispute. What holds there needs no weighing.
+//! A fast path for undisputed questions, which are the majority in a merged table.
 
 use super::{Lens, LensContext, LensTerms, StoredClaim};
 use crate::record::Lifecycle;
 
-/// One of the claims, if all state the very same single value and nothing takes one of them out.
-/// Then that value holds under the lens, in this unit and period, without a tie or a conflict.
+/// Returns one of the claims if all state exactly the same single value and none is excluded. That
+/// value then wins under the lens, with this unit and period, and without a tie or conflict.
 ///
-/// `None` says nothing: resolve the claims. Cost: O(n), without allocation.
+/// On `None` the fast path does not apply, and the caller must resolve the claims. Cost: O(n),
+/// without allocation.
 pub fn unanimous_claim<'c, 'a>(
     lens: Lens,
     claims: &'c [StoredClaim<'a>],
@@ -30,8 +31,8 @@ pub fn unanimous_claim<'c, 'a>(
     (has_winner && is_undecided && is_valid && is_unanimous).then_some(first)
 }
 
-/// Whether no other record and no ruling takes one of the claims out. Their lifecycle, their
-/// validity and their author's later claims still may.
+/// Whether no other record or ruling can exclude any of the claims. Their lifecycle, their validity
+/// and their authors' later claims still can.
 pub(crate) fn are_unjudged(claims: &[StoredClaim<'_>], context: &LensContext) -> bool {
     context.retractions.is_empty()
         && context.superseded_epochs.is_empty()

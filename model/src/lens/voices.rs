@@ -1,9 +1,9 @@
 //! Groups claims into voices: one for each author, and one for all authors who repeat one source.
 //!
-//! An author stands by its last word: the values of its newest statement, each by its newest claim;
-//! where a predicate has many values, by all that it ever stated. A claim of several authors counts
-//! for each of them. Authors whose claims rest on one and the same source, and who state the same,
-//! share a voice: they repeat what the source says. Nothing here weighs a claim.
+//! An author counts for the values of its newest statement or, with cardinality `many`, for all
+//! values that it ever stated, each through its newest claim. A claim with several authors counts
+//! for each of them. Authors who cite the same source and state the same values share a voice,
+//! because they only repeat that source. Nothing here weighs a claim.
 
 use super::context::SourceIdentity;
 use super::order::OrderedClaim;
@@ -11,34 +11,34 @@ use super::{Cardinality, LensContext};
 use crate::id::{AgentId, ArchivedAgentId};
 use std::ops::Range;
 
-/// An author and a claim by which it counts.
+/// An author, paired with one of its claims that currently count.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct HeldClaim<'s, 'c, 'a> {
     /// The author.
     pub author: &'a ArchivedAgentId,
-    /// Where the claim stands among the candidates.
+    /// The claim's index among the candidates.
     pub rank: usize,
     /// The claim.
     pub candidate: &'s OrderedClaim<'c, 'a>,
-    /// The number of the voice that says so.
+    /// The number of the author's voice.
     pub voice: usize,
 }
 
 impl HeldClaim<'_, '_, '_> {
-    /// The number of its value.
+    /// The index of the claim's group of values.
     pub(super) fn value(&self) -> usize {
         self.candidate.group
     }
 }
 
-/// How many voices speak: in all, and at each of some places, such as values.
+/// Counts of distinct voices, in total and per slot, such as per value.
 pub(super) struct VoiceCounts {
     pub all: usize,
     pub by_place: Vec<usize>,
 }
 
 impl VoiceCounts {
-    /// Counts each voice once at the place of each of its claims.
+    /// Counts each voice once in every slot to which `place_of` assigns one of its claims.
     pub(super) fn of(
         held: &[HeldClaim<'_, '_, '_>],
         places: usize,
@@ -63,17 +63,18 @@ impl VoiceCounts {
     }
 }
 
-/// What an author says who names one source for all of it.
+/// The values of an author whose current claims all cite the same source.
 struct RepeatedSource {
     source: SourceIdentity,
     values: Vec<usize>,
-    /// Where that stands in the list of what is held.
+    /// The index range of this author's entries among the held claims.
     held: Range<usize>,
 }
 
-/// What each author of the candidates (newest first) stands by: of each value the newest claim.
+/// Finds each author's newest claim of each of its current values, and assigns voices. The
+/// candidates must be sorted newest first.
 ///
-/// Cost: O(n log n) in authors named.
+/// Cost: O(n log n) in the number of (claim, author) pairs.
 pub(super) fn held<'s, 'c, 'a>(
     candidates: &'s [OrderedClaim<'c, 'a>],
     context: &LensContext,
@@ -81,7 +82,7 @@ pub(super) fn held<'s, 'c, 'a>(
     held_among(candidates, |_| true, context)
 }
 
-/// The same as if there were only the `chosen` candidates; they keep their ranks.
+/// Like `held`, but considers only the `chosen` candidates. They keep their original ranks.
 pub(super) fn held_among<'s, 'c, 'a>(
     candidates: &'s [OrderedClaim<'c, 'a>],
     chosen: impl Fn(&OrderedClaim<'_, '_>) -> bool,
@@ -131,7 +132,8 @@ pub(super) fn held_among<'s, 'c, 'a>(
     held
 }
 
-/// What an author stands by, of its claims, which stand newest first: in the order of values.
+/// Selects one author's current claims, one per value and sorted by value. `said` must be sorted
+/// newest first.
 fn last_words<'s, 'c, 'a>(
     said: &[HeldClaim<'s, 'c, 'a>],
     cardinality: Cardinality,
@@ -158,7 +160,7 @@ fn only_source(words: &[HeldClaim<'_, '_, '_>], context: &LensContext) -> Option
     sources.all(|source| source == Some(first)).then_some(first)
 }
 
-/// Gives those who say the same by the same source the voice of the first of them.
+/// Merges the voices of authors who state the same values from the same source.
 fn share_voices(held: &mut [HeldClaim<'_, '_, '_>], mut repeated: Vec<RepeatedSource>) {
     repeated.sort_by(|a, b| (a.source, &a.values).cmp(&(b.source, &b.values)));
     let same =
@@ -177,7 +179,7 @@ fn share_voices(held: &mut [HeldClaim<'_, '_, '_>], mut repeated: Vec<RepeatedSo
     }
 }
 
-/// These authors, ascending and each once.
+/// Sorts and deduplicates authors.
 pub(super) fn distinct<'a>(authors: impl IntoIterator<Item = &'a ArchivedAgentId>) -> Vec<AgentId> {
     let mut authors: Vec<_> = authors.into_iter().map(AgentId::from).collect();
     authors.sort_unstable();

@@ -6,14 +6,14 @@ use rkyv::{Archive, Deserialize, Serialize};
 
 /// A statement that two subjects name one thing. Well-formed, not signed.
 ///
-/// It lives in the global home, since it concerns the homes of both. Whether it counts is for
-/// readers to decide.
+/// It is stored in the global partition, because it affects the partitions of both subjects.
+/// Whether it counts is decided at read time.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[rkyv(derive(Debug))]
 pub struct Alias {
-    /// Who states it.
+    /// The agents that sign the alias.
     pub authors: Authors,
-    /// When they do.
+    /// When the authors made the alias.
     pub timestamp: Timestamp,
     /// The two subjects: `from` is another name of `to`.
     pub pair: SubjectPair,

@@ -8,7 +8,7 @@ use crate::time::Timestamp;
 use rkyv::{Archive, Deserialize, Serialize};
 
 word_enum! {
-    /// What kind of source a claim rests on. Its number is its tier: 0 weighs most.
+    /// A claim's tier: the kind of source that it rests on. Tier 0 is the strongest.
     SourceClass {
         /// An authority whose word settles the matter.
         Regulatory = 0, "regulatory";
@@ -18,30 +18,30 @@ word_enum! {
         Observational = 2, "observational";
         /// The judgement of somebody who knows the field.
         Expert = 3, "expert";
-        /// Many hands.
+        /// Maintained by many contributors.
         Community = 4, "community";
-        /// Somebody said so.
+        /// An individual's unverified report.
         Anecdotal = 5, "anecdotal";
     }
 }
 
 word_enum! {
-    /// Where a claim stands in its life.
+    /// The review state of a claim.
     Lifecycle {
-        /// Put forward.
+        /// The claim has not been reviewed.
         Proposed = 0, "proposed";
-        /// Being looked at.
+        /// The claim is being reviewed.
         UnderReview = 1, "under_review";
-        /// Accepted.
+        /// The claim was approved.
         Approved = 2, "approved";
-        /// No longer to be used.
+        /// The value should no longer be used.
         Deprecated = 3, "deprecated";
-        /// Found wanting.
+        /// The value was found to be wrong.
         Rejected = 4, "rejected";
     }
 }
 
-/// What a claim says of its subject and predicate.
+/// The value of a claim.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[rkyv(derive(Debug))]
 pub enum Object {
@@ -57,38 +57,38 @@ pub enum Object {
 
 /// A claim: what its authors hold true of a subject. Well-formed, not signed.
 ///
-/// Fields keep the format of every release: new ones are only ever added by a new stored kind.
+/// The archived layout is the same in every release. Adding a field requires a new stored kind.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[rkyv(derive(Debug))]
 pub struct Assertion {
-    /// Who claims it.
+    /// The agents that sign the claim.
     pub authors: Authors,
-    /// When they claim it.
+    /// When the authors made the claim.
     pub timestamp: Timestamp,
-    /// What it is about.
+    /// The entity that the claim is about.
     pub subject: Subject,
-    /// Which property.
+    /// The attribute of the subject.
     pub predicate: Predicate,
-    /// What they say it is.
+    /// The claimed value.
     pub object: Object,
-    /// How sure they are.
+    /// The authors' confidence in the value.
     pub confidence: Confidence,
-    /// What it rests on.
+    /// The tier that the claim declares for itself.
     pub source_class: SourceClass,
-    /// Where it stands in its life.
+    /// The claim's review state.
     pub lifecycle: Lifecycle,
-    /// The `source` record it rests on.
+    /// The `source` record that the claim cites.
     pub source_hash: Option<RecordId>,
-    /// The claim it follows.
+    /// The earlier claim that this one follows, and may supersede.
     pub parent_hash: Option<RecordId>,
-    /// The `epoch` record it belongs to.
+    /// The `epoch` record that the claim belongs to.
     pub epoch: Option<RecordId>,
-    /// The image it is about.
+    /// The perceptual hash of an image that the claim is about.
     pub visual_hash: Option<VisualHash>,
-    /// Its embedding.
+    /// The claim's embedding; empty if it has none.
     pub vector: Vector,
-    /// When it holds.
+    /// The period in which the claim is valid.
     pub validity: Validity,
-    /// Whatever else.
+    /// Free-form key-value metadata.
     pub meta: Meta,
 }

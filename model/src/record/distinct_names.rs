@@ -1,4 +1,4 @@
-//! A curator's statement that two names are not those of one thing: a refused alias.
+//! A curator's statement that two names refer to different things: a rejected alias.
 //!
 //! It changes no answer. It keeps the two from being proposed as aliases again.
 
@@ -7,24 +7,24 @@ use super::name_pair::NamePairFields;
 use super::{OpaqueBody, OpaqueKind, OpaqueTopic};
 use crate::time::Timestamp;
 
-/// Two names that differ, in either order. Not signed.
+/// A statement that two names, in either order, refer to different things. Not signed.
 ///
-/// It counts as their alias would: if a curator of both signed it, until it is retracted.
+/// Like an alias, it counts if a curator of both names signed it, until it is retracted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DistinctNames<Name> {
-    /// Who states it.
+    /// The agents that sign the statement.
     pub authors: Authors,
-    /// When they do.
+    /// When the authors made the statement.
     pub timestamp: Timestamp,
     /// One name.
     pub from: Name,
-    /// Another.
+    /// The other name.
     pub to: Name,
 }
 
 /// Two subjects that name different things.
 pub type DistinctSubjects = DistinctNames<Subject>;
-/// Two predicates that name different properties.
+/// Two predicates that have different meanings.
 pub type DistinctPredicates = DistinctNames<Predicate>;
 
 impl OpaqueKind for DistinctSubjects {
@@ -52,7 +52,7 @@ impl OpaqueKind for DistinctSubjects {
         })
     }
 
-    /// A topic has one subject at most, so access keys look at the record itself.
+    /// An empty topic. A topic cannot hold two subjects, so access checks read the record itself.
     fn topic(self) -> OpaqueTopic {
         OpaqueTopic {
             subject: None,
@@ -86,7 +86,7 @@ impl OpaqueKind for DistinctPredicates {
         })
     }
 
-    /// Neither predicate, as for their alias.
+    /// An empty topic: like a predicate alias, the record is indexed under neither predicate.
     fn topic(self) -> OpaqueTopic {
         OpaqueTopic {
             subject: None,

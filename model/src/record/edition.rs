@@ -1,7 +1,7 @@
 //! A source's statement that it still stands by its earlier claims, at a new date.
 //!
-//! It is stored and sent as an [`OpaqueBody`] of the global home. [`crate::editions`] has its
-//! effect.
+//! It is stored and sent as an [`OpaqueBody`] in the global partition. [`crate::editions`]
+//! implements its effect.
 
 use super::field::{Authors, Predicate, Subject};
 use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
@@ -15,25 +15,26 @@ use std::collections::BTreeSet;
 /// An edition of a source's table. Not signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Edition {
-    /// Who publishes it. It confirms the claims that one of them signed alone.
+    /// The publishers. The edition confirms claims that one of them signed alone.
     pub authors: Authors,
-    /// When they signed it.
+    /// When the authors signed the edition.
     pub timestamp: Timestamp,
     /// The date that the confirmed claims get.
     pub date: Timestamp,
-    /// The source that they rest on from then on, if that is another one.
+    /// The new source of the confirmed claims; `None` keeps their own.
     pub source_hash: Option<RecordId>,
-    /// What its subjects begin with, up to one of [`Edition::SEPARATORS`]; none for all.
+    /// The subject prefix covered, ending in one of [`Edition::SEPARATORS`]; `None` for all
+    /// subjects.
     pub prefix: Option<Subject>,
-    /// Its predicates: at least one.
+    /// The predicates covered; at least one.
     pub predicates: BTreeSet<Predicate>,
-    /// The names of its periods: at least one. The empty one stands for claims that name none.
+    /// The period names covered; at least one. The empty name covers claims without a named period.
     pub periods: BTreeSet<String>,
-    /// The cells in that extent that it lacks: at most [`Edition::EXCEPTIONS_MAX`].
+    /// The covered cells that the edition does not confirm; at most [`Edition::EXCEPTIONS_MAX`].
     pub except: BTreeSet<CellKey>,
 }
 
-/// What one author says on a question for one named period, or for none.
+/// A cell of an author's table: a subject, a predicate and an optional period name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ClaimCell<'a> {
     /// The subject, as it is signed.
@@ -44,12 +45,12 @@ pub struct ClaimCell<'a> {
     pub period: &'a str,
 }
 
-/// The first 8 bytes of the BLAKE3 of a cell's three texts, with a zero byte between them.
+/// A cell's hash: the first 8 bytes of the BLAKE3 of its three texts, joined by zero bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CellKey(pub [u8; 8]);
 
 impl ClaimCell<'_> {
-    /// What stands for it in an edition.
+    /// The hash by which an edition lists this cell as an exception.
     pub fn key(self) -> CellKey {
         let texts = [self.subject, self.predicate, self.period].join("\0");
         let mut key = [0; 8];
@@ -70,25 +71,25 @@ impl CellKey {
 }
 
 impl Edition {
-    /// The most cells that an edition excepts.
+    /// Maximum number of cells in `except`.
     pub const EXCEPTIONS_MAX: usize = 4096;
-    /// What a prefix ends with.
+    /// The characters with which an edition's prefix may end.
     pub const SEPARATORS: [char; 3] = ['/', ':', '#'];
 
-    /// Whether a question is in its extent.
+    /// Whether the edition's prefix and predicates cover this question.
     pub fn has_question(&self, subject: &str, predicate: &str) -> bool {
         subject.starts_with(self.prefix.as_ref().map_or("", Subject::as_str))
             && self.predicates.contains(predicate)
     }
 
-    /// Whether it stands by a cell.
+    /// Whether the edition confirms this cell.
     pub fn has_cell(&self, cell: ClaimCell<'_>) -> bool {
         self.has_question(cell.subject, cell.predicate)
             && self.periods.contains(cell.period)
             && (self.except.is_empty() || !self.except.contains(&cell.key()))
     }
 
-    /// Whether it keeps the rules of its fields.
+    /// Whether the edition's fields are within their limits.
     pub fn is_well_formed(&self) -> bool {
         let is_separated = |prefix: &Subject| prefix.as_str().ends_with(Self::SEPARATORS);
         !self.predicates.is_empty()
@@ -165,11 +166,11 @@ impl OpaqueKind for Edition {
                 .and_then(|hex| RecordId::from_hex(&hex)),
             timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
         };
-        // There is one spelling, so bytes that encode back differently are not ours.
+        // Reject non-canonical input, which re-encodes to different bytes.
         (edition.is_well_formed() && edition.canonical() == canonical).then_some(edition)
     }
 
-    /// Its prefix: a key must have all its subjects.
+    /// The topic is the prefix, so an access key must cover all of the edition's subjects.
     fn topic(self) -> OpaqueTopic {
         OpaqueTopic {
             subject: self.prefix,

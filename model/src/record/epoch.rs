@@ -8,13 +8,13 @@ use crate::time::Timestamp;
 use rkyv::{Archive, Deserialize, Serialize};
 
 word_enum! {
-    /// How an epoch follows others. Whichever it is, the others are superseded.
+    /// How an epoch relates to its predecessors. They are superseded in every case.
     Supersession {
-        /// It takes their place.
+        /// The new epoch replaces the earlier ones.
         Replaces = 0, "replaces";
-        /// It says the same more exactly.
+        /// The new epoch is more precise than the earlier ones.
         Refines = 1, "refines";
-        /// It puts right what was wrong in them.
+        /// The new epoch fixes errors in the earlier ones.
         Corrects = 2, "corrects";
     }
 }
@@ -22,17 +22,17 @@ word_enum! {
 /// A named state of knowledge that claims belong to: an edition, a revision of a standard.
 /// Well-formed, not signed.
 ///
-/// A claim names it by its id, in `epoch`. It lives in the global home.
+/// A claim refers to it by id, in `epoch`. It is stored in the global partition.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[rkyv(derive(Debug))]
 pub struct Epoch {
-    /// Who declares it.
+    /// The agents that sign the epoch.
     pub authors: Authors,
-    /// When they do.
+    /// When the authors declared the epoch.
     pub timestamp: Timestamp,
-    /// Its name.
+    /// The epoch's name.
     pub name: Brief,
-    /// Which epochs it supersedes; none for a first one.
+    /// The epochs that this one supersedes, if any.
     pub succession: Option<EpochSuccession>,
 }
 
@@ -45,14 +45,15 @@ pub struct EpochSuccession {
 }
 
 impl EpochSuccession {
-    /// The most epochs that one may supersede.
+    /// Maximum number of epochs that one epoch may supersede.
     pub const COUNT_MAX: usize = 256;
 
-    /// Takes 1 to 256 epochs in ascending order.
+    /// Validates a list of 1 to 256 distinct epoch ids in ascending order.
     ///
     /// # Errors
     ///
-    /// [`RefusalCode::Empty`], [`RefusalCode::TooLarge`], [`RefusalCode::NotSorted`].
+    /// [`RefusalCode::Empty`] or [`RefusalCode::TooLarge`] if there are too few or too many ids,
+    /// and [`RefusalCode::NotSorted`] unless they strictly ascend.
     pub fn new(epochs: Vec<RecordId>, how: Supersession) -> Result<Self, InputRefusal> {
         let refuse = |code| {
             Err(InputRefusal::new(
@@ -69,24 +70,24 @@ impl EpochSuccession {
         }
     }
 
-    /// The epochs, ascending.
+    /// The superseded epochs, in ascending order.
     pub fn epochs(&self) -> &[RecordId] {
         &self.epochs
     }
 
-    /// How they are superseded.
+    /// How the epochs are superseded.
     pub fn how(&self) -> &Supersession {
         &self.how
     }
 }
 
 impl ArchivedEpochSuccession {
-    /// The epochs, ascending, in place.
+    /// The superseded epochs in ascending order, borrowed from the archive.
     pub fn epochs(&self) -> &[rkyv::Archived<RecordId>] {
         &self.epochs
     }
 
-    /// How they are superseded, in place.
+    /// How the epochs are superseded, borrowed from the archive.
     pub fn how(&self) -> &rkyv::Archived<Supersession> {
         &self.how
     }

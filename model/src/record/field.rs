@@ -1,4 +1,4 @@
-//! The parts that bodies are made of, each with its limits.
+//! The validated field types of record bodies.
 
 use crate::id::AgentId;
 use crate::refusal::{InputRefusal, RefusalCode};
@@ -24,12 +24,12 @@ macro_rules! text_field {
             /// The limit in bytes of UTF-8.
             pub const BYTES_MAX: usize = $max;
 
-            /// Takes `text` if it keeps the limits.
+            /// Validates `text` against the type's limits.
             ///
             /// # Errors
             ///
-            /// [`RefusalCode::TooLarge`], and where the type says so [`RefusalCode::Empty`] or
-            /// [`RefusalCode::ControlCharacter`].
+            /// [`RefusalCode::TooLarge`] if the text is too long. Subjects and predicates also fail
+            /// with [`RefusalCode::Empty`] or [`RefusalCode::ControlCharacter`].
             pub fn new(text: impl Into<String>) -> Result<Self, InputRefusal> {
                 let text = text.into();
                 let refuse = |code| Err(InputRefusal::new(code, $field, $expected));
@@ -52,7 +52,7 @@ macro_rules! text_field {
         }
 
         impl $archived {
-            /// The text, in place.
+            /// The text, borrowed from the archive.
             pub fn as_str(&self) -> &str {
                 self.0.as_str()
             }
@@ -79,8 +79,8 @@ macro_rules! text_field {
 }
 
 text_field! {
-    /// What a claim is about: 1 to 1,024 bytes of UTF-8 without control characters. Bytes decide;
-    /// nothing is normalised.
+    /// The entity that a claim is about: 1 to 1,024 bytes of UTF-8 without control characters.
+    /// Compared bytewise, without normalisation.
     Subject,
     ArchivedSubject,
     "subject",
@@ -89,7 +89,7 @@ text_field! {
     false
 }
 text_field! {
-    /// Which property of the subject: 1 to 256 bytes of UTF-8 without control characters.
+    /// An attribute of a subject: 1 to 256 bytes of UTF-8 without control characters.
     Predicate,
     ArchivedPredicate,
     "predicate",
@@ -103,12 +103,11 @@ text_field! {
 }
 
 text_field! {
-    /// A text without a limit of its own, such as a title or a reason: at most 1,024 bytes of
-    /// UTF-8.
+    /// A short text, such as a title or a reason: at most 1,024 bytes of UTF-8.
     Brief, ArchivedBrief, "text", 1024, "at most 1,024 bytes of UTF-8", true
 }
 text_field! {
-    /// What a source says: at most 1 MiB of UTF-8.
+    /// The text of a source: at most 1 MiB of UTF-8.
     Content, ArchivedContent, "content", 1_048_576, "at most 1,048,576 bytes of UTF-8", true
 }
 
@@ -118,7 +117,7 @@ text_field! {
 pub struct FiniteNumber(f64);
 
 impl FiniteNumber {
-    /// Takes a finite number and makes -0 of it 0; `None` for NaN and the infinities.
+    /// Wraps a finite number, normalising -0 to 0; `None` for NaN and the infinities.
     pub fn new(number: f64) -> Option<Self> {
         number
             .is_finite()
@@ -138,7 +137,7 @@ impl std::borrow::Borrow<str> for Predicate {
 }
 
 impl ArchivedFiniteNumber {
-    /// The number, in place.
+    /// The number, read from the archive.
     pub fn get(&self) -> f64 {
         self.0.to_native()
     }
@@ -165,11 +164,11 @@ macro_rules! ranged_field {
         pub struct $name(FiniteNumber);
 
         impl $name {
-            /// Takes a number in range.
+            /// Validates `number` against the type's range.
             ///
             /// # Errors
             ///
-            /// [`RefusalCode::OutOfRange`] for any other, NaN included.
+            /// [`RefusalCode::OutOfRange`] if the number is out of range or NaN.
             pub fn new(number: f64) -> Result<Self, InputRefusal> {
                 let in_range =
                     FiniteNumber::new(number).filter(|number| $range.contains(&number.get()));
@@ -183,7 +182,7 @@ macro_rules! ranged_field {
                 self.0.get()
             }
 
-            /// In millionths, rounded half away from zero: what lenses reckon with.
+            /// The number in millionths, as lenses use it, rounded half away from zero.
             #[expect(clippy::cast_possible_truncation, reason = "the range is -1 to 1")]
             pub fn millionths(self) -> i32 {
                 (self.get() * 1e6).round() as i32
@@ -191,7 +190,7 @@ macro_rules! ranged_field {
         }
 
         impl $archived {
-            /// The number, in place.
+            /// The number, read from the archive.
             pub fn get(&self) -> f64 {
                 self.0.get()
             }
@@ -210,7 +209,7 @@ ranged_field! {
     Confidence, ArchivedConfidence, "confidence", (0.0..=1.0), "a number from 0 to 1"
 }
 ranged_field! {
-    /// How far a voter agrees, -1 to 1.
+    /// A vote's rating, from -1 (against) to 1 (for).
     Weight, ArchivedWeight, "weight", (-1.0..=1.0), "a number from -1 to 1"
 }
 
@@ -220,14 +219,15 @@ ranged_field! {
 pub struct Authors(Vec<AgentId>);
 
 impl Authors {
-    /// The most authors a record can have.
+    /// Maximum number of authors of a record.
     pub const COUNT_MAX: usize = 16;
 
-    /// Takes 1 to 16 agents in ascending order.
+    /// Validates a list of 1 to 16 distinct agents in ascending order.
     ///
     /// # Errors
     ///
-    /// [`RefusalCode::Empty`], [`RefusalCode::TooLarge`], [`RefusalCode::NotSorted`].
+    /// [`RefusalCode::Empty`] or [`RefusalCode::TooLarge`] if there are too few or too many agents,
+    /// and [`RefusalCode::NotSorted`] unless they strictly ascend.
     pub fn new(agents: Vec<AgentId>) -> Result<Self, InputRefusal> {
         let refuse = |code| {
             Err(InputRefusal::new(
@@ -255,13 +255,13 @@ impl Authors {
 }
 
 impl ArchivedAuthors {
-    /// The agents, ascending, in place.
+    /// The agents in ascending order, borrowed from the archive.
     pub fn as_slice(&self) -> &[rkyv::Archived<AgentId>] {
         self.0.as_slice()
     }
 }
 
-/// Two different subjects, in an order that counts: `from` and `to`.
+/// An ordered pair of different subjects, `from` and `to`.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[rkyv(derive(Debug))]
 pub struct SubjectPair {
@@ -270,7 +270,7 @@ pub struct SubjectPair {
 }
 
 impl SubjectPair {
-    /// Takes two subjects whose bytes differ.
+    /// Pairs two subjects, whose bytes must differ.
     ///
     /// # Errors
     ///
@@ -286,24 +286,24 @@ impl SubjectPair {
         Ok(Self { from, to })
     }
 
-    /// The first.
+    /// The first subject.
     pub fn from(&self) -> &Subject {
         &self.from
     }
 
-    /// The second.
+    /// The second subject.
     pub fn to(&self) -> &Subject {
         &self.to
     }
 }
 
 impl ArchivedSubjectPair {
-    /// The first, in place.
+    /// The first subject, borrowed from the archive.
     pub fn from(&self) -> &ArchivedSubject {
         &self.from
     }
 
-    /// The second, in place.
+    /// The second subject, borrowed from the archive.
     pub fn to(&self) -> &ArchivedSubject {
         &self.to
     }
@@ -315,14 +315,15 @@ impl ArchivedSubjectPair {
 pub struct Vector(Vec<f32>);
 
 impl Vector {
-    /// The most elements.
+    /// Maximum number of elements.
     pub const COUNT_MAX: usize = 4096;
 
-    /// Takes 1 to 4,096 numbers, each exactly a finite `f32`; -0 becomes 0.
+    /// Builds a vector from 1 to 4,096 numbers, each exactly a finite `f32`; -0 becomes 0.
     ///
     /// # Errors
     ///
-    /// [`RefusalCode::Empty`], [`RefusalCode::TooLarge`], [`RefusalCode::OutOfRange`].
+    /// [`RefusalCode::Empty`] or [`RefusalCode::TooLarge`] if there are too few or too many
+    /// elements, and [`RefusalCode::OutOfRange`] if one is not exactly a finite `f32`.
     pub fn new(elements: &[f64]) -> Result<Self, InputRefusal> {
         let expected = "1 to 4,096 numbers, each exactly a finite 32-bit float: round them before \
                         you sign, as Math.fround and numpy.float32 do";
@@ -344,19 +345,19 @@ impl Vector {
         exact.collect::<Result<_, _>>().map(Self)
     }
 
-    /// The elements; none if the claim has no vector.
+    /// The elements; empty if the claim has no vector.
     pub fn as_slice(&self) -> &[f32] {
         &self.0
     }
 
-    /// The elements, one by one.
+    /// Iterates over the elements.
     pub fn elements(&self) -> impl ExactSizeIterator<Item = f32> {
         self.0.iter().copied()
     }
 }
 
 impl ArchivedVector {
-    /// The elements, in place; none if the claim has no vector.
+    /// Iterates over the archived elements; empty if the claim has no vector.
     pub fn elements(&self) -> impl ExactSizeIterator<Item = f32> {
         self.0.iter().map(|element| element.to_native())
     }
@@ -371,23 +372,24 @@ fn exact_f32(number: f64) -> Option<f32> {
     (f64::from(narrow) == number && narrow.is_finite()).then_some(narrow)
 }
 
-/// Free pairs of text: at most 32 entries, each key plus value at most 1,024 bytes, sorted by the
-/// key's UTF-8 bytes, keys distinct. Empty means that the claim has none.
+/// A claim's free-form metadata: up to 32 text pairs with distinct keys, sorted by the key's UTF-8
+/// bytes. A key and its value have at most 1,024 bytes together.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq, Default)]
 #[rkyv(derive(Debug))]
 pub struct Meta(Vec<(String, String)>);
 
 impl Meta {
-    /// The most entries.
+    /// Maximum number of entries.
     pub const COUNT_MAX: usize = 32;
-    /// The most bytes of one key and its value together.
+    /// Maximum combined size of a key and its value, in bytes.
     pub const ENTRY_BYTES_MAX: usize = 1024;
 
-    /// Takes 1 to 32 pairs in any order; they are kept sorted by key.
+    /// Validates 1 to 32 pairs, given in any order, and sorts them by key.
     ///
     /// # Errors
     ///
-    /// [`RefusalCode::Empty`], [`RefusalCode::TooLarge`], [`RefusalCode::DuplicateKey`].
+    /// [`RefusalCode::Empty`] if there are no pairs, [`RefusalCode::TooLarge`] if there are too
+    /// many or one is too long, and [`RefusalCode::DuplicateKey`] if a key repeats.
     pub fn new(mut pairs: Vec<(String, String)>) -> Result<Self, InputRefusal> {
         let refuse = |code| {
             Err(InputRefusal::new(
@@ -411,18 +413,18 @@ impl Meta {
         Ok(Self(pairs))
     }
 
-    /// The pairs, sorted by key; none if the claim has no meta.
+    /// The pairs, sorted by key; empty if the claim has no metadata.
     pub fn as_slice(&self) -> &[(String, String)] {
         &self.0
     }
 
-    /// The text under a key.
+    /// Looks up the value of `key`.
     pub fn get(&self, key: &str) -> Option<&str> {
         self.pairs()
             .find_map(|(other, text)| (other == key).then_some(text))
     }
 
-    /// The pairs, one by one.
+    /// Iterates over the pairs in key order.
     pub fn pairs(&self) -> impl ExactSizeIterator<Item = (&str, &str)> {
         self.0
             .iter()
@@ -431,7 +433,7 @@ impl Meta {
 }
 
 impl ArchivedMeta {
-    /// The pairs, in place, sorted by key; none if the claim has no meta.
+    /// Iterates over the archived pairs in key order; empty if the claim has no metadata.
     pub fn pairs(&self) -> impl ExactSizeIterator<Item = (&str, &str)> {
         self.0.iter().map(|pair| (pair.0.as_str(), pair.1.as_str()))
     }

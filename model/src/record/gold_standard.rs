@@ -5,21 +5,22 @@ use super::field::{Authors, Predicate, Subject};
 use crate::time::Timestamp;
 use rkyv::{Archive, Deserialize, Serialize};
 
-/// Known truth, by which claims are measured. Well-formed, not signed.
+/// A known true value, against which claims are judged. Well-formed, not signed.
 ///
-/// It answers no query by itself: curators compare claims with it and sign an
-/// [`LensOutcome`](super::Outcome) for each. It lives in the global home.
+/// Curators compare claims with it and sign an [`Outcome`](super::Outcome) for each. Under the
+/// `evidence` lens it also decides a question that has claims. It is stored in the global
+/// partition.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[rkyv(derive(Debug))]
 pub struct GoldStandard {
-    /// Who vouches for it.
+    /// The agents that sign the gold standard.
     pub authors: Authors,
-    /// When they do.
+    /// When the authors made the gold standard.
     pub timestamp: Timestamp,
-    /// What it is about.
+    /// The entity that the gold standard is about.
     pub subject: Subject,
-    /// Which property.
+    /// The attribute of the subject.
     pub predicate: Predicate,
-    /// What is true.
+    /// The true value.
     pub object: Object,
 }

@@ -1,4 +1,4 @@
-//! The one list of the kinds of records.
+//! The kinds of records.
 
 use super::{
     DistinctPredicates, DistinctSubjects, Edition, LearnedPart, LearnedRun, OpaqueKind as _,
@@ -10,27 +10,27 @@ use super::{
 pub enum RecordKind {
     /// A claim.
     Assertion,
-    /// A verdict on a claim.
+    /// An agent's rating of a claim.
     Vote,
     /// Two subjects that name one thing.
     Alias,
-    /// A claim or a source no longer stands.
+    /// The withdrawal of a claim or a source.
     Retraction,
-    /// What claims rest on.
+    /// A document or data set that claims cite.
     Source,
     /// A state of knowledge that claims belong to.
     Epoch,
-    /// Known truth.
+    /// A known true value.
     GoldStandard,
-    /// A verdict on a claim by a gold standard.
+    /// A record of whether a claim agrees with a gold standard.
     Outcome,
-    /// What a predicate means, and how many values it has.
+    /// The definition of a predicate: its meaning and cardinality.
     Predicate,
     /// A piece of a learned model.
     LearnedPart,
     /// A run of learning, which names the pieces of its model.
     LearnedRun,
-    /// Two predicates that name one property.
+    /// Two predicates that have the same meaning.
     PredicateAlias,
     /// A source still stands by its claims, at a new date.
     Edition,
@@ -38,12 +38,12 @@ pub enum RecordKind {
     PredicateRule,
     /// Two subjects that name different things.
     DistinctSubjects,
-    /// Two predicates that name different properties.
+    /// Two predicates that have different meanings.
     DistinctPredicates,
 }
 
 impl RecordKind {
-    /// All that have a form of their own in the log; the others are kept as they were signed.
+    /// The kinds that have a typed archive in the log. The others are stored as canonical bytes.
     pub const ALL: [Self; 8] = [
         Self::Assertion,
         Self::Vote,
@@ -55,7 +55,7 @@ impl RecordKind {
         Self::Outcome,
     ];
 
-    /// The word that stands in `kind`.
+    /// The value of a body's `kind` field.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Assertion => "assertion",
@@ -77,7 +77,7 @@ impl RecordKind {
         }
     }
 
-    /// The kind that this word stands for.
+    /// Parses the value of a body's `kind` field.
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL
             .into_iter()

@@ -1,7 +1,7 @@
 //! The stored result of learning: the parts of an encoded model, and the run that names them.
 //!
-//! Both are [`OpaqueBody`]s of the global home. A part has no time, so a signer's equal parts are
-//! one record.
+//! Both are [`OpaqueBody`]s in the global partition. A part has no timestamp, so equal parts by the
+//! same signer are one record.
 
 use super::field::{Authors, Brief, Subject};
 use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic};
@@ -19,46 +19,46 @@ const ABOUT_ALL: OpaqueTopic = OpaqueTopic {
 /// A piece of an encoded [`crate::learning::ReliabilityModel`]. Not signed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LearnedPart {
-    /// Who learned it.
+    /// The agents that sign the part.
     pub authors: Authors,
-    /// From 1 to [`Self::BYTES_MAX`] bytes.
+    /// A chunk of the encoded model: 1 to [`Self::BYTES_MAX`] bytes.
     pub data: Vec<u8>,
 }
 
-/// One run of learning: how to repeat it, and what came of it. Not signed.
+/// A learning run: the parameters needed to repeat it, and its result. Not signed.
 ///
 /// It counts if a curator signed it. All its numbers are below 2^53.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LearnedRun {
-    /// Who learned it.
+    /// The agents that sign the run.
     pub authors: Authors,
-    /// When they signed it.
+    /// When the authors signed the run.
     pub timestamp: Timestamp,
     /// The name of the method.
     pub method: Brief,
-    /// It was learned from the records that were accepted up to this time.
+    /// The model was learned from the records accepted up to this stamp.
     pub as_of: Stamp,
-    /// It was learned from the subjects that begin so, and counts for them; none: all.
+    /// The subject prefix that the model was learned from and applies to; `None` for all subjects.
     pub prefix: Option<Subject>,
-    /// The memory that the learner was given, which decides the sample.
+    /// The learner's memory limit, which determines the sample.
     pub memory_bytes_max: u64,
-    /// 1, or how many questions were read for each that was kept.
+    /// The sampling rate: one question in this many was kept.
     pub sampled_one_in: u64,
-    /// The questions that it was learned from.
+    /// Number of questions that the model was learned from.
     pub questions: u64,
-    /// Their claims.
+    /// Number of claims on the sampled questions.
     pub claims: u64,
-    /// Those of the questions whose truth was known.
+    /// Number of sampled questions whose true value was known.
     pub gold_questions: u64,
-    /// From 1 to [`Self::PARTS_MAX`] parts, whose data in this order is the encoded model.
+    /// The ids of 1 to [`Self::PARTS_MAX`] parts, whose concatenated data is the encoded model.
     pub parts: Vec<RecordId>,
 }
 
 impl LearnedPart {
-    /// The most bytes in one part. In hex they fit [`super::BODY_BYTES_MAX`].
+    /// Maximum size of a part's data. Encoded as hex, it fits in [`super::BODY_BYTES_MAX`].
     pub const BYTES_MAX: usize = 48 * 1024;
 
-    /// The data that this lower-case hex stands for; `None` if there is none, or too much.
+    /// Decodes a part's data from lower-case hex; `None` if it is malformed, empty or too long.
     pub fn data_from_hex(text: &str) -> Option<Vec<u8>> {
         hex::parse_all(text).filter(|data| (1..=Self::BYTES_MAX).contains(&data.len()))
     }
@@ -106,10 +106,10 @@ impl OpaqueKind for LearnedPart {
 }
 
 impl LearnedRun {
-    /// The most parts of one model: 48 MiB.
+    /// Maximum number of parts in a model, which makes 48 MiB.
     pub const PARTS_MAX: usize = 1024;
 
-    /// What its subjects begin with; empty for all.
+    /// The run's subject prefix; empty for all subjects.
     pub fn beginning(&self) -> &str {
         self.prefix.as_ref().map_or("", Subject::as_str)
     }
@@ -178,7 +178,7 @@ impl OpaqueKind for LearnedRun {
             sampled_one_in: count(&mut reader, "sampled_one_in")?,
             timestamp: Timestamp::from_ms(reader.integer("timestamp")?)?,
         };
-        // There is one spelling, so bytes that encode back differently are not ours.
+        // Reject non-canonical input, which re-encodes to different bytes.
         (run.parts.len() <= Self::PARTS_MAX && run.canonical() == canonical).then_some(run)
     }
 

@@ -83,21 +83,22 @@ const OPAQUE_KINDS: &[KnownKind] = &[
 pub enum RecordBody {
     /// A claim.
     Assertion(Box<Assertion>),
-    /// A verdict on a claim.
+    /// An agent's rating of a claim.
     Vote(Box<Vote>),
     /// Two subjects that name one thing.
     Alias(Box<Alias>),
-    /// A claim or a source no longer stands.
+    /// The withdrawal of a claim or a source.
     Retraction(Box<Retraction>),
-    /// What claims rest on.
+    /// A document or data set that claims cite.
     Source(Box<Source>),
     /// A state of knowledge that claims belong to.
     Epoch(Box<Epoch>),
-    /// Known truth.
+    /// A known true value.
     GoldStandard(Box<GoldStandard>),
-    /// A verdict on a claim by a gold standard.
+    /// A record of whether a claim agrees with a gold standard.
     Outcome(Box<Outcome>),
-    /// A body of a kind or version that this release does not know.
+    /// A body kept as canonical bytes: an `OpaqueKind`, or a kind or version unknown to this
+    /// release.
     Opaque(Box<OpaqueBody>),
 }
 
@@ -117,7 +118,8 @@ impl RecordBody {
         }
     }
 
-    /// The home: recomputed for kinds this release knows, taken from the sender for others.
+    /// The record's partition. It is computed for typed bodies, and taken from the sender for
+    /// opaque ones.
     pub fn home(&self) -> Home {
         match self {
             Self::Assertion(assertion) => Home::of(&assertion.subject),
@@ -132,7 +134,7 @@ impl RecordBody {
         }
     }
 
-    /// The claim, if it is one.
+    /// The claim, if this body is one.
     pub fn assertion(&self) -> Option<&Assertion> {
         if let Self::Assertion(assertion) = self {
             Some(assertion)
@@ -141,7 +143,7 @@ impl RecordBody {
         }
     }
 
-    /// The vote, if it is one.
+    /// The vote, if this body is one.
     pub fn vote(&self) -> Option<&Vote> {
         if let Self::Vote(vote) = self {
             Some(vote)
@@ -150,7 +152,7 @@ impl RecordBody {
         }
     }
 
-    /// The subjects that it names as its own, unless the body is opaque.
+    /// The subjects that the body is about, up to two. An opaque body has none.
     pub fn subjects(&self) -> [Option<&Subject>; 2] {
         match self {
             Self::Assertion(claim) => [Some(&claim.subject), None],
@@ -177,7 +179,7 @@ impl RecordBody {
         }
     }
 
-    /// The format version that has to be active before a client may send it.
+    /// The format version that must be active before a client may send this body.
     pub fn since(&self) -> u16 {
         if let Self::Opaque(opaque) = self {
             return KnownKind::read(&opaque.canonical).map_or(1, |(kind, _)| kind.since);
@@ -188,11 +190,11 @@ impl RecordBody {
         self.assertion().map_or(1, |claim| claim.validity.since())
     }
 
-    /// The same statement as a format version spells it: the last step before signing.
+    /// Converts the body to the encoding of format `version`. Call this just before signing.
     ///
     /// # Errors
     ///
-    /// [`InputRefusal`] if that version has no spelling for it.
+    /// [`InputRefusal`] if that version cannot represent the body.
     pub fn for_format(mut self, version: u16) -> Result<Self, InputRefusal> {
         if let Self::Assertion(claim) = &mut self {
             claim.validity = claim.validity.for_format(version)?;
@@ -202,7 +204,8 @@ impl RecordBody {
         Ok(self)
     }
 
-    /// The word that stands in `kind`, if this release knows the kind; also of an opaque body.
+    /// The value of the `kind` field, even for an opaque body; `None` if this release does not know
+    /// it.
     pub fn kind_word(&self) -> Option<&'static str> {
         if let Self::Opaque(opaque) = self {
             return KnownKind::read(&opaque.canonical).map(|(kind, _)| kind.word);
@@ -211,12 +214,13 @@ impl RecordBody {
     }
 }
 
-/// A body of a kind or version that this release does not know, kept and forwarded untouched.
+/// A body that is stored and forwarded as its canonical bytes, even if this release does not know
+/// its kind or version.
 ///
-/// Only another node can hand one over; clients are refused with [`RefusalCode::UnknownKind`].
+/// Only another node can send an unknown kind; clients get [`RefusalCode::UnknownKind`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpaqueBody {
-    /// The home that the sender named.
+    /// The partition, as given by the sender.
     pub home: Home,
     /// The authors that the sender named, in the order of the signatures.
     pub authors: Authors,
@@ -232,7 +236,7 @@ pub struct Envelope {
 }
 
 impl Envelope {
-    /// An envelope of `body`; `signatures` stand in the order of its authors.
+    /// Pairs `body` with its `signatures`, which must be in author order.
     ///
     /// # Errors
     ///
@@ -270,7 +274,7 @@ impl Envelope {
         &self.signatures
     }
 
-    /// The body and the signatures, given up.
+    /// Splits the envelope into its body and signatures.
     pub fn into_parts(self) -> (RecordBody, Vec<Signature>) {
         (self.body, self.signatures)
     }
@@ -281,7 +285,7 @@ impl Envelope {
     }
 }
 
-/// A verified envelope with its name and its home. Only [`crate::acceptance`] makes one.
+/// A verified envelope with its id and partition. Only [`crate::acceptance`] makes one.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Record {
     id: RecordId,
@@ -303,7 +307,7 @@ impl Record {
         self.id
     }
 
-    /// The home it lives in.
+    /// The partition that stores this record.
     pub fn home(&self) -> Home {
         self.home
     }
@@ -318,7 +322,7 @@ impl Record {
         &self.envelope.body
     }
 
-    /// The envelope, given up.
+    /// Consumes the record and returns its envelope.
     pub fn into_envelope(self) -> Envelope {
         self.envelope
     }

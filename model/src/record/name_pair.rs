@@ -7,7 +7,7 @@ use crate::home::Home;
 use crate::id::AgentId;
 use crate::time::Timestamp;
 
-/// The fields of such a record. It lives in the global home.
+/// The fields of a record that relates two names. It is stored in the global partition.
 pub(super) struct NamePairFields {
     pub(super) authors: Authors,
     pub(super) timestamp: Timestamp,
@@ -24,7 +24,8 @@ impl NamePairFields {
         }
     }
 
-    /// `None` for another kind, another spelling, or one name twice.
+    /// Parses a record of this `kind`; `None` if the kind differs, the bytes are not canonical or
+    /// the names are equal.
     pub(super) fn from_canonical(canonical: &[u8], kind: &str) -> Option<Self> {
         let mut reader = CanonicalReader::new(canonical);
         let authors = reader.strings("authors")?;
@@ -41,7 +42,7 @@ impl NamePairFields {
             from,
             to: reader.string("to")?,
         };
-        // There is one spelling, so bytes that encode back differently are not ours.
+        // Reject non-canonical input, which re-encodes to different bytes.
         (fields.from != fields.to && fields.canonical(kind) == canonical).then_some(fields)
     }
 

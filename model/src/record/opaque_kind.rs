@@ -1,55 +1,55 @@
 //! Kinds of records that are stored and sent as an [`OpaqueBody`], which every release keeps.
 //!
-//! Each kind declares here the facts that the index, access keys and upgrades need. None of those
-//! three names a kind.
+//! Each kind declares here what the index, access checks and upgrades need to know, so that none of
+//! them has kind-specific code.
 
 use super::{OPAQUE_KINDS, OpaqueBody, Predicate, Subject};
 
 /// A typed view of an opaque body.
 pub trait OpaqueKind: Sized {
-    /// The word that stands in `kind`.
+    /// The value of the body's `kind` field.
     const KIND: &str;
-    /// The version of the formats that has to be active before a client may send one. With 1, nodes
-    /// of earlier releases may be in the cluster: they keep it, and do not go by it.
+    /// The format version that must be active before a client may send this kind. With 1, the
+    /// cluster may have older nodes, which store such records but ignore them.
     const SINCE: u16;
-    /// The number of the list in which the index files all of them, if it files them at all. It is
-    /// on disk: take one that `ReferenceAnchor` does not use, and never change it.
+    /// The index list that holds all records of this kind; `None` if they are not indexed. The
+    /// number is stored on disk: pick one that `ReferenceAnchor` does not use, and never change it.
     const LIST: Option<u8>;
 
-    /// The form in which every release keeps it.
+    /// Converts to the opaque form, which every release can store.
     fn into_opaque(self) -> OpaqueBody;
 
-    /// The body with these canonical bytes; `None` if they are of another kind, break a rule, or
-    /// are spelt in another way.
+    /// Parses canonical bytes; `None` if they are of another kind, invalid or not canonical.
     fn from_canonical(canonical: &[u8]) -> Option<Self>;
 
-    /// What it is about.
+    /// The subject and predicate used to index the record and to check access to it.
     fn topic(self) -> OpaqueTopic;
 }
 
-/// What an opaque record is about. The index files it under its predicate, or else its subject.
+/// The subject and predicate of an opaque record. It is indexed by predicate, or else by subject.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OpaqueTopic {
-    /// The subject, by which keys may read and write it. Without one it is everybody's.
+    /// The subject that an access key must cover to read or write the record; `None` if the record
+    /// is not tied to a subject.
     pub subject: Option<Subject>,
     /// The predicate.
     pub predicate: Option<Predicate>,
 }
 
-/// An [`OpaqueKind`] as a value.
+/// A run-time description of an [`OpaqueKind`].
 #[derive(Clone, Copy, Debug)]
 pub struct KnownKind {
-    /// [`OpaqueKind::KIND`].
+    /// The kind's name: [`OpaqueKind::KIND`].
     pub word: &'static str,
-    /// [`OpaqueKind::SINCE`].
+    /// The required format version: [`OpaqueKind::SINCE`].
     pub since: u16,
-    /// [`OpaqueKind::LIST`].
+    /// The number of the kind's index list: [`OpaqueKind::LIST`].
     pub list: Option<u8>,
     topic: fn(&[u8]) -> Option<OpaqueTopic>,
 }
 
 impl KnownKind {
-    /// How many kinds the index files. An index that was written with fewer has to be rebuilt.
+    /// Number of indexed opaque kinds. An index that was written with fewer must be rebuilt.
     pub const LISTED: u16 = {
         let mut count = 0;
         let mut kinds = OPAQUE_KINDS;

@@ -5,19 +5,19 @@ use crate::id::{AgentId, RecordId};
 use crate::time::Timestamp;
 use rkyv::{Archive, Deserialize, Serialize};
 
-/// A verdict on one claim of an agent, by a gold standard. Well-formed, not signed.
+/// A record of whether an agent's claim agrees with a gold standard. Well-formed, not signed.
 ///
-/// It changes how far the agent is trusted, if a curator signed it. It lives in the global home.
+/// If a curator signed it, it changes the agent's trust. It is stored in the global partition.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[rkyv(derive(Debug))]
 pub struct Outcome {
-    /// Who judges.
+    /// The agents that sign the outcome.
     pub authors: Authors,
-    /// When they do.
+    /// When the authors judged the claim.
     pub timestamp: Timestamp,
-    /// Whose claim it is.
+    /// The agent whose claim was judged.
     pub agent: AgentId,
-    /// Whether it says what the gold standard says.
+    /// Whether the claim agrees with the gold standard.
     pub correct: bool,
     /// The claim.
     pub claim: RecordId,

@@ -1,4 +1,4 @@
-//! A curator's statement that two predicates name one property.
+//! A curator's statement that two predicates have the same meaning.
 //!
 //! It is stored and sent as an [`OpaqueBody`], which every release keeps and forwards.
 
@@ -9,13 +9,13 @@ use crate::time::Timestamp;
 
 /// An alias of a predicate. Not signed.
 ///
-/// It counts if a curator of all subjects signed it, until it is retracted. It lives in the global
-/// home. Bytes in which `from` equals `to` are not read as one.
+/// It counts if a curator of all subjects signed it, until it is retracted. It is stored in the
+/// global partition. Parsing fails if `from` equals `to`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PredicateAlias {
-    /// Who states it.
+    /// The agents that sign the alias.
     pub authors: Authors,
-    /// When they do.
+    /// When the authors made the alias.
     pub timestamp: Timestamp,
     /// Another name of `to`.
     pub from: Predicate,
@@ -48,7 +48,8 @@ impl OpaqueKind for PredicateAlias {
         })
     }
 
-    /// Neither predicate: aliases are read as a list, and must not crowd out definitions.
+    /// An empty topic. Aliases are read as one list, and must not crowd out the definitions that
+    /// are indexed under a predicate.
     fn topic(self) -> OpaqueTopic {
         OpaqueTopic {
             subject: None,

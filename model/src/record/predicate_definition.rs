@@ -27,10 +27,10 @@ pub enum ObjectType {
 }
 
 impl ObjectType {
-    /// All of them.
+    /// All value types.
     pub const ALL: [Self; 4] = [Self::Text, Self::Number, Self::Boolean, Self::Reference];
 
-    /// The word that stands for it in records.
+    /// The type's name in records.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Text => "Text",
@@ -48,24 +48,24 @@ impl ObjectType {
 
 /// A definition of a predicate. Well-formed, not signed.
 ///
-/// It counts if a curator signed it; of several the newest does. It lives in the global home.
+/// The newest definition that a curator signed applies. It is stored in the global partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PredicateDefinition {
-    /// Who says so.
+    /// The agents that sign the definition.
     pub authors: Authors,
-    /// When they do.
+    /// When the authors made the definition.
     pub timestamp: Timestamp,
     /// The predicate.
     pub predicate: Predicate,
     /// How many values an author may hold.
     pub cardinality: Cardinality,
-    /// What it means; may be empty.
+    /// A description of the predicate's meaning; may be empty.
     pub description: Brief,
-    /// The type of its values, if they have one.
+    /// The type of the predicate's values, if it is fixed.
     pub object_type: Option<ObjectType>,
-    /// The unit of its values; may be empty.
+    /// The unit of the predicate's values; may be empty.
     pub unit: Brief,
-    /// How lenses resolve it.
+    /// How lenses resolve claims with this predicate.
     pub policy: PredicatePolicy,
 }
 
@@ -124,7 +124,7 @@ impl OpaqueKind for PredicateDefinition {
                 takes_median,
             },
         };
-        // There is one spelling, so bytes that encode back differently are not ours.
+        // Reject non-canonical input, which re-encodes to different bytes.
         (definition.canonical() == canonical).then_some(definition)
     }
 

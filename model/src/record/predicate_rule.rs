@@ -1,8 +1,8 @@
 //! A curator's rule for a predicate: which source to believe, which values mean the same, and
 //! which other predicates come from the same source.
 //!
-//! It is stored and sent as an [`OpaqueBody`] of the global home. It is a record beside the
-//! predicate's definition, since a predicate may have one for each prefix.
+//! It is stored and sent as an [`OpaqueBody`] in the global partition. It is separate from the
+//! predicate's definition, because a predicate may have one rule per prefix.
 
 use super::field::{Authors, Brief, Predicate, Subject};
 use super::{BODY_VERSION, OpaqueBody, OpaqueKind, OpaqueTopic, RecordBody};
@@ -18,40 +18,40 @@ use std::collections::BTreeSet;
 
 /// A rule for a predicate. Not signed.
 ///
-/// It counts if a curator of its prefix signed it; of several for one prefix the newest does.
+/// For each prefix, the newest rule signed by a curator of that prefix applies.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PredicateRule {
-    /// Who says so.
+    /// The agents that sign the rule.
     pub authors: Authors,
-    /// When they do.
+    /// When the authors made the rule.
     pub timestamp: Timestamp,
     /// The predicate.
     pub predicate: Predicate,
-    /// The subject on which, and below which, it applies; none for all.
+    /// The rule applies to this subject and those below it; `None` for all subjects.
     pub prefix: Option<Subject>,
-    /// What it says.
+    /// The rule's sources, fallback and synonyms.
     pub terms: RuleTerms,
 }
 
-/// What a rule says. By default nothing, and such a rule ends the one before it.
+/// The content of a rule. The default is empty, which cancels the previous rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RuleTerms {
-    /// The authors to believe, the best first. An author's key outlives its editions.
+    /// The preferred authors, best first. Keys are used because they stay the same across editions.
     pub sources: Vec<AgentId>,
     /// Which value to take where `sources` do not decide.
     pub fallback: Option<RuleFallback>,
-    /// Whether these two go before the evidence. Otherwise they only break its ties.
+    /// True if `sources` and `fallback` override the evidence. Otherwise they only break ties.
     pub is_strict: bool,
-    /// Sets of values that mean the same, each with the one to show first.
+    /// Sets of values that mean the same. The first value of a set is preferred for display.
     pub synonyms: Vec<Vec<Brief>>,
-    /// Other predicates whose values come from the same source as that of this one.
+    /// Other predicates whose values must come from the same source as this predicate's.
     pub together: Vec<Predicate>,
 }
 
-/// How a rule chooses between values by the values themselves.
+/// How a rule chooses between values when its preferred sources do not decide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RuleFallback {
-    /// The one with the newest claim.
+    /// The value with the newest claim.
     Newest,
     /// The largest number, or the latest date.
     Largest,
@@ -62,10 +62,10 @@ pub enum RuleFallback {
 }
 
 impl RuleFallback {
-    /// All of them.
+    /// All fallbacks.
     pub const ALL: [Self; 4] = [Self::Newest, Self::Largest, Self::Smallest, Self::Longest];
 
-    /// The word that stands for it in records.
+    /// The fallback's name in records.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Newest => "newest",
@@ -82,21 +82,21 @@ impl RuleFallback {
 }
 
 impl RuleTerms {
-    /// The most sources in an order.
+    /// Maximum number of entries in `sources`.
     pub const SOURCES_MAX: usize = 64;
-    /// The most predicates that come together with one.
+    /// Maximum number of predicates in `together`.
     pub const TOGETHER_MAX: usize = 7;
 
-    /// Whether it chooses between values at all.
+    /// Whether the rule can choose between values, that is, has sources or a fallback.
     pub fn chooses(&self) -> bool {
         !self.sources.is_empty() || self.fallback.is_some()
     }
 
-    /// Checks that the terms make sense for a predicate.
+    /// Validates the terms of a rule for `predicate`.
     ///
     /// # Errors
     ///
-    /// [`InputRefusal`] with the first field that does not.
+    /// An [`InputRefusal`] that names the first invalid field.
     pub fn check(&self, predicate: &Predicate) -> Result<(), InputRefusal> {
         let refuse = |code, field, expected: String| Err(InputRefusal::new(code, field, expected));
         if self.sources.len() > Self::SOURCES_MAX {
@@ -186,7 +186,7 @@ impl OpaqueKind for PredicateRule {
                 together: together.collect::<Option<_>>()?,
             },
         };
-        // There is one spelling, so bytes that encode back differently are not ours.
+        // Reject non-canonical input, which re-encodes to different bytes.
         (rule.canonical() == canonical).then_some(rule)
     }
 
@@ -199,7 +199,7 @@ impl OpaqueKind for PredicateRule {
 }
 
 impl PredicateRule {
-    /// The rule that a record is, if it is one.
+    /// Parses a body as a rule; `None` if it is another kind of record.
     pub fn of(body: &RecordBody) -> Option<Self> {
         let RecordBody::Opaque(opaque) = body else {
             return None;
@@ -207,7 +207,7 @@ impl PredicateRule {
         Self::from_canonical(&opaque.canonical)
     }
 
-    /// Its predicate, and those that come together with it.
+    /// The rule's own predicate, followed by those in `together`.
     pub fn predicates(&self) -> impl Iterator<Item = &Predicate> + Clone {
         std::iter::once(&self.predicate).chain(&self.terms.together)
     }

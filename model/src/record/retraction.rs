@@ -9,34 +9,33 @@ use rkyv::{Archive, Deserialize, Serialize};
 
 /// A statement that a claim, or a source, no longer stands. Well-formed, not signed.
 ///
-/// It lives where its target does: with the subject of a claim, or in the global home. It counts
-/// only if an author of the target or a curator signed it; that is for readers to decide, who know
-/// both.
+/// It is stored in its target's partition. It counts only if an author of the target or a curator
+/// signed it, which is checked at read time.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[rkyv(derive(Debug))]
 pub struct Retraction {
-    /// Who retracts.
+    /// The agents that sign the retraction.
     pub authors: Authors,
-    /// When they do.
+    /// When the authors made the retraction.
     pub timestamp: Timestamp,
-    /// The claim or the source.
+    /// The id of the retracted record.
     pub target: RecordId,
-    /// Where the target lives, and whether it is only set aside.
+    /// The target's subject, if it has one, and whether it is only quarantined.
     pub scope: RetractionScope,
-    /// Why, as signed; [`Retraction::why`] is for people.
+    /// The reason exactly as signed. Use [`Retraction::why`] for display.
     pub reason: Brief,
 }
 
-/// What a retraction does to which kind of target. The first two variants have the archive of an
-/// `Option<Subject>`, which formats 1 and 2 store here.
+/// Where a retraction's target is stored, and whether it is retracted or quarantined. The first two
+/// variants are archived like the `Option<Subject>` that formats 1 and 2 store here.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[rkyv(derive(Debug))]
 pub enum RetractionScope {
-    /// It takes back a record of the global home.
+    /// Retracts a record in the global partition.
     Global,
-    /// It takes back a record on this subject.
+    /// Retracts a record on this subject.
     Subject(Subject),
-    /// It sets a claim on this subject aside, until a curator has looked at it.
+    /// Sets a claim on this subject aside until a curator has reviewed it.
     Quarantine(Subject),
 }
 
@@ -57,13 +56,13 @@ macro_rules! readers {
                 }
             }
 
-            /// Whether it only sets its target aside, in the spelling of any format.
+            /// Whether this is a quarantine, in either the typed or the legacy encoding.
             pub fn is_quarantine(&self) -> bool {
                 self.has_quarantine_scope()
                     || legacy::decode_quarantine(self.reason.as_str()).is_some()
             }
 
-            /// The reason as its author gave it.
+            /// The reason without the legacy `quarantine: ` prefix.
             pub fn why(&self) -> &str {
                 let reason = self.reason.as_str();
                 match self.has_quarantine_scope() {
@@ -85,7 +84,7 @@ readers! {
 }
 
 impl Retraction {
-    /// Gives it a spelling that a format version has.
+    /// Converts a quarantine to the legacy encoding if format `version` requires it.
     pub(super) fn spell_for(&mut self, version: u16) -> Result<(), InputRefusal> {
         if version < TYPED_SINCE && self.has_quarantine_scope() {
             self.reason = Brief::new(legacy::encode_quarantine(self.reason.as_str()))?;

@@ -5,23 +5,23 @@ use super::field::{Authors, Brief, Content};
 use crate::time::Timestamp;
 use rkyv::{Archive, Deserialize, Serialize};
 
-/// What claims rest on: a document, a study, a register. Well-formed, not signed.
+/// A document, study or register that claims cite. Well-formed, not signed.
 ///
-/// A claim names it by its id, in `source_hash`. It lives in the global home, since claims on all
-/// subjects may rest on it.
+/// A claim refers to it by id, in `source_hash`. It is stored in the global partition, because
+/// claims on any subject may cite it.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[rkyv(derive(Debug))]
 pub struct Source {
-    /// Who vouches for it.
+    /// The agents that sign the source record.
     pub authors: Authors,
-    /// When they do.
+    /// When the authors made the source record.
     pub timestamp: Timestamp,
-    /// Its title.
+    /// The source's title.
     pub title: Brief,
-    /// Where it was found; may be empty.
+    /// The source's URL; may be empty.
     pub url: Brief,
-    /// What it says; may be empty.
+    /// The source's text; may be empty.
     pub content: Content,
-    /// What kind of source it is: no claim that rests on it weighs more.
+    /// The source's tier, which caps the tier of the claims that cite it.
     pub source_class: SourceClass,
 }

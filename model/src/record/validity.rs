@@ -1,4 +1,4 @@
-//! When a claim holds, and how its signed body spells that.
+//! The validity period of a claim, and its encoding in the signed body.
 //!
 //! A bound is signed as milliseconds since the Unix epoch. Small numbers are ambiguous, since
 //! [day codes](crate::legacy) use them too. They are day codes unless the body rules that out: by a
@@ -10,8 +10,8 @@ use crate::refusal::{InputRefusal, RefusalCode};
 use crate::time::ValidTime;
 use rkyv::{Archive, Deserialize, Serialize};
 
-/// When a claim holds: from the first time (included) to the second (not included), either of them
-/// open. Two are equal if they have the same moments, however they are spelt.
+/// The period `[from, to)` in which a claim is valid. Either bound may be absent. Equality compares
+/// the times, not their encoding.
 #[derive(Archive, Serialize, Deserialize, Clone, Copy, Debug, Default)]
 #[rkyv(derive(Debug))]
 pub struct Validity {
@@ -19,14 +19,14 @@ pub struct Validity {
     to: Option<i64>,
 }
 
-/// A stored bound is its signed number. That of an early time which is no day code is lowered by
-/// this, and so is negative.
+/// Subtracted when storing an early time that is not a day code, to mark it as negative. All other
+/// bounds are stored exactly as they appear in the signed body.
 const EARLY_BIAS: i64 = 1 << 62;
 
 impl Validity {
-    /// The `v` of an assertion with a bound that would otherwise be taken for a day code.
+    /// The body version `v` of a claim with a bound that would otherwise be read as a day code.
     pub const EXACT_BODY_VERSION: u64 = 2;
-    /// What a signed bound may be.
+    /// The description of a valid bound, for error messages.
     pub const EXPECTED: &str =
         "whole milliseconds since the Unix epoch, from the year 0 to 2^53 - 1";
 
@@ -34,7 +34,7 @@ impl Validity {
     ///
     /// # Errors
     ///
-    /// [`RefusalCode::OutOfRange`] if it is empty.
+    /// [`RefusalCode::OutOfRange`] if the interval is empty.
     pub fn new(from: Option<ValidTime>, to: Option<ValidTime>) -> Result<Self, InputRefusal> {
         if from.zip(to).is_some_and(|(from, to)| to <= from) {
             return Err(out_of_range("valid_to", "a time after valid_from"));
@@ -49,11 +49,11 @@ impl Validity {
         })
     }
 
-    /// The interval that these numbers spell in a body whose `v` is 1.
+    /// Decodes the bounds of a signed body whose `v` is 1. They may be day codes.
     ///
     /// # Errors
     ///
-    /// [`RefusalCode::OutOfRange`] if it is empty, or a number is no [`ValidTime`].
+    /// [`RefusalCode::OutOfRange`] if the interval is empty, or a bound is not a [`ValidTime`].
     pub fn from_signed(from: Option<i64>, to: Option<i64>) -> Result<Self, InputRefusal> {
         let time = |number: Option<i64>, field| {
             let read =
@@ -67,33 +67,33 @@ impl Validity {
         })
     }
 
-    /// The first moment, if there is one.
+    /// The inclusive start; `None` if unbounded.
     pub fn from(self) -> Option<ValidTime> {
         self.from.map(time_of)
     }
 
-    /// The first moment after it, if there is one.
+    /// The exclusive end; `None` if unbounded.
     pub fn to(self) -> Option<ValidTime> {
         self.to.map(time_of)
     }
 
-    /// Whether it has a beginning or an end.
+    /// Whether the period has a start or an end.
     pub fn is_bounded(self) -> bool {
         self.from.or(self.to).is_some()
     }
 
-    /// Its first moment, else its last one; nothing for all time.
+    /// The period's first moment, or its last if it has no start; `None` if it has neither bound.
     pub fn moment(self) -> Option<ValidTime> {
         let last = || ValidTime::from_ms(self.to()?.ms() - 1);
         self.from().or_else(last)
     }
 
-    /// The moment at which to look at it: `now` if that lies in it, else [`Validity::moment`].
+    /// A moment in the period: `now` if the period contains it, else [`Validity::moment`].
     pub fn moment_near(self, now: ValidTime) -> ValidTime {
         self.moment().filter(|_| !self.contains(now)).unwrap_or(now)
     }
 
-    /// Whether `moment` lies in it.
+    /// Whether the period contains `moment`.
     pub fn contains(self, moment: ValidTime) -> bool {
         self.from().is_none_or(|from| from <= moment) && self.to().is_none_or(|to| moment < to)
     }
@@ -110,7 +110,7 @@ impl Validity {
         [self.from.map(number), self.to.map(number)]
     }
 
-    /// The `v` of the signed body.
+    /// The body version `v` that a claim with this validity is signed with.
     pub fn body_version(self) -> u64 {
         match self.has_early_time() && !has_negative(self.signed()) {
             true => Self::EXACT_BODY_VERSION,
@@ -118,7 +118,7 @@ impl Validity {
         }
     }
 
-    /// The format version that its spelling needs.
+    /// The minimum format version that supports this period's encoding.
     pub fn since(self) -> u16 {
         if self.has_early_time() {
             TYPED_SINCE
@@ -127,11 +127,11 @@ impl Validity {
         }
     }
 
-    /// The same interval as a format version spells it.
+    /// Re-encodes the period for format `version`.
     ///
     /// # Errors
     ///
-    /// [`RefusalCode::OutOfRange`] if that version has no spelling for a bound.
+    /// [`RefusalCode::OutOfRange`] if that version cannot represent a bound.
     pub fn for_format(self, version: u16) -> Result<Self, InputRefusal> {
         const WHOLE_DAY: &str = "before 1970 the beginning of a day in UTC, until an operator \
                                  runs `stemedb node activate 3`";
@@ -149,7 +149,8 @@ impl Validity {
         })
     }
 
-    /// Whether a constructor can have made it: a body has one archive.
+    /// Whether a constructor could have produced these stored bounds, so that each body has exactly
+    /// one valid archive.
     pub(super) fn is_well_formed(self) -> bool {
         let [from, to] = self.signed();
         let is_same = |made: Self| (made.from, made.to) == (self.from, self.to);

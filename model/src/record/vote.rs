@@ -5,20 +5,20 @@ use crate::id::RecordId;
 use crate::time::Timestamp;
 use rkyv::{Archive, Deserialize, Serialize};
 
-/// A verdict on a claim. Well-formed, not signed.
+/// An agent's rating of a claim. Well-formed, not signed.
 ///
-/// It counts only under the subject of its target; the target need not be known yet.
+/// It counts only if `subject` is that of its target. The target need not be stored yet.
 #[derive(Archive, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[rkyv(derive(Debug))]
 pub struct Vote {
-    /// Who votes.
+    /// The agents that sign the vote.
     pub authors: Authors,
-    /// When they do.
+    /// When the authors voted.
     pub timestamp: Timestamp,
     /// The subject of the target.
     pub subject: Subject,
     /// The claim voted on.
     pub target: RecordId,
-    /// How far they agree, -1 to 1.
+    /// The rating, from -1 (against) to 1 (for).
     pub weight: Weight,
 }

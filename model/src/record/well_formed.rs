@@ -1,4 +1,4 @@
-//! Checks that a stored record keeps the limits of the format.
+//! Checks that a stored record is within the limits of the format.
 //!
 //! rkyv checks the structure of an archive and knows nothing of ranges, orders and lengths. The
 //! rules here are those of the constructors of the typed parts, read in place; nothing is copied,
@@ -14,17 +14,17 @@ use crate::id::AgentId;
 use crate::time::{ArchivedTimestamp, Timestamp};
 use rkyv::{Archive, Archived};
 
-/// A stored body, in place.
+/// An archived body that can be validated in place.
 pub trait WellFormed {
     /// The authors, ascending.
     fn agents(&self) -> &[Archived<AgentId>];
 
-    /// Whether it keeps the limits of its kind, its authors apart. About 1 ns a byte of text.
+    /// Whether all fields except the authors are within their limits. About 1 ns per byte of text.
     fn keeps_limits(&self) -> bool;
 }
 
 impl<B: Archive<Archived: WellFormed>> ArchivedStoredBody<B> {
-    /// Whether it keeps the limits of its kind and has one signature per author. About 1 ns a byte
+    /// Whether the body is within its limits and has one signature per author. About 1 ns per byte
     /// of text.
     pub fn is_well_formed(&self) -> bool {
         is_signed(self.body.agents(), self.signatures.len()) && self.body.keeps_limits()
@@ -73,7 +73,7 @@ well_formed! {
 }
 
 impl ArchivedStoredOpaque {
-    /// Whether it has one signature per author. The content of its canonical bytes is not checked.
+    /// Whether the record has one signature per author. Its canonical bytes are not checked.
     pub fn is_well_formed(&self) -> bool {
         is_signed(self.authors.as_slice(), self.signatures.len())
     }

@@ -134,7 +134,7 @@ fn history() -> impl Strategy<Value = Vec<CountedOutcome>> {
     })
 }
 
-/// An outcome in a few numbers.
+/// A compact description of an outcome record.
 #[derive(Clone, Copy, Debug)]
 struct CountedOutcome {
     number: u8,

@@ -8,7 +8,7 @@ use crate::time::{Stamp, Timestamp};
 use rustix::time::{ClockId, clock_gettime};
 use std::time::Duration;
 
-/// As many claims as `like`, with names that no other claim has; each by another author if
+/// Makes `number` copies of the claim `like` with unique ids, each by a different author if
 /// `many_voices`.
 fn repeated(like: &str, number: usize, many_voices: bool) -> Vec<OwnedClaim> {
     let owned = LensScene::parse(like).owned.remove(0);
@@ -102,7 +102,7 @@ fn a_claim_dated_next_year_does_not_win_by_that() {
     assert_eq!(decide(Rule::Recency, &scene).0, "red");
 }
 
-/// What the claims of a crowd borrow: an author and a value each, every value twice.
+/// Generates the authors and values that a crowd's claims borrow. Each value occurs twice.
 fn crowd(number: u32) -> Vec<([ArchivedAgentId; 1], String)> {
     let one = |number: u32| {
         (
@@ -115,7 +115,7 @@ fn crowd(number: u32) -> Vec<([ArchivedAgentId; 1], String)> {
     (0..number).map(one).collect()
 }
 
-/// All follow the first and are made at once.
+/// Builds a crowd's claims. All share one timestamp and name the first as their parent.
 fn claims(crowd: &[([ArchivedAgentId; 1], String)]) -> Vec<StoredClaim<'_>> {
     let id = |authors: &[ArchivedAgentId; 1]| RecordId(authors[0].0);
     let first = crowd.first().map(|(authors, _)| id(authors));
@@ -153,8 +153,8 @@ fn fastest(mut round: impl FnMut()) -> Duration {
     rounds.min().unwrap_or_default()
 }
 
-/// 10,000 candidates, each voted on, trusted, and retracted by somebody who may not. A quadratic
-/// algorithm would take a hundred times as long as 1,000.
+/// Resolves 10,000 candidates, each with votes, trust and an unauthorised retraction. A quadratic
+/// algorithm would take a hundred times as long as for 1,000.
 #[test]
 fn ten_times_the_candidates_take_little_more_than_ten_times_as_long() {
     let crowd = crowd(10_000);

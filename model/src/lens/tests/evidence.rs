@@ -7,7 +7,8 @@ use crate::lens::*;
 use crate::record::{Authors, GoldStandard, Object, Predicate, Subject, Text};
 use crate::time::{Stamp, Timestamp};
 
-/// One author for each value, all alike and of one moment; `a` has the smallest id.
+/// Builds a scene with one author per value, all with equal confidence and timestamp. `a` has the
+/// smallest id.
 fn stating(values: &str) -> LensScene {
     let claims = ('a'..).zip(values.split(' '));
     let lines = claims.map(|(name, value)| format!("{name}@10 {name} {value} 0.5\n"));

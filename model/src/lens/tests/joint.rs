@@ -70,7 +70,7 @@ fn two_majorities_of_different_sources_do_not_make_a_pair_that_nobody_states() {
 fn a_source_that_states_both_goes_before_one_that_states_one() {
     let rows = "ann 1 - expert; bob 2 8; cyd - 9";
     check("strict ann", rows, ["2: same_source", "8: same_source"]);
-    // Who lacks a predicate still adds weight to the other.
+    // A source that lacks one predicate still adds weight to the other.
     let rows = "ann 1 7; bob 2 8; cyd 1 -";
     check("nobody", rows, ["1: most_evidence", "7: same_source"]);
     let rows = "ann 1 -; bob 2 -; cyd - 8; dan - 9";

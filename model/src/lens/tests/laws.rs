@@ -1,4 +1,4 @@
-//! Laws that hold for every scene, however odd.
+//! Property tests: invariants that hold for every random scene.
 
 use super::scene::{LensScene, OwnedClaim, agent, id, show};
 use crate::id::AgentId;
@@ -11,7 +11,8 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Few names, times and weights, so that ties, families and repetitions are the rule.
+/// Generates claims from few names, times and weights, so that ties, parent links and repeats are
+/// common.
 fn owned() -> impl Strategy<Value = OwnedClaim> {
     let authors = proptest::sample::subsequence(vec!["ann", "bob", "cid", "dan"], 1..=3);
     let lifecycle = prop_oneof![4 => Just(Lifecycle::Approved), 1 => select(Lifecycle::ALL)];
@@ -68,7 +69,7 @@ fn owned() -> impl Strategy<Value = OwnedClaim> {
         )
 }
 
-/// What is known beside the claims: on each kind of thing little, so that most of it meets a claim.
+/// Generates a context from few ids, so that most of its entries refer to an actual claim.
 fn context() -> impl Strategy<Value = LensContext> {
     let names = || vec!["ann", "bob", "cid", "dan"];
     let agents = move || select(names()).prop_map(|name| AgentId::from(&agent(name)));
@@ -213,10 +214,10 @@ fn conflict(scene: &LensScene, terms: &LensTerms) -> LensConflict {
     conflict
 }
 
-/// What a voice stands by: its claims, each with the author that counts by it.
+/// A voice's current claims, each with the author that it counts for.
 type SlowVoice<'t> = Vec<(AgentId, &'t OwnedClaim)>;
 
-/// What each voice says last, found the slow way.
+/// Reference implementation: finds each voice's latest claims.
 fn voices<'t>(candidates: &'t [OwnedClaim], context: &LensContext) -> Vec<SlowVoice<'t>> {
     let authors: BTreeSet<_> = candidates
         .iter()
@@ -266,8 +267,7 @@ fn holders<'t>(voices: &[SlowVoice<'t>]) -> BTreeMap<&'t String, u64> {
     holders
 }
 
-/// Which reasons to exclude a claim hold, found the slow way; whether it was replaced is no part of
-/// it.
+/// Reference implementation: which exclusion reasons apply to a claim, apart from replacement.
 fn reasons(
     owned: &OwnedClaim,
     scene: &LensScene,
@@ -333,7 +333,7 @@ fn reasons(
     ]
 }
 
-/// Whether the second claim replaces the first, found the slow way, for one of its authors.
+/// Reference implementation: whether `other` replaces `owned` for one of its authors.
 fn replaces(
     owned: &OwnedClaim,
     author: AgentId,
@@ -351,7 +351,7 @@ fn replaces(
         && (moves_on || other.value == owned.value)
 }
 
-/// Mostly without all that keeps a question from being unanimous, and now and then with some of it.
+/// Generates scenes that are usually unanimous, but occasionally have a feature that prevents it.
 fn nearly_unanimous_scene() -> impl Strategy<Value = LensScene> {
     let kept = proptest::array::uniform8(proptest::bool::weighted(0.08));
     (scene(), kept, any::<bool>()).prop_map(|(mut scene, kept, takes_median)| {

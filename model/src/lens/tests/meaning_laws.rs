@@ -1,4 +1,4 @@
-//! The laws of version 6, over values that are near each other in every way.
+//! Property tests for lens version 6, over values that nearly agree in various ways.
 
 use super::meaning::{resolved, stating, support};
 use super::scene::LensScene;
@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use proptest::sample::{Index, select};
 use proptest::test_runner::RngSeed;
 
-/// The statements of one scene come from one of these.
+/// Families of related values. Each scene draws its statements from one family.
 const FAMILIES: [&str; 7] = [
     "98.5 99.2 100 100.8 101.5 250",
     "1999 2000 1999-03 1999-03-04 1999-03-05 1999-07-01 1999-03-04T10:00Z",
@@ -42,7 +42,7 @@ fn told(family: &str, drawn: &[DrawnStatement], tier: &str) -> String {
     drawn.iter().map(statement).collect()
 }
 
-/// What the value of each claim weighs.
+/// The weight of each claim's value.
 fn weights(scene: &LensScene) -> Vec<Option<Millionths>> {
     let WinnerSupport { rows, row_of, .. } = support(scene);
     row_of
@@ -51,7 +51,7 @@ fn weights(scene: &LensScene) -> Vec<Option<Millionths>> {
         .collect()
 }
 
-/// What the strongest tier says under `layered`.
+/// The answer of the strongest tier under `layered`.
 fn strongest(scene: &LensScene) -> TierAnswer {
     let LensOutcome::Layers(mut layers) = resolved(scene, Rule::Layered).outcome else {
         panic!("{scene:?}")

@@ -22,7 +22,7 @@ use crate::time::{Stamp, Timestamp, ValidTime};
 use expect_test::Expect;
 use std::fmt::Write;
 
-/// Claims on one question, and what is known beside them.
+/// The claims on one question, with their context.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LensScene {
     pub owned: Vec<OwnedClaim>,
@@ -262,7 +262,7 @@ impl LensScene {
     }
 }
 
-/// Checks what `lens` answers on the scene told in `lines`, at the end of time.
+/// Asserts the answer of `lens` for the scene described by `lines`, as of the latest stamp.
 pub(super) fn check(lens: impl Into<Lens>, lines: &str, expected: Expect) {
     check_under(LensTerms::at(Stamp::MAX), lens, lines, expected);
 }
@@ -275,8 +275,8 @@ pub(super) fn check_under(terms: LensTerms, lens: impl Into<Lens>, lines: &str, 
     expected.assert_eq(&LensScene::parse(lines).answer(lens, &terms));
 }
 
-/// The answer in words: names instead of positions, so that it reads the same in every order of the
-/// claims.
+/// Formats an answer with claim names instead of indices, so that it does not depend on input
+/// order.
 pub(super) fn show(resolution: &Resolution, owned: &[OwnedClaim]) -> String {
     let mut out = String::new();
     let ranked = |ranked: &RankedClaim| {

@@ -219,7 +219,7 @@ fn a_quarantined_claim_comes_back_or_is_retracted() {
         &format!("{held}\n retraction r of q by dan"),
         back,
     );
-    // Neither its author nor a stranger lets it go.
+    // Neither the claim's author nor a stranger can lift a quarantine.
     for other in ["ann", "eve"] {
         let aside = expect![[r#"
             all: b

@@ -1,4 +1,4 @@
-//! A timeline says at each moment what the lens says of all claims.
+//! Tests that a timeline agrees at every moment with running the lens on all claims.
 
 use super::laws::scene;
 use super::scene::{LensScene, OwnedClaim, show};
@@ -13,7 +13,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::RngSeed;
 
-/// Scenes have their times at multiples of this.
+/// All times in a scene are multiples of this.
 const TICK_MS: u32 = 100_000;
 
 fn moment(tick: u32) -> ValidTime {
@@ -24,7 +24,8 @@ fn stamp(tick: u32) -> Stamp {
     Stamp::new((tick * TICK_MS).into(), 0).unwrap()
 }
 
-/// With few authors, so that statements replace each other, and periods that overlap in all ways.
+/// Generates scenes with few authors, so that statements replace each other, and with periods that
+/// overlap in all ways.
 fn dated_scene() -> impl Strategy<Value = LensScene> {
     let ends = (
         weighted(0.6, 1..5u32),
