@@ -49,13 +49,13 @@ pub struct NodeMetrics {
     pub disk_free: IntGaugeVec,
     /// Size of the file system in bytes, by part.
     pub disk_size: IntGaugeVec,
-    /// When the certificate for clients expires; without a series if there is none.
+    /// When the HTTPS certificate expires; no series if there is no certificate.
     certificate_expiry: GaugeVec,
     /// Seconds by which this node's clock is ahead of the median of the other nodes' clocks.
     clock_offset: GaugeVec,
-    /// Seconds since the newest complete backup was begun.
+    /// Seconds since the newest complete backup started.
     backup_age: GaugeVec,
-    /// When that backup was begun, in milliseconds since the Unix epoch; 0 before the first.
+    /// When the newest complete backup started, in Unix milliseconds; 0 before the first.
     backed_up_at_ms: AtomicU64,
     /// Comparisons of the whole index with the log that found no difference.
     pub index_checks: IntCounter,
@@ -69,11 +69,11 @@ pub struct NodeMetrics {
     damaged_records: IntGauge,
     /// Damaged records that were fetched from another owner and written again.
     pub healed_records: IntCounter,
-    /// Damaged places that the present pass has met so far; not exported.
+    /// Damaged regions found so far in the current scrubber pass; not exported.
     scrub_damaged_this_pass: IntGauge,
     /// 1 while writes are refused because the disk is full.
     pub disk_full: IntGauge,
-    /// The metrics of readers.
+    /// Metrics of the feed and the audit log.
     pub readers: ReaderMetrics,
     /// 1 if the node is ready for traffic.
     pub ready: IntGauge,
@@ -83,24 +83,23 @@ pub struct NodeMetrics {
     pub members: IntGaugeVec,
     /// Gossip packets that were dropped, by reason.
     pub gossip_refused: IntCounterVec,
-    /// Connections of other nodes, or of strangers, that were refused before a call was read, by
-    /// reason.
+    /// RPC connections that were refused before a call was read, by reason.
     pub connections_refused: IntCounterVec,
     /// The keys of the cluster that this node holds, by use (`used`, `taken`) and name.
     pub cluster_keys: IntGaugeVec,
     /// Seconds that each other owner lags behind this node, by peer.
     replication_lag: GaugeVec,
     pub(crate) zones: ZoneMetrics,
-    /// Records on fewer live nodes than wanted, in the homes that this node counts.
+    /// Records on too few live nodes, in the partitions that this node counts.
     under_replicated: IntGauge,
-    /// Age of the stable time of this node's homes; without a series while it is unknown.
+    /// Age of the stable time of this node's partitions; no series while it is unknown.
     stable_age: GaugeVec,
     /// Hints that this node holds for others.
     hints_pending: IntGauge,
     former_homes: IntGauge,
     /// 1 if this node leads the control plane.
     raft_is_leader: IntGauge,
-    /// What access keys have used.
+    /// Usage per access key.
     pub keys: KeyMetrics,
     /// Traffic and results of anti-entropy.
     pub repairs: RepairMetrics,
@@ -113,18 +112,17 @@ pub struct RepairMetrics {
     pub rounds: IntCounterVec,
     /// Records that anti-entropy brought to this node, whichever node opened the session.
     pub bodies: IntCounter,
-    /// Those of them that this node already had.
+    /// Records received through anti-entropy that this node already had.
     pub needless_bodies: IntCounter,
-    /// Those that were malformed, or without a valid signature.
+    /// Records received through anti-entropy that were malformed or had no valid signature.
     pub refused_bodies: IntCounter,
-    /// Bytes of the questions that this node asked, and of the answers, without the records in
-    /// them.
+    /// Bytes of this node's anti-entropy requests and their responses, excluding the records.
     pub metadata_bytes: IntCounter,
     /// 1 while no records are sent because an operator paused repair.
     paused: IntGauge,
     /// Records still to be sent between this node and another one, by peer.
     left_records: IntGaugeVec,
-    /// Seconds that these take at the present rate, by peer.
+    /// Seconds until the remaining records are sent at the current rate, by peer.
     left_seconds: GaugeVec,
     /// Seconds since this node and another one were last in sync, by peer.
     same_age: GaugeVec,
@@ -206,7 +204,7 @@ impl RepairMetrics {
             .sum()
     }
 
-    /// Sets the status of repair. Peers that are not in it any more lose their series.
+    /// Updates the repair gauges, and drops the series of peers that are no longer listed.
     fn set(&self, repair: &RepairStatus) {
         self.paused.set(i64::from(repair.is_paused));
         self.left_records.reset();
@@ -236,7 +234,7 @@ impl RepairMetrics {
     }
 }
 
-/// The metrics of readers: the feed and the audit.
+/// Metrics of the feed and the audit log.
 #[derive(Debug)]
 pub struct ReaderMetrics {
     /// Subscribers of the feed.
@@ -274,17 +272,16 @@ impl ReaderMetrics {
     }
 }
 
-/// Figures about a node's copies at one moment.
+/// A snapshot of a node's replication figures.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CopyFigures {
     /// By how many milliseconds each other owner lags behind this node.
     pub lag_ms: Vec<(String, u64)>,
     /// Records on too few live nodes; a lower bound if not everything could be counted.
     pub under_replicated: u64,
-    /// The age of the stable time of this node's homes, in milliseconds, if it is known.
+    /// The age of the stable time of this node's partitions, in milliseconds, if it is known.
     pub stable_age_ms: Option<u64>,
-    /// By how many milliseconds this node's clock is ahead of the median of the clocks heard of
-    /// lately.
+    /// How far this node's clock is ahead of the median peer clock, in milliseconds, if known.
     pub clock_offset_ms: Option<i64>,
     /// Hints that this node holds.
     pub hints: u64,
@@ -297,7 +294,7 @@ impl NodeMetrics {
     ///
     /// # Errors
     ///
-    /// Only if two metrics share a name, which a test rules out.
+    /// Fails only if two metrics share a name, which a test rules out.
     pub fn new() -> Result<Self, prometheus::Error> {
         let latency = |name, help| HistogramOpts::new(name, help).buckets(LATENCY_BUCKETS.to_vec());
         let gauges = |name: &str, help: &str, labels: &[&str]| {
@@ -533,7 +530,7 @@ impl NodeMetrics {
     ///
     /// # Errors
     ///
-    /// If they were added before.
+    /// Fails if the process metrics are already registered.
     pub fn add_process(&self) -> Result<(), prometheus::Error> {
         #[cfg(target_os = "linux")]
         {
@@ -586,8 +583,8 @@ impl NodeMetrics {
         }
     }
 
-    /// Adds the damaged places that one step of the scrubber met. The gauge shows the count of the
-    /// last complete pass, or that of the present pass if it is higher already.
+    /// Adds the damaged regions that one scrubber step found. The gauge shows the count of the last
+    /// complete pass, or of the current pass if that is already higher.
     pub fn scrub_damaged_found(&self, places: usize, pass_finished: bool) {
         let places = i64::try_from(places).unwrap_or(i64::MAX);
         let this_pass = self.scrub_damaged_this_pass.get().saturating_add(places);
@@ -656,8 +653,7 @@ impl NodeMetrics {
         }
     }
 
-    /// Sets the figures about this node's copies. Peers that are not in them any more lose their
-    /// series.
+    /// Updates the replication gauges, and drops the series of peers that are no longer listed.
     pub fn set_copies(&self, copies: &CopyFigures) {
         self.replication_lag.reset();
         for (peer, lag_ms) in &copies.lag_ms {
@@ -683,7 +679,7 @@ impl NodeMetrics {
         self.raft_is_leader.set(i64::from(copies.is_leader));
     }
 
-    /// Sets the findings. Those that are gone lose their series.
+    /// Replaces the exported findings.
     pub fn set_findings(&self, findings: &[ReportedFinding]) {
         self.findings.reset();
         for ReportedFinding {
@@ -705,7 +701,7 @@ impl NodeMetrics {
         self.repairs.set(repair);
     }
 
-    /// Sets how many homes this node holds records of without owning them.
+    /// Sets how many partitions this node holds records of without owning them.
     pub fn set_former_homes(&self, homes: usize) {
         self.former_homes
             .set(i64::try_from(homes).unwrap_or(i64::MAX));

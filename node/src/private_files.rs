@@ -1,7 +1,7 @@
-//! Keeps the files of a node private to its user: those that it makes, by the umask, and those that
-//! an earlier release or a copy left open to others.
+//! Keeps a node's files private to its user. The umask covers new files; those that an earlier
+//! release or a copy left accessible have their mode changed.
 //!
-//! It follows no link below a folder, and changes only what belongs to this user.
+//! It follows no symlink inside a folder, and changes only files that this user owns.
 
 use crate::settings::Settings;
 use rustix::fs::Mode;
@@ -10,20 +10,21 @@ use std::io;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::Path;
 
-/// The rights of the group and of others.
+/// The permission bits for group and others.
 const OF_OTHERS: u32 = 0o077;
-/// Marks a folder for everybody, like `/tmp`.
+/// The sticky bit, which marks a shared folder such as `/tmp`.
 const STICKY: u32 = 0o1000;
-/// The rights of the group and of others to write.
+/// The write permission bits for group and others.
 const OTHERS_WRITE: u32 = 0o022;
-/// What releases without the umask kept below the data folder. Anything else may be the operator's.
+/// The names that earlier releases, which set no umask, created in the data folder. Anything else
+/// may be the operator's.
 const KEPT: [&str; 9] = [
     "wal", "db", "control", "cluster", "node.key", "audit", "search", "rulings", "crashes",
 ];
 /// How many hex digits the name of a node has.
 const NODE_NAME_DIGITS: usize = 16;
 
-/// Makes all that this process creates from now on private, and what the node's folders hold.
+/// Sets a private umask, and makes the node's existing files private.
 pub(crate) fn restrict_node(settings: &Settings) {
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
     restrict_folder(&settings.data_dir, STICKY, &|name| KEPT.contains(&name));
@@ -41,8 +42,8 @@ pub(crate) fn restrict_backups(folder: &Path) {
     restrict_folder(folder, STICKY | OTHERS_WRITE, &is_node);
 }
 
-/// Restricts a folder, unless its mode has a bit of `shared`, and all below the names that are
-/// `ours`. A failure is logged: some file systems have no modes.
+/// Makes a folder private unless its mode has a bit in `shared`, and likewise everything under the
+/// names that `ours` accepts. A failure is only logged, since some file systems have no modes.
 fn restrict_folder(folder: &Path, shared: u32, ours: &dyn Fn(&str) -> bool) {
     let restrict_all = || {
         let about = fs::metadata(folder)?;
@@ -89,7 +90,7 @@ fn is_own(about: &Metadata) -> bool {
     about.uid() == rustix::process::geteuid().as_raw()
 }
 
-/// A file that is not there yet, or was removed meanwhile, needs nothing.
+/// Treats a missing file as success.
 fn unless_gone(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

@@ -9,23 +9,23 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 static BUILD: OnceLock<ProgramBuild> = OnceLock::new();
 
-/// The parts of the program that change without a change of code. No library holds them, so none is
-/// compiled again for them.
+/// The commit and the embedded web pages. The binary supplies them, so that a change to them
+/// recompiles no library.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ProgramBuild {
-    /// The commit that it was built from. Only optimised builds know it.
+    /// The commit that the program was built from. Only optimised builds know it.
     pub commit: Option<&'static str>,
     /// The console and the dashboard.
     pub pages: WebPages,
 }
 
 impl ProgramBuild {
-    /// Makes this the build of the process. `main` calls it first; a second call changes nothing.
+    /// Registers this build for the process. `main` calls it first; later calls have no effect.
     pub fn install(self) {
         BUILD.get_or_init(|| self);
     }
 
-    /// The build of the process. That of a test or a simulation has no commit and no pages.
+    /// Returns the registered build. In tests and simulations it has no commit and no pages.
     pub(crate) fn current() -> Self {
         BUILD.get().copied().unwrap_or_default()
     }

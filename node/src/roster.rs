@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use storage::disk::Disk;
 
-/// The longest file with a roster, in bytes.
+/// Maximum size of a roster file, in bytes.
 const FILE_BYTES_MAX: u64 = 256 << 10;
 
 /// The roster cannot be read. The message names the setting.
@@ -41,7 +41,7 @@ impl RosterSource {
         Ok(file.map(|file| Self::File(Arc::clone(disk), file)))
     }
 
-    /// The roster as it is now.
+    /// Reads the current roster.
     pub(crate) async fn read(&self) -> Result<Roster, UnreadableRoster> {
         match self {
             Self::File(disk, path) => {

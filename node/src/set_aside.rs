@@ -1,5 +1,5 @@
-//! The files of a node that has made way for a new one. They are moved, never copied, and only
-//! those of the last such node are kept.
+//! The files of a node that a new one has replaced in its data folder. They are moved, never
+//! copied, and only the last such node's files are kept.
 
 use crate::data_folder::{self, NODE_FILES, SET_ASIDE};
 use crate::founding_file;
@@ -10,24 +10,25 @@ use std::sync::Arc;
 use std::{fs, io};
 use storage::disk::Disk;
 
-/// The file among them that says when they were set aside: little-endian milliseconds.
+/// The file that records when a node's files were set aside, as little-endian Unix milliseconds.
 const SINCE: &str = "since";
 
-/// Files that were set aside.
+/// The set-aside files of the previous node in this data folder.
 #[derive(Clone, Debug)]
 pub(crate) struct SetAsideData {
-    /// When, in milliseconds since the Unix epoch.
+    /// When the files were set aside, in milliseconds since the Unix epoch.
     pub(crate) since_ms: u64,
-    /// Where they are.
+    /// The folder that holds the set-aside files.
     pub(crate) folder: PathBuf,
-    /// Where the log is, if it has a disk of its own.
+    /// The folder of the set-aside log, if the log is on a separate disk.
     log_folder: PathBuf,
     free_bytes_min: u64,
     disk: Arc<dyn Disk>,
 }
 
 impl SetAsideData {
-    /// Those in this data folder, if there are any. If their time is unreadable, they count as old.
+    /// Finds set-aside files in the data folder. If their timestamp is unreadable, they count as
+    /// expired.
     pub(crate) fn find(settings: &Settings, disk: &Arc<dyn Disk>) -> Option<Self> {
         let folder = settings.data_dir.join(SET_ASIDE);
         disk.file_length(&folder.join(SINCE)).ok()?;
@@ -44,7 +45,7 @@ impl SetAsideData {
         })
     }
 
-    /// Whether a disk that they are on is about to refuse writes.
+    /// Whether a disk that holds the files is nearly full.
     pub(crate) fn is_in_the_way(&self) -> bool {
         let rooms = [&self.folder, &self.log_folder].map(|folder| self.disk.room(folder));
         rooms
@@ -53,7 +54,8 @@ impl SetAsideData {
             .any(|room| room.free_bytes < self.free_bytes_min)
     }
 
-    /// Deletes them. Their time goes last, so that the next start finds what an interruption left.
+    /// Deletes the files. The timestamp file goes last, so that the next start can finish an
+    /// interrupted deletion.
     pub(crate) fn delete(&self) -> io::Result<()> {
         data_folder::remove(&self.log_folder)?;
         let names = data_folder::contents(&self.folder)?;
@@ -63,8 +65,8 @@ impl SetAsideData {
     }
 }
 
-/// Sets the files of a node aside that does not run, and deletes its index. The identity goes last,
-/// so that this can be repeated after an interruption.
+/// Sets a stopped node's files aside, and deletes its index. The identity moves last, so that this
+/// can be repeated after an interruption.
 pub(crate) fn set_node_aside(settings: &Settings, world: &World) -> io::Result<()> {
     let disk = world.disk.as_ref();
     let folder = settings.data_dir.join(SET_ASIDE);

@@ -48,14 +48,15 @@ impl ZoneMetrics {
         ]
     }
 
-    /// Begins a new reading, so that zones which are gone lose their gauges.
+    /// Sets the backlog age and clears the per-zone gauges, so that departed zones lose their
+    /// series.
     pub(crate) fn reset(&self, backlog_age: Millis) {
         self.backlog.set(Duration::from(backlog_age).as_secs_f64());
         self.lag.reset();
         self.round_trip.reset();
     }
 
-    /// Adds a member of another zone to the reading.
+    /// Adds the figures of a member in another zone to that zone's metrics.
     pub(crate) fn add_peer(&self, zone: &str, bytes: u64, lag: Millis, round_trip: Option<Millis>) {
         let raise = |gauges: &GaugeVec, time: Millis| {
             let gauge = gauges.with_label_values(&[zone]);

@@ -31,7 +31,7 @@ pub(crate) struct NodeInfo {
 }
 
 impl NodeInfo {
-    /// The data of a node that has these addresses at first.
+    /// Creates the node's details with its initial addresses.
     pub(crate) fn new(addresses: AdvertisedAddresses, zone: String, name: String) -> Self {
         Self {
             addresses: watch::channel(addresses).0,
@@ -53,12 +53,13 @@ pub(crate) struct ReceivedGreeting {
     pub(crate) greeting: NodeGreeting,
     /// This node's membership, as the sender knows it.
     pub(crate) membership: GreetedMembership,
-    /// The time of the greeting by this node's wall clock, without its time on the way.
+    /// When the greeting was sent, estimated on this node's wall clock by subtracting the transit
+    /// time.
     pub(crate) wall_ms: u64,
 }
 
 impl LocalNode {
-    /// The present greeting of this node.
+    /// Builds this node's current greeting.
     pub(crate) fn greeting(&self) -> NodeGreeting {
         let AdvertisedAddresses {
             clients,
@@ -84,7 +85,7 @@ impl LocalNode {
         }
     }
 
-    /// Takes the greeting of a node that called.
+    /// Records the greeting of a calling node.
     pub(crate) fn note_greeting(&self, from: NodeId, greeting: &NodeGreeting) {
         let greeting = greeting.clone();
         let membership = GreetedMembership::None;
@@ -98,7 +99,7 @@ impl LocalNode {
         });
     }
 
-    /// Greets the node at an address, and notes its answer.
+    /// Greets the node at an address, and records the greeting in its response.
     pub(crate) async fn handshake(
         &self,
         address: SocketAddr,
@@ -126,7 +127,8 @@ impl LocalNode {
         Ok(reply)
     }
 
-    /// Greetings come before all other calls, so an unknown address may be at any distance.
+    /// Returns the timeout for a greeting. Greetings precede all other calls, so an unknown address
+    /// is assumed to be as far away as possible.
     fn greeting_deadline(&self, address: SocketAddr, round_trips: u64) -> Duration {
         let distance = match self.peers.round_trip_to(address) {
             Some(measured) => measured.distance(),
@@ -161,7 +163,7 @@ impl LocalNode {
         self.received.try_send(received).ok(); // queue full: it will be greeted again
     }
 
-    /// The membership of a node in this node's cluster.
+    /// Returns whether `node` is a member of this cluster, was removed from it, or neither.
     pub(crate) fn membership(&self, node: NodeId) -> GreetedMembership {
         let state = self.control_state();
         if state

@@ -1,7 +1,7 @@
 //! The records that members have lost and not got back, and the answers that may lack them.
 //!
-//! Each member finds its own losses ([`crate::store::loss_watch`]) and reports them. An operator
-//! accepts one by an entry of the control plane: `loss/NODE` holds the stamp of the loss.
+//! Each member detects its own losses ([`crate::store::loss_watch`]) and reports them. An operator
+//! accepts a loss with the control-plane entry `loss/NODE`, which holds the loss's stamp.
 
 use crate::membership::LocalNode;
 use crate::store::loss_watch::LossDecisions;
@@ -18,8 +18,8 @@ pub(crate) fn entry_name(node: NodeId) -> String {
 }
 
 impl LocalNode {
-    /// The losses of members that no operator has accepted. That of a member which is down counts
-    /// as it was last reported.
+    /// Returns the members' losses that no operator has accepted. For a member that is down, its
+    /// last report is used.
     pub(crate) fn losses(&self) -> Vec<(NodeId, RecordLoss)> {
         let mut losses = self.reports.losses();
         losses.retain(|(node, _)| *node != self.id);
@@ -35,15 +35,15 @@ impl LocalNode {
         losses
     }
 
-    /// Whether an answer may lack lost records, if it reads the homes for which `reads` holds.
-    /// Every answer reads the global home.
+    /// Whether an answer that reads the partitions selected by `reads` may lack lost records. Every
+    /// answer reads the global partition.
     pub(crate) fn may_lack_records(&self, reads: impl Fn(Home) -> bool) -> bool {
         let losses = self.losses();
         let mut homes = losses.iter().flat_map(|(_, loss)| &loss.homes);
         homes.any(|home| *home == Home::GLOBAL || reads(*home))
     }
 
-    /// The loss of this node in words, once its records are overdue.
+    /// Describes this node's unaccepted loss, once recovery of the records is overdue.
     pub(crate) fn overdue_loss(&self) -> Option<String> {
         let own = self.store.damaged().loss().filter(|own| own.is_overdue)?;
         let is_open = Some(own.loss.until) > accepted(&self.control_state(), self.id);
@@ -77,7 +77,7 @@ impl LocalNode {
     }
 }
 
-/// Up to which stamp the losses of a node are accepted.
+/// Returns the stamp up to which a node's losses are accepted, if any are.
 fn accepted(state: &ControlState, node: NodeId) -> Option<Stamp> {
     let bits = state.entry(&entry_name(node))?.try_into().ok()?;
     Some(Stamp::from_bits(u64::from_le_bytes(bits)))

@@ -10,10 +10,10 @@ use host::lock;
 use proto::NodeGreeting;
 use std::net::SocketAddr;
 
-/// What this node has noticed of wrong settings.
+/// The configuration problems that this node has detected.
 #[derive(Debug, Default)]
 pub(super) struct SetupTrouble {
-    /// What holds up the founding, for operators.
+    /// The finding that explains why the founding is blocked.
     founding: Option<(Code, String)>,
     /// Why other nodes cannot reach this one at its advertised address.
     unreachable: Option<String>,
@@ -24,12 +24,12 @@ pub(super) struct SetupTrouble {
 }
 
 impl LocalNode {
-    /// Sets what holds up the founding, if anything does.
+    /// Sets or clears the reason why the founding is blocked.
     pub(crate) fn set_founding_trouble(&self, trouble: Option<(Code, String)>) {
         lock(&self.setup_trouble).founding = trouble;
     }
 
-    /// The same, for operators.
+    /// Returns the reason why the founding is blocked, as a finding code and message.
     pub(crate) fn founding_trouble(&self) -> Option<(Code, String)> {
         lock(&self.setup_trouble).founding.clone()
     }
@@ -44,8 +44,8 @@ impl LocalNode {
         lock(&self.setup_trouble).duplicate = Some((address, self.now()));
     }
 
-    /// What keeps this node from working as a member of its cluster, with the setting that is
-    /// wrong.
+    /// Describes a misconfiguration that keeps this node from working as a member, naming the
+    /// setting.
     pub(crate) fn wrong_settings(&self) -> Option<(Code, String)> {
         let is_where_known = self.is_where_known(); // if so, the other process has to stop
         let noticed = lock(&self.setup_trouble);
@@ -79,7 +79,7 @@ impl LocalNode {
         duplicate.or_else(|| wrong().map(|why| (Code::SettingWrong, why)))
     }
 
-    /// Names a node that is in another cluster than the one that the settings of this node name.
+    /// Describes a peer whose cluster differs from the configured `cluster.id`, if there is one.
     pub(super) fn other_cluster(&self) -> Option<String> {
         let wanted = self.settings.cluster_id?;
         let neighbours = lock(&self.greetings);

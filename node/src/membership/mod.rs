@@ -70,16 +70,17 @@ pub(crate) struct CoordinatorSettings {
     pub(crate) copies: NonZeroU8,
     /// Whether a cluster that this node founds has access keys from the start.
     pub(crate) founds_with_keys: bool,
-    /// Whether it begins at the oldest format version, and not the newest that its founders speak.
+    /// Whether a cluster that this node founds starts at the oldest format version, rather than the
+    /// newest that all founders support.
     pub(crate) founds_compatible: bool,
 }
 
-/// What a [`LocalNode`] is made of.
+/// The dependencies of a [`LocalNode`].
 #[derive(Debug)]
 pub(crate) struct NodeComponents {
     /// This node's public key.
     pub(crate) key: NodeKey,
-    /// The versions of formats and protocol that this node speaks.
+    /// The format and protocol versions that this node supports.
     pub(crate) speaks: VersionRange,
     pub(crate) store: LocalStore,
     pub(crate) peers: RpcPeers,
@@ -88,9 +89,9 @@ pub(crate) struct NodeComponents {
     pub(crate) settings: CoordinatorSettings,
     /// The live members, by gossip and by calls.
     pub(crate) view: watch::Receiver<Arc<MembershipView>>,
-    /// What this node tells others about itself.
+    /// The details that this node announces in its greetings.
     pub(crate) info: NodeInfo,
-    /// Takes the greetings that this node receives.
+    /// The queue for greetings that this node receives.
     pub(crate) received: mpsc::Sender<ReceivedGreeting>,
 }
 
@@ -103,7 +104,7 @@ pub(crate) struct LocalNode {
     pub(crate) credentials: Arc<Credentials>,
     pub(crate) clock: Arc<dyn NodeClock>,
     pub(crate) settings: CoordinatorSettings,
-    /// What this node tells others about itself.
+    /// The details that this node announces in its greetings.
     pub(crate) info: NodeInfo,
     /// The live members, by gossip and by calls.
     pub(crate) view: watch::Receiver<Arc<MembershipView>>,
@@ -112,14 +113,13 @@ pub(crate) struct LocalNode {
     generation: NodeGeneration,
     started: Millis,
     pub(crate) speaks: VersionRange,
-    /// The version that this node uses: it is active, and the log was raised to it. 0 before there
-    /// is one.
+    /// The format version in use: the active one, once the log has been raised to it. 0 until then.
     version_in_use: AtomicU16,
     /// Which members can be reached, judged by the calls between them and this node.
     reach: watch::Sender<Reachability>,
-    /// When this process stood still.
+    /// Recent stalls of this process.
     stalls: Mutex<StallWatch>,
-    /// The other member that requests do not wait for.
+    /// The one slow member, if any, which requests do not wait for.
     straggler: Mutex<Option<NodeId>>,
     pub(crate) zone_state: zones::ZoneState,
     former_place: FormerAddress,
@@ -190,17 +190,17 @@ impl LocalNode {
         }
     }
 
-    /// Tells this run of the node from those before.
+    /// Returns the generation, which distinguishes this run of the node from earlier ones.
     pub(crate) fn generation(&self) -> NodeGeneration {
         self.generation
     }
 
-    /// The newest control state that this node knows, now and as it changes.
+    /// Subscribes to the newest control state that this node knows.
     pub(crate) fn control_states(&self) -> watch::Receiver<Arc<ControlState>> {
         self.newest.subscribe()
     }
 
-    /// Sets how far this node is with founding or joining a cluster.
+    /// Sets this node's progress in founding or joining a cluster.
     pub(crate) fn set_founding(&self, state: FoundingState) {
         self.founding.send_replace(state);
     }

@@ -9,12 +9,12 @@ use tokio::sync::watch;
 
 /// Follows the control state, on behalf of [`crate::access`] or [`crate::replica`].
 ///
-/// Both calls bring the newest state, which may be the same as last time.
+/// Both methods receive the newest state, which may be unchanged since the last call.
 pub(crate) trait ControlStateObserver: std::fmt::Debug + Send + Sync {
-    /// For what must be in force by the time that any task sees the state.
+    /// Called before the state is published, for changes that must apply before any task sees it.
     fn before_publishing(&self, _state: &ControlState) {}
 
-    /// For what must wait until no task can read an earlier state any more.
+    /// Called after the state is published, when no task can fetch an earlier one any more.
     fn after_publishing(&self, state: &ControlState);
 }
 
@@ -34,7 +34,7 @@ impl NewestControlState {
         }
     }
 
-    /// Takes over a state if it is later than the newest one.
+    /// Publishes a state if it is newer than the current one. Observers are called either way.
     pub(super) fn offer(&self, offered: Arc<ControlState>) {
         let observers = lock(&self.observers);
         let known = Arc::clone(&self.borrow());

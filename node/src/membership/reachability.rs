@@ -31,11 +31,11 @@ pub(crate) struct MembershipView {
     pub(crate) back: BTreeMap<NodeId, Millis>,
     /// The path that is blocked between this node and a live member, where one is.
     pub(crate) closed: BTreeMap<NodeId, BlockedPath>,
-    /// The address for calls of a process that may have this node's id.
+    /// The RPC address of a process that may have this node's id.
     pub(crate) duplicate: Option<SocketAddr>,
-    /// Why this node finds no other.
+    /// Why this node has found no peer.
     pub(crate) trouble: Option<String>,
-    /// The same, if a wrong setting is certainly the cause.
+    /// Why this node has found no peer, if a wrong setting is certainly the cause.
     pub(crate) misfit: Option<String>,
 }
 
@@ -50,13 +50,13 @@ impl LocalNode {
         self.view.borrow().down.clone()
     }
 
-    /// The recent latency of calls to a node, in microseconds; 0 for this node. Other zones come
-    /// after the own one.
+    /// The recent latency of calls to a node, in microseconds; 0 for this node. Nodes in other
+    /// zones get a penalty, so that they sort after this zone's.
     pub(crate) fn latency_us(&self, node: NodeId) -> u64 {
         if node == self.id {
             return 0;
         }
-        // Its calls are given up before they end, so its average stays low.
+        // Calls to a straggler are abandoned early, so its average latency looks low.
         if self.straggler() == Some(node) {
             return u64::MAX;
         }
@@ -69,9 +69,9 @@ impl LocalNode {
             .saturating_add(OTHER_ZONE_US * u64::from(topology.is_in_other_zone(node)))
     }
 
-    /// Notes what came of a request for a member's report. A busy member counts as reached, even if
-    /// its report is late, as long as it answered another call meanwhile. A member that takes this
-    /// node for a stranger counts as away.
+    /// Records the outcome of a request for a member's report. A member whose report is late still
+    /// counts as reachable if it responded to another call meanwhile (`has_answered`). One that
+    /// rejects this node's identity or version counts as unreachable.
     pub(crate) fn note_called<T>(
         &self,
         node: NodeId,
@@ -127,8 +127,8 @@ impl LocalNode {
         });
     }
 
-    /// Whether live members do not call this node. Their writes then reach it only by anti-entropy,
-    /// so its own copy is no answer while others can be asked.
+    /// Whether some live member cannot call this node. Its writes then arrive only by anti-entropy,
+    /// so the local copy must not serve reads while other nodes can.
     pub(crate) fn is_passed_by(&self) -> bool {
         self.view
             .borrow()
@@ -137,8 +137,8 @@ impl LocalNode {
             .any(|closed| *closed == BlockedPath::CallsHere)
     }
 
-    /// Why this node is of no use to clients although other nodes are alive: it receives their
-    /// gossip, but none answers its calls. They go on without it, so its records grow old.
+    /// Returns an explanation if this node receives gossip but no member responds to its calls. The
+    /// others continue without it, so its records go stale.
     pub(crate) fn cut_off(&self) -> Option<String> {
         let view = self.view.borrow();
         let silent = view
@@ -191,7 +191,7 @@ impl LocalNode {
         problems.collect()
     }
 
-    /// Drops what is known of a node that gossip has forgotten.
+    /// Drops the cached state of a node that gossip has forgotten.
     fn forget(&self, node: NodeId) {
         self.peers.forget(node);
         self.reports.forget(node);

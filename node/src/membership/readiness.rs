@@ -3,10 +3,10 @@
 use super::LocalNode;
 use api::database::ReadError;
 
-/// The reason that clients get before there is a cluster.
+/// The error that clients get before the cluster is founded.
 const NO_CLUSTER: &str = "cluster: not founded yet";
-/// The reason that clients get from a single node that lost records: none of its answers would be
-/// complete.
+/// The error that clients get from a single node that lost records, since any answer may be
+/// incomplete.
 const LOG_INCOMPLETE: &str = "log: a part of it is missing, and no other node has it";
 
 /// A node that another one must replace.
@@ -14,12 +14,12 @@ const LOG_INCOMPLETE: &str = "log: a part of it is missing, and no other node ha
 pub(crate) struct SupersededNode {
     /// The reason, and the remedy.
     pub(crate) why: String,
-    /// Whether its copies of records still count among those of the others.
+    /// Whether the node still serves its records to other nodes.
     pub(crate) serves_others: bool,
 }
 
 impl LocalNode {
-    /// Notes that another node must replace this one. The first reason stands.
+    /// Records that another node must replace this one. Only the first reason is kept.
     pub(crate) fn supersede(&self, superseded: SupersededNode) {
         self.superseded.set(superseded).ok();
     }
@@ -53,11 +53,12 @@ impl LocalNode {
         lost.map(|lost| lost.missing)
     }
 
-    /// Whether this node may coordinate queries and writes. It may not if most others find its
-    /// clock wrong: writes would get wrong stamps, and queries would see too little. The error says
-    /// what is not ready, for people.
+    /// Checks that this node may coordinate queries and writes; the error is a message for users.
+    ///
+    /// A wrong clock is one reason: writes would get wrong stamps, and queries would see too
+    /// little.
     pub(crate) fn must_coordinate(&self) -> Result<(), String> {
-        // A node that hears of no decisions would answer by old ones.
+        // A node that is excluded from the control plane would answer from stale decisions.
         if let Some(why) = self.out_of_service().or_else(|| self.barred()) {
             return Err(why);
         }

@@ -1,22 +1,22 @@
-//! A node that was removed from its cluster, and how far it is with handing over its records.
+//! Tracks this node's removal from its cluster, and the handover of its records.
 
 use crate::membership::LocalNode;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// How far a removed node is with handing over its records.
+/// A removed node's progress in handing over its records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SalvageState {
-    /// It does not know yet which records it holds.
+    /// The node has not listed its records yet.
     Unknown,
-    /// This many homes are not known to be safe.
+    /// This many partitions are not yet confirmed by their owners.
     Left(usize),
-    /// Every owner has all its records.
+    /// The owners have all of this node's records.
     All,
 }
 
-/// Keeps a node that leaves by its roster in the cluster while it has clients: a removed node would
-/// refuse their requests.
+/// Delays a roster-driven removal while the node still has clients, since a removed node refuses
+/// their requests.
 #[derive(Debug, Default)]
 pub(crate) struct RemovalDelay {
     is_asked: AtomicBool,
@@ -67,12 +67,13 @@ impl LocalNode {
         }
     }
 
-    /// Sets how far this removed node is with handing over its records.
+    /// Records this removed node's progress in handing over its records.
     pub(crate) fn note_salvaged(&self, salvaged: SalvageState) {
         self.removed.send_replace(Some(salvaged));
     }
 
-    /// The reason for which a removed node refuses every request.
+    /// Returns the message with which a removed node refuses requests; `None` if it was not
+    /// removed.
     pub(crate) fn removed(&self) -> Option<String> {
         let salvaged = *self.removed.borrow();
         let done = match salvaged? {

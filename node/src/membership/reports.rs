@@ -8,7 +8,8 @@ use proto::{NodeReport, RecordLoss};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-/// How long a member's own word counts that it is slow: such a member misses many requests.
+/// How long a member's report that it is slow stays valid. A slow member misses many requests for a
+/// new report.
 const SLOWNESS_LASTS: Millis = Millis(15_000);
 /// A member with one of these findings may lack records of its partitions.
 const DOUBTS: [Code; 5] = [
@@ -33,13 +34,13 @@ pub(crate) fn is_intact(report: &NodeReport) -> bool {
     report.loss.is_none() && !DOUBTS.iter().any(|code| has_finding(report, *code))
 }
 
-/// The last report of each member, and since when it ages: that of a remote member only once the
-/// next one is due.
+/// Each member's last report, and the time from which its age is measured. For a remote member,
+/// that is when the next report is due.
 #[derive(Debug, Default)]
 pub(crate) struct MemberReports(Mutex<BTreeMap<NodeId, (Millis, NodeReport)>>);
 
 impl MemberReports {
-    /// Keeps the report of a member.
+    /// Stores a member's report.
     pub(crate) fn note(&self, node: NodeId, report: NodeReport, is_remote: bool, now: Millis) {
         let since = now + QUIET_REPORT_EVERY * u64::from(is_remote);
         lock(&self.0).insert(node, (since, report));
@@ -80,7 +81,7 @@ impl MemberReports {
             .collect()
     }
 
-    /// The last entry of the control log that a member has applied, by the recent reports.
+    /// Returns the highest control log index that any member recently reported as applied.
     pub(crate) fn applied_max(&self, now: Millis) -> u64 {
         let reports = lock(&self.0);
         let recent = reports.values().filter(|(at, _)| now - *at <= REPORT_LASTS);
@@ -94,8 +95,8 @@ impl MemberReports {
         })
     }
 
-    /// Whether a member takes over what is left of erased records. Releases that do not tell their
-    /// findings do not.
+    /// Whether a member accepts tombstones through anti-entropy. Older releases, which report no
+    /// findings, do not.
     pub(crate) fn takes_erasures(&self, node: NodeId, now: Millis) -> bool {
         self.lately(now)
             .get(&node)

@@ -9,7 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 impl LocalNode {
-    /// Ticks until the node stops. It waits for nothing else, so only a stall makes it late.
+    /// Ticks the stall detector until the node stops. It waits for nothing else, so only a stall
+    /// makes a tick late.
     pub(crate) async fn watch_for_stalls(self: Arc<Self>) {
         loop {
             lock(&self.stalls).tick(self.now());
@@ -17,18 +18,18 @@ impl LocalNode {
         }
     }
 
-    /// Whether this process stood still at some time since `at`.
+    /// Whether this process has stalled at any time since `at`.
     pub(crate) fn has_stalled_since(&self, at: Millis) -> bool {
         lock(&self.stalls).has_stalled_since(at, self.now())
     }
 
-    /// The other member that is slow, if only one is. If several are, the cause is load, and to ask
-    /// more nodes in their place would only add to it.
+    /// Returns the slow peer, if exactly one member is slow. If several are, the cause is load, and
+    /// asking more nodes would only add to it.
     pub(crate) fn straggler(&self) -> Option<NodeId> {
         *lock(&self.straggler)
     }
 
-    /// Determines it anew, after a round of reports.
+    /// Recomputes which member is the straggler, after a round of reports.
     pub(crate) fn find_straggler(&self) {
         let is_slow = |node: &NodeId| {
             self.reports.says_it_is_slow(*node, self.now())

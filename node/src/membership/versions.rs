@@ -1,8 +1,8 @@
-//! The version that this node uses: it decides which formats the node writes, and which messages it
-//! sends and takes.
+//! The format version in use, which decides the formats that this node writes and the messages that
+//! it sends and accepts.
 //!
-//! The control plane decides which version is active. A node uses it once its log was raised to it.
-//! It never uses a version that is not active, even if it speaks it.
+//! The control plane decides which version is active. A node uses it once its log has been raised
+//! to it. It never uses an inactive version, even one that it supports.
 
 use crate::membership::LocalNode;
 use ::cluster::control::{ClusterMember, FormatVersion, VersionRange};
@@ -16,10 +16,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// How long to wait before the log is raised again after a failure.
+/// Delay before retrying a failed upgrade of the log's format version.
 const RAISE_EVERY: Duration = Duration::from_millis(200);
 
-/// Uses every version as it becomes active, until the node stops.
+/// Switches to each format version as it becomes active, until the node stops.
 pub(crate) async fn follow_active_version(this: Arc<LocalNode>) {
     let mut newest = this.newest.subscribe();
     loop {
@@ -42,13 +42,13 @@ pub(crate) async fn follow_active_version(this: Arc<LocalNode>) {
 }
 
 impl LocalNode {
-    /// The version that this node uses; none before there is a cluster.
+    /// The format version that this node uses; `None` before there is a cluster.
     pub(crate) fn version(&self) -> Option<FormatVersion> {
         Some(FormatVersion(self.version_in_use.load(Ordering::Acquire)))
             .filter(|version| version.0 > 0)
     }
 
-    /// Refuses a client's record of a version that this node does not use.
+    /// Refuses a client's record that needs a newer format version than this node uses.
     pub(crate) fn must_use_version_of(&self, body: &RecordBody) -> Result<(), SubmitError> {
         let since = FormatVersion(body.since());
         #[cfg(feature = "planted")]
@@ -81,7 +81,7 @@ impl LocalNode {
         active
     }
 
-    /// Why this node serves nothing, if that is so.
+    /// Returns why this node refuses all requests, or `None` if it is in service.
     pub(crate) fn out_of_service(&self) -> Option<String> {
         let barred = || {
             self.superseded
@@ -94,7 +94,7 @@ impl LocalNode {
             .or_else(|| self.foreign_version())
     }
 
-    /// Names the active version, if this node does not speak it.
+    /// Returns an error message if this node does not support the active format version.
     fn foreign_version(&self) -> Option<String> {
         let active = self
             .newest
@@ -108,8 +108,8 @@ impl LocalNode {
         ))
     }
 
-    /// Notes how other nodes took this node's greetings: so many answered, and these refused, since
-    /// they accept other versions.
+    /// Records the outcome of a round of greetings: how many nodes `answered`, and the version
+    /// range of each that `refused` this node's protocol version.
     pub(crate) fn note_refusals(&self, answered: usize, refused: &[(u32, u32)]) {
         let most = refused.iter().filter(|_| refused.len() > answered).max();
         let versions = most
@@ -118,7 +118,7 @@ impl LocalNode {
         lock(&self.setup_trouble).foreign = versions;
     }
 
-    /// Names the versions that most other nodes accept, if this node speaks none of them.
+    /// Returns an error message if most other nodes accept none of this node's versions.
     pub(crate) fn refused_by_others(&self) -> Option<String> {
         let foreign = lock(&self.setup_trouble).foreign;
         let ((min, max), _) = foreign.filter(|(_, at)| self.now() - *at <= REFUSED_MS_MAX)?;
@@ -129,9 +129,10 @@ impl LocalNode {
         ))
     }
 
-    /// Greets every member anew, and returns the versions of those that answer. A member that went
-    /// back to an earlier build may not have told the control plane yet. Older greetings of the
-    /// others may be older than what the control plane knows.
+    /// Greets every member again, and returns the supported versions of those that respond.
+    ///
+    /// A downgraded member may not have told the control plane yet, and cached greetings may be
+    /// staler than the control plane.
     pub(crate) async fn ask_members(&self) -> BTreeMap<NodeId, VersionRange> {
         let state = self.control_state();
         let others = state
@@ -158,8 +159,8 @@ impl LocalNode {
             .collect()
     }
 
-    /// Names the members that do not speak a version, for people: by the control plane, or by what
-    /// they `said` just now.
+    /// Returns an error message listing the members that do not support `version`, according to the
+    /// control plane or their fresh greetings in `said`.
     pub(crate) fn mute(
         &self,
         version: FormatVersion,
@@ -193,5 +194,5 @@ fn overlaps(speaks: VersionRange, min: u32, max: u32) -> bool {
     u32::from(speaks.min.0) <= max && min <= u32::from(speaks.max.0)
 }
 
-/// How long refusals by other nodes count.
+/// How long a version refusal by other nodes is remembered.
 const REFUSED_MS_MAX: Millis = Millis(15_000);

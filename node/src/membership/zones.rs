@@ -16,21 +16,21 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How often distances and silences are looked at.
+/// How often the distances to other zones, and their reachability, are checked.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// What a node keeps about zones.
+/// A node's mutable state about zones.
 #[derive(Debug, Default)]
 pub(crate) struct ZoneState {
     view: Mutex<Option<Arc<ZoneView>>>,
-    /// While the zone is cut off: when another one last answered.
+    /// When another zone last responded; `None` unless this zone is cut off.
     cut_off_since: watch::Sender<Option<Millis>>,
     is_at_rest: AtomicBool,
     /// The writes that this node acknowledges locally, until a second zone has them.
     pub(crate) backlog: Mutex<ZoneBacklog>,
 }
 
-/// The zones of the cluster, by one control state and the distances of a moment ago.
+/// A snapshot of the cluster's zones, from one control state and recent round-trip times.
 #[derive(Debug)]
 pub(crate) struct ZoneView {
     state: Arc<ControlState>,
@@ -38,14 +38,15 @@ pub(crate) struct ZoneView {
     pub(crate) policy: AckPolicy,
     /// Whether the copies are in several zones.
     pub(crate) spans_zones: bool,
-    /// Whether no member runs a release from before zones counted.
+    /// Whether every member runs a release with zone-aware acknowledgements.
     pub(crate) all_count_zones: bool,
-    /// Whether a live member is remote, and all members allow for rarer messages.
+    /// Whether periodic messages are sent less often: a live member is remote, and all members
+    /// support that.
     pub(crate) saves_traffic: bool,
 }
 
 impl LocalNode {
-    /// The zones by the newest control state.
+    /// Returns the zone view for the newest control state.
     pub(crate) fn zones(&self) -> Arc<ZoneView> {
         let state = self.control_state();
         let known = lock(&self.zone_state.view).clone();
@@ -110,14 +111,14 @@ impl LocalNode {
         }
     }
 
-    /// Whether another zone has answered since this node started. Until then it cannot know how far
-    /// its own is ahead.
+    /// Whether another zone has responded since this node started. Until then the node cannot know
+    /// how far ahead its own zone is.
     pub(crate) fn has_reached_other_zone(&self) -> bool {
         let zones = self.zones();
         (zones.topology.in_other_zones()).any(|node| self.reachability().has_answered(node))
     }
 
-    /// Keeps all this up to date, and the pace of gossip with it, until the node stops.
+    /// Keeps the zone state and the gossip pace up to date, until the node stops.
     pub(crate) async fn watch_zones(&self, gossip: &GossipHandle) {
         let mut pace = GossipPace::default();
         loop {
@@ -145,7 +146,7 @@ impl LocalNode {
         };
         let sites = state.members().into_iter().flatten().map(site);
         let topology = Topology::new(self.id, sites.collect());
-        // That version of the lenses came in the same release, and follows upgrades and rollbacks.
+        // Lens version 5 shipped with zone support, and tracks upgrades and rollbacks.
         let all_count_zones = self.standing(Stamp::MAX).lenses.version != LensVersion::V4;
         let is_remote =
             |node| topology.is_remote(node) && self.peers.round_trip(node).is_current(self.now());

@@ -1,4 +1,4 @@
-//! What this node still holds of homes that it no longer owns, and how far its drain is.
+//! Tracks the partitions that this node still holds but no longer owns, and its drain progress.
 
 use crate::replica::LocalReplica;
 use ::cluster::NodeId;
@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use storage::store::{ReadError, StoreReader};
 
 impl LocalReplica {
-    /// How many homes this node holds records of without owning them, or is still removing from its
-    /// index. All homes if that cannot be determined now.
+    /// Counts the partitions that this node holds without owning them, or is still removing from
+    /// its index. Returns the total number of partitions if the store cannot be read.
     pub(crate) fn count_former_homes(&self) -> u16 {
         let state = self.node.control_state();
         let Some(table) = state.table() else { return 0 };
@@ -26,20 +26,20 @@ impl LocalReplica {
         })
     }
 
-    /// The homes that this node holds records of without owning them, by a table; none if that
-    /// cannot be determined now.
+    /// The partitions that this node holds but does not own under `table`; `None` if the store
+    /// cannot be read.
     fn held_of_others(&self, table: &PlacementTable) -> Option<BTreeSet<Home>> {
         orphaned_homes(self.node.store.reader(), table, self.node.id)
             .ok()
             .map(|held| held.into_keys().collect())
     }
 
-    /// Takes the next step of this node's drain, if it is to leave. It holds these hints.
-    /// [`crate::status`] calls it before each report.
+    /// Advances this node's drain, given the hints that it holds. [`crate::status`] calls it before
+    /// each report.
     pub(crate) fn advance_drain(&self, hints: &[HomeHints]) -> DrainState {
         let state = self.node.control_state();
         let is_spare = state.is_spare(self.node.id) && !self.node.is_removal_deferred();
-        // No owner waits for what a dropped home left in the index.
+        // Index entries left by a dropped partition do not matter: no owner needs them.
         let holds_none = || {
             state
                 .table()
@@ -51,8 +51,8 @@ impl LocalReplica {
     }
 }
 
-/// The homes that this node holds records of and only others own by this table, with the sums of
-/// their sets.
+/// Returns the partitions that this node holds but does not own under `table`, with their
+/// checksums.
 pub(crate) fn orphaned_homes(
     reader: &StoreReader,
     table: &PlacementTable,

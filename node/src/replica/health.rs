@@ -1,9 +1,9 @@
-//! The health of this node as a replica: the homes that it may answer for, and the copies that
-//! are missing.
+//! This node's health as a replica: the partitions that it may answer for, and the missing copies.
 //!
-//! It keeps the state. The rules are those of [`cluster::anti_entropy::read_eligibility`], and two
-//! more: [`LocalReplica::eligible_homes`] names no home while live members do not call this node,
-//! and [`LocalReplica::is_eligible`] uses the last reports of other nodes about themselves.
+//! This module holds the state. The rules are in [`cluster::anti_entropy::read_eligibility`], with
+//! two additions: [`LocalReplica::eligible_homes`] returns no partition while a live member cannot
+//! call this node, and [`LocalReplica::is_eligible`] uses other nodes' last reports about
+//! themselves.
 
 use crate::membership::ALONE_AFTER;
 use crate::membership::newest_state::ControlStateObserver;
@@ -31,11 +31,10 @@ const READ_ELIGIBILITY: read_eligibility::Settings = read_eligibility::Settings 
     behind_max: Millis(60_000),
 };
 
-/// How long the report of a node counts that it has synced with no other owner: about the time from
-/// one comparison to the next.
+/// How long a peer's report that it is not in sync stays valid: about one comparison interval.
 const NOT_IN_SYNC_MS_MAX: u64 = 1_000;
 
-/// The health state of one node. It is locked for moments only.
+/// A node's replica health state. Its lock is held only briefly.
 #[derive(Debug)]
 pub(crate) struct ReplicaHealth(Mutex<HealthAccount>);
 
@@ -43,7 +42,7 @@ pub(crate) struct ReplicaHealth(Mutex<HealthAccount>);
 pub(super) struct HealthAccount {
     me: NodeId,
     pub(super) read_eligibility: ReadEligibility,
-    /// Up to when this node's copy of [`Home::GLOBAL`] is known to lack nothing that a peer has.
+    /// The cutoff up to which this node's copy of [`Home::GLOBAL`] has everything that a peer has.
     global_cutoff: Option<Stamp>,
     pub(super) frontier: FrontierTracker,
     /// Nodes that reported that they have synced with no other owner since their start, and when.
@@ -55,14 +54,14 @@ pub(super) struct HealthAccount {
     pub(super) index: Option<(u64, Stamp)>,
     pub(super) epoch: TableEpoch,
     pub(super) drain_state: DrainState,
-    /// Held while records are stored that were routed by the table of `epoch`.
+    /// The guard held by in-flight writes that were routed by the table of `epoch`.
     pub(super) under_way: InflightWrites,
-    /// The same for earlier tables.
+    /// The guards of in-flight writes that were routed by earlier tables.
     pub(super) earlier: Vec<Weak<()>>,
 }
 
-/// A guard for records on their way into this node's store. They were routed by the table that
-/// counted when the guard was taken.
+/// A guard held while records are written to this node's store. They were routed by the placement
+/// table that was current when the guard was taken.
 pub(crate) type InflightWrites = Arc<()>;
 
 impl HealthAccount {
@@ -96,7 +95,7 @@ impl ReplicaHealth {
         }))
     }
 
-    /// Notes whether this node is to leave and whether it is empty. Returns how far its drain is.
+    /// Updates and returns the drain state, given whether this node is due to leave and is empty.
     pub(super) fn note_drain(&self, is_spare: bool, is_empty: bool) -> DrainState {
         let mut account = self.lock();
         account.earlier.retain(|earlier| earlier.strong_count() > 0);
@@ -112,7 +111,7 @@ impl ReplicaHealth {
         next
     }
 
-    /// How far the drain of this node is.
+    /// Returns this node's drain state.
     pub(crate) fn drain_state(&self) -> DrainState {
         self.lock().drain_state
     }
@@ -123,7 +122,7 @@ impl ReplicaHealth {
         Arc::clone(&self.lock().under_way)
     }
 
-    /// Reads or updates the frontiers of this node's homes.
+    /// Reads or updates the frontiers of this node's partitions.
     pub(crate) fn frontier<T>(&self, look: impl FnOnce(&mut FrontierTracker) -> T) -> T {
         look(&mut self.lock().frontier)
     }
@@ -134,8 +133,8 @@ impl ReplicaHealth {
 }
 
 impl ControlStateObserver for ReplicaHealth {
-    /// Not earlier: a write takes its guard and then reads the table. With the guard of a new table
-    /// it must never read the old one, or the new owners would not wait for it.
+    /// Must run after publishing, since a write takes its guard and then reads the table. With a
+    /// new table's guard it must never read the old table, or the new owners would not wait for it.
     fn after_publishing(&self, state: &ControlState) {
         let Some(table) = state.table() else { return };
         let members = state.members().into_iter().flatten();
@@ -153,8 +152,8 @@ impl ControlStateObserver for ReplicaHealth {
 }
 
 impl LocalReplica {
-    /// As [`crate::membership::LocalNode::must_coordinate`], for answers that depend on what every
-    /// node keeps.
+    /// Like [`crate::membership::LocalNode::must_coordinate`], but also fails while the global
+    /// partition is catching up.
     pub(crate) fn must_answer(&self) -> Result<(), ReadError> {
         let trouble = self
             .node
@@ -164,7 +163,8 @@ impl LocalReplica {
         trouble.map_or(Ok(()), |what| Err(ReadError::NotReady { what }))
     }
 
-    /// Runs regularly. A node that stalled has to sync with others before it may serve reads again.
+    /// Runs the periodic health checks. A node that stalled must resync before it serves reads
+    /// again.
     pub(crate) fn tick(&self) {
         self.note_index();
         self.note_room();
@@ -186,9 +186,9 @@ impl LocalReplica {
         }
     }
 
-    /// Checks whether the store has rebuilt its index from the log. Records that are damaged there
-    /// are then no longer in its sets. So this node has to sync with others before it may serve
-    /// reads again, and to find out anew what is stable.
+    /// Checks whether the store has rebuilt its index from the log. A rebuild drops damaged records
+    /// from the sets, so this node must resync before it serves reads, and recompute its stable
+    /// times.
     pub(super) fn note_index(&self) {
         let now = self.node.now();
         let stamp = self.node.stamp_now();
@@ -209,8 +209,8 @@ impl LocalReplica {
         }
     }
 
-    /// After a full disk turned records away, this node lacks them until it has compared its copies
-    /// again.
+    /// Resets read eligibility while the disk is full: this node lacks the rejected records until
+    /// it has resynced.
     pub(super) fn note_room(&self) {
         if self.node.store.lacks_room() {
             self.health
@@ -220,8 +220,8 @@ impl LocalReplica {
         }
     }
 
-    /// Notes that this node and `peer` had the same records of these homes up to the cutoff
-    /// `cutoff`. It does not count if this node's index was rebuilt since.
+    /// Records that this node and `peer` had identical records in these partitions up to `cutoff`.
+    /// Ignored if this node's index was rebuilt since.
     pub(crate) fn had_the_same(
         &self,
         peer: NodeId,
@@ -239,8 +239,7 @@ impl LocalReplica {
         }
     }
 
-    /// Notes that this node has all records of these homes from before there was a cluster, up to
-    /// `cutoff`.
+    /// Marks these partitions as in sync up to `cutoff`, a time before the cluster was founded.
     pub(crate) fn began(&self, homes: &BTreeSet<Home>, cutoff: Stamp) {
         self.health
             .lock()
@@ -249,13 +248,13 @@ impl LocalReplica {
         self.note_global_cutoff(cutoff);
     }
 
-    /// Notes that this node has all records of these homes that `peer` has, up to `cutoff`.
+    /// Records that this node has all of `peer`'s records in these partitions, up to `cutoff`.
     pub(crate) fn note_in_sync(&self, peer: NodeId, homes: &BTreeSet<Home>, cutoff: Stamp) {
         let state = self.node.control_state();
         let is_read = |home: &&Home| state.table().is_some_and(|table| table.reads(peer, **home));
         let read = homes.iter().filter(is_read).copied().collect();
         (self.health.lock().read_eligibility).note_in_sync(&read, cutoff);
-        // Any peer counts here: all of them are sent these records.
+        // Any peer counts here, since every node receives the global partition.
         if homes.contains(&Home::GLOBAL) {
             self.note_global_cutoff(cutoff);
         }
@@ -267,7 +266,8 @@ impl LocalReplica {
         *known = Some(cutoff).max(*known);
     }
 
-    /// The age of that cutoff, in milliseconds. None if there was none since this node started.
+    /// The age of the cutoff at which the global partition was last in sync, in milliseconds.
+    /// `None` if it has not been since this node started.
     pub(crate) fn global_age_ms(&self) -> Option<u64> {
         let is_only_reader =
             |table: &PlacementTable| table.readers(Home::GLOBAL).eq([self.node.id]);
@@ -283,18 +283,20 @@ impl LocalReplica {
         Some(self.node.clock.wall_ms().saturating_sub(cutoff.ms()))
     }
 
-    /// Notes since when a peer has taken nothing for homes in transit by an earlier table, and the
-    /// time that it has closed.
+    /// Records a peer's closed time and, for each partition in transit, since when the peer has
+    /// accepted no write routed by an earlier table.
     pub(crate) fn reported_since(&self, peer: NodeId, closed: Stamp, since: BTreeMap<Home, Stamp>) {
         self.health.lock().catch_up.reported(peer, closed, since);
     }
 
-    /// Since when this node has taken nothing for a home by an earlier table.
+    /// Returns the stamp since which this node has accepted no write to the partition that was
+    /// routed by an earlier table.
     pub(crate) fn since(&self, home: Home) -> Stamp {
         self.health.lock().catch_up.since(home)
     }
 
-    /// The homes in transit that this node owns and has copied from every node that holds them.
+    /// The partitions in transit that this node owns and has copied from every node that holds
+    /// them.
     pub(crate) fn taken(&self) -> BTreeSet<Home> {
         let state = self.node.control_state();
         state
@@ -303,14 +305,14 @@ impl LocalReplica {
             .unwrap_or_default()
     }
 
-    /// Whether a comparison of these homes at `cutoff` would be the first since this node started
-    /// or stalled.
+    /// Whether a comparison of these partitions at `cutoff` would be the first since this node
+    /// started or stalled.
     pub(crate) fn wants_sync(&self, homes: &BTreeSet<Home>, cutoff: Stamp) -> bool {
         self.health.lock().read_eligibility.wants(homes, cutoff)
     }
 
-    /// Notes whether a node that answered a query has synced with another owner of the homes in
-    /// question.
+    /// Records whether a node that answered a query is in sync with another owner of the queried
+    /// partitions.
     pub(crate) fn note_peer_in_sync(&self, node: NodeId, in_sync: bool) {
         let now = self.node.now();
         let not_in_sync = &mut self.health.lock().not_in_sync;
@@ -321,8 +323,8 @@ impl LocalReplica {
         }
     }
 
-    /// Whether a node may be asked about a home. Other nodes may, unless they reported lately that
-    /// they have synced with no other owner.
+    /// Whether a node may serve reads of a partition. A peer may, unless it recently reported that
+    /// it is not in sync.
     pub(crate) fn is_eligible(&self, node: NodeId, home: Home) -> bool {
         if node != self.node.id {
             let not_in_sync = self.health.lock().not_in_sync.get(&node).copied();
@@ -331,7 +333,8 @@ impl LocalReplica {
         self.is_surely_eligible(home) || !self.eligible_homes([home]).is_empty()
     }
 
-    /// The usual case, for which it does not matter who is reachable.
+    /// The fast path of the eligibility check: true if this node is eligible regardless of which
+    /// peers are reachable.
     fn is_surely_eligible(&self, home: Home) -> bool {
         self.note_index();
         self.note_room();
@@ -343,8 +346,8 @@ impl LocalReplica {
         (account.read_eligibility).is_surely_eligible(home, table, self.node.id)
     }
 
-    /// Why this node's answers may be wrong: it may lack some of the sources, rulings and aliases
-    /// that every node keeps. None if its answers count.
+    /// Returns an explanation while this node may lack records of the global partition, such as
+    /// sources and aliases. `None` once it has caught up.
     pub(crate) fn catching_up(&self) -> Option<String> {
         if !self.health.lock().read_eligibility.is_behind() {
             return None; // as for all but the first queries
@@ -365,7 +368,7 @@ impl LocalReplica {
         })
     }
 
-    /// Those of these homes for which this node may serve reads.
+    /// Filters `homes` to the partitions for which this node may serve reads.
     pub(crate) fn eligible_homes(&self, homes: impl IntoIterator<Item = Home>) -> Vec<Home> {
         self.note_index();
         self.note_room();
@@ -386,8 +389,8 @@ impl LocalReplica {
             .collect()
     }
 
-    /// How long ago this node last synced with another reader of these homes, in milliseconds: the
-    /// longest such time. None if it does not read one of them, or has not synced it since it
+    /// The longest time since any of these partitions was synced with another reader, in
+    /// milliseconds. `None` if this node is not a reader of one, or has not synced it since it
     /// started or stalled.
     pub(crate) fn cutoff_age_ms(&self, homes: &HomeSet) -> Option<u64> {
         if self.node.is_alone() {

@@ -1,8 +1,8 @@
 //! This node as a replica: it stores records for coordinators, and knows how current its copies
 //! are.
 //!
-//! Anti-entropy notes its comparisons here. From them follow the homes that this node may answer
-//! for, the stable time, and the count of missing copies.
+//! Anti-entropy records its comparisons here. They determine the partitions that this node may
+//! answer for, the stable time, and the count of missing copies.
 
 pub(crate) mod drain;
 pub(crate) mod health;
@@ -17,18 +17,18 @@ use crate::replica::health::ReplicaHealth;
 use crate::replica::sync_progress::SyncProgress;
 use std::sync::Arc;
 
-/// This node's copies of its homes.
+/// This node's replica of the partitions that it holds.
 #[derive(Debug)]
 pub(crate) struct LocalReplica {
     node: Arc<LocalNode>,
-    /// Which homes this node may answer for, and which copies are missing where.
+    /// Which partitions this node may answer for, and which copies are missing where.
     pub(crate) health: Arc<ReplicaHealth>,
     /// How far this node is in sync with each peer.
     pub(crate) sync_progress: SyncProgress,
 }
 
 impl LocalReplica {
-    /// `health` must be an observer of `node`.
+    /// Creates the replica. `health` must be an observer of `node`.
     pub(crate) fn new(node: Arc<LocalNode>, health: Arc<ReplicaHealth>) -> Self {
         Self {
             node,

@@ -16,7 +16,7 @@ use storage::stored::StoredRecord;
 const TAKES_NEXT: u32 = 32;
 
 impl LocalReplica {
-    /// Has a node store records that were routed by the table of `epoch`.
+    /// Stores records on `node`, which may be this node. They were routed by the table of `epoch`.
     pub(crate) async fn store_at(
         &self,
         (node, role): (NodeId, model::StoreRole),
@@ -42,8 +42,8 @@ impl LocalReplica {
         Ok(merged.into_iter().map(verdict).collect())
     }
 
-    /// Has an owner, by the table of `epoch`, store records that it lacks. Returns whether it took
-    /// them all. Records that it does not take are left for another time.
+    /// Sends an owner records that it lacks, under the table of `epoch`. Returns whether it stored
+    /// them all. Failures are left to a later repair.
     pub(crate) async fn hand_over(
         &self,
         node: NodeId,
@@ -63,8 +63,8 @@ impl LocalReplica {
         stored.len() == records.len() && stored.iter().all(StoreVerdict::is_synced)
     }
 
-    /// Has an owner, by the table of `epoch`, verify records and store them: another node, or this
-    /// one, which needs no deadline.
+    /// Asks an owner to verify and store records, under the table of `epoch`. `deadline` is ignored
+    /// if the owner is this node.
     pub(crate) async fn store_at_owner(
         &self,
         node: NodeId,
@@ -85,13 +85,15 @@ impl LocalReplica {
             .map_err(own_refusal)
     }
 
-    /// Checks that records routed by the table of `epoch` may be stored here: only if this node
-    /// uses the same table. By an older table it may no longer be an owner, by a newer one it may
-    /// be an owner without knowing. Hold the returned guard until the records are stored.
+    /// Checks that this node uses the placement table of `epoch`, by which the records were routed.
+    /// Otherwise it may no longer be an owner, or be one without knowing. Hold the returned guard
+    /// until the records are stored.
     ///
     /// # Errors
     ///
-    /// [`proto::CallRefusal::StaleEpoch`] or [`proto::CallRefusal::BehindEpoch`].
+    /// [`proto::CallRefusal::StaleEpoch`] if `epoch` is older than this node's,
+    /// [`proto::CallRefusal::BehindEpoch`] if it is newer. Also fails if the node is out of
+    /// service.
     pub(crate) fn must_match_epoch(
         &self,
         epoch: TableEpoch,
@@ -110,13 +112,12 @@ impl LocalReplica {
         }
     }
 
-    /// Checks that records may be stored here in a role: a node that is about to leave keeps
-    /// nothing for others any more. Call it while you hold the guard from
+    /// Checks that this node accepts records in `role`. Call it while holding the guard from
     /// [`LocalReplica::must_match_epoch`].
     ///
     /// # Errors
     ///
-    /// [`proto::CallRefusal::Refused`].
+    /// [`proto::CallRefusal::Refused`] for hints, if this node is about to leave the cluster.
     pub(super) fn must_take(&self, role: model::StoreRole) -> Result<(), CallRefusal> {
         if role == model::StoreRole::Owned || self.health.drain_state().takes_hints() {
             return Ok(());
@@ -126,9 +127,9 @@ impl LocalReplica {
         ))
     }
 
-    /// Verifies records of another node and stores them, if this node uses the table that routed
-    /// them when they are about to be written. The rule is the same for every sender. `sources`
-    /// says where each record comes from, if that is known to be an owner that holds it.
+    /// Verifies and stores records from another node. Whoever sent them, this node must still use
+    /// the table of `epoch` just before the write. `sources` gives each record's origin, if that is
+    /// known to be an owner that holds it.
     pub(crate) async fn store_here(
         &self,
         epoch: TableEpoch,
@@ -228,7 +229,7 @@ impl LocalReplica {
         })
     }
 
-    /// Runs a read of this node's store, and words its failure as for another node.
+    /// Runs a read of this node's store, converting any failure to a `CallRefusal`.
     pub(crate) async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&StoreReader) -> Result<T, ReadError> + Send + 'static,

@@ -1,4 +1,4 @@
-//! Missing copies: how many records lack some, and how far each owner lags behind.
+//! Counts under-replicated records, and how far each owner lags behind.
 
 use crate::replica::LocalReplica;
 use ::cluster::accounting::{ClusterView, CopyAccounting, CopyShortfall};
@@ -16,7 +16,7 @@ impl LocalReplica {
         self.health.lock().accounting.compared(summary, began);
     }
 
-    /// Notes that a peer lacks records of these homes, and that they are being sent to it.
+    /// Notes that a peer lacks records in these partitions, and that they are being sent to it.
     pub(crate) fn found_lacking(
         &self,
         peer: NodeId,
@@ -33,7 +33,7 @@ impl LocalReplica {
             .compared(&summary, self.node.now());
     }
 
-    /// Notes that records of these homes were stored here.
+    /// Notes that records were stored in these partitions on this node.
     pub(crate) fn changed(&self, homes: impl IntoIterator<Item = Home>) {
         self.health
             .lock()
@@ -50,8 +50,8 @@ impl LocalReplica {
         self.health.lock().accounting.hints(node, by_home, at);
     }
 
-    /// The missing copies in the homes that this node counts, and how far each other owner lags
-    /// behind this node. Cost: a sum of every home up to a cutoff, two look-ups each.
+    /// Returns the missing copies in the partitions that this node counts, and each other owner's
+    /// lag. Costs one checksum, or two look-ups, per partition.
     pub(crate) fn shortfalls_and_lags(&self) -> (Vec<HomeShortfall>, Vec<PeerLag>) {
         let stamp = self.node.stamp_now();
         let counted = self.account(|accounting, view| {
@@ -73,8 +73,8 @@ impl LocalReplica {
         )
     }
 
-    /// Computes a figure for the cluster as it is now. None before there is a cluster, and none for
-    /// a single node.
+    /// Calls `add_up` with the copy accounting and the current cluster view. Returns `None` before
+    /// there is a cluster, and on a single node.
     pub(super) fn account<T>(
         &self,
         add_up: impl FnOnce(&CopyAccounting, ClusterView<'_>) -> T,
@@ -126,8 +126,8 @@ impl LocalReplica {
                 != SyncState::Unknown
     }
 
-    /// Roughly the greatest stamp of each home: the cutoff of its last comparison if nothing is
-    /// newer than that, else now.
+    /// Estimates each partition's newest stamp: the cutoff of its last comparison if no record is
+    /// newer, or else now.
     pub(super) fn newest(&self, cutoffs: &BTreeMap<Home, Stamp>) -> BTreeMap<Home, Stamp> {
         let reader = self.node.store.reader();
         let now = self

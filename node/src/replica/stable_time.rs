@@ -1,4 +1,5 @@
-//! Closes time step by step, and computes up to when the records of this node are final.
+//! Advances the closed time, and computes the stable time up to which this node's records are
+//! final.
 //!
 //! The rule is that of [`cluster::frontier`]. It rests on the comparisons that
 //! [`crate::anti_entropy::sessions`] makes anyway. The only extra write is a ceiling of the clock
@@ -17,10 +18,10 @@ use storage::store::{ReadError, StoreReader};
 
 /// How far back the cutoff of a comparison lies: far enough that no write before it is in progress.
 pub(crate) const CUTOFF_BACK_MS: u64 = 2_000;
-/// How often a node closes time for what it alone owns.
+/// How often a node advances the closed time of the partitions that it alone owns.
 const CLOSE_EVERY: Duration = Duration::from_secs(1);
 
-/// Closes time for what this node alone owns, until it stops.
+/// Advances the closed time of the partitions that this node alone owns, until the node stops.
 pub(crate) async fn run(this: Arc<LocalReplica>) {
     loop {
         this.node.reach_rulings().await;
@@ -38,9 +39,11 @@ pub(crate) async fn run(this: Arc<LocalReplica>) {
 }
 
 impl LocalReplica {
-    /// Up to when this node may close its homes. No write in progress may need a new stamp because
-    /// of it, whichever node's clock gave the old one. Nor may an owner that was away take records
-    /// under a new stamp that the other owners have under the old one.
+    /// Returns the latest time that this node may close.
+    ///
+    /// Closing must not force a new stamp on a write in progress, whichever node's clock stamped
+    /// it. Nor may an owner that was away restamp records that the other owners hold under the old
+    /// stamp.
     pub(super) fn may_close(&self) -> Stamp {
         if self.node.is_alone() {
             return self.node.store.reader().now(self.node.clock.wall_ms());
@@ -48,8 +51,8 @@ impl LocalReplica {
         let Some(table) = self.node.table() else {
             return Stamp::ZERO;
         };
-        // Homes that this node is still joining do not count: there it follows others, whatever it
-        // has closed.
+        // Skip partitions that this node is still joining: there it follows the other owners,
+        // whatever its own closed time.
         let read: Vec<_> = homes()
             .filter(|home| table.reads(self.node.id, *home))
             .collect();
@@ -65,8 +68,8 @@ impl LocalReplica {
         Stamp::end_of_ms(slowest_ms.saturating_sub(CUTOFF_BACK_MS))
     }
 
-    /// Closes what may be closed, and then sums homes up to a cutoff. The order matters: the sums
-    /// must stand for what is closed.
+    /// Advances the closed time, then computes the partitions' checksums up to `cutoff`. The order
+    /// matters: the checksums must cover everything that is closed.
     pub(crate) async fn close_and_sum(
         &self,
         cutoff: Stamp,
@@ -94,8 +97,8 @@ impl LocalReplica {
         })
     }
 
-    /// Catches up with a peer that has closed a later time. This node lacked a clock ceiling for
-    /// that, since clients write elsewhere.
+    /// Raises the clock ceiling to follow a peer's later closed time. The ceiling lags when clients
+    /// write only to other nodes.
     pub(crate) async fn keep_up(&self, theirs: Stamp) {
         let until = self.may_close().min(theirs);
         if self.node.store.reader().closed() < until {
@@ -103,14 +106,14 @@ impl LocalReplica {
         }
     }
 
-    /// The stable time of those of these homes that this node keeps, if it knows one. Call it
-    /// before you read them.
+    /// Returns the earliest stable time of the given partitions that this node keeps, if known.
+    /// Call it before reading them.
     pub(crate) fn stable_at(&self, homes: &HomeSet) -> Option<Stamp> {
         self.health
             .frontier(|frontier| frontier.least(homes.iter()))
     }
 
-    /// The stable time of each of these homes that this node has complete, where it knows one.
+    /// Returns the stable time of each given partition of which this node is a reader, where known.
     pub(crate) fn stable_by_home(&self, homes: &BTreeSet<Home>) -> BTreeMap<Home, Stamp> {
         self.note_index();
         let Some(table) = self.node.table() else {
@@ -126,9 +129,8 @@ impl LocalReplica {
         })
     }
 
-    /// The stable time of what every answer of this node depends on, whichever node sends the
-    /// claims: its copy of [`Home::GLOBAL`], and the rulings of the control plane. No further
-    /// ruling counts as of a time that was marked.
+    /// The stable time of the data that every answer depends on: this node's copy of
+    /// [`Home::GLOBAL`], and the control plane's rulings, which are final up to the last time mark.
     pub(crate) fn global_stable_at(&self) -> Option<Stamp> {
         let marked = self.node.control_state().marked();
         marked.min(
@@ -150,7 +152,8 @@ impl LocalReplica {
     }
 }
 
-/// Closes time, then sums. A home that cannot be summed now is left out.
+/// Closes time up to `until`, then computes checksums. A partition that cannot be summed now is
+/// left out.
 fn sum(
     reader: &StoreReader,
     until: Stamp,

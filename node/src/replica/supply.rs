@@ -1,5 +1,5 @@
-//! Sends a node the records that it lacks while a reader waits. Hints and anti-entropy would bring
-//! them too, but take seconds, and do not tell the reader when.
+//! Sends a node its missing records while a query waits. Hints and anti-entropy would deliver them
+//! too, but take seconds and do not signal completion.
 
 use crate::replica::LocalReplica;
 use crate::replica::records::own_refusal;
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use storage::store::{IdLookup, ReadError, StoreReader};
 use tokio::time::timeout;
 
-/// The most records that are compared for one reader.
+/// Maximum number of records compared for one supply request.
 const COMPARED_MAX: usize = 100_000;
 /// How many ids the target is asked about in one call.
 const CONFIRMED_AT_ONCE: usize = 1_024;
@@ -21,7 +21,7 @@ const CONFIRMED_AT_ONCE: usize = 1_024;
 const SENT_AT_ONCE: usize = 64;
 
 impl LocalReplica {
-    /// Has a node carry out a request: another node, or this one.
+    /// Runs a supply request on `node`, which may be this node.
     pub(crate) async fn supply_from(
         &self,
         node: NodeId,
@@ -36,7 +36,8 @@ impl LocalReplica {
         self.node.peers.supply(node, request, deadline).await
     }
 
-    /// Returns once the target, by the table of `epoch`, has all that the request names.
+    /// Sends the request's target all records in the requested range that it lacks, under the table
+    /// of `epoch`. Returns once it has stored them.
     pub(crate) async fn supply(
         &self,
         epoch: TableEpoch,
@@ -44,7 +45,7 @@ impl LocalReplica {
     ) -> Result<SupplyReply, CallError> {
         let target = NodeId(request.target);
         let stable_at = self.stable_at(&request.homes);
-        // Up to a stable time all readers have the same, even if the target does not know it yet.
+        // All readers are identical up to a stable time, even if the target does not know it yet.
         let mut agreed = self.stable_by_home(&request.homes.iter().collect());
         let state = self.node.control_state();
         agreed.retain(|home, _| state.table().is_some_and(|it| it.reads(target, *home)));
@@ -59,7 +60,7 @@ impl LocalReplica {
         Ok(SupplyReply { stable_at })
     }
 
-    /// Which of these records a node has synced as an owner.
+    /// Returns the ids among `ids` that `node` holds durably as an owner.
     pub(crate) async fn confirm_at(
         &self,
         node: NodeId,
@@ -105,7 +106,8 @@ impl LocalReplica {
     }
 }
 
-/// Which of these records this node has synced as an owner, or knows to be erased.
+/// Returns, for each id, whether this node holds the record durably as an owner or has its
+/// tombstone.
 pub(crate) fn synced(reader: &StoreReader, ids: &[RecordId]) -> Result<Vec<bool>, ReadError> {
     let has = |id| {
         Ok(!matches!(
@@ -116,7 +118,8 @@ pub(crate) fn synced(reader: &StoreReader, ids: &[RecordId]) -> Result<Vec<bool>
     ids.iter().map(has).collect()
 }
 
-/// The records that the target may lack. It has those up to the `agreed` time of their home.
+/// Lists the records that the target may lack, skipping those up to their partition's `agreed`
+/// time.
 fn ids_in_question(
     reader: &StoreReader,
     request: &SupplyRequest,
@@ -145,7 +148,8 @@ fn ids_in_question(
     }
 }
 
-/// These records, but for those that were erased or delivered meanwhile. `None` if one is damaged.
+/// Reads records for sending, skipping any that were erased or delivered meanwhile. Returns `None`
+/// if one is damaged.
 fn records(reader: &StoreReader, ids: &[RecordId]) -> Result<Option<Vec<WireRecord>>, ReadError> {
     let mut records = Vec::with_capacity(ids.len());
     for id in ids {

@@ -8,7 +8,7 @@ use model::Stamp;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
-/// How long a node that is back is asked last, unless it is in sync earlier.
+/// How long a returning node is the last choice for writes, unless it gets in sync sooner.
 const BACK_MAX: Millis = Millis(4_000);
 
 /// The results of comparing this node's copies with those of its peers.
@@ -26,12 +26,12 @@ impl SyncProgress {
         equal.map(|(peer, _)| *peer).collect()
     }
 
-    /// Keeps only these peers: those that share homes with this node.
+    /// Drops the state of all nodes except `peers`, which share partitions with this node.
     pub(crate) fn know(&self, peers: &BTreeSet<NodeId>) {
         lock(&self.0).retain(|peer, _| peers.contains(peer));
     }
 
-    /// Reads or updates how far this node and a peer are in sync.
+    /// Reads or updates the sync state for a peer.
     pub(crate) fn exchange<T>(&self, peer: NodeId, look: impl FnOnce(&mut PeerSync) -> T) -> T {
         look(lock(&self.0).entry(peer).or_default())
     }
@@ -57,9 +57,9 @@ impl LocalReplica {
         members
     }
 
-    /// Nodes that are asked last to store a record. Some are not known to be alive. Others are just
-    /// back, and neither in sync yet nor back for some seconds: they have enough to catch up on,
-    /// and a client would wait for that.
+    /// Returns the nodes that are the last choice for a write: those not known to be alive, and
+    /// those that have just returned and are not in sync. The latter are busy catching up, and
+    /// would delay the client.
     pub(crate) fn asked_last(&self) -> BTreeSet<NodeId> {
         let view = self.node.view.borrow().clone();
         let now = self.node.now();

@@ -1,4 +1,4 @@
-//! Reads when an X.509 certificate expires (RFC 5280, section 4.1). rustls does not tell.
+//! Parses the expiry of an X.509 certificate (RFC 5280, section 4.1), which rustls does not expose.
 
 use yasna::tags::TAG_UTCTIME;
 use yasna::{ASN1Result, BERReader, Tag};

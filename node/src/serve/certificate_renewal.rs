@@ -1,4 +1,4 @@
-//! Takes up a renewed certificate for clients without a signal, and exports when it expires.
+//! Reloads a renewed HTTPS certificate automatically, and exports its expiry as a metric.
 
 use crate::serve::https::HttpsCertificate;
 use crate::store::state::NodeState;
@@ -8,10 +8,11 @@ use node_world::BlockingWorkers;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often the files are read. Their content counts, not their times: Kubernetes swaps a link.
+/// How often the certificate files are read. Modification times are unreliable, since Kubernetes
+/// swaps a symlink.
 const READ_EVERY: Duration = Duration::from_secs(5);
 
-/// Reads the files again and again, until the node stops.
+/// Reloads the certificate files periodically, until the node stops.
 pub(super) async fn run(
     certificate: HttpsCertificate,
     workers: BlockingWorkers,

@@ -35,7 +35,7 @@ impl Daemon {
     ///
     /// # Errors
     ///
-    /// [`StartError`]; then nothing runs any more.
+    /// [`StartError`] if the node cannot start. Nothing is left running.
     pub fn start(settings: &Settings) -> Result<Self, StartError> {
         Self::start_in(settings, World::machine())
     }
@@ -51,8 +51,8 @@ impl Daemon {
         Ok(Self { runtime, node })
     }
 
-    /// Starts a node that handles signals. Until it serves, SIGTERM and SIGINT end the process; a
-    /// node that has answered a request stops in order.
+    /// Starts a node that handles signals. Until it serves, SIGTERM and SIGINT end the process at
+    /// once; afterwards they trigger a graceful shutdown.
     fn start_with_signals(
         settings: &Settings,
         world: World,
@@ -109,8 +109,8 @@ impl Daemon {
         })
     }
 
-    /// See [`RunningNode::prepare_to_stop`]. A failure or SIGINT cuts it short. SIGTERM does not:
-    /// it may only now arrive.
+    /// Runs [`RunningNode::prepare_to_stop`]. A failure or SIGINT cuts it short. SIGTERM does not,
+    /// since the first one may arrive only now.
     fn prepare_to_stop(&mut self, signals: &mut DaemonSignals) {
         let failed = self.node.failed();
         self.runtime.block_on(async {
@@ -132,7 +132,7 @@ impl Daemon {
         }
         match self.node.reread_cluster_key().await {
             Ok(()) => {}
-            // It was for the certificate.
+            // Not an error: the signal was meant to reload the certificate.
             Err(KeepKeys::Alone) if self.node.speaks_tls() => {}
             Err(error) => tracing::error!(
                 error = &error as &dyn Error,
@@ -161,10 +161,10 @@ impl Daemon {
         .ok()
     }
 
-    /// Prints its name, its addresses and where its data is.
+    /// Prints the node's name, addresses and data folder.
     fn introduce(&self, settings: &Settings) -> io::Result<()> {
         let scheme = self.scheme();
-        // Log shippers take both streams of a pod, or that of the audit, for lines of JSON.
+        // Log shippers expect JSON lines on both of a pod's streams, and on the audit stream.
         let is_shipped = settings.audit_stdout || settings.kubernetes_stateful_set.is_some();
         if is_shipped && settings.logging_format == LogFormat::Json {
             tracing::info!(
@@ -189,8 +189,7 @@ impl Daemon {
                 settings.index_engine.as_str()
             ),
         ];
-        // Not through the buffer of standard output: bytes that it could not write would fail again
-        // when the process ends.
+        // Bypass the stdout buffer: bytes that it could not write would fail again at exit.
         let out = match settings.audit_stdout {
             true => io::stderr().as_fd().try_clone_to_owned(),
             false => io::stdout().as_fd().try_clone_to_owned(),
@@ -219,7 +218,7 @@ struct DaemonSignals {
 }
 
 impl DaemonSignals {
-    /// From now on SIGTERM and SIGINT no longer end the process.
+    /// Installs the signal handlers, so that SIGTERM and SIGINT no longer end the process.
     fn with(hung_up: Signal) -> Result<Self, StartError> {
         Ok(Self {
             hung_up,
@@ -301,7 +300,7 @@ pub fn serve(settings: Settings) -> Result<(), NodeFailure> {
                 "start this node again, {why}"
             )))
         }),
-        // After this exit code a service manager does not start it again, as a new and empty node.
+        // This exit code keeps a service manager from restarting it as a new, empty node.
         Some(why)
             if !settings
                 .data_dir

@@ -1,7 +1,7 @@
 //! TLS on the listeners for clients and operators: one certificate for both, read from its files at
 //! the start, every few seconds, and at each SIGHUP.
 //!
-//! Clients show no certificate. Their access keys decide their rights.
+//! Clients present no certificate. Their access keys decide their permissions.
 
 use crate::serve::certificate_expiry::expiry_s;
 use crate::settings::Settings;
@@ -24,43 +24,44 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
-/// The longest file that is read, in bytes: a chain has a few kilobytes.
+/// Maximum size of a certificate or key file, in bytes. A chain has a few kilobytes.
 const FILE_BYTES_MAX: u64 = 1 << 20;
-/// The most handshakes at once on a listener: each takes a millisecond of a processor. Others wait.
+/// Maximum concurrent TLS handshakes per listener; more are queued. Each takes about 1 ms of CPU
+/// time.
 const HANDSHAKES_MAX: usize = 64;
-/// How long a handshake may take, without the wait for its turn.
+/// Timeout for a TLS handshake, excluding time in the queue.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
 
 /// Why the certificate cannot be used. Each message names the setting.
 #[derive(Debug, thiserror::Error)]
 pub enum CertificateError {
-    /// A file cannot be read. Correct the path, or who may read it.
+    /// A file cannot be read. Correct its path or permissions.
     #[error("{setting}: cannot read {}", .path.display())]
     Unreadable {
-        /// The setting.
+        /// The setting that names the file.
         setting: &'static str,
-        /// Its value.
+        /// The file's path.
         path: PathBuf,
-        /// The error of the system.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
-    /// A file does not hold what it should, in PEM.
+    /// A file does not contain the expected PEM data.
     #[error("{setting}: there is no {expected} in PEM in {}", .path.display())]
     Malformed {
-        /// The setting.
+        /// The setting that names the file.
         setting: &'static str,
-        /// Its value.
+        /// The file's path.
         path: PathBuf,
-        /// What it should hold.
+        /// The expected content: a certificate or a private key.
         expected: &'static str,
     },
-    /// The key is not that of the certificate, or of a kind that is not known.
+    /// The private key does not match the certificate, or its type is unsupported.
     #[error("http.tls_key_file: the key does not match the certificate")]
     Mismatch(#[from] rustls::Error),
 }
 
-/// The certificate of a node for its clients. Clones share it.
+/// A node's HTTPS certificate. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct HttpsCertificate {
     disk: Arc<dyn Disk>,
@@ -71,7 +72,7 @@ pub(crate) struct HttpsCertificate {
     config: Arc<ServerConfig>,
 }
 
-/// What new connections are shown.
+/// The certificate and key used for new connections.
 #[derive(Debug)]
 struct CurrentKey(RwLock<Arc<CertifiedKey>>);
 
@@ -83,16 +84,16 @@ impl ResolvesServerCert for CurrentKey {
 }
 
 impl HttpsCertificate {
-    /// That of the settings, if they name one.
+    /// Loads the configured certificate. Returns `None` if the settings name none.
     ///
     /// # Errors
     ///
-    /// [`CertificateError`].
+    /// [`CertificateError`] if a file is unreadable or malformed, or the key does not match.
     pub(crate) fn of(
         settings: &Settings,
         disk: &Arc<dyn Disk>,
     ) -> Result<Option<Self>, CertificateError> {
-        // Loaded settings have both or neither.
+        // Validated settings name both files or neither.
         let files = (&settings.http_tls_cert_file, &settings.http_tls_key_file);
         let (Some(chain), Some(key)) = files else {
             return Ok(None);
@@ -118,11 +119,11 @@ impl HttpsCertificate {
         }))
     }
 
-    /// Reads the files again. Open connections go on; new ones are shown what is there now.
+    /// Reloads the certificate and key for new connections. Open connections are unaffected.
     ///
     /// # Errors
     ///
-    /// [`CertificateError`]; then nothing has changed.
+    /// [`CertificateError`] if the files are unusable. The old certificate stays in use.
     pub(crate) fn reread(&self) -> Result<(), CertificateError> {
         let new = read(self.disk.as_ref(), (&self.chain, &self.key), &self.provider)?;
         let mut current = self
@@ -137,7 +138,7 @@ impl HttpsCertificate {
         Ok(())
     }
 
-    /// When the first certificate of the chain in use expires, in seconds since the Unix epoch.
+    /// Returns the earliest expiry in the current chain, in seconds since the Unix epoch.
     pub(super) fn expiry_s(&self) -> Option<i64> {
         let current = self
             .current
@@ -147,7 +148,7 @@ impl HttpsCertificate {
         current.cert.iter().filter_map(|one| expiry_s(one)).min()
     }
 
-    /// Serves `router` to those who speak TLS.
+    /// Returns a connection filter that serves `router` over TLS.
     pub(super) fn serve(&self, router: Router) -> HttpsHandshake {
         HttpsHandshake {
             acceptor: TlsAcceptor::from(Arc::clone(&self.config)),

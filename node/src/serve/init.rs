@@ -16,13 +16,13 @@ use std::error::Error;
 use std::path::Path;
 use storage::disk::Disk;
 
-/// Why a node could not be made.
+/// Why a node could not be initialised.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum NoNode {
-    /// The file cannot be written: see the source.
+    /// The founding state cannot be written.
     #[error("cannot record that the node founded its cluster")]
     Kept(#[from] KeptError),
-    /// The file cannot be written: see the source.
+    /// The identity file cannot be written.
     #[error("cannot write the identity of the node")]
     Identity(#[from] IdentityError),
 }
@@ -69,7 +69,7 @@ pub(super) fn keep_founder(
     Ok(identity.keep(disk, data_dir)?)
 }
 
-/// Whether a folder holds anything but the system's own files, and what outlasts a node.
+/// Whether a folder holds anything besides OS files and the entries that survive a node's deletion.
 pub(super) fn holds_files(folder: &Path) -> bool {
     data_folder::contents(folder).is_ok_and(|names| !names.is_empty())
 }

@@ -41,15 +41,15 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-/// The most greetings that wait to be processed.
+/// Capacity of the queue of received greetings.
 const GREETINGS_MAX: usize = 64;
 /// How long a node without a cluster key waits at its start for its control state.
 const KNOWN_DEADLINE: Duration = Duration::from_secs(10);
-/// How long it then waits for the lenses of this release, at its first start after an upgrade.
+/// How long a node without a cluster key waits for the new lens version at its first start after an
+/// upgrade.
 const UPGRADE_DEADLINE: Duration = Duration::from_secs(3);
 
-/// What a node with a cluster key reads before it opens anything: that key, and the record of its
-/// founding.
+/// The cluster key and the founding state, which a node reads before it opens anything else.
 #[derive(Debug)]
 pub(super) struct ClusterIdentity {
     key: ClusterKeyFile,
@@ -88,7 +88,8 @@ pub(super) struct NodeParts<'a> {
 }
 
 impl ClusterIdentity {
-    /// Reads both, and opens no socket. `None` for a node without a cluster key.
+    /// Reads the cluster key and the founding state. Returns `None` for a node without a cluster
+    /// key.
     pub(super) fn read(settings: &Settings, world: &World) -> Result<Option<Self>, StartError> {
         let kept = founding_file::load(world.disk.as_ref(), &settings.data_dir)?;
         let Some(file) = &settings.cluster_key_file else {
@@ -345,7 +346,7 @@ pub(super) async fn alone(
     ));
     let storage = stored_bytes::run(Arc::clone(&services.access));
     tasks.spawn(watch.watch("stored bytes", storage));
-    // A restored node may have inherited orders.
+    // A restored node may have inherited erasure orders.
     let erasures = erasure::records::carry_out(Arc::clone(&services.erasures));
     tasks.spawn(watch.watch("erasures", erasures));
     let consensus = Arc::clone(&services.consensus);

@@ -13,32 +13,32 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use storage::disk::Disk;
 
-/// Everything in a node that holds the cluster's keys.
+/// Reloads the cluster keys into every component that uses them.
 #[derive(Debug)]
 pub(crate) struct KeyReload {
     disk: Arc<dyn Disk>,
     file: PathBuf,
-    /// The fingerprint of the key for this node's sets, which stays until it restarts.
+    /// The fingerprint of this node's set key, which is fixed until it restarts.
     sets: [u8; 8],
     credentials: Arc<Credentials>,
     gossip: GossipKeyring,
     shown: IntGaugeVec,
 }
 
-/// Why the keys were not changed.
+/// Why the cluster keys were not reloaded.
 #[derive(Debug, thiserror::Error)]
 pub enum KeepKeys {
-    /// The file cannot be used: see the source.
+    /// The key file is unreadable or malformed.
     #[error("the cluster key was not changed")]
     File(#[from] ClusterKeyError),
-    /// The secret for sets is another one. Put the line back.
+    /// The file's `sets` secret differs from the one that this node started with.
     #[error(
         "cluster_key_file: {0} has another `sets` than this node started with, and the cluster \
          key was not changed: put the line `sets` of the other nodes there, or, if it was changed \
          with `--rotate --sets`, restart this node"
     )]
     Sets(PathBuf),
-    /// The node is a cluster by itself.
+    /// The node is standalone and has no cluster key.
     #[error("cluster_key_file is not set: a standalone node has no cluster key")]
     Alone,
 }
@@ -64,11 +64,11 @@ impl KeyReload {
         lock
     }
 
-    /// Reads the file again and applies it.
+    /// Reads the cluster key file again and applies it.
     ///
     /// # Errors
     ///
-    /// [`KeepKeys`].
+    /// [`KeepKeys`] if the file is unusable or lacks this node's set key. The old keys stay in use.
     pub(crate) async fn change(&self) -> Result<(), KeepKeys> {
         let file = ClusterKeyFile::read(self.disk.as_ref(), &self.file)?;
         let SetKeys { key, also } = file.set_keys();

@@ -16,7 +16,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
-/// What the lifecycle of a node needs.
+/// The dependencies of the task that founds or joins a cluster and then runs as its member.
 pub(super) struct ClusterLife {
     pub(super) services: NodeServices,
     pub(super) world: World,
@@ -28,7 +28,7 @@ pub(super) struct ClusterLife {
 }
 
 impl ClusterLife {
-    /// Runs until the node stops.
+    /// Founds or joins a cluster, then runs as its member until the node stops.
     pub(super) async fn live(mut self) {
         let founder = NodeFounder {
             node: Arc::clone(&self.services.node),

@@ -20,13 +20,13 @@ use tokio::sync::watch;
 
 /// How often the node pings a silent HTTP/2 connection.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
-/// The longest head of a request in HTTP/2, in bytes: a query may hold a vector. HTTP/1.1 allows
-/// more.
+/// Maximum size of HTTP/2 request headers, in bytes. A query string may hold a vector. HTTP/1.1
+/// allows more.
 const HEAD_BYTES_MAX: u32 = 96 * 1024;
-/// The most requests at once on one HTTP/2 connection.
+/// Maximum concurrent requests on one HTTP/2 connection.
 const STREAMS_MAX: u32 = 256;
 
-/// Both sockets, bound and not yet answering.
+/// The client and admin sockets, bound but not yet serving.
 #[derive(Debug)]
 pub(super) struct HttpListeners {
     clients: Box<dyn StreamListener>,
@@ -126,14 +126,14 @@ fn http(idle_max: Duration) -> auto::Builder<TokioExecutor> {
     http
 }
 
-/// The parts of a setting that lists several, with commas between them.
+/// Splits a comma-separated setting.
 fn listed(setting: &str) -> Vec<String> {
     let parts = setting.split(',').map(str::trim);
     let parts = parts.filter(|part| !part.is_empty());
     parts.map(str::to_owned).collect()
 }
 
-/// What each client address may use in a cluster without keys.
+/// Returns the quota of each client address in a cluster without access keys.
 fn meter(settings: &Settings) -> KeyLimits {
     let limited = |limit: u64| Some(limit).filter(|limit| *limit > 0);
     KeyLimits {

@@ -17,7 +17,8 @@ const TARGET_ALIASES: [(&str, &str); 6] = [
     ("node::world", "node_world"),
 ];
 
-/// Starts both. Dropping the result sends the last spans, so it must outlive the node.
+/// Starts logging and trace export. Dropping the result flushes the last spans, so it must outlive
+/// the node.
 pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, NodeFailure> {
     let filter = EnvFilter::try_new(with_crate_names(&settings.logging_filter))
         .map_err(|error| NodeFailure::Usage(format!("logging.filter: {error}")))?;
@@ -45,7 +46,8 @@ pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, 
     }))
 }
 
-/// A target matches by its beginning, so `node` by itself covers all crates of the daemon.
+/// Rewrites the aliases in a log filter to their real targets. Targets match by prefix, so `node`
+/// alone covers all crates of the daemon.
 fn with_crate_names(filter: &str) -> String {
     let replace = |filter: String, (alias, target)| filter.replace(alias, target);
     TARGET_ALIASES.into_iter().fold(filter.to_owned(), replace)

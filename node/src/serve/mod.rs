@@ -1,4 +1,4 @@
-//! A running node: how it starts, listens, and stops in order.
+//! A running node: how it starts, listens, and shuts down gracefully.
 //!
 //! [`RunningNode`] joins the store, its loops and the HTTP interface; it holds no rule of the
 //! database. [`serve`] adds what `stemedb serve` needs around it: a runtime, logging, signals and
@@ -92,9 +92,9 @@ use storage::store::{Store, StoreError};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-/// The most requests for a backup that wait.
+/// Capacity of the queue of backup requests.
 const BACKUPS_ORDERED_MAX: usize = 8;
-/// How long a node that stops may take to publish the bytes that clients stored last.
+/// Timeout for publishing the final stored-bytes counts at shutdown.
 const LAST_PUBLISH_DEADLINE: Duration = Duration::from_secs(1);
 
 /// Why a node did not start.
@@ -105,52 +105,51 @@ pub enum StartError {
         "cannot listen on {address} ({setting}): stop what listens there, or set another address"
     )]
     Listen {
-        /// The setting.
+        /// The setting that names the address.
         setting: &'static str,
-        /// Its value.
+        /// The address that could not be bound.
         address: SocketAddr,
-        /// The error of the system.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
-    /// The identity of the node cannot be used: see the source.
+    /// The node's identity cannot be read or created.
     #[error("the node has no identity")]
     Identity(#[from] IdentityError),
-    /// The store cannot be opened: see the source.
+    /// The store cannot be opened.
     #[error("the store cannot be opened")]
     Store(#[from] StoreError),
-    /// The system provides no threads, no randomness, no address or no event queue. Check its
-    /// limits.
+    /// The OS could not provide a resource, such as a thread or random bytes. Check its limits.
     #[error("cannot get {what} from the system")]
     System {
-        /// What was asked for.
+        /// The resource that was requested.
         what: &'static str,
-        /// The error of the system.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
-    /// The cluster key cannot be read: see the source.
+    /// The cluster key cannot be read.
     #[error("the node has no cluster key")]
     Key(#[from] ClusterKeyError),
-    /// An access key cannot be read: see the source.
+    /// An access key file cannot be read.
     #[error("the node lacks an access key")]
     AccessKey(#[from] KeyFileError),
-    /// The roster cannot be read: see the source.
+    /// The roster cannot be read.
     #[error("the node has no roster")]
     Roster(#[from] UnreadableRoster),
-    /// The key for backups cannot be read: see the source.
+    /// The backup key cannot be read.
     #[error("the node cannot encrypt its backups")]
     BackupKey(#[from] BackupKeyError),
-    /// The certificate for clients cannot be used: see the source.
+    /// The HTTPS certificate cannot be used.
     #[error("the node has no certificate for its clients")]
     Https(#[from] CertificateError),
-    /// The host to advertise cannot be resolved: see the source.
+    /// `advertise_host` cannot be resolved.
     #[error("the node cannot determine its advertised address")]
     Advertise(#[from] UnknownHost),
-    /// The node cannot make its certificate: see the source.
+    /// The node cannot create its certificate for connections to other nodes.
     #[error("the node has no certificate")]
     Certificate(#[from] NoCertificate),
-    /// The record of the founding cannot be read: see the source.
+    /// The founding state cannot be read or written.
     #[error("the node does not know which cluster it is in")]
     Kept(#[from] KeptError),
     /// The node belongs to another cluster than the setting says. Correct the setting, or the
@@ -168,8 +167,8 @@ pub enum StartError {
          the file with its key"
     )]
     NeedsKey,
-    /// A node with the key of a cluster founds none by itself: it may have lost its disk, while its
-    /// cluster still exists.
+    /// A new node has a cluster key but no seeds. It founds no cluster by itself, since it may have
+    /// lost its disk while its cluster still exists.
     #[error(
         "seeds: this node has a cluster key and belongs to no cluster yet; name nodes of the \
          cluster that it is to join, or of those that it is to found with (bootstrap_expect). To \
@@ -211,7 +210,7 @@ pub struct RunningNode {
     consensus: Weak<ConsensusMember>,
     access: Weak<ClientAccess>,
     status: Weak<StatusReporter>,
-    /// How long a stop waits until the cluster can spare this node.
+    /// How long a shutdown may wait for the cluster to be able to do without this node.
     stop_wait: Duration,
     notice: Duration,
     drain: Duration,
@@ -227,11 +226,11 @@ impl RunningNode {
     ///
     /// # Errors
     ///
-    /// [`StartError`]; then nothing runs any more.
+    /// [`StartError`] if the node cannot start. Nothing is left running.
     ///
     /// # Panics
     ///
-    /// Outside a tokio runtime with timers.
+    /// Panics if called outside a tokio runtime with timers.
     #[inline(never)] // and boxed: else each crate that calls it compiles the whole node again
     pub fn start_in(
         settings: &Settings,
@@ -243,7 +242,7 @@ impl RunningNode {
         })
     }
 
-    /// [`RunningNode::start_in`], which calls `before_serving` before it answers any request.
+    /// Like [`RunningNode::start_in`], but calls `before_serving` before it serves any request.
     async fn start_with<T>(
         settings: &Settings,
         world: World,
@@ -394,7 +393,7 @@ impl RunningNode {
         let database = Arc::new(SharedDatabase::new(database));
         let (tls, leaving) = (certificate.as_ref(), Arc::clone(&state));
         let servers = listeners.serve(database, settings, tls, leaving, close);
-        // They end before the node does if it leaves its cluster.
+        // The HTTP servers end before the node does if it leaves its cluster.
         let servers = tokio::spawn(world.tasks.watch_part("http", servers));
         // The last quarter of the deadline is for the last commit and the seal.
         let drain = Duration::from_millis(settings.shutdown_deadline_ms / 4 * 3);
@@ -463,7 +462,7 @@ impl RunningNode {
         Ok(())
     }
 
-    /// Whether clients and operators have to speak TLS.
+    /// Whether the client and admin listeners use TLS.
     pub fn speaks_tls(&self) -> bool {
         self.certificate.is_some()
     }
@@ -514,7 +513,7 @@ impl RunningNode {
         state.fatal()
     }
 
-    /// Reports that this node is not ready, and serves on until load balancers have noticed.
+    /// Reports this node as not ready, and keeps serving until load balancers have noticed.
     async fn give_notice(&mut self) {
         self.state.leave();
         let notice = std::mem::take(&mut self.notice);
@@ -523,7 +522,7 @@ impl RunningNode {
         }
     }
 
-    /// Takes no more requests of clients and operators, and answers those in flight.
+    /// Stops accepting client and admin requests, and finishes those in flight.
     async fn close_listeners(&mut self) {
         self.closing.send_replace(true);
         let Some(servers) = &mut self.servers else {
@@ -541,8 +540,8 @@ impl RunningNode {
     }
 }
 
-/// Starts automatic membership, if the settings ask for it, and the expiry of what it has set
-/// aside. Returns the watch over its roster.
+/// Starts the expiry of set-aside files and, if configured, automatic membership. Returns the
+/// roster watch, if there is a roster.
 fn keep_members(
     settings: &Settings,
     source: Option<RosterSource>,
@@ -582,7 +581,7 @@ fn start_audit(
     Ok((audit, world.workers.start("audit", work, panicked)?))
 }
 
-/// Warns of open access, if others than this machine can reach the node.
+/// Warns if the cluster has no access keys and other machines can reach the node.
 fn warn_if_reachable(
     settings: &Settings,
     world: &World,
@@ -596,7 +595,7 @@ fn warn_if_reachable(
     }
 }
 
-/// Has the node take up renewals of its certificate for clients, if it has one.
+/// Starts the task that reloads the HTTPS certificate, if there is one.
 fn keep_renewing(
     certificate: Option<&HttpsCertificate>,
     world: &World,
@@ -610,7 +609,7 @@ fn keep_renewing(
     }
 }
 
-/// Has the node learn from time to time, if its settings say so.
+/// Starts periodic learning, if `learn.every_ms` is set.
 fn keep_learning(
     settings: &Settings,
     world: &World,
@@ -624,7 +623,8 @@ fn keep_learning(
     }
 }
 
-/// The state of a node, with the metrics of the process where the node has threads of its own.
+/// Creates the node's shared state. Process metrics are added only if the node runs on real
+/// threads.
 fn new_state(world: &World) -> Result<Arc<NodeState>, StartError> {
     let metrics = NodeMetrics::new()?;
     let state = NodeState::new(Arc::clone(&world.clock), world.tasks.clone(), metrics);
@@ -634,7 +634,7 @@ fn new_state(world: &World) -> Result<Arc<NodeState>, StartError> {
     Ok(Arc::new(state))
 }
 
-/// The terms of the backups, if the settings ask for any.
+/// Reads the backup configuration. Returns `None` if backups are off.
 fn backup_terms(settings: &Settings, world: &World) -> Result<Option<BackupTerms>, StartError> {
     if settings.backup_address.is_empty() {
         return Ok(None);
@@ -649,8 +649,8 @@ fn backup_terms(settings: &Settings, world: &World) -> Result<Option<BackupTerms
     }))
 }
 
-/// Starts the backups, if there are terms for them, and the erasures in them. Returns the queue for
-/// requests.
+/// Starts the backup task, if configured, and the tasks that erase from backups and the audit log.
+/// Returns the queue for backup requests.
 fn keep_backups(
     terms: Option<BackupTerms>,
     world: &World,
@@ -660,7 +660,7 @@ fn keep_backups(
 ) -> Option<KeptBackups> {
     let keep_days = terms.as_ref().map(|terms| terms.keep_days);
     let backups = terms.map(|terms| make_backups(terms, world, identity, services, tasks));
-    // A node without backups has to say so when others wait for it.
+    // A node without backups must still acknowledge erasure orders, since others wait for it.
     let erasures = erasure::backups::carry_out(Arc::clone(&services.erasures), backups.clone());
     let erasures = joining::member_only(Arc::clone(&services.node), erasures);
     tasks.spawn(world.tasks.watch_job("erasures in backups", erasures));

@@ -12,7 +12,7 @@ use node_world::World;
 use std::sync::Arc;
 use storage::store;
 
-/// The context for deriving the key for sets on a node without a cluster key.
+/// The context for deriving the set key of a node without a cluster key.
 const LONE_SET_KEY: &str = "stemedb-v1 the sets of a node without a cluster";
 
 /// The parameters for opening the store.
@@ -59,7 +59,7 @@ pub(super) fn setup(
     })
 }
 
-/// The key for this node's sets. Every node of a cluster has the same one, and no client knows it.
+/// Returns this node's set key. Every node of a cluster has the same one, and no client knows it.
 pub(super) fn set_key(identity: &NodeSecret, cluster: Option<&ClusterKeyFile>) -> SetKey {
     cluster.map_or_else(
         || SetKey::new(identity.derived_key(LONE_SET_KEY)),

@@ -1,4 +1,4 @@
-//! The calls that this node answers for other nodes.
+//! Handlers for RPCs from other nodes.
 //!
 //! They read and write this node's own store and nothing else, so a call leads to no other call,
 //! with five exceptions:
@@ -32,7 +32,7 @@ use proto::{
 use std::sync::Arc;
 use storage::store::ReadError;
 
-/// Answers the calls of other nodes.
+/// Handles RPCs from other nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerService(pub(crate) NodeServices);
 

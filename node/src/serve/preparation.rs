@@ -1,5 +1,5 @@
-//! What a daemon does before its node starts: it carries out the order of its last run, and
-//! completes its settings from the roster and from Kubernetes.
+//! Work done before the node starts: executing the start order left by its last run, and completing
+//! the settings from the roster and Kubernetes.
 
 use super::start_order::{self, not_started};
 use crate::consensus::log_folder::last_decided;
@@ -45,7 +45,7 @@ pub(super) fn prepare(mut settings: Settings, world: &World) -> Result<Settings,
     Ok(settings)
 }
 
-/// How many nodes this one founds a cluster with, if it is new and on a roster.
+/// Returns the number of founders, if this node is new and on a roster.
 async fn founders(settings: &Settings, world: &World) -> Result<Option<u64>, NodeFailure> {
     let kept = founding_file::load(world.disk.as_ref(), &settings.data_dir).map_err(not_started)?;
     let source = RosterSource::of(settings, &world.disk).map_err(not_started)?;

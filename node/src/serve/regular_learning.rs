@@ -1,4 +1,4 @@
-//! Learns from time to time, on the leader, if the cluster has new records.
+//! Runs learning periodically on the leader, if the cluster has new records.
 
 use crate::feed::FeedRelays;
 use crate::services::NodeServices;
@@ -8,10 +8,10 @@ use model::record::{KnownKind, LearnedPart, LearnedRun, OpaqueKind as _};
 use model::{RecordBody, Stamp};
 use std::time::Duration;
 
-/// How long the feed may take to tell that nothing is new. After that a run finds it out.
+/// Timeout for checking the feed for new records. On a timeout, learning runs anyway.
 const NEWS_DEADLINE: Duration = Duration::from_secs(30);
 
-/// Looks after each pause of `every`, until the node stops.
+/// Checks for new records at intervals of `every` and learns from them, until the node stops.
 pub(super) async fn run(services: NodeServices, relays: FeedRelays, every: Duration) {
     let mut learned_to = Stamp::ZERO;
     loop {

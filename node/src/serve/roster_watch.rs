@@ -1,5 +1,5 @@
-//! Follows the roster, and finds what it means for this node: that it leaves the cluster, begins
-//! anew, or restores the cluster. The daemon does that; the leader changes the members.
+//! Watches the roster, and decides whether this node must leave the cluster, rejoin as a new node,
+//! or restore the cluster. The daemon acts on that; the leader changes the membership.
 
 use super::start_order::StartOrder;
 use crate::membership::LocalNode;
@@ -19,23 +19,24 @@ const UNREADABLE_MAX: Millis = Millis(15_000);
 /// How long a new node listens for an existing cluster before it concludes that there is none.
 const LISTEN_MIN: Millis = Millis(3_000);
 
-/// Why the roster ends the run of a node.
+/// Why the roster requires this node to stop or restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RosterVerdict {
-    /// The roster leaves it out, and its drain has begun.
+    /// The roster omits this node, and its drain has begun.
     Leave,
-    /// It began to leave, and the roster has changed again since.
+    /// This node began to leave, but the roster has changed again since.
     Stay,
-    /// It was removed, all its records are safe, and the roster names it.
+    /// This node was removed and all its records are safe, but the roster lists it.
     Rejoin,
-    /// It is the first of a roster whose nodes are all new, and there are backups to restore.
+    /// This node is the first on a roster of only new nodes, and there are backups to restore.
     Restore,
-    /// It still waits to found a cluster, and the roster has changed its size.
+    /// This node is still waiting to found a cluster, and the roster's size has changed.
     FoundWithOthers,
 }
 
 impl RosterVerdict {
-    /// Why the node has to be started again, and what it does then; none if it has not.
+    /// Returns the reason for a restart and any work for the next start; `None` if the node should
+    /// stay stopped.
     pub(super) fn restart(self) -> Option<(&'static str, Option<StartOrder>)> {
         match self {
             Self::Leave => None,
@@ -53,19 +54,19 @@ impl RosterVerdict {
     }
 }
 
-/// How many nodes a new one founds a cluster with; none if it only joins.
+/// Returns the number of founders for a new node, or `None` if it only joins.
 pub(super) fn founders(roster: &Roster, settings: &Settings) -> Option<u64> {
     let founds = roster.lists(settings.automatic_name()?) && settings.restore_from.is_empty();
     founds.then_some(roster.names().len() as u64)
 }
 
-/// The roster of a running node.
+/// Watches the roster of a running node.
 #[derive(Debug)]
 pub(super) struct RosterWatch {
     node: Arc<LocalNode>,
     source: RosterSource,
     settings: Settings,
-    /// The roster, while it can be read.
+    /// The current roster; `None` while it is unreadable or has just changed.
     roster: watch::Sender<Option<Roster>>,
     verdict: watch::Sender<Option<RosterVerdict>>,
 }
@@ -81,13 +82,13 @@ impl RosterWatch {
         }
     }
 
-    /// The roster, now and as it changes.
+    /// Subscribes to the roster.
     pub(super) fn rosters(&self) -> watch::Receiver<Option<Roster>> {
         self.roster.subscribe()
     }
 
-    /// Reads the roster until the node stops. One counts once it was read twice in a row, so that a
-    /// file which is half written drains nobody.
+    /// Polls the roster until the node stops. A roster takes effect only after two identical reads,
+    /// so that a half-written file drains no node.
     pub(super) async fn follow(self: Arc<Self>) {
         let started = self.node.now();
         let mut read_at = started;
@@ -130,7 +131,7 @@ impl RosterWatch {
         if founders(roster, &self.settings) != self.settings.bootstrap_expect {
             return Some(RosterVerdict::FoundWithOthers);
         }
-        // The condition of a founding: no node of the roster can belong to a cluster.
+        // As for a founding, no node on the roster may belong to a cluster yet.
         let (first, others) = roster.names().split_first()?;
         let new = node.candidates();
         let are_new = (others.iter()).all(|other| new.iter().any(|it| it.name == *other));
@@ -139,7 +140,7 @@ impl RosterWatch {
             .then_some(RosterVerdict::Restore)
     }
 
-    /// Waits until the roster ends this run of the node.
+    /// Waits until the roster requires this node to stop or restart.
     pub(super) async fn verdict(&self) -> RosterVerdict {
         let mut verdicts = self.verdict.subscribe();
         let verdict = verdicts
@@ -153,8 +154,8 @@ impl RosterWatch {
         }
     }
 
-    /// Whether this node is a member that the roster leaves out; `None` if that cannot be read. It
-    /// reads the roster afresh: Kubernetes stops a pod in the moment in which the roster changes.
+    /// Whether this node is a member that the roster omits; `None` if the roster is unreadable.
+    /// Rereads the roster, since Kubernetes stops a pod as soon as it changes.
     pub(super) async fn is_leaving(&self) -> Option<bool> {
         let node = &self.node;
         if node.removed().is_some() || !node.member_ids().contains(&node.id) {
@@ -180,8 +181,8 @@ impl RosterWatch {
         }
     }
 
-    /// The verdict on a node that began to leave without a signal, and is about to stop. No service
-    /// manager would bring it back after an exit with 0.
+    /// Decides whether a node that began to leave without a signal must restart after all. A
+    /// service manager would not restart it after exit code 0.
     pub(super) async fn after_leaving(&self) -> RosterVerdict {
         let roster = self.source.read().await;
         let is_listed = roster.is_ok_and(|roster| roster.lists(&self.node.info.name));

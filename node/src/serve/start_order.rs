@@ -1,4 +1,4 @@
-//! The order that a node leaves for its next start. It never touches another node than that one.
+//! An instruction that a node leaves for its next start. It applies only to the node that wrote it.
 
 use super::restore::unattended;
 use crate::data_folder::{self, FETCHED_BACKUPS, NEXT_START};
@@ -12,10 +12,10 @@ use std::error::Error;
 use std::path::Path;
 use storage::disk::Disk;
 
-/// What a node can do only while its store is closed.
+/// Work that a node can do only while its store is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StartOrder {
-    /// Set the node aside, and begin as a new one.
+    /// Set the node's files aside, and start as a new node.
     BeginAnew,
     /// Replace the node, which has no records, by one from the backups at `restore.from`.
     Restore,
@@ -40,7 +40,7 @@ impl StartOrder {
     }
 }
 
-/// Carries out the order in the data folder, if there is one. It stays until that has succeeded.
+/// Executes the start order in the data folder, if any. Its file is removed only on success.
 pub(super) fn carry_out(settings: &Settings, world: &World) -> Result<(), NodeFailure> {
     let disk = world.disk.as_ref();
     let data_dir = &settings.data_dir;
@@ -101,7 +101,7 @@ fn an_order_sets_its_own_node_aside_and_leaves_any_other_alone() {
         start_after(order, &NodeSecret::new([2; 32]));
         assert!(holds_node(data_dir));
     }
-    // The second time is that after a crash.
+    // The second pass simulates a retry after a crash.
     for _ in 0..2 {
         start_after(StartOrder::BeginAnew, &node);
         assert!(holds_node(&data_dir.join("set-aside")));

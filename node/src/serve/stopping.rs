@@ -1,5 +1,5 @@
-//! What a node does between SIGTERM and its stop: it leaves the cluster if the roster says so, and
-//! else serves on until the cluster can spare it.
+//! The steps between SIGTERM and shutdown: a node leaves the cluster if the roster omits it, and
+//! otherwise keeps serving until it is safe to stop.
 
 use super::RunningNode;
 use crate::status::StatusReporter;
@@ -9,7 +9,7 @@ use futures_util::future::LocalBoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a waiting node asks the others.
+/// How often a node that waits to stop polls the other members.
 const ASK_EVERY: Duration = Duration::from_millis(500);
 
 impl RunningNode {
@@ -48,7 +48,7 @@ impl RunningNode {
         self.show_turn(StopTurn::Taken, &[]);
     }
 
-    /// Puts the turn among this node's findings, where the other nodes read it.
+    /// Publishes, as a finding that other nodes read, whether this node stops next or is waiting.
     fn show_turn(&self, turn: StopTurn, obstacles: &[StopObstacle]) {
         let reasons: Vec<_> = obstacles.iter().map(ToString::to_string).collect();
         let waits = turn == StopTurn::Awaited;

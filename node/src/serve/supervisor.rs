@@ -12,9 +12,9 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::sleep;
 
-/// How often the node is checked, at least.
+/// The longest interval between checks of the node.
 const LOOK: Duration = Duration::from_secs(1);
-/// How many signs of life are sent within the timeout of the watchdog.
+/// How many keep-alive pings are sent per watchdog timeout.
 const SIGNS: u32 = 3;
 
 /// A handle for checking whether the node works. It does not keep the node alive.
@@ -33,7 +33,8 @@ impl NodePulse {
         Some(lacking.collect::<Vec<_>>().join("; ").replace('\n', " ")) // each line is a message
     }
 
-    /// Waits until the writer has worked off its queue and answered; `None` once it has stopped.
+    /// Sends a ping through the writer's queue and waits for the reply. Returns `None` once the
+    /// writer has stopped.
     async fn beat(&self) -> Option<()> {
         let (reply, answer) = oneshot::channel();
         let writer = self.0.upgrade()?.writer.clone();
@@ -74,7 +75,7 @@ pub(super) async fn inform(node: NodePulse) {
     }
 }
 
-/// Asks the supervisor not to end a stop yet that is still making its way.
+/// Asks systemd to extend the timeout of a shutdown that is still making progress.
 pub(super) fn ask_for_time() {
     const MORE_US: u32 = 60_000_000;
     notify(&[NotifyState::ExtendTimeoutUsec(MORE_US)]);

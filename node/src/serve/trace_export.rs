@@ -19,10 +19,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::runtime::Runtime;
 
-/// How long a process that ends waits for its last spans to leave.
+/// Timeout for flushing the last spans at exit.
 const FLUSH_DEADLINE: Duration = Duration::from_secs(1);
 
-/// The export of this process. Dropping it sends the spans that wait.
+/// This process's trace exporter. Dropping it flushes the queued spans.
 #[derive(Debug)]
 pub(crate) struct TraceExport(SdkTracerProvider);
 
@@ -58,7 +58,7 @@ impl Drop for TraceExport {
     }
 }
 
-/// What all spans say of this process. The standard variables override it.
+/// Builds the resource attributes of all spans. The standard `OTEL_` variables override them.
 fn resource(settings: &Settings, variables: &OutsideVariables) -> Resource {
     let named = (settings.node_name.as_ref()).or(settings.advertise_host.as_ref());
     let host = (named.map(ToString::to_string))
@@ -91,7 +91,7 @@ impl CollectorClient {
     fn new(plan: &TracePlan, variables: &OutsideVariables) -> Result<Self, Box<dyn Error>> {
         let authorities = variables.authorities(&plan.authorities_variable)?;
         let http = ProxyRule::of(variables).client(&authorities, |client| {
-            // The runtime stands still between posts, and would miss that a connection was closed.
+            // No pooling: the runtime is idle between posts, and would miss a closed connection.
             let client = client.pool_max_idle_per_host(0).timeout(plan.deadline);
             client.redirect(reqwest::redirect::Policy::none())
         })?;

@@ -95,7 +95,7 @@ pub fn verify(settings: Settings) -> Result<VerifyReport, NodeFailure> {
 ///
 /// # Errors
 ///
-/// [`NodeFailure::Failed`] if there is none, or the repository cannot be read.
+/// [`NodeFailure::Failed`] if there is no backup, or the keys or the repository cannot be read.
 pub fn verify_backup(address: &str, key_file: Option<&Path>) -> Result<VerifyReport, NodeFailure> {
     let keys = BackupKeys::read(World::machine().disk.as_ref(), key_file);
     let keys = keys.map_err(|error| NodeFailure::of("cannot verify the backup", &error))?;

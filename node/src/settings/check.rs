@@ -94,7 +94,7 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
     problems
 }
 
-/// The settings of automatic membership that lack another one, or contradict it.
+/// Returns each automatic-membership setting that lacks or contradicts another, with the reason.
 fn unmet_by_membership(settings: &Settings) -> impl Iterator<Item = (&'static str, &'static str)> {
     let is_automatic = settings.cluster_membership == MembershipMode::Automatic;
     let has_file = settings.cluster_roster_file.is_some();

@@ -1,4 +1,4 @@
-//! The flags of commands that run on settings: one for each row of the table, and `--config`.
+//! Command-line flags for settings: one for each setting, and `--config`.
 //!
 //! Values are not checked here: [`SettingSources::load`] checks those of all sources together.
 

@@ -68,7 +68,7 @@ pub enum SettingKind {
     Issuer,
     /// Loopback redirect URIs, comma-separated.
     Redirects,
-    /// What people may do, by what an issuer says of them.
+    /// Rules that grant permissions according to the claims in an ID token.
     Grants,
     /// An address that begins with `http://` or `https://`.
     Url,
@@ -133,16 +133,16 @@ impl SettingKind {
         }
     }
 
-    /// The number that a text spells, if this is a kind of numbers.
+    /// Parses a size, duration or count within this kind's bounds.
     ///
     /// # Errors
     ///
-    /// A phrase with the accepted values.
+    /// Returns a description of the accepted values if `text` is not one of them.
     pub fn number(self, text: &str) -> Result<u64, String> {
         u64::read(text, self).ok_or_else(|| format!("expected {}", self.accepts()))
     }
 
-    /// Whether a value of this kind stands in quotes in a TOML file, given its spelling.
+    /// Whether the value `text` of this kind must be quoted in TOML.
     pub(super) fn quoted(self, text: &str) -> bool {
         match self {
             Self::Path
@@ -177,13 +177,13 @@ impl SettingKind {
     }
 }
 
-/// A field's type: how it is read and shown under a kind.
+/// Parses and formats the value of a setting.
 pub(super) trait SettingValue: Sized {
     /// The value of the field before any source is read.
     const BLANK: Self;
-    /// The value that `text` spells, if the kind takes it.
+    /// Parses `text`. Returns `None` if it is not valid for `kind`.
     fn read(text: &str, kind: SettingKind) -> Option<Self>;
-    /// The spelling that reads back as this value.
+    /// Formats the value so that `read` parses it back.
     fn show(&self, kind: SettingKind) -> String;
 }
 
@@ -422,7 +422,7 @@ fn show_millis(ms: u64) -> String {
     show_scaled(ms, &[("s", 1000)], "ms")
 }
 
-/// The largest unit that divides the number; the number itself, and `plain`, if none does.
+/// Formats a number in the largest unit that divides it, or else with the suffix `plain`.
 fn show_scaled(number: u64, units: &[(&str, u64)], plain: &str) -> String {
     match units
         .iter()
@@ -445,10 +445,10 @@ macro_rules! words {
         }
 
         impl $name {
-            /// How its values are spelt.
+            /// The names of all values, as written in settings.
             pub const WORDS: &[&str] = &[$($word),+];
 
-            /// How this value is spelt.
+            /// Returns this value's name, as written in settings.
             pub fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $word,)+ }
             }
@@ -471,9 +471,9 @@ macro_rules! words {
 words! {
     /// Who changes the members of a cluster.
     MembershipMode {
-        /// An operator does, with `stemedb node`.
+        /// An operator changes the members, with `stemedb node`.
         Manual = "manual";
-        /// The leader does, by the names of the nodes.
+        /// The leader changes the members, identifying nodes by name.
         Automatic = "automatic";
     }
 }
@@ -491,7 +491,7 @@ words! {
 words! {
     /// How log lines look.
     LogFormat {
-        /// For people.
+        /// Human-readable text.
         Text = "text";
         /// One JSON object a line.
         Json = "json";

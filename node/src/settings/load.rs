@@ -53,7 +53,7 @@ impl fmt::Display for SettingOrigin {
     }
 }
 
-/// All sources but the defaults.
+/// The sources of settings: a file, the environment and flags.
 #[derive(Clone, Debug, Default)]
 pub struct SettingSources {
     /// The settings file: its path, for messages, and its text.
@@ -68,9 +68,9 @@ pub struct SettingSources {
 /// Settings with the origin of each value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoadedSettings {
-    /// The values.
+    /// The loaded values.
     pub settings: Settings,
-    /// Where each came from, by key; settings at their default are not listed.
+    /// The origin of each value, by setting key. Settings at their default are not listed.
     pub origins: BTreeMap<&'static str, SettingOrigin>,
 }
 
@@ -88,7 +88,7 @@ impl SettingSources {
     ///
     /// # Errors
     ///
-    /// [`SettingProblem::Unreadable`].
+    /// [`SettingProblem::Unreadable`] if the file cannot be read.
     pub fn read_file(path: &Path) -> Result<(PathBuf, String), RefusedSettings> {
         let unreadable = |error: std::io::Error| {
             RefusedSettings(vec![SettingProblem::Unreadable {
@@ -148,8 +148,8 @@ impl SettingSources {
     }
 }
 
-/// A warning for each variable that begins with `STEMEDB_` and means nothing. Images and install
-/// scripts leave such variables, and a later release may know them.
+/// Returns a warning for each unknown `STEMEDB_` variable. They are not errors: images and install
+/// scripts set such variables, and a later release may know them.
 pub fn unknown_variables(variables: &OutsideVariables) -> Vec<String> {
     let names = for_the_node(variables).map(|(name, _)| name);
     let unknown = names.filter(|name| ALL.iter().all(|setting| setting.variable() != *name));
@@ -173,8 +173,8 @@ fn listen_where_clients_are(loaded: &mut LoadedSettings) {
     }
 }
 
-/// Reads `0.0.0.0` as `[::]` for a node that no other could reach otherwise. The image and the
-/// chart cannot know the family of a pod's address, and `[::]` fails on a kernel without IPv6.
+/// Replaces `0.0.0.0` with `[::]` if the node advertises an IPv6 address. The image and the chart
+/// cannot know a pod's address family, and `[::]` fails on a kernel without IPv6.
 fn listen_in_the_advertised_family(settings: &mut Settings) {
     let host = settings.advertise_host.as_ref();
     let is_ipv6 = host.is_some_and(|host| host.as_str().parse::<Ipv6Addr>().is_ok());
@@ -307,9 +307,9 @@ fn for_the_node(variables: &OutsideVariables) -> impl Iterator<Item = (&str, &st
     })
 }
 
-/// The names with which the variables begin that Kubernetes sets in every container for each
-/// Service of the namespace: `STEMEDB_ADMIN` for one called `stemedb-admin`. Each Service has a
-/// variable for its host, by which it is found here.
+/// Returns the prefixes of the variables that Kubernetes sets for each Service in the namespace,
+/// such as `STEMEDB_ADMIN` for `stemedb-admin`. Services are found by their `_SERVICE_HOST`
+/// variables.
 fn services(variables: &OutsideVariables) -> Vec<&str> {
     let hosts = variables
         .iter()

@@ -45,18 +45,19 @@ pub const REPAIR_RATE: SettingKind = SettingKind::Bytes {
     max: *REPAIR_RATES.end(),
 };
 
-/// One row of the table.
+/// The definition of one setting.
 #[derive(Clone, Copy, Debug)]
 pub struct SettingRow {
-    /// Its name in the TOML file; a dot stands for a section.
+    /// The setting's name in the TOML file. A dot separates the section from the name.
     pub key: &'static str,
-    /// Its documentation, a line each.
+    /// The lines of the setting's documentation.
     pub docs: &'static [&'static str],
-    /// Its default, spelt as in the environment; empty where it follows from another setting.
+    /// The default, as written in an environment variable; empty if unset or derived from another
+    /// setting.
     pub default: &'static str,
-    /// Which values it takes.
+    /// The values that the setting accepts.
     pub kind: SettingKind,
-    /// Reads a value into the field; `None` if the kind does not take it.
+    /// Parses a value into the setting's field. Returns `None` if it is invalid.
     read: fn(&mut Settings, &str, SettingKind) -> Option<()>,
     /// The value of the field, spelt as in the environment; empty if it is not set.
     show: fn(&Settings, SettingKind) -> String,
@@ -129,8 +130,8 @@ settings! {
     /// The gossip addresses of nodes to contact first, comma-separated; this node may be among
     /// them. A node with seeds never founds a cluster alone.
     seeds: SeedAddresses = "", "seeds", SettingKind::Seeds;
-    /// How many new nodes found a cluster together. If unset, a new node with seeds only joins an
-    /// existing cluster.
+    /// The number of new nodes that together create a cluster. If unset, a new node with seeds only
+    /// joins an existing cluster.
     bootstrap_expect: Option<u64> = "", "bootstrap_expect", SettingKind::Count { min: 2, max: 64 };
     /// Founds a new cluster at format version 1, so that nodes of earlier releases can join it. Set
     /// it on all founders. Otherwise it begins at the newest version if all founders support that.
@@ -150,8 +151,9 @@ settings! {
     /// the time that its load balancer takes to notice.
     shutdown_notice_ms: u64 = "0", "shutdown_notice_ms",
         SettingKind::Millis { min: 0, max: 600_000 };
-    /// How long a node that gets SIGTERM keeps serving while `stemedb node ok-to-stop` would wait.
-    /// Nodes that wait at once take turns. SIGINT ends the wait.
+    /// The maximum time that a node keeps serving after SIGTERM until it is safe to stop, as judged
+    /// by `stemedb node ok-to-stop`. Nodes that wait together stop one at a time. SIGINT ends the
+    /// wait.
     shutdown_wait_ms: u64 = "0", "shutdown_wait_ms",
         SettingKind::Millis { min: 0, max: 86_400_000 };
     /// The maximum clock offset: a node whose wall clock is off by more than this refuses writes.
@@ -197,16 +199,17 @@ settings! {
         SettingKind::Millis { min: 100, max: 86_400_000 };
     /// For how many days the last backup of each day is kept; the newest backup is always kept.
     backup_keep_days: u64 = "7", "backup.keep_days", SettingKind::Count { min: 0, max: 3_650 };
-    /// The backups from which new nodes restore their cluster, where they would otherwise found an
-    /// empty one. It needs a roster, and is ignored once the cluster exists.
+    /// The backup address from which new nodes restore their cluster instead of creating an empty
+    /// one. It needs a roster, and is ignored once the cluster exists.
     restore_from: String = "", "restore.from", SettingKind::Text;
-    /// The id of the cluster to restore, or its beginning, if restore.from has the backups of
-    /// several.
+    /// The id of the cluster to restore, or a prefix of it, if restore.from has backups of several
+    /// clusters.
     restore_cluster: String = "", "restore.cluster", SettingKind::Text;
-    /// Leaves out the records that were received later. Default: all are restored.
+    /// Restores only the records received up to this time. Default: all records.
     restore_until: Option<jiff::Timestamp> = "", "restore.until", SettingKind::Time;
-    /// The ids of restored clusters whose records restore.cluster or restore.until may leave out,
-    /// comma-separated. A restore that needs it is refused, and names the ids.
+    /// The ids of previously restored clusters whose records restore.cluster or restore.until may
+    /// discard, comma-separated. A restore that would discard those of any other is refused, and
+    /// names the ids.
     restore_discard: String = "", "restore.discard", SettingKind::Text;
     /// The maximum number of records waiting to be written; beyond it, writes get 503 with
     /// `Retry-After`.
@@ -240,7 +243,7 @@ settings! {
     /// it if there are new records, so set it on every node.
     learn_every_ms: u64 = "0", "learn.every_ms", SettingKind::Millis { min: 0, max: 2_592_000_000 };
     /// The disk space for the audit log (`GET /v1/audit`), in `audit/` in data_dir; requests other
-    /// than questions get an additional quarter of this. 0 switches it off.
+    /// than queries get an additional quarter of this. 0 switches it off.
     audit_bytes_max: u64 = "64MiB", "audit.bytes_max",
         SettingKind::Bytes { min: 0, max: 1024 * GIB };
     /// The maximum age of audit log entries, in days.
@@ -259,8 +262,8 @@ settings! {
     /// key is admitted, or replaces the member that had its node_name.
     cluster_membership: MembershipMode = "manual", "cluster.membership",
         SettingKind::Word(MembershipMode::WORDS);
-    /// The roster for automatic membership: a file with the node_name of each node that the cluster
-    /// is to have, one on a line. They found the cluster, and any other member is drained.
+    /// The roster for automatic membership: a file with the node_name of each desired member, one
+    /// per line. These nodes create the cluster, and any other member is drained.
     cluster_roster_file: Option<PathBuf> = "", "cluster.roster_file", SettingKind::Path;
     /// How long the roster must stay the same before a member that it leaves out is drained.
     cluster_shrink_delay_ms: u64 = "30s", "cluster.shrink_delay_ms",
@@ -326,7 +329,7 @@ settings! {
     /// listeners serve only HTTPS; otherwise they serve HTTP. A renewed certificate is loaded
     /// within 5 s, or on SIGHUP.
     http_tls_cert_file: Option<PathBuf> = "", "http.tls_cert_file", SettingKind::Path;
-    /// The private key of that certificate, in PEM. Only this node may read it.
+    /// The private key for http.tls_cert_file, in PEM. Only this node may read it.
     http_tls_key_file: Option<PathBuf> = "", "http.tls_key_file", SettingKind::Path;
     /// The origins of web pages that may call this node from a browser, comma-separated, like
     /// `https://app.example.com`; `*` allows all. If unset, none are allowed.
@@ -334,7 +337,8 @@ settings! {
     /// The host names by which clients and operators reach this node, comma-separated, like
     /// `db.example.com,db-1`. A request for another name gets 403, so no web page can read an open
     /// cluster by DNS rebinding. IP addresses and `localhost` are always allowed. If unset, all
-    /// names are, but an open node on loopback refuses those that a page may have rebound.
+    /// names are allowed, except that an open node on loopback refuses names that a page may have
+    /// rebound.
     http_hosts: String = "", "http.hosts", SettingKind::Hosts;
     /// The load balancers in front of this node, as addresses or networks, comma-separated, like
     /// `10.0.0.7,192.168.0.0/16`. Their `X-Forwarded-For` header is trusted as the client's
@@ -389,7 +393,7 @@ settings! {
     login_job_issuer: String = "", "login.job_issuer", SettingKind::Issuer;
     /// The audience that the tokens of jobs must be issued for.
     login_job_audience: String = "stemedb", "login.job_audience", SettingKind::Text;
-    /// What jobs may do, in the form of `login.grants`: `repository=acme/maps: write geo://`.
+    /// The rights of jobs, in the form of `login.grants`: `repository=acme/maps: write geo://`.
     login_job_grants: String = "", "login.job_grants", SettingKind::Grants;
     /// For how many hours the login of a job lasts.
     login_job_hours: u64 = "1", "login.job_hours", SettingKind::Count { min: 1, max: 720 };
@@ -408,13 +412,13 @@ settings! {
 }
 
 impl SettingRow {
-    /// The setting of that key.
+    /// Looks up a setting by its key.
     pub fn of_key(key: &str) -> Option<&'static Self> {
         ALL.iter().find(|setting| setting.key == key)
     }
 
-    /// Its environment variable: `STEMEDB_` and the key, unless other programs share a name for
-    /// it.
+    /// Returns the setting's environment variable: `STEMEDB_` and the key, unless there is a
+    /// standard name such as `RUST_LOG`.
     pub fn variable(&self) -> String {
         match self.key {
             "logging.filter" => "RUST_LOG".to_owned(),
@@ -423,12 +427,13 @@ impl SettingRow {
         }
     }
 
-    /// Its flag, without the leading dashes.
+    /// Returns the setting's flag, without the leading dashes.
     pub fn flag(&self) -> String {
         self.key.replace(['.', '_'], "-")
     }
 
-    /// Its value in `settings`, spelt as in the environment; empty if it is not set.
+    /// Returns the setting's value in `settings`, as written in an environment variable; empty if
+    /// unset.
     pub fn value(&self, settings: &Settings) -> String {
         (self.show)(settings, self.kind)
     }

@@ -1,7 +1,7 @@
 //! The standard `OTEL_` variables, as far as they decide whether and where traces go.
 //!
-//! A platform sets them for all its programs, so no value stops a node: one that it cannot follow
-//! gives a warning.
+//! A platform sets them for all its programs, so an unsupported value only causes a warning and
+//! never stops a node.
 
 use super::Settings;
 use host::outside::OutsideVariables;
@@ -14,18 +14,18 @@ pub(super) const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
 /// How long the collector may take for one batch of spans, by default.
 const EXPORT_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Where traces go, and which.
+/// The trace export configuration: endpoint, sampling and timeout.
 #[derive(Debug)]
 pub(crate) struct TracePlan {
     pub(crate) url: Url,
     pub(crate) sampler: Sampler,
     pub(crate) deadline: Duration,
-    /// The variable that may name the authorities of the collector's certificate.
+    /// The variable that may name a CA bundle for the collector's certificate.
     pub(crate) authorities_variable: String,
 }
 
 impl TracePlan {
-    /// The plan, unless nothing is traced. Adds a warning for each value that is not followed.
+    /// Builds the plan, or returns `None` if tracing is off. Adds a warning for each ignored value.
     pub(crate) fn of(
         settings: &Settings,
         variables: &OutsideVariables,
@@ -74,7 +74,7 @@ fn traces_url(settings: &Settings, variables: &OutsideVariables) -> Result<Optio
     let inherited = endpoint(ENDPOINT, variables).ok().flatten();
     let name = name_of("ENDPOINT", variables);
     match &settings.tracing_otlp_endpoint {
-        // The variable for traces replaces the general one, but no flag and no line of the file.
+        // The traces variable overrides the general one, but not a flag or the settings file.
         Some(base) if name == ENDPOINT || Some(base) != inherited.as_ref() => {
             let mut url = base.clone();
             url.set_path(&format!("{}/v1/traces", base.path().trim_end_matches('/')));
@@ -120,7 +120,8 @@ fn deadline(variables: &OutsideVariables) -> Result<Option<Duration>, String> {
     }
 }
 
-/// The variable of an exporter's option: that for traces if it is set, else that for all signals.
+/// Returns the variable for an exporter option: the traces-specific one if set, else the general
+/// one.
 fn name_of(option: &str, variables: &OutsideVariables) -> String {
     let for_traces = format!("OTEL_EXPORTER_OTLP_TRACES_{option}");
     match variables.get(&for_traces) {

@@ -19,7 +19,7 @@ impl HostAddress {
         (is_name || text.parse::<IpAddr>().is_ok()).then(|| Self(text.to_owned()))
     }
 
-    /// As it was spelt.
+    /// Returns the host as it was written.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -34,9 +34,9 @@ impl fmt::Display for HostAddress {
 /// The gossip address of a node to contact first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeedAddress {
-    /// Its host.
+    /// The seed's host name or IP address.
     pub host: HostAddress,
-    /// Its port, never 0.
+    /// The seed's gossip port, never 0.
     pub port: u16,
 }
 
@@ -74,10 +74,10 @@ impl fmt::Display for SeedAddress {
 pub struct SeedAddresses(pub Vec<SeedAddress>);
 
 impl SeedAddresses {
-    /// The most seeds.
+    /// Maximum number of seeds.
     pub const MAX: usize = 64;
 
-    /// Seeds at these addresses.
+    /// Creates a seed list from socket addresses.
     pub fn at(addresses: impl IntoIterator<Item = SocketAddr>) -> Self {
         let seed = |address: SocketAddr| SeedAddress {
             host: HostAddress(address.ip().to_string()),
@@ -129,7 +129,7 @@ impl ZoneName {
         is_word(text, NAME_BYTES_MAX).then(|| Self(text.to_owned()))
     }
 
-    /// Its name.
+    /// Returns the zone's name.
     pub fn as_str(&self) -> &str {
         &self.0
     }

@@ -49,7 +49,7 @@ fn assignment(out: &mut String, setting: &SettingRow, name: &str, loaded: &Loade
     }
 }
 
-/// A default that follows from another setting is shown as dots.
+/// Formats a value for TOML. An empty default is shown as `...`.
 fn toml_value(setting: &SettingRow, text: &str) -> String {
     let text = if text.is_empty() { "..." } else { text };
     if setting.kind.quoted(text) {

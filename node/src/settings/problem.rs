@@ -29,17 +29,17 @@ pub enum SettingProblem {
     /// The file that `--config` names cannot be read.
     #[error("cannot read the settings file {path}: {reason}")]
     Unreadable {
-        /// Which file.
+        /// The path of the settings file.
         path: PathBuf,
-        /// The error of the system.
+        /// The I/O error's message.
         reason: String,
     },
     /// The file is not TOML.
     #[error("the settings file {path} is not TOML: {reason}")]
     NotToml {
-        /// Which file.
+        /// The path of the settings file.
         path: PathBuf,
-        /// Where and why.
+        /// The parser's message, with the position of the error.
         reason: String,
     },
     /// A name that no setting has.
@@ -48,9 +48,9 @@ pub enum SettingProblem {
         hint(nearest)
     )]
     Unknown {
-        /// As it was written.
+        /// The unknown name, as written.
         name: String,
-        /// Where it was written.
+        /// The source that contains the name.
         origin: SettingOrigin,
         /// The setting with the most similar name, spelt as in that source.
         nearest: Option<String>,
@@ -58,11 +58,11 @@ pub enum SettingProblem {
     /// A value that the setting does not take.
     #[error("{key} cannot be {value} ({origin}): expected {expected}")]
     Wrong {
-        /// Which setting.
+        /// The setting's key.
         key: &'static str,
-        /// As it was written.
+        /// The invalid value, as written.
         value: String,
-        /// Where it was written.
+        /// The source of the value.
         origin: SettingOrigin,
         /// The accepted values.
         expected: String,
@@ -70,11 +70,11 @@ pub enum SettingProblem {
     /// A value that contradicts another setting.
     #[error("{key} ({origin}) {reason}")]
     Contradiction {
-        /// Which setting.
+        /// The setting's key.
         key: &'static str,
-        /// Where it was written.
+        /// The source of the value.
         origin: SettingOrigin,
-        /// What it contradicts, and what to do.
+        /// A description of the conflict and its remedy.
         reason: String,
     },
 }
@@ -99,8 +99,8 @@ pub(super) fn nearest(name: &str, spelling: impl Fn(&SettingRow) -> String) -> O
         .map(|(_, known)| known)
 }
 
-/// Whether a variable is so close to that of a setting that it must be meant: one edit in five
-/// characters after the prefix, and two at most. Ignoring it could leave a node open, or empty.
+/// Whether a variable is probably a typo of a setting's: at most one edit per five characters after
+/// the prefix, and two in all. Ignoring it could start a node without its access keys or data.
 pub(super) fn is_misspelt(variable: &str) -> bool {
     let edits_max = (variable.trim_start_matches("STEMEDB_").len() / 5).min(2);
     let variable = variable.to_uppercase();
@@ -108,8 +108,7 @@ pub(super) fn is_misspelt(variable: &str) -> bool {
         .any(|setting| distance(&variable, &setting.variable()) <= edits_max)
 }
 
-/// How many characters must be inserted, removed or replaced to make `b` of `a`. Levenshtein's
-/// distance.
+/// Returns the Levenshtein distance between `a` and `b`.
 fn distance(a: &str, b: &str) -> usize {
     let mut row: Vec<usize> = (0..=b.chars().count()).collect();
     for (above, from) in a.chars().enumerate() {

@@ -12,11 +12,11 @@ pub struct LoopbackRedirect {
 }
 
 impl LoopbackRedirect {
-    /// What is accepted, as a phrase.
+    /// A description of the accepted URIs, for error messages.
     pub const EXPECTED: &str =
         "a loopback URI, like http://127.0.0.1:18184/callback or http://localhost/";
 
-    /// Reads one. Without a port it stands for any port.
+    /// Parses a loopback redirect URI. One without a port matches any port.
     pub fn parse(text: &str) -> Option<Self> {
         let rest = text.strip_prefix("http://")?;
         let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));

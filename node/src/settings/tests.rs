@@ -1,4 +1,4 @@
-//! One `check`-like helper loads settings from three sources; the tests feed it.
+//! Tests of loading settings from a file, the environment and flags.
 
 use super::*;
 use host::outside::OutsideVariables;

@@ -72,13 +72,14 @@ impl StatusReporter {
         findings::of_node(self.node.id, &facts)
     }
 
-    /// The findings about the cluster and its nodes, and which homes clients can read and write.
+    /// Returns the findings about the cluster and its nodes, and how many partitions clients can
+    /// read and write.
     pub(crate) fn judged(&self) -> NodeJudgement {
         self.judge(|_, findings| findings)
     }
 
-    /// The same without the findings that other nodes report about themselves: they have metrics of
-    /// their own.
+    /// Returns the findings to export as metrics. It omits other nodes' findings about themselves,
+    /// which those nodes export.
     pub(crate) fn judged_for_metrics(&self) -> NodeJudgement {
         self.judge(|node, findings| {
             if node == self.node.id {

@@ -65,7 +65,7 @@ impl StatusReporter {
                 } else {
                     self.node.peers.report(*node, REPORT_DEADLINE).await
                 };
-                // Findings go by the noted reports, and must not contradict these figures.
+                // Store the report, so that findings do not contradict these figures.
                 if let Ok(report) = &report {
                     let is_remote = self.node.zones().topology.is_remote(*node);
                     self.node
@@ -145,8 +145,8 @@ fn figures(report: &NodeReport, replication_lag_ms: u64) -> NodeFigures {
     }
 }
 
-/// Whether a node knows that it can read what its index names. If not, a count by the index is only
-/// a lower bound.
+/// Whether a node reports no doubt that all its indexed records are readable. Otherwise a count
+/// based on its index is only a lower bound.
 fn has_looked(report: &NodeReport) -> bool {
     const DOUBTS: [Code; 3] = [
         Code::RecordsDamaged,

@@ -1,4 +1,4 @@
-//! How this node and its cluster do: the reports of members, and the findings for operators.
+//! The status of this node and its cluster: members' reports, and findings for operators.
 //!
 //! The rules are those of [`cluster::findings`]. The reports also drive other services:
 //! [`polling`] passes them on to failure detection, transfers, drains and quotas.
@@ -31,12 +31,12 @@ pub(crate) struct StatusReporter {
     pub(crate) copy_wait: Mutex<CopyWait>,
 }
 
-/// The number of homes, as reports have it.
+/// Counts partitions, as the `u16` that reports use.
 fn count<T>(homes: impl Iterator<Item = T>) -> u16 {
     u16::try_from(homes.count()).unwrap_or(u16::MAX)
 }
 
-/// How far a node is behind: the most that any of the others reports.
+/// Returns the highest replication lag that any report gives for `node`, in milliseconds.
 fn lag_ms_of<'a>(node: NodeId, reports: impl Iterator<Item = &'a NodeReport>) -> u64 {
     reports
         .flat_map(|report| &report.lags)

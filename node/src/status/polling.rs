@@ -51,8 +51,8 @@ impl StatusReporter {
             .note(self.node.id, own, false, self.node.now());
     }
 
-    /// Asks the other members, and notes their reports. Their hints count among the records that
-    /// lack a copy.
+    /// Polls the other members and stores their reports. Their hints count as under-replicated
+    /// records.
     async fn ask_others(&self, at: Stamp, remote_ones_too: bool) {
         let members = self.node.member_ids();
         self.access.note_member_count(members.len());
@@ -63,7 +63,7 @@ impl StatusReporter {
         let ask = others.map(|node| async move {
             let answers = self.node.peers.answers(node);
             let report = self.node.peers.report(node, REPORT_DEADLINE).await;
-            // Remote members are not greeted regularly.
+            // Remote members are not greeted regularly, so compare clocks here.
             if let Ok(report) = &report
                 && topology.is_remote(node)
                 && !self.node.has_stalled_since(began)
@@ -75,7 +75,7 @@ impl StatusReporter {
             (node, report, self.node.peers.answers(node) > answers)
         });
         for (node, report, has_answered) in join_all(ask).await {
-            // A deadline that passed while this node stood still says nothing about the other one.
+            // A timeout during a stall of this node says nothing about the peer.
             if report.is_ok() || !self.node.has_stalled_since(began) {
                 self.node.note_called(node, &report, has_answered);
             }

@@ -19,7 +19,8 @@ impl StatusReporter {
         })
     }
 
-    /// What a node with automatic membership waits for after a lost disk, if anything.
+    /// Describes what a node with automatic membership still waits for after a lost disk, if
+    /// anything.
     pub(super) fn fetching_copies(&self) -> Option<String> {
         if self.node.info.name.is_empty() || self.node.removed().is_some() {
             return None;
@@ -65,7 +66,7 @@ pub(super) fn is_well(report: &NodeReport) -> bool {
         })
 }
 
-/// Whether a member stops, or waits to.
+/// Whether a member is stopping or waiting to stop.
 pub(super) fn is_asked_to_stop(report: &NodeReport) -> bool {
     let codes = [Code::Stopping, Code::StopWaits, Code::StopsNext];
     codes.into_iter().any(|code| has_finding(report, code))

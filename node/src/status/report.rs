@@ -80,7 +80,7 @@ impl StatusReporter {
         }
     }
 
-    /// How many hints this node holds, by home.
+    /// How many hints this node holds, by partition.
     pub(super) fn hint_counts(&self) -> Vec<HomeHints> {
         let hints = self.node.store.reader().hints_by_home();
         hints

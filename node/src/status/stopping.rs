@@ -1,5 +1,5 @@
-//! Gathers the facts for [`cluster::control::stopping`]. It asks every member afresh: nodes that
-//! take turns must not go by a report from before a claim.
+//! Gathers the facts for [`cluster::control::stopping`]. It fetches fresh reports, since a cached
+//! one may not show that another node is next to stop.
 
 use crate::membership::reports::{has_finding, is_intact};
 use crate::status::readiness::{is_asked_to_stop, is_well};
@@ -13,7 +13,7 @@ use proto::NodeReport;
 use std::collections::BTreeMap;
 
 impl StatusReporter {
-    /// What speaks against stopping this node now.
+    /// Returns the reasons, if any, why this node should not stop now.
     pub(crate) async fn stop_verdict(&self) -> StopVerdict {
         if self.node.removed().is_some() {
             return StopVerdict::default();

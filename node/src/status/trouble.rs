@@ -1,11 +1,11 @@
-//! What keeps this node from serving as a part of its cluster, in words for operators.
+//! Explains to operators why this node cannot serve as part of its cluster.
 
 use crate::membership::reachability::MembershipView;
 use crate::status::StatusReporter;
 use ::cluster::findings::Code;
 
 impl StatusReporter {
-    /// What keeps this node from serving as a part of the cluster, if anything does.
+    /// Returns the finding that keeps this node from serving as part of the cluster, if any.
     pub(super) fn trouble(&self) -> Option<(Code, String)> {
         let removed = self.node.removed().map(|why| (Code::Removed, why));
         let barred = || self.node.barred().map(|why| (Code::ReplacementDue, why));
@@ -26,7 +26,7 @@ impl StatusReporter {
             trouble, misfit, ..
         } = MembershipView::clone(&self.node.view.borrow());
         if self.node.table().is_some() {
-            // If it finds no other node for another reason, it may still answer.
+            // Unless a wrong setting is the cause, a node that finds no peer may still serve.
             return misfit
                 .filter(|_| !self.has_all_alone())
                 .map(|why| (Code::SettingWrong, why));
@@ -55,7 +55,8 @@ impl StatusReporter {
         self.node.is_alone() && self.node.store.reader().counts().records() > 0
     }
 
-    /// The nodes that try in vain to join this one, if it is the only member.
+    /// Returns a finding if this node is the only member and misconfigured nodes are trying to join
+    /// it.
     pub(super) fn strangers(&self) -> Option<(Code, String)> {
         let misfit = self.node.view.borrow().misfit.clone();
         misfit

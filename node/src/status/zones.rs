@@ -8,7 +8,7 @@ use host::lock;
 use proto::NodeReport;
 
 impl StatusReporter {
-    /// What the cluster survives with the members that are up now.
+    /// Returns the failures that the cluster can survive with the members that are up now.
     pub(super) fn survives(&self) -> Option<SurvivedFailures> {
         let zones = self.node.zones();
         let state = self.node.control_state();

@@ -35,7 +35,7 @@ impl DatabaseHealth for SharedDatabase {
     fn versions(&self) -> Versions {
         let node = &self.0.services.node;
         let speaks = node.speaks;
-        // Clients spell records by it, also while the log is first raised.
+        // Clients encode records by this version, so report one even before the log is raised.
         let active = node
             .version()
             .or_else(|| node.control_state().active_version());
@@ -123,8 +123,7 @@ impl DatabaseHealth for SharedDatabase {
 }
 
 impl NodeDatabase {
-    /// What must hold for the node to get traffic: a part holds as long as no finding about it
-    /// makes the node unready.
+    /// Returns the readiness checks. A part is ok unless a finding about it makes the node unready.
     pub(in crate::serve) fn readiness(&self) -> Vec<ReadinessPart> {
         const ALWAYS: [findings::NodePart; 4] = [
             findings::NodePart::Log,

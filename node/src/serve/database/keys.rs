@@ -1,4 +1,4 @@
-//! Keeps the access keys of clients, and takes logins.
+//! Manages access keys and logins.
 
 use super::SharedDatabase;
 use api::access::{KeyRing, QuotaMeter};

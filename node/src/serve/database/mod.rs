@@ -44,7 +44,7 @@ pub(super) struct NodeDatabase {
     pub(super) writer: WriterQueue,
     pub(super) maintenance: Mutex<StoreMaintenance>,
     pub(super) blocking_pool: BlockingPool,
-    /// One place, apart from those of clients.
+    /// A pool with a single slot, separate from the one that serves clients.
     pub(super) compactions: BlockingPool,
     /// `None` if this node keeps no backups.
     pub(super) backups: Option<KeptBackups>,
@@ -62,12 +62,12 @@ pub(super) struct NodeDatabase {
 #[derive(Debug)]
 pub(super) struct KeptBackups {
     pub(super) orders: mpsc::Sender<BackupOrder>,
-    /// For how many days they are kept.
+    /// How many days backups are kept.
     pub(super) keep_days: u64,
 }
 
-/// A database that is shared with the reads it has under way, and their coordinator: that of the
-/// node, or that of one request with a write token.
+/// A shared handle to the database, with the query coordinator to use: the node's own, or one
+/// specific to a request with a write token.
 #[derive(Debug, Clone)]
 pub(super) struct SharedDatabase(Arc<NodeDatabase>, Arc<QueryCoordinator>);
 
@@ -83,13 +83,14 @@ impl SharedDatabase {
         &self.1
     }
 
-    /// The coordinator, once it may answer.
+    /// Returns the query coordinator, after waiting for the writes in the request's tokens.
     async fn queries(&self) -> Result<&Arc<QueryCoordinator>, ReadError> {
         self.coordinator().gatherer.await_own_writes().await?;
         Ok(self.coordinator())
     }
 
-    /// The same for reads that are no queries.
+    /// Returns the gatherer for reads other than queries, after waiting for the writes in the
+    /// request's tokens.
     async fn gatherer(&self) -> Result<&Arc<ClaimGatherer>, ReadError> {
         Ok(&self.queries().await?.gatherer)
     }

@@ -210,7 +210,7 @@ impl DatabaseReads for SharedDatabase {
     fn feed(&self, plan: FeedPlan) -> DatabaseFuture<'_, Result<Box<dyn Feed>, FeedError>> {
         Box::pin(async move {
             let mut kind = RelayKind::Shared;
-            // A feed that goes on gets every write in the end.
+            // A following feed need not wait: it eventually receives every write.
             if !plan.follow {
                 let gatherer = self.gatherer().await?;
                 if gatherer.has_recent_writes() || gatherer.has_gaps() {

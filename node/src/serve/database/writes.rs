@@ -1,4 +1,4 @@
-//! Takes records.
+//! Handles clients' writes.
 
 use super::SharedDatabase;
 use crate::membership::LocalNode;
@@ -61,8 +61,8 @@ impl DatabaseWrites for SharedDatabase {
     }
 }
 
-/// Takes out the envelopes of a version that the node does not use. Returns their places,
-/// ascending, each with its refusal.
+/// Removes the envelopes that need a newer format version than the node uses. Returns their
+/// original indices in ascending order, each with its error.
 fn take_too_new(node: &LocalNode, envelopes: &mut Vec<Envelope>) -> Vec<(usize, SubmitError)> {
     let mut refused = Vec::new();
     let mut places = 0..;
@@ -75,7 +75,7 @@ fn take_too_new(node: &LocalNode, envelopes: &mut Vec<Envelope>) -> Vec<(usize, 
     refused
 }
 
-/// What is told to a writer whose records were not synced in time. Some of them may be.
+/// The error for a write that was not synced in time. Some of its records may still be durable.
 fn late() -> SubmitError {
     SubmitError::Unavailable {
         durable: 0,

@@ -1,7 +1,7 @@
 //! Founds the cluster of a restored node, with the decisions of the cluster that was backed up.
 //!
-//! They are in the control log before the node has an identity. So no start of it, by any release,
-//! finds a cluster that lacks its keys.
+//! The decisions are written to the control log before the node has an identity. So no release can
+//! start it as a cluster that lacks its access keys.
 
 use super::RestoreFault;
 use crate::backup::ControlCopy;
@@ -26,8 +26,8 @@ use std::time::Duration;
 /// How long the election or a command may take; each costs a few syncs.
 const STEP_DEADLINE: Duration = Duration::from_secs(60);
 
-/// The records that the cluster had ordered to erase. The backup of an owner that was down, or was
-/// made a moment earlier, still has them.
+/// Returns the backed-up cluster's pending erasures. Their records may still be in the backup of an
+/// owner that was down, or in one made just before the erasure.
 pub(super) fn ordered_erasures(
     world: &World,
     key: NodeKey,
@@ -110,7 +110,7 @@ fn commands(
     if needed.max() == Some(ENTRIES_SINCE) && versions.min < ENTRIES_SINCE {
         commands.push(ControlCommand::Activate(ENTRIES_SINCE));
     }
-    // First the names, then the values: only an entry that exists may fill the last of the room.
+    // Create empty entries first: only an existing entry may use the last of the space.
     let set = |name: &String, before, value| ControlCommand::SetEntry {
         name: name.clone(),
         before,
@@ -126,7 +126,7 @@ fn commands(
     Ok(commands)
 }
 
-/// The other nodes of a cluster of one.
+/// A stub transport for a Raft group of one. Every call fails.
 struct NoPeers;
 
 impl RaftPeers for NoPeers {

@@ -1,4 +1,4 @@
-//! Tells by their records whether backups that name no cluster are of the same one.
+//! Infers from their records whether backups without a cluster id belong to the same cluster.
 //!
 //! The copies of a record within a cluster have the same stamp, and a cluster that imports the
 //! record gives it another one. So two logs are **kin** if they have a record with the same stamp,
@@ -9,9 +9,9 @@ use model::Stamp;
 use model::tree::TimeSpan;
 use storage::store::{IdLookup, StoreReader};
 
-/// Sorts logs into groups of kin. Returns the places of each group's logs in `logs`.
+/// Groups logs that come from the same cluster. Returns each group as indices into `logs`.
 ///
-/// Cost: for two logs that are not kin, a look-up of every record of one.
+/// Comparing two unrelated logs costs a look-up for every record of one of them.
 pub(super) fn families(logs: &[StoreReader]) -> Result<Vec<Vec<usize>>, RestoreFault> {
     let is_empty = |log: &StoreReader| log.counts().records() + log.counts().erased == 0;
     let mut families: Vec<Vec<usize>> = Vec::new();

@@ -44,32 +44,32 @@ use storage::store::{
 };
 use storage::stored::StoredRecord;
 
-/// What to restore.
+/// The options of a restore.
 #[derive(Clone, Debug)]
 pub struct RestoreOrder {
     /// Where the backups are: a folder, or `s3://bucket/folder`.
     pub from: String,
-    /// Leaves out records that were received later.
+    /// If set, records received after this time are left out.
     pub until: Option<Stamp>,
-    /// The id of the cluster, or its beginning, for a place with the backups of several.
+    /// The cluster's id or a prefix of it, if the repository has backups of several clusters.
     pub cluster: Option<String>,
-    /// Restores only these: each the name of a node, or `NODE/SNAPSHOT`.
+    /// If not empty, the only backups to restore, each as `NODE` or `NODE/SNAPSHOT`.
     pub nodes: Vec<String>,
 }
 
-/// What was restored.
+/// The result of a restore.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RestoreReport {
     /// The new node's name.
     pub node: String,
-    /// The nodes that had backups, each with the time at which its newest one began: every record
-    /// that it had acknowledged by then was in that.
+    /// Each restored node's name and the start time of its backup, which holds every record that
+    /// the node had acknowledged by then.
     pub backups: Vec<(String, u64)>,
     /// The nodes that had been removed or replaced: the others had their records.
     pub removed: BTreeSet<String>,
-    /// Records that the new node has.
+    /// The number of records on the new node.
     pub records: u64,
-    /// Records that are known to be erased.
+    /// The number of records known to be erased.
     pub erased: u64,
     /// How many records or parts of the log could not be read in one of the backups; another backup
     /// may have had them.
@@ -79,14 +79,14 @@ pub struct RestoreReport {
     /// How many access keys the new node has, and when they were copied. `None` if the backups do
     /// not say whether there were any.
     pub access_keys: Option<(u64, u64)>,
-    /// The backups that were left out or not found, each in a sentence.
+    /// One message for each backup that was skipped or is missing.
     pub left_out: Vec<String>,
 }
 
 /// How many records are copied at once.
 const PAGE: usize = 1_024;
 
-/// Makes a node in the empty folder that the settings name.
+/// Restores a new node from backups into the configured data folder, which must be empty.
 ///
 /// # Errors
 ///
@@ -102,7 +102,7 @@ pub fn restore(
     restore_if(settings, order, &|_, _| Ok(()), progress)
 }
 
-/// Looks at the chosen backups beside all that were found, and may give a reason to refuse.
+/// A check of the chosen backups against all that were found. An error refuses the restore.
 type ChoiceCheck<'a> = &'a dyn Fn(&ChosenBackups, &[FoundBackup]) -> Result<(), String>;
 
 fn restore_if(
@@ -190,7 +190,7 @@ fn restore_if(
     Ok(restored)
 }
 
-/// The backups that an order means.
+/// Selects the backups that match the restore's options.
 async fn choose(
     repository: &BackupRepository,
     found: &[FoundBackup],
@@ -216,7 +216,7 @@ async fn choose(
     choice::accept(named, found).map_err(NodeFailure::Refused)
 }
 
-/// Asks the operator unless the logs show that they are of one cluster.
+/// Fails with a request to name the nodes, unless the logs evidently come from one cluster.
 fn must_be_kin(copies: &[LogCopy], readers: &[StoreReader]) -> Result<(), NodeFailure> {
     let readers = readers.get(..copies.len()).unwrap_or_default();
     let families = kinship::families(readers).map_err(|error| cannot(error.as_ref()))?;
@@ -246,7 +246,7 @@ fn must_be_kin(copies: &[LogCopy], readers: &[StoreReader]) -> Result<(), NodeFa
 ///
 /// # Errors
 ///
-/// As there.
+/// Fails if a log cannot be read, or the new node cannot be written.
 pub fn restore_from(
     settings: &Settings,
     world: &World,

@@ -1,7 +1,7 @@
 //! The restore that the settings `restore.*` ask for.
 //!
-//! Settings outlive the disaster for which they were given. So they never leave out the records of
-//! a cluster that came from a restore, unless `restore.discard` names that cluster.
+//! These settings may stay in place long after the restore. So they never cause the records of a
+//! restored cluster to be left out, unless `restore.discard` names that cluster.
 
 use super::{RestoreOrder, restore_if};
 use crate::backup::choice::{ChosenBackups, FoundBackup};
@@ -47,7 +47,7 @@ fn must_be_meant(
     let Some((source, earlier)) = chosen.control.ancestors.split_last() else {
         return Ok(());
     };
-    // A copy that was made of a cluster which lived on does not succeed it.
+    // A restored cluster does not supersede an original that kept running.
     let succeeds = |backup: &&FoundBackup| {
         let mut ancestors = backup.control.ancestors.iter();
         ancestors.any(|it| it.cluster == source.cluster && it.taken_at_ms >= source.taken_at_ms)
@@ -87,7 +87,7 @@ fn settings_of_an_earlier_restore_drop_no_later_history_unless_it_is_named() {
         backup.control = choose(found, None).map(|it| it.control).unwrap_or_default();
         found.push(backup);
     };
-    // It restores up to a time unless a cluster is named.
+    // Sets `restore.until` unless a cluster is named.
     let check = |found: &[FoundBackup], cluster: Option<&str>, discard: &str| {
         let settings = Settings {
             restore_until: cluster.is_none().then_some(jiff::Timestamp::UNIX_EPOCH),
