@@ -93,7 +93,7 @@ fn print(report: &LearningReport, console: &mut CommandConsole<'_>) -> io::Resul
     if needs_gold(report) {
         console.line(format_args!(
             "\nAgreement cannot tell so few sources apart, so only gold standards weigh them.\n\
-             Learning wants about {GOLD_ADVISED}, drawn at random, and has {}: `stemedb review` \
+             Learning needs about {GOLD_ADVISED}, drawn at random, and has {}: `stemedb review` \
              draws them.\nOr name the best source with `stemedb predicate rule set`.",
             report.gold_questions
         ))?;
@@ -188,7 +188,7 @@ fn verdict(report: &LearningReport, console: &CommandConsole<'_>) -> String {
         LearningStatus::Verified => {
             format!("Run {run} follows from the records as of {}.", report.as_of)
         }
-        LearningStatus::Differs => format!("Run {run} has another result."),
+        LearningStatus::Differs => format!("Run {run} differs from the recomputed result."),
         LearningStatus::Unknown => "The outcome is unknown to this release: see --json.".to_owned(),
     }
 }

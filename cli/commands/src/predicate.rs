@@ -133,7 +133,7 @@ impl SetPredicate {
         let definition = definition().map_err(|refusal: InputRefusal| refused(&refusal))?;
         if let Some((obstacle, remedy)) = median_obstacle(&definition) {
             return Err(CommandFailure::Refused(format!(
-                "a median does not go with {obstacle}: give {remedy}, or --aggregate none"
+                "a median cannot be combined with {obstacle}: give {remedy}, or --aggregate none"
             )));
         }
         let body = RecordBody::Opaque(Box::new(definition.into_opaque()));

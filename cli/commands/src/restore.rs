@@ -136,8 +136,8 @@ impl RestoreCommand {
         }
         if damaged > 0 {
             let line = format!(
-                "{} times something could not be read in one of the backups; the others may have \
-                 had it",
+                "{} parts of the backups could not be read; other backups may have held the same \
+                 records",
                 grouped(damaged)
             );
             let line = console.paint(TextTone::Warning, &line);
@@ -197,19 +197,17 @@ fn extent(taken_at_ms: u64, until: Option<Stamp>) -> String {
     match until {
         Some(until) if until.ms() <= taken_at_ms => {
             format!(
-                "all that was received until {} is there, and nothing later, as --until says",
+                "restored all writes received until {}, and nothing later, as --until says",
                 time(until.ms())
             )
         }
         Some(until) => format!(
-            "all that was acknowledged until {} is there, and what the backups have of the time \
-             from then to {}",
+            "restored all writes acknowledged until {}; writes may be missing from then to {}",
             time(taken_at_ms),
             time(until.ms())
         ),
         None => format!(
-            "all that was acknowledged until {} is there, and what the backups have of the time \
-             since",
+            "restored all writes acknowledged until {}; later writes may be missing",
             time(taken_at_ms)
         ),
     }
@@ -265,18 +263,16 @@ fn a_restore_says_up_to_when_it_has_everything() {
     assert_eq!(complete_until(&backups, &["gone".to_owned()].into()), 5);
 
     let extent_text = |until: Option<u64>| extent(1_785_000_050_000, until.map(Stamp::end_of_ms));
-    assert!(
-        extent_text(None).starts_with(
-            "all that was acknowledged until 2026-07-25 17:20:50 UTC is there, and what"
-        )
-    );
+    assert!(extent_text(None).starts_with(
+        "restored all writes acknowledged until 2026-07-25 17:20:50 UTC; later writes"
+    ));
     assert_eq!(
         extent_text(Some(1_785_000_000_500)),
-        "all that was received until 2026-07-25 17:20:00.5 UTC is there, and nothing later, as \
+        "restored all writes received until 2026-07-25 17:20:00.5 UTC, and nothing later, as \
          --until says"
     );
     assert!(
         extent_text(Some(1_785_000_060_000))
-            .ends_with("of the time from then to 2026-07-25 17:21:00 UTC")
+            .ends_with("may be missing from then to 2026-07-25 17:21:00 UTC")
     );
 }

@@ -19,7 +19,7 @@ use terminal::failure::CommandFailure;
 use terminal::text::{harmless, parse_moment};
 use terminal::time_flags;
 
-/// Which claims are meant.
+/// Flags that filter claims, shared by `search` and `show names`.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct ClaimTerms {
     /// Only on this subject
@@ -76,13 +76,13 @@ pub struct SearchCommand {
     /// Words of subject, predicate, value, notes or source, in any order; without any, the latest
     /// claims
     pub words: Vec<String>,
-    /// Which claims.
+    /// Filters on the claims to search.
     #[command(flatten)]
     pub claims: ClaimTerms,
     /// How to resolve conflicts, as in `query`
     #[arg(long)]
     pub lens: Option<String>,
-    /// Which values agree.
+    /// Flags that control when two values count as equal.
     #[command(flatten)]
     pub comparison: ComparisonTerms,
     /// As known at this time, or at the `as_of` of another answer
@@ -103,7 +103,7 @@ pub struct SearchCommand {
 }
 
 impl SearchCommand {
-    /// Searches and prints.
+    /// Runs the search and prints the hits.
     ///
     /// # Errors
     ///
@@ -117,7 +117,7 @@ impl SearchCommand {
         let mut parameters = self.claims.parameters(&self.words);
         complete_ids(client, &mut parameters)?;
         parameters.extend(self.comparison.parameters());
-        // Programs that name no time count on getting only what is valid now.
+        // Without `--valid-at`, scripts that use `--json` expect only claims that are valid now.
         let valid_at =
             (self.valid_at.clone()).or_else(|| (!console.is_json).then(|| "each".to_owned()));
         let others = [
@@ -158,7 +158,7 @@ impl SearchCommand {
         }
         if !meta.guessed_words.is_empty() {
             let words = harmless(&meta.guessed_words.join(", "));
-            let hint = format!("No claim has {words}: longer or similar words were taken.");
+            let hint = format!("No claim has {words}: longer or similar words were used.");
             console.line(console.paint(TextTone::Dim, &hint))?;
         }
         if meta.index_behind {
@@ -173,8 +173,8 @@ impl SearchCommand {
     }
 }
 
-/// A row a question, with the value that won. The matching claim stands beside it if that is
-/// another one.
+/// Prints one row per question, with the winning value. If the matching claim has another value,
+/// that is shown too.
 fn show_hits(hits: &[SearchHit], show: &mut ShowOptions<'_, '_>) -> std::io::Result<()> {
     let header = ["Subject", "Predicate", "Value", "Who", "When", "Found"];
     let mut table = show.console.table(&header);
@@ -218,7 +218,7 @@ fn show_hits(hits: &[SearchHit], show: &mut ShowOptions<'_, '_>) -> std::io::Res
     Ok(())
 }
 
-/// Whether a claim supports what holds or opposes it, if the lens decides.
+/// Whether a claim supports or opposes the winning value. `None` if the lens picks no winner.
 fn stance(answer: &Answer, claim: &Claim) -> Option<&'static str> {
     let placed = placed(answer.decided()?).find(|(other, _)| other.id == claim.id);
     placed.map(|(_, place)| place.stance())

@@ -5,7 +5,8 @@ use intake::Row;
 use serde_json::Value;
 use terminal::escaping::csv_cell;
 
-/// The text under a column, whatever its case; empty if there is none.
+/// The text of a row's cell in `column`, whose name is matched case-insensitively. Empty if there
+/// is no such cell.
 pub(crate) fn written_cell(row: &Row, column: &str) -> String {
     let mut cells = row.cells.iter();
     let text = match cells.find(|(name, _)| name.trim().eq_ignore_ascii_case(column)) {
@@ -13,16 +14,17 @@ pub(crate) fn written_cell(row: &Row, column: &str) -> String {
         Some((_, Value::String(text))) => text.trim().to_owned(),
         Some((_, other)) => other.to_string(),
     };
-    // The apostrophe that keeps a spreadsheet from computing a text is no part of it.
+    // Strip the apostrophe that was added to stop spreadsheets from evaluating the text as a
+    // formula.
     let bare = text
         .strip_prefix('\'')
         .filter(|bare| csv_cell(bare) == text);
     bare.unwrap_or(&text).to_owned()
 }
 
-/// Whether a cell is as it was written, but for what a spreadsheet does on saving it.
+/// Whether `read` equals `written`, apart from the reformatting that a spreadsheet does on saving.
 pub(crate) fn is_respelled(written: &str, read: &str) -> bool {
-    // Escapes, line ends and the case of `TRUE` change.
+    // Spreadsheets change escapes, line endings and the case of `TRUE`.
     let plain = |text: &str| {
         let cell = csv_cell(text).to_lowercase();
         String::from_iter(cell.split_whitespace())
@@ -33,7 +35,7 @@ pub(crate) fn is_respelled(written: &str, read: &str) -> bool {
 }
 
 fn is_same_number(written: &str, read: &str) -> bool {
-    // A long number is saved as 1.23457E+11, and any other with at least ten digits.
+    // Spreadsheets save long numbers as 1.23457E+11, and keep at least ten digits of others.
     let precision = if read.contains('E') { 1e-5 } else { 1e-9 };
     let numbers = (written.parse::<f64>().ok()).zip(read.replace(',', ".").parse::<f64>().ok());
     numbers.is_some_and(|(written, read)| (written - read).abs() <= written.abs() * precision)
@@ -42,7 +44,7 @@ fn is_same_number(written: &str, read: &str) -> bool {
 fn is_same_day(written: &str, read: &str) -> bool {
     let is_same = |order| {
         let day = |text: &str| dates::day(text, Some(order));
-        // A month becomes its first day.
+        // Spreadsheets turn a month into its first day.
         let written = day(written).or_else(|| day(&format!("{written}-01")));
         written.is_some() && written == day(read)
     };

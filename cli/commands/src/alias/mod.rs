@@ -251,7 +251,7 @@ fn add(
     ))?;
     if refusals > 0 {
         tell(format_args!(
-            "{} with `no` will not be proposed again: `stemedb alias list --refused` has them.",
+            "{} with `no` will not be proposed again: `stemedb alias list --refused` lists them.",
             counted(refusals as u64, "pair")
         ));
     }
@@ -287,8 +287,8 @@ fn refuse(writer: &AliasWriter<'_>, pairs: &[NamePair]) -> Result<usize, Command
     for KnownAlias { pair, .. } in known(writer.client, NameRelation::Same)? {
         if pairs.contains(&pair) || pairs.contains(&pair.reversed()) {
             warn(&harmless(&format!(
-                "an alias still joins {} and {}: `stemedb alias remove` takes it back, and \
-                 so does the next `stemedb merge` if a merge made it",
+                "an alias still joins {} and {}: `stemedb alias remove` retracts it, and so does \
+                 the next `stemedb merge` if a merge made it",
                 pair.from, pair.to
             )));
         }
@@ -340,7 +340,7 @@ fn remove(
         let why = match relation {
             NameRelation::Same => {
                 "no such alias counts: `stemedb alias list` shows their names, kinds and ids, and \
-                 --refused takes back a refusal"
+                 --refused retracts a refusal"
             }
             NameRelation::Distinct => "no such refusal counts: see `stemedb alias list --refused`",
         };

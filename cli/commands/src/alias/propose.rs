@@ -122,7 +122,7 @@ impl ProposeAliases {
             proposals.len()
         ))?;
         let next = match (accepted == proposals.len(), &self.out) {
-            (true, _) => "`stemedb alias remove FROM TO` takes one back.",
+            (true, _) => "`stemedb alias remove FROM TO` retracts an alias.",
             (false, Some(_)) => "Edit the column `accept`, then run `stemedb alias import FILE`.",
             (false, None) if self.predicates => {
                 "Accept with `stemedb alias add`, --accept-above SCORE or --out FILE."
@@ -156,7 +156,7 @@ pub(crate) fn warn_of_suspects(suspects: &[SuspectSubject]) {
     }
     if let Some(more @ 1..) = suspects.len().checked_sub(NAMED_MAX) {
         warn(&format!(
-            "so may {}: --json lists all",
+            "{} may name different things: --json lists all",
             counted(more as u64, "more subject")
         ));
     }

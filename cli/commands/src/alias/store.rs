@@ -139,7 +139,7 @@ pub(crate) fn known(
     let why = match relation {
         NameRelation::Same => {
             "this node's release cannot list aliases: upgrade it, or find them with `stemedb show \
-             feed --kind alias --from start` and take one back with `stemedb retract ID`"
+             feed --kind alias --from start` and retract one with `stemedb retract ID`"
         }
         NameRelation::Distinct => "this node's release keeps no refused aliases: upgrade it",
     };
@@ -228,7 +228,7 @@ impl AliasWriter<'_> {
         if !idle.is_empty() {
             let what = match relation {
                 NameRelation::Same => {
-                    "no alias of a predicate is added, which takes a curator of all subjects".into()
+                    "no alias of a predicate is added, which needs a curator of all subjects".into()
                 }
                 NameRelation::Distinct => {
                     format!("{} of {} refusals are not kept", idle.len(), signed.len())

@@ -99,7 +99,7 @@ fn verdict(
             let pair = pair(row, kind_of(row, kind)?).ok();
             Ok(pair.map(|it| (NameRelation::Distinct, it)))
         }
-        _ => Err("a whole row, with `yes` or `no` under `accept`"),
+        _ => Err("a complete row, with `yes` or `no` under `accept`"),
     }
 }
 

@@ -114,7 +114,9 @@ impl TwinSearch<'_> {
                 if self.kind == AliasKind::Subject {
                     return Err(CommandFailure::Refused(why));
                 }
-                tell(format_args!("only the first are compared, of {why}"));
+                tell(format_args!(
+                    "only the first subjects are compared, since there are {why}"
+                ));
                 break;
             }
         }

@@ -66,7 +66,7 @@ use terminal::connection::NodeArguments;
     arg_required_else_help = true
 )]
 pub struct CliArguments {
-    /// Which node to talk to.
+    /// The addresses of the node to talk to, and the credentials for it.
     #[command(flatten)]
     pub at: NodeArguments,
     /// Prints JSON

@@ -154,8 +154,8 @@ impl SizingCommand {
             console.line(self.layout(zones))?;
         }
         if records > MEASURED_RECORDS_MAX {
-            let words = "No node was measured with so many records: take more nodes, or measure \
-                         with yours.";
+            let words = "No node was measured with so many records: add nodes, or measure your own \
+                         hardware.";
             console.line(console.paint(TextTone::Warning, words))?;
         }
         Ok(())
@@ -249,8 +249,8 @@ impl SizingCommand {
                 value: writes * copies / nodes * on_disk * SECONDS_A_DAY / 1e9,
                 unit: "GB/day",
                 formula: format!(
-                    "{writes} writes/s x {copies} copies / {nodes} nodes x {on_disk} bytes, if it \
-                     went on all day"
+                    "{writes} writes/s x {copies} copies / {nodes} nodes x {on_disk} bytes, if \
+                     sustained all day"
                 ),
             },
         ];
@@ -317,7 +317,7 @@ impl SizingCommand {
             unit: "GB/month",
             formula: format!(
                 "({writes} writes/s x {crossings:.2} zones x ({bytes} + {}) + {queries} \
-                 questions/s x {remote_share:.2} x {}) bytes / {nodes} nodes, if it went on for \
+                 questions/s x {remote_share:.2} x {}) bytes / {nodes} nodes, if sustained for \
                  {DAYS_A_MONTH} days",
                 costs.wire_copy, costs.wire_query
             ),
@@ -331,7 +331,7 @@ impl SizingCommand {
         } else if zones == 2 {
             "\nWith two zones, writes stop when one is lost: add a witness in a third."
         } else if self.replication < zones {
-            "\nWith fewer copies than zones, some questions wait for another zone."
+            "\nWith fewer copies than zones, some queries wait for another zone."
         } else {
             ""
         };

@@ -12,7 +12,7 @@ use terminal::failure::CommandFailure;
 
 /// Distance between the first ports of consecutive nodes.
 const PORTS_APART: u16 = 10;
-/// How many ports a node has: clients, admin, RPC, gossip.
+/// Number of ports per node: client, admin, RPC and gossip.
 const PORTS: u16 = 4;
 /// Start of the range that is searched for free ports.
 const FREE_FROM: u16 = 20_000;

@@ -70,7 +70,7 @@ impl DemoCommand {
     /// [`CommandFailure::Usage`] if the folder or the ports cannot be used.
     pub fn run(&self, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
         let program = std::env::current_exe()
-            .map_err(|error| CommandFailure::of("this program cannot be found", &error))?;
+            .map_err(|error| CommandFailure::of("cannot find the path of this program", &error))?;
         let ground = DemoGround::prepare(self.data_dir.as_deref(), self.base_port, NODES)?;
         let folder = ground.folder().to_owned();
         let stop = StopRequest::default();

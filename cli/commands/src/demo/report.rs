@@ -66,8 +66,8 @@ impl DemoReport {
     pub fn trouble(&self) -> Option<String> {
         if self.acknowledged_after == 0 {
             return Some(
-                "no claim was acknowledged after the kill: the cluster did not go on without the \
-                 node"
+                "no claim was acknowledged after the kill: the cluster did not keep working \
+                 without the node"
                     .to_owned(),
             );
         }
@@ -186,8 +186,8 @@ impl DemoReport {
             );
         }
         format!(
-            "for {} after the kill: of {} attempts {} failed, of the claims {} after retries; the \
-             slowest took {slowest}",
+            "for {} after the kill: {} attempts, {} failed; claims that failed after retries: {}; \
+             the slowest took {slowest}",
             time(self.errors_seen_for),
             grouped(self.attempts),
             grouped(self.failed_attempts),
@@ -205,9 +205,10 @@ impl DemoReport {
         }
         let imported = self.imported_claims.saturating_sub(self.imported_found);
         let [lost, unanswered, imported] = [self.lost, self.unanswered, imported].map(grouped);
-        let written = format!("of the written {lost} are gone, and {unanswered} got no answer");
+        let written =
+            format!("{lost} written claims are missing, and {unanswered} could not be checked");
         (
-            format!("{written}; of the imported {imported} are not shown"),
+            format!("{written}; {imported} imported claims are missing"),
             TextTone::Bad,
         )
     }

@@ -121,7 +121,7 @@ impl DemoStage<'_, '_> {
     }
 
     fn show_nodes(&mut self) -> Result<(), CommandFailure> {
-        self.say("The cluster goes on")?;
+        self.say("The cluster keeps running")?;
         let mut table =
             self.console
                 .table(&["Node", "State", "Clients", "Operators", "Process", "Name"]);
@@ -169,7 +169,7 @@ impl DemoStage<'_, '_> {
                 .line(format_args!("  {command:<width$}  {shows}"))?;
         }
         let end = format!(
-            "Ctrl-C here, or kill {}, ends all of it",
+            "Ctrl-C here, or kill {}, stops the whole cluster",
             std::process::id()
         );
         self.say(&end)

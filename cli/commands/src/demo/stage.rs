@@ -137,8 +137,11 @@ impl<'a, 'c> DemoStage<'a, 'c> {
             "{NODES} nodes start and found a cluster, in {}",
             self.nodes.folder().display()
         ))?;
-        let took = self.wait_for_all(FOUNDING_MAX, "waiting for the nodes to be one cluster")?;
-        self.done(&format!("they did, in {}", span(took.as_secs_f64())))?;
+        let took = self.wait_for_all(FOUNDING_MAX, "waiting for the nodes to form a cluster")?;
+        self.done(&format!(
+            "the cluster formed in {}",
+            span(took.as_secs_f64())
+        ))?;
         Ok(took)
     }
 
@@ -307,9 +310,7 @@ impl<'a, 'c> DemoStage<'a, 'c> {
         imported: ImportedClaims,
         dead: usize,
     ) -> Result<(usize, CheckedClaims), CommandFailure> {
-        self.say(
-            "Is everything there that was acknowledged? The others are asked, claim by claim",
-        )?;
+        self.say("Did every acknowledged claim survive? Each is read back from the other nodes")?;
         let (clients, _) = self.nodes.clients()?;
         let left: Vec<_> = clients
             .into_iter()

@@ -102,5 +102,5 @@ pub(super) fn missing_copies(admin: &NodeClient, nodes: usize) -> Option<String>
 /// Fetches the cluster summary from the admin listener.
 pub(super) fn glance(admin: &NodeClient) -> Result<ClusterGlance, CommandFailure> {
     let StatusReport { cluster, .. } = get(admin, "/v1/admin/status")?;
-    cluster.ok_or_else(|| CommandFailure::Failed("it does not say".to_owned()))
+    cluster.ok_or_else(|| CommandFailure::Failed("the node reports no cluster status".to_owned()))
 }

@@ -198,5 +198,5 @@ fn acknowledged(client: &NodeClient, line: &[u8]) -> Result<u64, String> {
     receipt
         .get("copies")
         .and_then(serde_json::Value::as_u64)
-        .ok_or_else(|| "a receipt without copies".to_owned())
+        .ok_or_else(|| "the receipt has no `copies` field".to_owned())
 }

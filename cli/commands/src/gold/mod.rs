@@ -133,7 +133,8 @@ fn list(client: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), Com
     }
     if all.is_empty() {
         return Ok(console.line(
-            "No curator has signed any: `stemedb gold add` does, with the key of a curator.",
+            "No curator has signed any gold standards: run `stemedb gold add` with a curator's \
+             key.",
         )?);
     }
     let mut table = console.table(&["subject", "predicate", "is", "id"]);

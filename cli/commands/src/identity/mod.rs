@@ -181,7 +181,7 @@ fn take(folder: &KeyFolder, stored: &[StoredKey], file: &Path) -> Result<usize, 
         let path = folder.place_of(&key, name);
         if path.exists() {
             return Err(CommandFailure::Refused(format!(
-                "{} has another key here, {}, so no key is imported: move it away first",
+                "{} already has a different key in {}, so no key is imported: move it away first",
                 harmless(&key.name),
                 path.display()
             )));
@@ -245,7 +245,10 @@ mod tests {
             .write(&there.join(signing::key_folder::OWN_KEY))
             .unwrap();
         let refused = said(&there, &take).unwrap_err().to_string();
-        assert!(refused.contains("me has another key here"), "{refused}");
+        assert!(
+            refused.contains("me already has a different key"),
+            "{refused}"
+        );
     }
 
     #[test]

@@ -50,7 +50,7 @@ pub(crate) fn rotate_cluster_key(
     with_sets: bool,
 ) -> Result<KeyChangeStep, CommandFailure> {
     let file = ClusterKeyFile::read(&StdDisk, path)
-        .map_err(|error| CommandFailure::of("there is no key to change", &error))?;
+        .map_err(|error| CommandFailure::of("cannot read the key to rotate", &error))?;
     let fresh_sets = if with_sets { Some(random()?) } else { None };
     let (next, step) = file.rotated(random()?, fresh_sets);
     let written = write_synced(path, &next.print());

@@ -61,7 +61,7 @@ pub struct CreateKey {
     /// The new key's rights and limits.
     #[command(flatten)]
     pub terms: KeyTerms,
-    /// Its lifetime, like 90d or 12h [default: unlimited]
+    /// The key's lifetime, like 90d or 12h [default: unlimited]
     #[arg(long, value_name = "DURATION", value_parser = duration_ms)]
     pub expires: Option<u64>,
     /// Writes the key to this empty file, for start-up scripts. Creates no key if the file is
@@ -407,7 +407,8 @@ impl KeyOutput {
         written.map_err(|error| {
             // The key is already valid but its secret is lost, so say how to revoke it.
             CommandFailure::Failed(format!(
-                "cannot write {}: {error}. The key was made: `stemedb key remove {id}`",
+                "cannot write {}: {error}. The key was created anyway; revoke it with `stemedb key \
+                 remove {id}`",
                 path.display()
             ))
         })?;
@@ -488,8 +489,8 @@ fn at_most(key: &ListedKey) -> String {
         (limits.bytes, "bytes/s"),
         (limits.time_ms, "ms/s"),
         (limits.parallel, "at once"),
-        (limits.agent_records, "records/s an agent"),
-        (limits.agent_bytes, "bytes/s an agent"),
+        (limits.agent_records, "records/s per agent"),
+        (limits.agent_bytes, "bytes/s per agent"),
     ];
     let limits = limits.into_iter();
     let limits = limits.filter_map(|(limit, unit)| Some(format!("{} {unit}", limit?)));

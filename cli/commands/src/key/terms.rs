@@ -137,13 +137,13 @@ pub(crate) fn words() -> Vec<&'static str> {
 pub(crate) fn check(scopes: &[String]) -> Result<(), CommandFailure> {
     let has = |kinds: [&str; 2]| scopes.iter().any(|scope| kinds.contains(&kind_of(scope)));
     if scopes.is_empty() {
-        let what = "a key that allows nothing: add --read, --write or another of the rights in \
+        let what = "this key allows nothing: add --read, --write or another of the rights in \
                     --help";
         return Err(CommandFailure::Usage(what.to_owned()));
     }
     if has(["sign", "enrol"]) && !has(["write", "root"]) {
-        let what = "--sign and --enrol say whose records it may send: add --write, for the \
-                    subjects";
+        let what = "--sign and --enrol only limit whose records the key may send: add --write to \
+                    allow subjects";
         return Err(CommandFailure::Usage(what.to_owned()));
     }
     warnings(scopes).iter().for_each(|warning| warn(warning));
@@ -177,7 +177,7 @@ fn warnings(scopes: &[String]) -> Vec<String> {
     let unread = write.iter().filter(is_unread).map(|prefix| {
         format!(
             "the key writes on `{prefix}` and cannot read there: `import` and `retract` will not \
-             find earlier claims. `--read {}` lets them",
+             find earlier claims. Add `--read {}`",
             crate::learn::shell_word(&prefix.to_string())
         )
     });

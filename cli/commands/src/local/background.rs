@@ -36,7 +36,7 @@ const FIXED_SETTINGS: [(&str, &str); 4] = [
 
 /// Runs the node until nobody needs it.
 pub(super) fn run(folder: LocalFolder) -> Result<(), CommandFailure> {
-    setsid().map_err(|error| CommandFailure::of("cannot leave the terminal", &error))?;
+    setsid().map_err(|error| CommandFailure::of("cannot detach from the terminal", &error))?;
     let settings = settings(&folder)?;
     let leases = FolderLock::Leases.open(&folder)?;
     let watch = move || {
@@ -95,7 +95,7 @@ fn wait_until_idle(folder: &LocalFolder, leases: &File) -> io::Result<()> {
             Err(TryLockError::WouldBlock) => idle = SystemClock::start(),
             Err(TryLockError::Error(error)) => return Err(error),
         }
-        rotate_log(folder).ok(); // the node runs without its log, too
+        rotate_log(folder).ok(); // a failed rotation must not stop the node
     }
 }
 

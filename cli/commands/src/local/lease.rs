@@ -77,7 +77,7 @@ impl NodeLease {
         let mut lock = wait_for(&what, LEASE_WAIT_MAX, || {
             FolderLock::Leases.try_take(folder)
         })?;
-        lock.write_all(b"\n").ok(); // without this sign of use, the node only stops sooner
+        lock.write_all(b"\n").ok(); // marks activity; on failure the node only stops sooner
         let node = launch::find_or_start(folder)?;
         let key = machine_key(&folder.path).ok_or_else(|| {
             CommandFailure::Failed(format!("cannot read the key of the node on {folder}"))

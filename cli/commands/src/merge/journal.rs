@@ -34,7 +34,7 @@ pub(super) struct MatchOutcome {
     pub(super) basis: String,
     /// For each file, the number of its rows that an alias joins to another row.
     pub(super) joined: Vec<u64>,
-    /// How many rows a shared key joins.
+    /// Number of rows that were joined by a shared key.
     pub(super) keyed: u64,
     pub(super) doubtful: u64,
 }

@@ -110,9 +110,9 @@ pub(super) fn head(out: &str, prefix: &str, columns: &[String]) -> String {
     format!(
         "# The plan of `stemedb merge`. Edit it, and merge again.\n\
          out = {out}\n\
-         # What all subjects begin with.\n\
+         # The prefix of all subjects.\n\
          prefix = {prefix}\n\
-         # Rows are joined from this score on.\n\
+         # The minimum score at which rows are joined.\n\
          accept_above = {SCORE_SURE}\n\
          # Whether duplicates within a file are joined, too.\n\
          within_sources = false\n\

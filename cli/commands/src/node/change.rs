@@ -104,7 +104,7 @@ pub(crate) fn make(
     if how.plan || how.no_wait {
         return Ok(());
     }
-    console.out.flush()?; // it is read while the homes move
+    console.out.flush()?; // show the table while the partitions move
     watch(admin, changed.homes_to_move.into(), console)?;
     if console.is_json {
         Ok(())
@@ -254,8 +254,8 @@ fn watch(
 fn waiting_for_dead(node: &NodeReport) -> String {
     let node = harmless(&node.node_id);
     format!(
-        "those of node {node} wait, as it is down: start it, or `stemedb node replace {node} NEW` \
-         if it is lost"
+        "the partitions of node {node} wait, as it is down: start it, or run `stemedb node replace \
+         {node} NEW` if it is lost"
     )
 }
 
@@ -282,7 +282,7 @@ impl ClusterProgress {
         let left = match time_left {
             _ if self.0.moves.homes_left == 0 => "the remaining data is handed over".to_owned(),
             Some(left) => format!("{} left", span(left.as_secs_f64())),
-            None => "the first ones are being copied".to_owned(),
+            None => "the first partitions are being copied".to_owned(),
         };
         draining
             .into_iter()
@@ -325,7 +325,7 @@ mod tests {
         };
         assert_eq!(
             message(cluster(257, false, false), None),
-            "the first ones are being copied"
+            "the first partitions are being copied"
         );
         assert_eq!(
             message(cluster(7, false, true), Some(9)),

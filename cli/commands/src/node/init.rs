@@ -40,9 +40,9 @@ impl InitCommand {
             return Ok(console.line(format_args!("{name} is undone: {next}"))?);
         }
         if settings.cluster_key_file.is_none() {
-            let why = "cluster_key_file: no node can join without the key of the cluster; make one \
-                       by `stemedb cluster keygen --out FILE`. A node that stays alone is just \
-                       started";
+            let why = "cluster_key_file: no node can join without the key of the cluster; create \
+                       one with `stemedb cluster keygen --out FILE`. A standalone node needs no \
+                       `init`";
             return Err(CommandFailure::Usage(why.to_owned()));
         }
         let name = init(settings)?;

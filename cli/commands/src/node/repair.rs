@@ -303,7 +303,7 @@ fn print(repair: &RepairStatus, console: &mut CommandConsole<'_>) -> std::io::Re
         console.line(console.paint(TextTone::Warning, &line))?;
     }
     let line = format!(
-        "since its start: {} comparisons for {}; {} records received, {} of them duplicates; limit \
+        "since startup: {} comparisons using {}; {} records received, {} of them duplicates; limit \
          {}/s",
         grouped(comparisons),
         HumanBytes(metadata_bytes),

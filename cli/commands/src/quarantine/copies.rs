@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use unicode_segmentation::UnicodeSegmentation as _;
 
-/// How many words a text needs to be compared.
+/// Minimum number of words for a text to be compared.
 const WORDS_MIN: usize = 12;
 /// Minimum length of a compared text in bytes. In scripts with one character per word, twelve words
 /// may be just a name.

@@ -83,8 +83,7 @@ impl EraseCommand {
                 }),
             ),
             (None, _) => {
-                let why =
-                    "an erased record never comes back, on any node: add --yes if you mean it";
+                let why = "an erased record never comes back, on any node: add --yes to confirm";
                 return Err(CommandFailure::Usage(why.to_owned()));
             }
         };

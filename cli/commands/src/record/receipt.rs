@@ -31,7 +31,7 @@ pub(crate) fn is_one(document: &Value) -> bool {
 pub(crate) fn verify(receipt: &Value) -> (VerifyReport, Vec<String>) {
     let id = receipt.get("id").and_then(Value::as_str);
     let Some(id) = id.and_then(RecordId::from_hex) else {
-        let problems = vec!["it has no id of a record".to_owned()];
+        let problems = vec!["the receipt has no record id".to_owned()];
         let report = VerifyReport {
             problems,
             ..VerifyReport::default()
@@ -120,7 +120,7 @@ mod tests {
             (receipt(id, &[]), "no node signed it"),
             (
                 json!({"id": "7", "signed_by": []}),
-                "it has no id of a record",
+                "the receipt has no record id",
             ),
         ];
         let mut late = receipt(id, &[signed(3)]);

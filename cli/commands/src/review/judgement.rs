@@ -15,9 +15,9 @@ use stemedb_client::typed::understood;
 use stemedb_client::{ClientError, NodeClient};
 use terminal::failure::CommandFailure;
 
-/// What answers give as the reason for a judgement.
+/// The reason recorded in each judgement, which answers show.
 const REASON: &str = "judged in a review";
-/// What stands between the values of a list.
+/// Separates the values of a list in printed text.
 const LIST_SEPARATOR: &str = "; ";
 
 /// A curator's judgements in one review.
@@ -25,7 +25,7 @@ pub(super) struct ReviewJudge<'a> {
     client: &'a NodeClient,
     signing: &'a SigningOptions,
     keys: &'a Path,
-    /// Each question with the claims that judge it, the last one last.
+    /// The judged questions with the ids of their decision claims, oldest first.
     signed: Vec<(ReviewQuestion, Vec<RecordId>)>,
 }
 
@@ -43,7 +43,7 @@ impl<'a> ReviewJudge<'a> {
         self.signed.len()
     }
 
-    /// Decides a question, with the mark that it was drawn at random.
+    /// Signs a decision on a question, marked as part of a random sample.
     pub(super) fn sign(
         &mut self,
         question: ReviewQuestion,
@@ -86,7 +86,7 @@ impl<'a> ReviewJudge<'a> {
         Ok(())
     }
 
-    /// Whether a review has already judged a question so.
+    /// Whether a review's decision with exactly these values is already in force on the question.
     pub(super) fn stands(
         &self,
         question: &ReviewQuestion,
@@ -137,12 +137,12 @@ impl<'a> ReviewJudge<'a> {
     }
 }
 
-/// A review takes long, so each record has the time at which it is signed.
+/// The current time. A review runs for long, so each record gets the time at which it is signed.
 pub(super) fn now() -> Timestamp {
     Timestamp::from_ms(SystemClock::start().wall_ms()).unwrap_or(Timestamp::EPOCH)
 }
 
-/// "15.4 sq mi", or "wash; peel".
+/// Formats a choice of values, like "15.4 sq mi" or "wash; peel".
 pub(super) fn choice_text(choice: &[RequestedValue]) -> String {
     let text = |it: &RequestedValue| {
         let value = it.object.compared().map(|value| value.typed());
@@ -151,7 +151,7 @@ pub(super) fn choice_text(choice: &[RequestedValue]) -> String {
     Vec::from_iter(choice.iter().map(text)).join(LIST_SEPARATOR)
 }
 
-/// "co://acme  revenue (2019)"
+/// Formats a question with its period, like `co://acme  revenue (2019)`.
 pub(super) fn question_text(question: &ReviewQuestion) -> String {
     let period = question
         .period
@@ -161,7 +161,7 @@ pub(super) fn question_text(question: &ReviewQuestion) -> String {
     format!("{subject}  {predicate}{}", period.unwrap_or_default())
 }
 
-/// "name: Acme, country: Peru"
+/// Formats the facts that identify a question's subject, like "name: Acme, country: Peru".
 pub(super) fn about_text(question: &ReviewQuestion) -> String {
     let cells = question.about.iter().map(|(name, cell)| {
         let values = Vec::from_iter(cell.quantities().map(|it| it.value.typed()));

@@ -1,4 +1,5 @@
-//! `stemedb review`: a curator judges questions that the node draws, and accepts what it proposes.
+//! `stemedb review`: a curator judges randomly sampled questions, and may accept the rules that the
+//! node proposes.
 
 mod judgement;
 mod pairs;
@@ -25,13 +26,14 @@ use terminal::console::{CommandConsole, TextTone, tell, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped, harmless};
 
-/// How many questions a table has, unless --count says.
+/// Default number of questions that `--out` writes.
 const TABLE_QUESTIONS: u16 = 40;
-/// How many are drawn at a time beside the skipped ones, and the most that a node draws.
+/// Number of questions fetched at a time in addition to the skipped ones. `QUESTIONS_MAX` is the
+/// node's limit.
 const SPARE_QUESTIONS: usize = 10;
 const QUESTIONS_MAX: u16 = 1_000;
 
-/// What is reviewed, and how.
+/// Arguments of `review`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ReviewCommand {
     /// Only subjects with this prefix; proposed rules then apply only there
@@ -40,25 +42,25 @@ pub struct ReviewCommand {
     /// Only these predicates, comma-separated
     #[arg(long, value_name = "PREDICATES")]
     pub columns: Option<String>,
-    /// Stops after so many questions [default: when more would hardly help; 40 with --out]
+    /// Stops after this many questions [default: when more would hardly help; 40 with --out]
     #[arg(long, value_parser = clap::value_parser!(u16).range(..=i64::from(QUESTIONS_MAX)))]
     pub count: Option<u16>,
     /// Writes the questions to a CSV file, to be filled in under `choice` or `value`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["filled", "accept"])]
     pub out: Option<PathBuf>,
-    /// Signs the judgements in such a table, and asks no question
+    /// Signs the judgements in a filled-in table from --out, without asking questions
     #[arg(long = "in", value_name = "TABLE", conflicts_with = "count")]
     pub filled: Option<PathBuf>,
     /// Signs the proposed rules and tolerances without asking
     #[arg(long)]
     pub accept: bool,
-    /// Draws the same questions as an earlier review with this number [default: by the clock]
+    /// Draws the same questions as an earlier review with this seed [default: the current time]
     #[arg(long)]
     pub seed: Option<u64>,
-    /// Asks whether doubtful pairs of subjects are one thing, instead
+    /// Asks instead whether doubtful pairs of subjects are the same thing
     #[arg(long, conflicts_with_all = ["columns", "out", "filled", "accept", "seed"])]
     pub pairs: bool,
-    /// With --pairs: also pairs of one source
+    /// With --pairs: also asks about pairs within one source
     #[arg(long, requires = "pairs")]
     pub within_sources: bool,
     /// A curator's key.
@@ -66,7 +68,7 @@ pub struct ReviewCommand {
     pub signing: SigningOptions,
 }
 
-/// One review, while it runs.
+/// The state of a running review.
 struct ReviewSession<'a> {
     command: &'a ReviewCommand,
     client: &'a NodeClient,
@@ -75,12 +77,13 @@ struct ReviewSession<'a> {
 }
 
 impl ReviewCommand {
-    /// Asks, or writes or reads a table; then shows the estimate and the proposals.
+    /// Collects judgements interactively or through a table, then prints the accuracy estimate and
+    /// the proposed rules.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the key is no curator's, a table cannot be read, or the node refuses
-    /// or does not answer.
+    /// [`CommandFailure`] if the key is not a curator's, a table cannot be read, or the node
+    /// refuses or does not respond.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -114,7 +117,7 @@ impl ReviewCommand {
         session.conclude(&mut prompt, console)
     }
 
-    /// The flags that name the reviewed cells, as they are typed.
+    /// The given `--prefix` and `--columns` flags, quoted for use in a suggested command.
     fn part_flags(&self) -> String {
         let flags = [("prefix", &self.prefix), ("columns", &self.columns)];
         let typed = |(flag, value): (&str, &Option<String>)| {
@@ -147,7 +150,8 @@ impl ReviewSession<'_> {
                 explanation,
                 ..
             } = state.result;
-            // Who begins a review although it is enough wants to judge some more.
+            // If there were already enough judgements at the start, the user wants more, so
+            // continue.
             let is_enough = &*advice == "enough";
             if is_enough && count.is_none() && !*was_enough.get_or_insert(is_enough) {
                 break;
@@ -195,7 +199,7 @@ impl ReviewSession<'_> {
         }
         Ok(console.line(format_args!(
             "{name} has {}. In each row, put the number of the true option under `choice`, or \
-             type the truth under `value`.\nThen run `stemedb review{} --in {name}`.",
+             type the true value under `value`.\nThen run `stemedb review{} --in {name}`.",
             counted(written, "question"),
             self.command.part_flags()
         ))?)
@@ -219,7 +223,8 @@ impl ReviewSession<'_> {
         Ok(())
     }
 
-    /// Shows the estimate and the proposals, and signs these if they are accepted.
+    /// Prints the accuracy estimate and the proposals, and signs the proposals if the user accepts
+    /// them.
     fn conclude(
         &self,
         prompt: &mut ReviewPrompt,
@@ -270,7 +275,7 @@ impl ReviewSession<'_> {
         record.insert("authors".to_owned(), json!([key.agent_id().to_string()]));
         record.insert("timestamp".to_owned(), time.ms().into());
         let body = parse_body(json!(record).to_string().as_bytes()).map_err(|why| refused(&why))?;
-        // Nothing else is signed unseen.
+        // The user has not seen the raw record, so sign only these two kinds.
         let kind = [RecordKind::PredicateRule, RecordKind::Predicate]
             .into_iter()
             .find(|kind| body.kind_word() == Some(kind.as_str()))

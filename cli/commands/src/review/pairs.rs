@@ -1,4 +1,4 @@
-//! `stemedb review --pairs`: a curator says whether two subjects are one thing.
+//! `stemedb review --pairs`: a curator decides whether two subjects are the same thing.
 
 use super::ReviewCommand;
 use super::judgement::now;
@@ -16,11 +16,11 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
-/// The most predicates of a pair that are shown, and the most characters of a value.
+/// Maximum number of predicates shown for a pair, and of characters shown for a value.
 const LINES_MAX: usize = 12;
 const VALUE_CHARS_MAX: usize = 120;
 
-/// One review of pairs, while it runs.
+/// The state of a running `review --pairs`.
 pub(super) struct PairReview<'a> {
     pub(super) command: &'a ReviewCommand,
     pub(super) client: &'a NodeClient,
@@ -28,7 +28,7 @@ pub(super) struct PairReview<'a> {
 }
 
 struct SignedVerdict {
-    /// Among the doubtful pairs.
+    /// The pair's index in the list of doubtful pairs.
     place: usize,
     relation: NameRelation,
     records: Vec<RecordId>,
@@ -111,14 +111,16 @@ impl PairReview<'_> {
         Ok(())
     }
 
-    /// With the time of now: a verdict that was undone may be given again.
+    /// Creates a writer with the current time, so that repeating an undone verdict gives a new
+    /// record.
     fn writer(&self) -> Result<AliasWriter<'_>, CommandFailure> {
         let (key, time) = self.command.signing.key_and_time(self.keys, now())?;
         let client = self.client;
         Ok(AliasWriter { client, key, time })
     }
 
-    /// The two subjects side by side. Predicates that seem to be the same share a line.
+    /// Prints the values of both subjects side by side. Predicates that seem to be the same share a
+    /// line.
     fn show(
         &self,
         proposal: &ProposedAlias,
@@ -127,7 +129,8 @@ impl PairReview<'_> {
     ) -> Result<(), CommandFailure> {
         let mut lines = BTreeMap::<String, [String; 2]>::new();
         for (side, subject) in [&proposal.from, &proposal.to].into_iter().enumerate() {
-            // A subject is the first of those that begin with it.
+            // A subject sorts first among those that have it as a prefix, so the first page is
+            // enough.
             let terms = [("prefix", subject.clone()), ("values", "true".to_owned())];
             let page = self.client.statements(&terms).next().transpose()?;
             let statements = page.into_iter().flat_map(|it| it.result.statements);

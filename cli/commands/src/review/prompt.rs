@@ -1,4 +1,5 @@
-//! Asks a person. At a terminal one key answers; from a pipe, one line does.
+//! Interactive prompts of a review. An answer is one key press on a terminal, or one line from a
+//! pipe.
 
 use super::judgement::{about_text, choice_text, question_text};
 use super::typed::typed_values;
@@ -11,10 +12,10 @@ use std::io::{self, IsTerminal as _};
 use terminal::console::{CommandConsole, TextTone};
 use terminal::text::harmless;
 
-/// With more choices than there are digits, Enter ends the number.
+/// Maximum number of choices selectable with one key. With more, the user types a number and Enter.
 const KEYED_CHOICES_MAX: usize = 9;
 
-/// What a person has answered.
+/// The user's response to a review question.
 pub(super) enum ReviewInput {
     Judged(Vec<RequestedValue>),
     Skip,
@@ -22,7 +23,7 @@ pub(super) enum ReviewInput {
     Quit,
 }
 
-/// What a person has answered about two subjects.
+/// The user's response to a pair of possibly identical subjects.
 pub(super) enum PairInput {
     Judged(NameRelation),
     Skip,
@@ -30,9 +31,9 @@ pub(super) enum PairInput {
     Quit,
 }
 
-/// The standard input.
+/// Reads the user's responses from standard input.
 pub(super) struct ReviewPrompt {
-    /// If keys can be read one by one.
+    /// The terminal for reading single keys. `None` if input or output is redirected.
     terminal: Option<Term>,
     has_ended: bool,
 }
@@ -46,7 +47,7 @@ impl ReviewPrompt {
         }
     }
 
-    /// Shows a question, and waits for an answer that makes sense.
+    /// Prints a question, and prompts until the response is valid.
     pub(super) fn ask(
         &mut self,
         number: usize,
@@ -98,7 +99,7 @@ impl ReviewPrompt {
         &mut self,
         console: &mut CommandConsole<'_>,
     ) -> io::Result<PairInput> {
-        let keys = " One thing? [y]es, [n]o, [s]kip, [u]ndo, [q]uit: ";
+        let keys = " Same thing? [y]es, [n]o, [s]kip, [u]ndo, [q]uit: ";
         let input = loop {
             let answer = self.read(keys, true, console)?.map(|it| it.to_lowercase());
             break match answer.as_deref() {
@@ -120,7 +121,7 @@ impl ReviewPrompt {
         Ok(answer.is_some_and(|it| ["y", "yes"].contains(&it.to_lowercase().as_str())))
     }
 
-    /// `None` for an empty line, or for one that is no value.
+    /// Prompts the user to type the true value. `None` if the line is empty or invalid.
     fn typed(
         &mut self,
         question: &ReviewQuestion,
@@ -138,7 +139,7 @@ impl ReviewPrompt {
         }
     }
 
-    /// A key or a line; `None` once the input has ended.
+    /// Prints a prompt and reads one key or one line. `None` once the input has ended.
     fn read(
         &mut self,
         question: &str,
@@ -162,7 +163,7 @@ impl ReviewPrompt {
             None => self.has_ended = io::stdin().read_line(&mut answer)? == 0,
         }
         let answer = answer.trim();
-        // A terminal has echoed a line itself.
+        // Echo the response, unless the terminal has already done so for a typed line.
         if self.terminal.is_none() || by_key {
             console.line(harmless(answer))?;
         }

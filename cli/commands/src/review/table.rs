@@ -1,6 +1,6 @@
-//! The questions of a review as a table that goes out, and comes back filled in.
+//! Writes the questions of a review to a table, and reads the filled-in table back.
 //!
-//! Spreadsheets rewrite numbers and dates, so the column `question` has each row once more as JSON.
+//! Spreadsheets reformat numbers and dates, so the column `question` repeats each row as JSON.
 
 use super::judgement::{about_text, choice_text, question_text};
 use super::typed::typed_values;
@@ -19,16 +19,16 @@ use terminal::escaping::csv_cell;
 use terminal::failure::CommandFailure;
 use terminal::file::OutputFile;
 
-/// The most judgements in a table: they are held in memory.
+/// Maximum number of judgements in a table, since all are held in memory.
 const ROWS_MAX: usize = 100_000;
 
-/// A table that has come back.
+/// The judgements read from a filled-in review table.
 pub(super) struct FilledTable {
     pub(super) rows: Vec<FilledRow>,
     pub(super) empty_rows: u64,
 }
 
-/// A question, and what is true.
+/// A question, and the values that the reviewer gave as true.
 pub(super) struct FilledRow {
     pub(super) question: ReviewQuestion,
     pub(super) values: Vec<RequestedValue>,
@@ -127,7 +127,8 @@ fn judged(row: &Row) -> Result<Option<FilledRow>, String> {
     Ok(Some(FilledRow { question, values }))
 }
 
-/// What is signed comes from the column `question`, so the person must have seen the same.
+/// Fails if a visible cell was edited. The signed data comes from the column `question`, so it must
+/// match what the reviewer saw.
 fn must_be_unedited(row: &Row, column: &str, written: &str) -> Result<(), String> {
     let read = written_cell(row, column);
     if read.is_empty() || is_respelled(written, &read) {

@@ -1,4 +1,4 @@
-//! Reads the values that a person types. The dashboard's `typed.js` passes the same cases.
+//! Parses the values that a reviewer types. The dashboard's `typed.js` passes the same test cases.
 
 use super::judgement::choice_text;
 use api_types::acts::RequestedValue;
@@ -7,11 +7,12 @@ use model::{InputRefusal, RefusalCode};
 use signing::options::object;
 use terminal::text::grouped;
 
-/// Below this, a comma may as well be a decimal mark, and the dashboard prints none.
+/// The smallest number that may have thousands separators. Below it a comma could be a decimal
+/// mark, and the dashboard prints none.
 const GROUPED_MIN: u64 = 10_000;
 
-/// A choice if the text reads like one, else values of the choices' type and unit where they can
-/// be.
+/// Parses typed text into values. Returns the matching choice if there is one; otherwise follows
+/// the type and units of the choices where possible.
 pub(super) fn typed_values(
     text: &str,
     choices: &[Vec<RequestedValue>],
@@ -48,7 +49,7 @@ fn typed_value(text: &str, stated: &[&RequestedValue]) -> Result<RequestedValue,
         None if are_all(|it| matches!(it, ClaimObject::Reference(_))) => {
             object(text, Some("Reference"))
         }
-        // Taken for a text, 4,500 would stand beside the number that it means.
+        // Require a number: as text, "4,500" would be a different value from the number 4500.
         None if are_all(|it| it.number().is_some()) => object(&ungrouped(text), Some("Number")),
         None => object(&ungrouped(text), None),
     };
@@ -58,7 +59,8 @@ fn typed_value(text: &str, stated: &[&RequestedValue]) -> Result<RequestedValue,
     })
 }
 
-/// `20,000.5` without its comma; any other text as it is.
+/// Removes the thousands separators from a number like `20,000.5`. Other text is returned
+/// unchanged.
 fn ungrouped(text: &str) -> String {
     let bare = text.replace(',', "");
     let whole = text

@@ -1,4 +1,4 @@
-//! Rules as people write them, and the TOML file that holds all of them.
+//! The editable form of predicate rules, and the TOML file that holds them.
 
 use super::sources::SourceNames;
 use api_types::answer::ShownRule;
@@ -12,7 +12,7 @@ use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::text::harmless;
 
-/// The file.
+/// The TOML file that `rule export` writes and `rule apply` reads.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct RuleFile {
@@ -20,13 +20,13 @@ pub(super) struct RuleFile {
     rule: Vec<WrittenRule>,
 }
 
-/// A rule in the words of `rule set`.
+/// A rule in editable form, with fields named after the flags of `rule set`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct WrittenRule {
     pub(super) predicate: String,
     pub(super) prefix: Option<String>,
-    /// Names or keys.
+    /// The preferred sources, best first, by name or agent id.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) prefer: Vec<String>,
     pub(super) fallback: Option<String>,
@@ -39,7 +39,7 @@ pub(super) struct WrittenRule {
 }
 
 impl RuleFile {
-    /// Its rules, one for each predicate and prefix.
+    /// Reads the rules in a file. Fails if two have the same predicate and prefix.
     pub(super) fn read(path: &Path) -> Result<Vec<WrittenRule>, CommandFailure> {
         let name = path.display();
         let text = std::fs::read_to_string(path)
@@ -65,7 +65,7 @@ impl RuleFile {
         Ok(rules)
     }
 
-    /// Prints a file of these rules, with names for their keys.
+    /// Prints these rules as TOML, with source names in place of agent ids.
     pub(super) fn print(
         mut rule: Vec<WrittenRule>,
         names: &mut SourceNames<'_>,
@@ -81,17 +81,17 @@ impl RuleFile {
 }
 
 impl WrittenRule {
-    /// Whether both are for the same predicate and prefix.
+    /// Whether both rules are for the same predicate and prefix.
     pub(super) fn replaces(&self, other: &Self) -> bool {
         (&self.predicate, &self.prefix) == (&other.predicate, &other.prefix)
     }
 
-    /// Its predicate, and those that come together with it.
+    /// The rule's predicate, and the predicates that must come from the same source.
     pub(super) fn predicates(&self) -> impl Iterator<Item = &String> + Clone {
         std::iter::once(&self.predicate).chain(&self.together)
     }
 
-    /// The rule that ends this one.
+    /// An empty rule for the same predicate and prefix. Signing it removes this rule.
     pub(super) fn ended(&self) -> Self {
         Self {
             predicate: self.predicate.clone(),
@@ -100,7 +100,7 @@ impl WrittenRule {
         }
     }
 
-    /// "revenue under co://"
+    /// Describes where the rule applies, like "revenue under co://".
     pub(super) fn place(&self) -> String {
         harmless(&match &self.prefix {
             Some(prefix) => format!("{} under {prefix}", self.predicate),
@@ -108,7 +108,7 @@ impl WrittenRule {
         })
     }
 
-    /// Its record, once its sources are keys.
+    /// Builds the rule's record. Source names must already be resolved to agent ids.
     pub(super) fn record(
         &self,
         authors: &Authors,

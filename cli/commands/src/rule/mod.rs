@@ -20,32 +20,32 @@ use terminal::console::{CommandConsole, warn};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
-/// The commands below `rule`.
+/// Subcommands of `predicate rule`.
 #[derive(Clone, Debug, clap::Subcommand)]
 pub enum RuleCommand {
     /// Sets the rule for a predicate; parts that are not given stay as they are
     Set(Box<SetRule>),
-    /// Lists the rules that count
+    /// Lists the rules in force
     List,
-    /// Ends the rule for a predicate
+    /// Removes the rule for a predicate
     Remove {
-        /// Which rule.
+        /// The predicate and prefix of the rule to remove.
         #[command(flatten)]
         place: RulePlaceOptions,
-        /// How it is signed.
+        /// The signing and dry-run options.
         #[command(flatten)]
         change: RuleChangeOptions,
     },
     /// Prints all rules as a file for `rule apply`
     Export,
-    /// Signs the rules of a file that differ from those that count
+    /// Signs the rules of a file that differ from those in force
     Apply {
         /// The rules, as `rule export` prints them
         file: PathBuf,
-        /// Also ends the rules that the file does not have
+        /// Also removes the rules that are not in the file
         #[arg(long)]
         prune: bool,
-        /// How they are signed.
+        /// The signing and dry-run options.
         #[command(flatten)]
         change: RuleChangeOptions,
     },
@@ -61,7 +61,7 @@ pub struct RulePlaceOptions {
     pub prefix: Option<String>,
 }
 
-/// Whether rules are signed, and by whom.
+/// Flags for a change of rules: a dry run, or the key to sign with.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RuleChangeOptions {
     /// Lists the answers that would change, and signs nothing
@@ -72,10 +72,10 @@ pub struct RuleChangeOptions {
     pub signing: SigningOptions,
 }
 
-/// What is to change in a rule.
+/// Arguments of `rule set`: the parts of a rule to change.
 #[derive(Clone, Debug, clap::Args)]
 pub struct SetRule {
-    /// Which rule.
+    /// The predicate and prefix of the rule to set.
     #[command(flatten)]
     pub place: RulePlaceOptions,
     /// A source to believe, by its name or key; repeat it, the best first
@@ -85,10 +85,10 @@ pub struct SetRule {
     #[arg(long)]
     #[arg(value_parser = ["newest", "largest", "smallest", "longest", "none"])]
     pub fallback: Option<String>,
-    /// Lets sources and fallback go before the evidence
+    /// Lets the preferred sources and the fallback override the evidence
     #[arg(long)]
     pub strict: bool,
-    /// Lets them only break ties: the default
+    /// Uses the preferred sources and the fallback only to break ties: the default
     #[arg(long, conflicts_with = "strict")]
     pub ties: bool,
     /// Adds values that mean the same, like Switzerland=CH; the first is shown if it is stated
@@ -100,17 +100,17 @@ pub struct SetRule {
     /// Takes no other predicate from the same source: the default
     #[arg(long, conflicts_with = "together")]
     pub alone: bool,
-    /// How it is signed.
+    /// The signing and dry-run options.
     #[command(flatten)]
     pub change: RuleChangeOptions,
 }
 
 impl RuleCommand {
-    /// Signs, tries or lists rules.
+    /// Lists, exports, previews or signs rules.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if a rule is refused, here or by the node, or the node does not answer.
+    /// [`CommandFailure`] if a rule is invalid, or the node refuses it or does not respond.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -171,7 +171,7 @@ impl RuleCommand {
             return Ok(());
         }
         if change.dry_run {
-            // Who signs plays no part in it.
+            // A preview does not depend on the author, so use a dummy id.
             let records = records(&changed, AgentId([0; 32]), timestamp)?;
             return preview::print(records, &in_force, client, console);
         }
@@ -180,7 +180,8 @@ impl RuleCommand {
     }
 }
 
-/// Signs rules whose sources are keys. If one is malformed, none is signed.
+/// Signs and sends rules whose sources are resolved to agent ids. If one is malformed, none is
+/// signed.
 fn sign(
     rules: &[WrittenRule],
     timestamp: Timestamp,
@@ -230,7 +231,7 @@ impl RulePlaceOptions {
 }
 
 impl SetRule {
-    /// The rule that counts, with what was given.
+    /// Applies the given flags to the rule in force, or to an empty rule if there is none.
     fn over(&self, in_force: &[WrittenRule]) -> WrittenRule {
         let empty = self.place.empty_rule();
         let before = in_force.iter().find(|old| empty.replaces(old));
@@ -326,7 +327,7 @@ fn list(
         {
             let (own, better) = (WrittenRule::from(rule).place(), harmless(&better.predicate));
             warn(&format!(
-                "the rule for {own} does not apply: that for its preferred name {better} does"
+                "the rule for {own} does not apply: the rule for its preferred name {better} does"
             ));
         }
     }

@@ -20,7 +20,7 @@ pub(super) fn print(
     let mut prefixes = BTreeMap::<String, BTreeSet<Option<Subject>>>::new();
     let mut body = Vec::new();
     for rule in rules {
-        // The answers of predicates that come from one source depend on each other.
+        // Predicates linked by `--together` affect each other's answers, so preview them all.
         let names = BTreeSet::from_iter(rule.predicates().map(ToString::to_string));
         let groups = in_force.iter().map(WrittenRule::predicates);
         let joined = groups.filter(|group| group.clone().any(|name| names.contains(name)));
@@ -70,7 +70,7 @@ pub(super) fn print(
         }
     }
     if may_be_incomplete {
-        warn("some questions could not be read whole, so more answers may change");
+        warn("some questions could not be read completely, so more answers may change");
     }
     if !console.is_json {
         let (changed, checked) = (counted(changed, "answer"), counted(checked, "question"));

@@ -1,7 +1,7 @@
 //! The names of the sources in rules.
 //!
-//! A rule names keys, since anybody can take a name. A name means the key that this machine has for
-//! it, or else the only author of that name in the cluster.
+//! A rule stores public keys, since anybody can claim a name. A name resolves to the local key of
+//! that name, or else to the only author of that name in the cluster.
 
 use api_types::answer::AuthorList;
 use model::AgentId;
@@ -14,10 +14,11 @@ use terminal::text::{counted, harmless};
 
 /// How long the node may survey its authors before it answers.
 const SURVEY_WAIT_MS: u32 = 5000;
-/// The most names that an error lists.
+/// Maximum number of source names listed in an error message.
 const LISTED_MAX: usize = 10;
 
-/// Finds keys by names, and names by keys. The node is asked only if this machine does not know.
+/// Translates between source names and public keys. It checks the local key folder first, and then
+/// the node.
 pub(super) struct SourceNames<'a> {
     client: &'a NodeClient,
     local: Vec<NamedAuthor>,
@@ -43,7 +44,7 @@ impl<'a> SourceNames<'a> {
         }
     }
 
-    /// The key that a name, or a key, stands for.
+    /// Resolves a source name to its public key. A key is returned unchanged.
     pub(super) fn key_of(&mut self, name: &str) -> Result<String, CommandFailure> {
         if AgentId::from_hex(name).is_some() {
             return Ok(name.to_owned());
@@ -65,7 +66,7 @@ impl<'a> SourceNames<'a> {
         }
     }
 
-    /// The name that stands for a key and for no other; else the key.
+    /// The name of the source with this key, or the key itself if it has no unambiguous name.
     pub(super) fn name_of(&mut self, key: &str) -> Result<String, CommandFailure> {
         let named = |all: &[NamedAuthor]| Some(all.iter().find(|it| it.key == key)?.name.clone());
         let name = match named(&self.local) {

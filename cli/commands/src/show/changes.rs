@@ -10,7 +10,7 @@ use terminal::console::{CommandConsole, tell};
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
-/// Which answers, and from when on.
+/// Arguments of `show changes`: the answers to watch, and where to start.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ChangesCommand {
     /// Where to begin: now, start, a time, or the cursor of an earlier run [default: now with
@@ -20,17 +20,19 @@ pub struct ChangesCommand {
     /// Waits for further changes until Ctrl-C
     #[arg(long, short)]
     pub follow: bool,
-    /// Which table.
+    /// Selects the rows and columns to watch.
     #[command(flatten)]
     pub rows: RowSelection,
 }
 
 impl ChangesCommand {
-    /// Prints changes up to the present, or for ever. `admin` is asked for the other nodes.
+    /// Prints changes up to now, or indefinitely with `--follow`. `admin` is used to discover other
+    /// nodes.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if a node refuses the question; if none answers, unless it follows.
+    /// [`CommandFailure`] if a node refuses the request or, without `--follow`, if no node
+    /// responds.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -90,7 +92,7 @@ impl ChangesCommand {
     }
 }
 
-/// What the table lacks, a sentence each.
+/// Warnings about gaps and absent columns in the table, one sentence each.
 fn warnings(batch: &TableChanges) -> impl Iterator<Item = String> {
     let gaps = batch
         .gaps
@@ -122,7 +124,8 @@ fn changed_cells(change: &ChangedSubject) -> Vec<String> {
     names.into_iter().filter_map(line).collect()
 }
 
-/// By predicate and period. A value without a period is one answer, in whichever rows it stands.
+/// Formats a subject's cells, keyed by predicate and period. An undated value appears once, even if
+/// several rows show it.
 fn cells(rows: &[ResolvedRow]) -> BTreeMap<String, String> {
     let mut cells = BTreeMap::new();
     for row in rows {

@@ -8,7 +8,7 @@ use terminal::failure::CommandFailure;
 ///
 /// # Errors
 ///
-/// Those of the output.
+/// Fails if the output cannot be written.
 pub(crate) fn completions(
     shell: Shell,
     console: &mut CommandConsole<'_>,

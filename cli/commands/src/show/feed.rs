@@ -1,6 +1,6 @@
 //! `stemedb show feed`: prints records as they are accepted anywhere in the cluster.
 //!
-//! It goes on when a node goes away: [`FeedStream`] sees to that.
+//! [`FeedStream`] fails over to another node if one becomes unreachable.
 
 use host::text_input::composed;
 use model::Timestamp;
@@ -14,7 +14,7 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{harmless, number, short};
 
-/// Which records to show, and from where on.
+/// Arguments of `show feed`: filters on the records, and where to start.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct FeedCommand {
     /// Only records about this subject, like geo://country/BO
@@ -50,13 +50,13 @@ pub struct FeedCommand {
 }
 
 impl FeedCommand {
-    /// Shows records until there are no more, or for ever. `admin` is asked for the other nodes, if
-    /// it answers.
+    /// Prints records up to now, or indefinitely with `--follow`. `admin`, if reachable, is used to
+    /// discover other nodes.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if a node refuses the question; [`CommandFailure::Failed`] if
-    /// none answers, unless it follows.
+    /// [`CommandFailure::Refused`] if a node refuses the request. Without `--follow`,
+    /// [`CommandFailure::Failed`] if no node responds.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -90,7 +90,7 @@ impl FeedCommand {
     }
 
     fn filters(&self) -> Vec<(&'static str, String)> {
-        // As subjects are signed; macOS types letters in parts.
+        // Subjects are signed in NFC, but macOS may produce decomposed characters.
         let [subject, prefix] =
             [&self.subject, &self.prefix].map(|text| text.as_deref().map(composed));
         let named = [
@@ -110,9 +110,9 @@ impl FeedCommand {
     }
 }
 
-/// How records are shown.
+/// Formats the records of the feed for display.
 struct ShownRecords {
-    /// What agents are called here.
+    /// The local names of agents, by agent id.
     names: BTreeMap<String, String>,
 }
 
@@ -131,7 +131,7 @@ impl ShownRecords {
         Ok(console.out.flush()?)
     }
 
-    /// A line for a person; nothing of what only programs need.
+    /// Formats a feed entry as text. `None` for entries that only programs need, such as cursors.
     fn text(&self, value: &Value, console: &CommandConsole<'_>) -> Option<String> {
         let text = |name: &str| value.get(name).and_then(Value::as_str);
         if let Some(id) = text("erased") {
@@ -166,7 +166,7 @@ impl ShownRecords {
     }
 }
 
-/// What a record says, in one line.
+/// Summarises a record's content in one line.
 fn said(record: &Value, console: &CommandConsole<'_>) -> String {
     let text = |name: &str| {
         record

@@ -11,13 +11,14 @@ use terminal::failure::CommandFailure;
 ///
 /// # Errors
 ///
-/// If the folder or a page cannot be written, and those of the output.
+/// Fails if the folder, a page or the output cannot be written.
 pub(crate) fn manual(
     folder: &Path,
     console: &mut CommandConsole<'_>,
 ) -> Result<(), CommandFailure> {
-    let pages = write_all(folder)
-        .map_err(|error| CommandFailure::of(format!("write to {}", folder.display()), &error))?;
+    let pages = write_all(folder).map_err(|error| {
+        CommandFailure::of(format!("cannot write to {}", folder.display()), &error)
+    })?;
     let mut paths = pages.iter().map(|page| page.display().to_string());
     if console.is_json {
         return Ok(console.json(&serde_json::json!({ "pages": paths.collect::<Vec<_>>() }))?);
@@ -35,7 +36,7 @@ fn write_all(folder: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(pages)
 }
 
-/// Writes the page of a command and of those below it. Former names get none.
+/// Writes the manual pages of a command and its subcommands, except for hidden former names.
 fn write_tree(command: &Command, folder: &Path, pages: &mut Vec<PathBuf>) -> io::Result<()> {
     let page = Man::new(command.clone())
         .source(concat!("stemedb ", env!("CARGO_PKG_VERSION")))

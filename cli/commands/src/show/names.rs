@@ -15,7 +15,7 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{grouped, harmless};
 
-/// By what claims are counted.
+/// The field by which `show names` groups and counts claims.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ListedNames {
     /// The subjects of claims
@@ -24,7 +24,7 @@ pub enum ListedNames {
     Predicates,
     /// The agents that sign claims
     Agents,
-    /// The sources that claims rest on
+    /// The sources that claims cite
     Sources,
 }
 
@@ -34,9 +34,9 @@ pub struct ListCommand {
     /// What to list: subjects, predicates, agents or sources
     #[arg(value_enum, hide_possible_values = true)]
     pub names: ListedNames,
-    /// Only of claims with these words
+    /// Counts only claims with these words
     pub words: Vec<String>,
-    /// Which claims.
+    /// Filters on the claims to count.
     #[command(flatten)]
     pub claims: ClaimTerms,
     /// The maximum number of names on a page [default: 100]
@@ -51,11 +51,11 @@ pub struct ListCommand {
 }
 
 impl ListCommand {
-    /// Asks and prints.
+    /// Fetches the names, and prints each with its number of claims.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses the question or does not answer.
+    /// [`CommandFailure`] if the node refuses the request or does not respond.
     pub fn run(
         &self,
         client: &NodeClient,

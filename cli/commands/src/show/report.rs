@@ -1,4 +1,4 @@
-//! `report`: writes the claims on a subject, with their sources, as a page for others.
+//! `stemedb show report`: writes the claims on a subject, with their sources, as HTML or Markdown.
 
 use answers::decided::{ClaimPlace, placed};
 use answers::labels::{listed, other_periods, validity};
@@ -23,25 +23,25 @@ use terminal::file::OutputFile;
 use terminal::text::{date, millionths, percent};
 use terminal::time_flags;
 
-/// How the page of a report looks: it needs no other file.
+/// The inline CSS of an HTML report, which keeps the page self-contained.
 const STYLE: &str = "\
     body{font:16px/1.5 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 1rem}\
     table{border-collapse:collapse;width:100%}\
     td,th{border-bottom:1px solid #ccc;padding:.3rem .6rem;text-align:left;vertical-align:top}\
     .contested{color:#b00}.share{white-space:nowrap}footer{color:#666;font-size:.85rem}";
 
-/// Tells the two shares of a report apart.
+/// The footnote that explains the two kinds of percentage in a report.
 const LEGEND: &str = "The share of authors in a table is how the authors divide among the values. \
     A share after “Confidence” is the winner's part of the evidence, as the lens weighs it.";
 
-/// Writes what is claimed of a subject, with its sources.
+/// Writes a report of the claims on a subject, with their sources.
 #[derive(Clone, Debug, clap::Args)]
 pub struct ReportCommand {
     /// The subject, like geo://country/BO
     pub subject: String,
     /// Only this predicate
     pub predicate: Option<String>,
-    /// The file to write: HTML if its name says so, else Markdown [default: standard output]
+    /// The file to write: HTML if it ends in .html, else Markdown [default: standard output]
     #[arg(long, value_name = "FILE")]
     pub out: Option<PathBuf>,
     /// As known at this time
@@ -56,39 +56,39 @@ pub struct ReportCommand {
     /// How to resolve conflicts, as in `query`
     #[arg(long)]
     pub lens: Option<String>,
-    /// Which values agree.
+    /// Flags that control when two values count as equal.
     #[command(flatten)]
     pub comparison: ComparisonTerms,
 }
 
-/// A row of a report.
+/// One claim, as a table row of a report.
 struct ReportRow {
     value: String,
     share: String,
     who: String,
     when: String,
-    /// Whether it supports what holds, or opposes it.
+    /// Whether the claim supports or opposes the winning value.
     stance: &'static str,
     /// The address of the source, if it has one.
     address: Option<String>,
 }
 
-/// A question of a report.
+/// The section of a report for one predicate and period.
 struct ReportSection {
     predicate: String,
     verdict: String,
-    /// What holds, why, and how sure that is.
+    /// The explanation of the winning value, and of its confidence.
     finding: String,
     rows: Vec<ReportRow>,
 }
 
 impl ReportCommand {
-    /// Asks and writes.
+    /// Queries the subject and writes the report.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses the question or does not answer, or if the file
-    /// cannot be written.
+    /// [`CommandFailure`] if the node refuses the request or does not respond, or the file cannot
+    /// be written.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -159,8 +159,8 @@ impl ReportCommand {
             .map_err(|error| CommandFailure::of(format!("cannot write {}", path.display()), &error))
     }
 
-    /// What holds of each predicate, as of the time of the conflicts, and what tells it for a
-    /// period.
+    /// Fetches the resolved answer for each predicate and period, at the same `as_of` as the
+    /// report's conflicts.
     fn decisions(
         &self,
         client: &NodeClient,
@@ -234,7 +234,8 @@ fn section(
     let rows: Vec<_> = rows.collect();
     let is_opposed = (rows.iter()).any(|row| row.stance == ClaimPlace::Opposing.stance());
     let decision = decided.and_then(|decided| decided.support.decision.as_ref());
-    // The node's verdict goes by the shares of authors alone.
+    // The node's verdict considers only the shares of authors, so adjust it for decisions and
+    // dissent.
     let verdict = match &*answer.conflict.verdict {
         "agreed" | "unanimous" if is_opposed && decision.is_some() => "decided",
         "contested" if decision.is_some_and(|it| !it.challenged) => "decided",

@@ -1,8 +1,8 @@
-//! `stemedb show trace`: the origin and the history of a claim; and `record verify --bundle`, which
-//! checks such an answer without a node.
+//! `stemedb show trace`, which shows the origin and history of a claim, and
+//! `record verify --bundle`, which checks a saved trace offline.
 //!
-//! A trace is its own proof: every record in it is there as it was signed. It cannot prove that it
-//! is complete, or which agents are curators.
+//! A trace can be verified on its own, because it contains every record exactly as signed. It
+//! cannot prove that it is complete, or which agents are curators.
 
 use crate::record::receipt;
 use answers::record_name::RecordName;
@@ -31,12 +31,12 @@ pub struct TraceCommand {
 }
 
 impl TraceCommand {
-    /// Asks the node, and shows or writes what it says.
+    /// Fetches and prints the trace, and saves it if `--out` is given.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node does not know the record or does not answer;
-    /// [`CommandFailure::Refused`] if a proof does not hold.
+    /// [`CommandFailure`] if the node does not know the record or does not respond;
+    /// [`CommandFailure::Refused`] if the trace fails verification.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -123,7 +123,7 @@ fn judgements(
     Ok(())
 }
 
-/// One record in one line. It may be of any kind, also of a later release.
+/// Summarises a record of any kind in one line, including kinds from later releases.
 fn line(SignedRecord { id, envelope, .. }: &SignedRecord) -> String {
     let text = |name: &str| envelope.get(name)?.as_str().map(harmless);
     let value = envelope.pointer("/object/value");
@@ -145,12 +145,12 @@ fn line(SignedRecord { id, envelope, .. }: &SignedRecord) -> String {
     )
 }
 
-/// Checks a trace in a file: every signature, every id, and that each record is what it is shown
-/// as. Or a receipt, of which it also returns the nodes that signed it.
+/// Verifies a saved trace or receipt. For a trace, it checks every signature, id and link between
+/// records. For a receipt, it also returns the nodes that signed.
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Failed`] if the file cannot be read or is neither.
+/// [`CommandFailure::Failed`] if the file cannot be read, or is neither a trace nor a receipt.
 pub(crate) fn verify(path: &Path) -> Result<(VerifyReport, Vec<String>), CommandFailure> {
     let unreadable = |error: &dyn std::error::Error| {
         CommandFailure::of(format!("cannot read {}", path.display()), error)
@@ -180,7 +180,7 @@ pub(crate) fn verify(path: &Path) -> Result<(VerifyReport, Vec<String>), Command
     Ok((report, Vec::new()))
 }
 
-/// What a check of a trace found.
+/// The result of verifying a trace.
 #[derive(Debug, Default)]
 struct TraceCheck {
     records: u64,
@@ -204,7 +204,7 @@ impl TraceCheck {
             bundle.hold(
                 parent == Some(ancestor.id()),
                 &name,
-                "is not what the claim before it follows",
+                "is not the parent of the claim before it",
             );
             parent = parent_of(&ancestor);
         }
@@ -272,7 +272,8 @@ impl TraceCheck {
         }
     }
 
-    /// The record as it was signed, if it holds.
+    /// Verifies one record's signatures and id, and notes any problem. `None` if it is malformed or
+    /// wrongly signed.
     fn record(&mut self, name: &str, entry: &SignedRecord) -> Option<Record> {
         let envelope = entry.envelope.to_string();
         let accepted =

@@ -12,7 +12,7 @@ use terminal::console::{CommandConsole, TextTone};
 use terminal::failure::CommandFailure;
 use terminal::text::{grouped, harmless};
 
-/// What was seen of a node and, through it, of its cluster.
+/// The parsed status of a node, and of its cluster as that node sees it.
 #[derive(Debug)]
 pub(crate) struct SeenCluster {
     pub(crate) url: String,
@@ -25,13 +25,13 @@ pub(crate) struct SeenCluster {
 }
 
 impl SeenCluster {
-    /// Prints it: the cluster, then the node that was asked.
+    /// Prints the status of the cluster, then that of the queried node.
     pub(crate) fn print(&self, console: &mut CommandConsole<'_>) -> io::Result<()> {
         self.print_cluster(console)?;
         self.print_node(console)
     }
 
-    /// Prints what is wrong, the cluster, and its nodes if there are several.
+    /// Prints the findings, the cluster summary, and the table of nodes if there are several.
     pub(crate) fn print_cluster(&self, console: &mut CommandConsole<'_>) -> io::Result<()> {
         let figures = self.figures.as_ref().ok();
         match figures.map_or(&self.ready.findings, |figures| &figures.findings) {
@@ -49,7 +49,7 @@ impl SeenCluster {
         }
     }
 
-    /// What an operator should know first, with what works meanwhile and what helps.
+    /// Prints each finding, with what still works and the remedy.
     fn print_findings(
         &self,
         findings: &[ReportedFinding],
@@ -83,7 +83,7 @@ impl SeenCluster {
         console.line(line)
     }
 
-    /// The same of a node whose release only says which of its parts fail.
+    /// Prints the failing readiness checks of a node whose release reports no findings.
     fn print_failing_parts(&self, console: &mut CommandConsole<'_>) -> io::Result<()> {
         for part in self.ready.parts.iter().filter(|part| !part.ok) {
             let line = format!(
@@ -126,7 +126,7 @@ impl SeenCluster {
                 let is_figure =
                     |value: &Value| !(value.is_array() || value.is_object() || value.is_null());
                 for (name, value) in own.filter(|(_, value)| is_figure(value)) {
-                    // Of a cluster it is a share, and other nodes have more.
+                    // Say "here", because in a cluster this node holds only some of the records.
                     let name = match name.as_str() {
                         "records" => "records here".to_owned(),
                         name => name.replace('_', " "),
@@ -197,7 +197,7 @@ fn print_cluster(
         .try_for_each(|(name, value)| console.line(format_args!("    {name:<17} {value}")))
 }
 
-/// What is wrong, with the node that it is about.
+/// Formats a finding, prefixed with its node's id unless the text already names it.
 fn sentence(ReportedFinding { node_id, what, .. }: &ReportedFinding) -> String {
     match node_id.as_deref().filter(|node| !what.contains(node)) {
         Some(node) => harmless(&format!("node {node}: {what}")),
@@ -205,7 +205,7 @@ fn sentence(ReportedFinding { node_id, what, .. }: &ReportedFinding) -> String {
     }
 }
 
-/// For how many partitions reads and writes work.
+/// Describes how many partitions can serve reads and writes.
 fn service(works: ServedHomes) -> String {
     let share = |homes| match homes {
         0 => "none".to_owned(),
@@ -228,7 +228,7 @@ fn access(cluster: &ClusterGlance) -> &'static str {
     }
 }
 
-/// The members of an object on one line.
+/// Formats the fields of a JSON object on one line, skipping nested objects.
 fn words(object: &Value) -> String {
     let members = object.as_object().into_iter().flatten();
     let members = members.filter(|(_, value)| !value.is_object());

@@ -13,28 +13,28 @@ use terminal::console::CommandConsole;
 use terminal::failure::CommandFailure;
 use terminal::watch::WatchOptions;
 
-/// How the node and its cluster are.
+/// Shows the state of the node and its cluster.
 ///
-/// It ends with 0 if the node that was asked is ready for traffic, whatever is wrong with others.
+/// The exit code is 0 if the queried node is ready for traffic, even if other nodes have problems.
 #[derive(Clone, Debug, clap::Args)]
 pub struct StatusCommand {
     /// Only checks whether the node at --url is ready for traffic: for health checks
     #[arg(long, conflicts_with = "watch")]
     pub ready: bool,
-    /// Whether to look again.
+    /// Whether to refresh the output periodically.
     #[command(flatten)]
     pub watch: WatchOptions,
 }
 
 impl StatusCommand {
-    /// Shows what is wrong first, then the cluster, then the node. Where the admin listener is not
-    /// reached, the listener for clients tells whether the node lives and is ready; with `--ready`
-    /// it alone is asked, and for nothing else.
+    /// Prints the problems, then the cluster, then the node. If the admin listener is unreachable,
+    /// only health and readiness are shown, from the client listener. `--ready` only checks
+    /// readiness on the client listener.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if the node does not answer or is not ready; while watching it
-    /// only shows that.
+    /// [`CommandFailure::Failed`] if the node does not respond or is not ready. With `--watch`,
+    /// that is displayed instead.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -49,7 +49,7 @@ impl StatusCommand {
     }
 }
 
-/// Says whether a node is ready, and which part of it is not.
+/// Prints "ready", or fails with the reason why the node is not ready.
 fn ready(client: &NodeClient, console: &mut CommandConsole<'_>) -> Result<(), CommandFailure> {
     let answer = client.get("/v1/ready", &[])?.taken()?;
     if console.is_json {
@@ -115,7 +115,7 @@ pub(crate) fn overview(
         .print_cluster(console)?)
 }
 
-/// What a node said of itself and of its cluster.
+/// A node's raw responses about itself and its cluster.
 struct NodeAnswers {
     url: String,
     health: Value,
@@ -126,7 +126,8 @@ struct NodeAnswers {
 }
 
 impl NodeAnswers {
-    /// Asks the admin listener; where it is not reached, the listener for clients says what it can.
+    /// Queries the admin listener. If that is unreachable, gets only health and readiness from the
+    /// client listener.
     fn of(client: &NodeClient, admin: &NodeClient) -> Result<Self, CommandFailure> {
         let (at, health, unreached) = match admin.get("/v1/health", &[]) {
             Ok(reply) => (admin, reply.taken()?, None),

@@ -25,7 +25,7 @@ pub(crate) fn shown(print: impl FnOnce(&mut CommandConsole<'_>) -> std::io::Resu
 
 pub(crate) const NAMES: [&str; 3] = ["3b6a27bcceb6a42d", "81bc1f0000000000", "e0f1d2c3b4a59687"];
 
-/// A node that lives, is well, and has nothing left to do.
+/// The report of a healthy node with no pending work.
 pub(crate) fn node(number: usize) -> Value {
     json!({
         "node_id": NAMES[number],
@@ -85,7 +85,7 @@ pub(crate) fn cluster() -> Value {
     })
 }
 
-/// What a node finds wrong that sees these.
+/// The findings that a node would report for a cluster of these nodes.
 pub(crate) fn findings(nodes: &[Value]) -> Vec<ReportedFinding> {
     let down = nodes
         .iter()

@@ -236,9 +236,9 @@ fn show(
             Some(AuditVerdict::Same) => console.paint(TextTone::Good, "same answer"),
             Some(AuditVerdict::Different) if question.key.is_some() => console.paint(
                 TextTone::Warning,
-                "another answer, or your key reads other subjects",
+                "different answer, or your key reads other subjects",
             ),
-            Some(AuditVerdict::Different) => console.paint(TextTone::Warning, "another answer"),
+            Some(AuditVerdict::Different) => console.paint(TextTone::Warning, "different answer"),
         };
         let claims = match question.is_withheld() {
             true => "withheld".to_owned(),

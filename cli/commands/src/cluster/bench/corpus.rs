@@ -28,7 +28,7 @@ const MADE_MS: u64 = 1_767_225_600_000;
 pub(crate) struct ClaimShape {
     /// The seed from which all agents, subjects and values are derived.
     pub(crate) seed: u64,
-    /// How many claims contradict each other on one question, at least 1.
+    /// Number of contradicting claims on each question, at least 1.
     pub(crate) rivals: u32,
     /// The length of a value in bytes.
     pub(crate) value_bytes: u32,

@@ -64,7 +64,7 @@ pub struct BenchClient<'a> {
     pub nodes: &'a [String],
     /// The value of the `Authorization` header, if any.
     pub authorization: Option<&'a str>,
-    /// How many requests can be in flight.
+    /// Maximum number of requests in flight.
     pub connections: usize,
     /// Number of queues over which requests and connections are spread, at most `connections`. With
     /// 1, any idle connection takes the next request, so a slow node gets fewer.

@@ -64,7 +64,7 @@ impl FromStr for RequestMix {
                 .ok()
                 .filter(|weight| (1..=WEIGHT_MAX).contains(weight));
             let weight = weight.ok_or_else(|| {
-                format!("the weight of {name} is a whole number from 1 to {WEIGHT_MAX}")
+                format!("the weight of {name} must be a whole number from 1 to {WEIGHT_MAX}")
             })?;
             if mix.iter().any(|(other, _)| *other == kind) {
                 return Err(format!("{kind} is listed twice"));
@@ -72,7 +72,7 @@ impl FromStr for RequestMix {
             mix.push((kind, weight));
         }
         if mix.iter().map(|(_, weight)| weight).sum::<u32>() > WEIGHT_MAX {
-            return Err(format!("all weights together may be {WEIGHT_MAX} at most"));
+            return Err(format!("the weights must add up to at most {WEIGHT_MAX}"));
         }
         Ok(Self(mix))
     }
@@ -93,8 +93,8 @@ impl FromStr for RequestKind {
             ("batch", Some(ack)) => Ok(Self::Batch(ack)),
             _ => Lens::from_word(name).map(Self::Query).ok_or_else(|| {
                 format!(
-                    "{name:?} is neither write nor batch, with :1 or :all for another \
-                     acknowledgement, nor a lens"
+                    "{name:?} is not a kind of request: expected write or batch (optionally with \
+                     :1 or :all), or a lens"
                 )
             }),
         }

@@ -194,7 +194,7 @@ impl BenchReport {
         {
             let counts =
                 [*heard, expected.saturating_sub(*heard)].map(|count| right(grouped(count)));
-            let name = Cell::new(format!("heard by {subscribers}"));
+            let name = Cell::new(format!("received by {subscribers}"));
             table.add_row([name].into_iter().chain(counts).chain(latency_ms.cells()));
         }
         console.line(table.trim_fmt())?;

@@ -148,13 +148,16 @@ pub(crate) async fn listen(
         .await
         .map_err(|error| failed(error.to_string()))?;
     if !answer.status().is_success() {
-        return Err(failed(format!("it answers with {}", answer.status())));
+        return Err(failed(format!(
+            "the node responded with {}",
+            answer.status()
+        )));
     }
     let mut feed = answer.into_body();
     // Wait for the first line, a cursor. Every record written after it will be delivered.
     feed.frame()
         .await
-        .ok_or_else(|| failed("it ends at once".to_owned()))?
+        .ok_or_else(|| failed("the stream ended immediately".to_owned()))?
         .map_err(|error| failed(error.to_string()))?;
     Ok(feed)
 }

@@ -205,8 +205,9 @@ pub(super) fn of_node(node: &ScrapedMetrics) -> Vec<DoctorCheck> {
                 || "too few writes yet to tell".to_owned(),
                 |p99| format!("p99 is at most {}", span(p99)),
             ),
-            remedy: "a faster disk, or one that no other program uses: every write waits for it"
-                .into(),
+            remedy:
+                "use a faster disk, or one that no other program uses: every write waits for it"
+                    .into(),
         },
         DoctorCheck {
             name: "clock".into(),
@@ -385,7 +386,7 @@ pub(super) fn of_cluster(
             } else {
                 format!("paused on {paused} nodes")
             },
-            remedy: "`stemedb node repair --resume` on them".into(),
+            remedy: "run `stemedb node repair --resume` on those nodes".into(),
         },
         DoctorCheck {
             name: "release".into(),
@@ -431,9 +432,9 @@ fn cluster_key(scrapes: &[&ScrapedMetrics]) -> DoctorCheck {
     let (verdict, finding) = match ["\"used\"", "\"sets\"", "\"taken\""].map(of) {
         [0, ..] => (CheckVerdict::Unknown, "a standalone node needs none"),
         [1, 0 | 1, 0] => (CheckVerdict::Good, "the same on all nodes"),
-        _ => (CheckVerdict::Fair, "it is being changed"),
+        _ => (CheckVerdict::Fair, "rotation in progress"),
     };
-    let remedy = "go on to the last step: docs/runbooks/rotate-keys.md";
+    let remedy = "finish the rotation: docs/runbooks/rotate-keys.md";
     DoctorCheck {
         name: "cluster key".into(),
         points_max: 5,

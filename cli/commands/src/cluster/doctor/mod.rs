@@ -92,7 +92,7 @@ impl DoctorCommand {
         let NodeReports { nodes } = get(admin, "/v1/admin/nodes")?;
         let findings = figures.findings.ok_or_else(|| {
             CommandFailure::Failed(
-                "the release of this node does not say what is wrong: ask one that was upgraded"
+                "this node's release does not report findings: ask a node that was upgraded"
                     .to_owned(),
             )
         })?;
@@ -274,7 +274,7 @@ fn print(
     if !unread.is_empty() {
         console.line(format_args!(
             "scored by readiness and findings alone: {}. Their metrics need a key with --operate: \
-             name it by --access-key",
+             pass it with --access-key",
             unread.join(", ")
         ))?;
     }

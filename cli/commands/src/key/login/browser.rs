@@ -57,7 +57,7 @@ pub(crate) fn log_in(
     let brought = wait_for_browser(listener, state)?;
     let Some(code) = brought.get("code") else {
         let why = brought.get("error_description").or(brought.get("error"));
-        let why = harmless(why.map_or("no code came", String::as_str));
+        let why = harmless(why.map_or("no authorization code was returned", String::as_str));
         return Err(CommandFailure::Refused(format!("the issuer says: {why}")));
     };
     let grant = [
@@ -101,7 +101,7 @@ fn wait_for_browser(listener: TcpListener, state: String) -> Result<BroughtBack,
     let answered = waits.spawn(move || {
         let mut browsers = listener.incoming().flatten();
         if let Some(brought) = browsers.find_map(|browser| answer(browser, &state).ok().flatten()) {
-            sender.send(brought).ok(); // else the wait is over already
+            sender.send(brought).ok(); // fails only after the login has timed out
         }
     });
     answered.map_err(|error| CommandFailure::of("cannot wait for the browser", &error))?;
@@ -183,7 +183,7 @@ mod tests {
             write!(browser, "GET {path} HTTP/1.1\r\nhost: x\r\n\r\n").unwrap();
             let brought = answer(listener.accept().unwrap().0, "own").unwrap();
             let mut text = String::new();
-            browser.read_to_string(&mut text).ok(); // it is closed with a request unread
+            browser.read_to_string(&mut text).ok(); // may be reset: the request is not fully read
             (brought, text)
         };
         let (brought, text) = ask("/?code=a%20b&state=own");

@@ -65,7 +65,7 @@ async fn answer(request: RequestBuilder) -> Result<IssuerAnswer, Box<dyn Error>>
     while let Some(part) = response.chunk().await? {
         body.extend_from_slice(&part);
         if body.len() > ANSWER_BYTES_MAX {
-            return Err(format!("its answer has more than {ANSWER_BYTES_MAX} bytes").into());
+            return Err(format!("its response has more than {ANSWER_BYTES_MAX} bytes").into());
         }
     }
     Ok(IssuerAnswer {

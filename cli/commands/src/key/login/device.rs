@@ -31,7 +31,7 @@ pub(crate) fn log_in(
     let (Some(address), Some(user_code), Some(device_code)) =
         (address, begun.text("user_code"), begun.text("device_code"))
     else {
-        return Err(begun.lacks("code for another device"));
+        return Err(begun.lacks("device code"));
     };
     let what = "Open this address in a browser on any device, and log in with the code below:";
     console.line(console.paint(TextTone::Dim, what))?;

@@ -57,7 +57,7 @@ impl IssuerSession {
         let connection = IssuerConnection::new(authorities)?;
         let answer = connection.ask(url, None)?;
         if answer.status != 200 {
-            return Err(answer.lacks("description of itself"));
+            return Err(answer.lacks("discovery document"));
         }
         let about = serde_json::from_value(answer.fields)
             .map_err(|error| CommandFailure::of(format!("{issuer} is not an issuer"), &error))?;
@@ -178,6 +178,7 @@ pub(crate) fn random() -> Result<String, CommandFailure> {
 }
 
 fn parse(address: &str) -> Result<Url, CommandFailure> {
-    Url::parse(address)
-        .map_err(|error| CommandFailure::of(format!("{address:?} of the issuer"), &error))
+    Url::parse(address).map_err(|error| {
+        CommandFailure::of(format!("the issuer's URL {address:?} is invalid"), &error)
+    })
 }

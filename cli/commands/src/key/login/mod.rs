@@ -158,7 +158,7 @@ impl<'a> LoginPlace<'a> {
             return Err(reply.refusal().into());
         }
         for file in self.files() {
-            std::fs::remove_file(&file).ok(); // it opens nothing any more
+            std::fs::remove_file(&file).ok(); // a leftover file is harmless: its key is revoked
         }
         Ok(console.line("logged out")?)
     }

@@ -1,4 +1,4 @@
-//! `stemedb show table`: the winners alone, with a row for each subject and period, and a column
+//! `stemedb show table`: the winning values, with a row for each subject and period, and a column
 //! for each predicate.
 
 mod selection;
@@ -21,21 +21,21 @@ use terminal::row_writer::{ColumnType, RowCell, RowColumn, RowFormat, RowWriter}
 use terminal::text::{counted, harmless, number};
 use terminal::time_flags;
 
-/// How many rows a terminal gets under one header.
+/// Number of rows printed to a terminal before the header is repeated.
 const SCREEN_ROWS_MAX: usize = 1000;
-/// How many other periods a hint names.
+/// Maximum number of other periods suggested when a table is empty.
 const PERIODS_NAMED_MAX: usize = 8;
 
-/// Writes the values that hold as a table.
+/// Writes the winning values as a table.
 #[derive(Clone, Debug, clap::Args)]
 pub struct TableCommand {
-    /// Which table.
+    /// Selects the rows and columns of the table.
     #[command(flatten)]
     pub rows: RowSelection,
     /// Sorts the rows, like 'elevation desc, name' [default: by subject]
     #[arg(long, value_name = "COLUMNS")]
     pub order: Option<String>,
-    /// Only so many rows
+    /// The maximum number of rows
     #[arg(long, value_name = "NUMBER")]
     pub limit: Option<usize>,
     /// Prints how many rows there are; with a column, for each of its values
@@ -60,8 +60,8 @@ impl TableCommand {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure`] if the node refuses the question or does not answer, if no value holds,
-    /// or if the file cannot be written.
+    /// [`CommandFailure`] if the node refuses the request or does not respond, the table is empty,
+    /// or the file cannot be written.
     pub fn run(
         &self,
         client: &NodeClient,
@@ -216,7 +216,7 @@ fn plain(value: CellValue) -> RowCell {
     }
 }
 
-/// Prints the rows for a person.
+/// Prints the rows as an aligned table for a terminal.
 fn show(
     columns: &[RowColumn],
     rows: impl Iterator<Item = io::Result<Vec<RowCell>>>,

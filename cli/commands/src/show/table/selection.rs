@@ -5,7 +5,7 @@ use host::text_input::composed;
 use model::table::quoted_column;
 use terminal::time_flags;
 
-/// Which rows and cells.
+/// Flags that select the rows and cells of a table.
 #[derive(Clone, Debug, clap::Args)]
 pub struct RowSelection {
     /// Only subjects with this prefix
@@ -29,7 +29,7 @@ pub struct RowSelection {
     /// How to resolve conflicts, as in `query`; the lens must pick a winner
     #[arg(long)]
     pub lens: Option<String>,
-    /// Which values agree.
+    /// Flags that control when two values count as equal.
     #[command(flatten)]
     pub comparison: ComparisonTerms,
     /// Whether aliases are followed.
@@ -38,7 +38,7 @@ pub struct RowSelection {
 }
 
 impl RowSelection {
-    /// Those of `/v1/table`.
+    /// Converts the flags into query parameters of `/v1/table`.
     pub(crate) fn parameters(&self) -> Vec<(&'static str, String)> {
         let joined =
             |parts: &[String], between| (!parts.is_empty()).then(|| composed(&parts.join(between)));

@@ -10,9 +10,9 @@ use tempfile::SpooledTempFile;
 use terminal::failure::CommandFailure;
 use terminal::text::{counted, harmless};
 
-/// How many bytes of pages stay in memory.
+/// Maximum bytes of pages kept in memory before they spill to a temporary file.
 const MEMORY_BYTES_MAX: usize = 4 << 20;
-/// How many ties are named.
+/// Maximum number of tied cells named in the remark on ties.
 const TIES_NAMED_MAX: usize = 3;
 
 /// Typed columns, and the rows that go with them.
@@ -21,7 +21,7 @@ pub(crate) struct TypedRows {
     pub(crate) rows: Box<dyn Iterator<Item = io::Result<Vec<RowCell>>>>,
 }
 
-/// All pages, and what was learned from them.
+/// The buffered pages of a table, with the columns and statistics collected from them.
 pub(crate) struct RowSpool {
     file: SpooledTempFile,
     page_bytes: Vec<usize>,
@@ -37,7 +37,7 @@ pub(crate) struct RowSpool {
 }
 
 impl RowSpool {
-    /// Reads each page while the next one is fetched.
+    /// Buffers all pages, processing each while the next is fetched.
     pub(crate) fn of(
         mut replies: impl Iterator<Item = Result<NodeReply, ClientError>> + Send,
     ) -> Result<Self, CommandFailure> {
@@ -62,7 +62,7 @@ impl RowSpool {
         Ok(spool)
     }
 
-    /// What a reader of the table cannot see in its cells, a sentence each.
+    /// Notes on ties and mixed units, which the cells do not show. One sentence each.
     pub(crate) fn remarks(&self) -> Vec<String> {
         let mut remarks = Vec::new();
         if self.ties > 0 {
@@ -82,7 +82,7 @@ impl RowSpool {
         remarks
     }
 
-    /// A sentence for each predicate that has several columns.
+    /// A note for each predicate that is split into several columns because its units differ.
     pub(crate) fn mixed_units(&self) -> impl Iterator<Item = String> {
         let mixed = self.columns.units().filter(|(_, units)| *units > 1);
         mixed.map(|(predicate, units)| {
@@ -91,7 +91,8 @@ impl RowSpool {
         })
     }
 
-    /// The `wanted` predicates stand in that order, others by name.
+    /// Returns the typed columns and the rows. `wanted` predicates keep their order, and others are
+    /// sorted by name.
     pub(crate) fn finish(
         mut self,
         wanted: &[String],
