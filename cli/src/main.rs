@@ -1,7 +1,7 @@
 //! The program `stemedb`.
 
 const _: () = assert!(
-    !node::HAS_PLANTED_BUGS || cfg!(clippy), // lints look at both
+    !node::HAS_PLANTED_BUGS || cfg!(clippy), // clippy may enable them
     "planted bugs are for the simulation: the program never has them"
 );
 
@@ -12,8 +12,8 @@ use mimalloc::MiMalloc;
 use node::release::ProgramBuild;
 use std::process::ExitCode;
 
-/// A write takes some hundred allocations, most of them freed on another thread: the system's
-/// allocator took a seventh of a node's time, and that of a static build much more.
+/// A write makes on the order of a hundred allocations, mostly freed on another thread. The system
+/// allocator costs a seventh of a node's CPU time, and much more in a static build.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
@@ -24,7 +24,7 @@ fn main() -> ExitCode {
         pages: pages::PAGES,
     };
     build.install();
-    // Its shells allow 256 files: too few for the connections of `mcp` or `cluster bench`.
+    // macOS shells allow 256 open files: too few for the connections of `mcp` or `cluster bench`.
     if cfg!(target_os = "macos") {
         node_world::open_files::raise_limit();
     }

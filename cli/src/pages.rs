@@ -1,9 +1,9 @@
-//! The files of the console and the dashboard. They are part of the program and of no library, so
-//! that a change to one compiles only this crate.
+//! The embedded files of the console and the dashboard. They are in the binary crate, so that
+//! changing one recompiles only this crate.
 
 use api::{StaticFile, WebPages};
 
-/// A page at `$path`, the script with which it logs in, and the other files of `api/FOLDER`.
+/// Embeds a page at `$path`, its login script, and the listed files of `api/FOLDER`.
 macro_rules! files {
     ($path:literal => $folder:literal / $page:literal: $($name:literal,)*) => {
         &[

@@ -220,7 +220,7 @@ fn confidence(decided: &Decided) -> Option<String> {
         "decided" => return None,
         "probability" => {
             let part = certain_to(confidence.min(999_999), decided);
-            format!("Confidence: a probability of {part}, calibrated by gold.")
+            format!("Confidence: a probability of {part}, calibrated by gold standards.")
         }
         "stated" => format!(
             "Confidence: {}, from what its authors state.",

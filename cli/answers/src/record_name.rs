@@ -75,7 +75,7 @@ impl RecordName {
             several => {
                 let several: Vec<_> = several.iter().map(|id| short(id)).collect();
                 Err(CommandFailure::Refused(format!(
-                    "several claims have such an id: {}; type more of it",
+                    "several claims match this id prefix: {}; type more digits",
                     several.join(", ")
                 )))
             }
@@ -104,7 +104,7 @@ pub fn whole_id(client: &NodeClient, kind: &str, text: &str) -> Result<String, C
             "no {kind} has an id that begins with {begin}: `stemedb show names {kind}s` shows them"
         ))),
         _ => Err(CommandFailure::Refused(format!(
-            "several {kind}s have an id that begins with {begin}; type more of it"
+            "several {kind}s have an id that begins with {begin}; type more digits"
         ))),
     }
 }

@@ -247,7 +247,7 @@ mod tests {
         for (given, expected) in [
             (
                 json!({}),
-                "subject is missing: What it is about, like project://apollo",
+                "subject is missing: The entity, like project://apollo",
             ),
             (
                 json!({"subject": "a", "predicate": "b"}),

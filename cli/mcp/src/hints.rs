@@ -25,7 +25,10 @@ const LABELS: [&str; 3] = ["name", "label", "title"];
 pub(super) fn for_write(call: &ToolCall<'_>, subject: &str, property: &str) -> Vec<String> {
     let mut names = NameLookup::new(call, subject);
     let new = |what: &str, near: String| {
-        format!("The {what} is new, but near {near}. If that is meant, `forget` this and use it.")
+        format!(
+            "The {what} is new, but resembles {near}. If you meant that name, `forget` this \
+                 claim and use that name."
+        )
     };
     let subjects = names.near_subjects().map(|near| new("subject", near));
     let properties = names

@@ -16,7 +16,7 @@ use terminal::failure::CommandFailure;
 /// Maximum number of pages of periods to read.
 const PAGES_MAX: usize = 50;
 const TOO_MANY_PERIODS: &str =
-    "There are too many periods: a claim on a late one may only seem replaced.";
+    "There are too many periods: claims on later ones may be wrongly shown as replaced.";
 
 pub(super) fn history(
     call: &ToolCall<'_>,

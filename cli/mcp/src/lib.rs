@@ -113,7 +113,7 @@ impl McpCommand {
         if self.http.is_some() && at.named_key()?.is_some() {
             let place = file.unwrap_or(Path::new("STEMEDB_ACCESS_KEY")).display();
             warn(&format!(
-                "clients that bring no access key read and write with the one in {place}"
+                "clients that send no access key read and write with the one in {place}"
             ));
         }
         let memory = AgentMemory {

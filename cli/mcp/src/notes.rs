@@ -28,7 +28,7 @@ pub(super) fn warnings(meta: &Meta) -> impl Iterator<Item = String> {
         ),
         (
             !meta.abridged.is_empty(),
-            "Only the newest claims are looked at.",
+            "Only the newest claims were considered.",
         ),
         (
             !meta.more_claims.is_empty(),

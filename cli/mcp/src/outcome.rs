@@ -145,7 +145,7 @@ pub(super) fn remaining(call: &ToolCall<'_>, page: &QueryAnswer) -> Vec<String> 
         };
         let property = answer.question().1;
         format!(
-            "Still holds of {property}: {}{yours}.",
+            "Still holds for {property}: {}{yours}.",
             reply.mention(&ranked.held)
         )
     };

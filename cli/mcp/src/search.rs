@@ -91,7 +91,7 @@ impl FoundLines {
         let guessed = guessed.join(", ");
         let is_partial = self.lines.first().is_some_and(|best| !best.has_all_words);
         let notes = [
-            (!guessed.is_empty()).then(|| format!("Guesses only resemble: {guessed}.")),
+            (!guessed.is_empty()).then(|| format!("Only approximate matches for: {guessed}.")),
             is_partial.then(|| "None of these has all the words.".to_owned()),
             self.is_behind.then(|| INDEX_BEHIND.to_owned()),
             self.may_be_incomplete.then(|| INCOMPLETE.to_owned()),

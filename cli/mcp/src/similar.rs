@@ -69,8 +69,8 @@ pub(super) fn of_properties(one: &str, other: &str) -> Option<NameLikeness> {
         .then_some(NameLikeness::Typo)
 }
 
-/// Properties of one subject are also near if one is a part of the other: `drink` of
-/// `favorite_drink`.
+/// Compares two predicates of the same subject. These are also similar if one contains the other's
+/// words, like `drink` and `favorite_drink`.
 pub(super) fn of_sibling_properties(one: &str, other: &str) -> Option<NameLikeness> {
     of_properties(one, other).or_else(|| {
         let [one, other] = [one, other].map(words);
@@ -78,8 +78,7 @@ pub(super) fn of_sibling_properties(one: &str, other: &str) -> Option<NameLikene
     })
 }
 
-/// The words of a name, in lower case and without accents. A capital after a small letter begins a
-/// word.
+/// Splits a name into lower-case words without accents. Camel case is split too.
 pub(super) fn words(name: &str) -> Vec<String> {
     let mut spaced = String::new();
     let mut is_after_small = false;
@@ -136,7 +135,7 @@ fn numbers(words: &[String]) -> Vec<&str> {
     runs.filter(|run| !run.is_empty()).collect()
 }
 
-/// Whether the words differ by typos: each by itself, or all as one if they are split differently.
+/// Whether two names differ only by typos, compared word by word or with their words joined.
 fn is_typo(one: &[String], other: &[String]) -> bool {
     let is_near = |one: &str, other: &str, typos_max: usize| {
         let typos = match one.chars().count().max(other.chars().count()) {

@@ -1,16 +1,16 @@
-//! Keeps answers short enough to read. What is cut is marked.
+//! Truncates responses to a length that an agent can read, and marks each truncation.
 
 use terminal::escaping::harmless;
 use terminal::text::grouped;
 
-/// The most bytes of an answer: an agent has to read all of it.
+/// Maximum size of a response, since an agent has to read all of it.
 pub(super) const BYTES_MAX: usize = 12 << 10;
-/// The most bytes of the values in a line that only mentions them.
+/// Maximum size of the values in a line that only mentions them.
 pub(super) const MENTION_BYTES_MAX: usize = 200;
-/// Ends a line or a value that is not whole.
+/// The marker at the end of a truncated line or value.
 const CUT: &str = "[…]";
 
-/// As much of an answer as an agent is to read, with how much is left out.
+/// Truncates a response to `BYTES_MAX`, and notes how many bytes were omitted.
 pub(super) fn bounded(mut text: String) -> String {
     let end = text.floor_char_boundary(BYTES_MAX);
     let left_out = text.len() - end;
@@ -24,8 +24,8 @@ pub(super) fn bounded(mut text: String) -> String {
     text
 }
 
-/// The lines that `write` makes, with values as long as there is room for: a long value must not
-/// push out who says it, and what it overruled.
+/// Calls `write` with a shrinking size limit for values until its lines fit. A long value thus
+/// cannot crowd out its author or the values that it overruled.
 pub(super) fn fitted(write: impl Fn(usize) -> Vec<String>) -> String {
     let mut value_bytes_max = BYTES_MAX;
     loop {
@@ -37,8 +37,8 @@ pub(super) fn fitted(write: impl Fn(usize) -> Vec<String>) -> String {
     }
 }
 
-/// A line for each question. Long lines are cut and none is dropped, since a cursor goes on behind
-/// the last.
+/// Joins one line per question. Long lines are truncated but never dropped, since the cursor
+/// continues after the last one.
 pub(super) fn page(mut lines: Vec<String>) -> String {
     if lines.iter().map(String::len).sum::<usize>() > BYTES_MAX {
         let share = BYTES_MAX / lines.len();
@@ -53,13 +53,13 @@ pub(super) fn page(mut lines: Vec<String>) -> String {
     joined(&lines)
 }
 
-/// The lines, in which no name or reason can begin a line of its own.
+/// Joins lines, escaping control characters so that a name or reason cannot inject a line.
 pub(super) fn joined(lines: &[String]) -> String {
     let lines: Vec<_> = lines.iter().map(|line| harmless(line)).collect();
     lines.join("\n")
 }
 
-/// A value of at most about `bytes_max`, with its whole length if it is cut.
+/// Truncates a value to about `bytes_max`, appending its full length if it was truncated.
 pub(super) fn cut(mut value: String, bytes_max: usize) -> String {
     if value.len() > bytes_max {
         let whole = grouped(value.len() as u64);

@@ -13,7 +13,7 @@ use terminal::failure::CommandFailure;
 use terminal::text::{counted, grouped};
 
 const ROWS_DEFAULT: usize = 20;
-/// The most pages of a node in one call. Each takes up to a second.
+/// Maximum number of pages to fetch in one tool call. Each takes up to a second.
 const PAGES_MAX: usize = 10;
 
 pub(super) fn table(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String, CommandFailure> {
@@ -37,7 +37,7 @@ pub(super) fn table(call: &ToolCall<'_>, given: &ToolArguments) -> Result<String
         lines.extend(answer.result.rows.iter().map(|row| line(call, row)));
         meta.append(answer.meta);
     }
-    // Earlier pages may have had them.
+    // With a cursor, the absent predicates may have had values on earlier pages.
     meta.absent.retain(|_| given.text("cursor").is_none());
     lines.extend(lines.is_empty().then(|| "No row was found.".to_owned()));
     Ok(noted(lines, &meta))

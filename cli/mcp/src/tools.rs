@@ -1,6 +1,6 @@
-//! The tools of agents, as clients list them.
+//! The definitions of the MCP tools.
 //!
-//! Schemas keep to what all clients take: one `type` or an `anyOf`, and no other keywords than
+//! Schemas use only what all clients support: one `type` or an `anyOf`, and no keywords other than
 //! `items`, `description` and `required`.
 
 use super::arguments::{FieldKind, ToolArguments, ToolField};
@@ -10,7 +10,7 @@ use rmcp::model::{JsonObject, Tool, ToolAnnotations};
 use serde_json::{Value, json};
 use terminal::failure::CommandFailure;
 
-/// A tool.
+/// An MCP tool: its description, parameters and handler.
 pub(super) struct AgentTool {
     pub(super) name: &'static str,
     about: &'static str,
@@ -19,7 +19,7 @@ pub(super) struct AgentTool {
     pub(super) run: fn(&ToolCall<'_>, &ToolArguments) -> Result<String, CommandFailure>,
 }
 
-/// What a tool does to the memory.
+/// Whether a tool reads, adds or retracts claims.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ToolEffect {
     Reads,
@@ -28,13 +28,13 @@ enum ToolEffect {
 }
 
 const SUBJECT: ToolField =
-    ToolField::text("subject", "What it is about, like project://apollo").required();
-const PROPERTY: ToolField = ToolField::text("property", "Which property, like deadline");
-const PREFIX: ToolField = ToolField::text("prefix", "Only subjects that begin so, like project://");
-const CURSOR: ToolField = ToolField::text("cursor", "Continues an answer that ended with one");
+    ToolField::text("subject", "The entity, like project://apollo").required();
+const PROPERTY: ToolField = ToolField::text("property", "The property, like deadline");
+const PREFIX: ToolField = ToolField::text("prefix", "Filter by subject prefix, like project://");
+const CURSOR: ToolField = ToolField::text("cursor", "The cursor from the previous page");
 const AS_OF: ToolField = ToolField::text(
     "as_of",
-    "As it was known then: a day like 2026-12-22, or a time",
+    "Use only claims known by this date or time, like 2026-12-22",
 );
 const VALID_AT: ToolField = ToolField::text(
     "valid_at",
@@ -42,15 +42,15 @@ const VALID_AT: ToolField = ToolField::text(
 );
 const PERIOD: ToolField = ToolField::text(
     "period",
-    "The time that it is about: 2019, 2019-Q1, 2019-03, a day, 2015-2020; or all",
+    "When the value applies: 2019, 2019-Q1, 2019-03, a day, 2015-2020; or all",
 );
 const UNIT: ToolField = ToolField::text("unit", "The unit of a number, like kg");
 
 pub(super) static TOOLS: [AgentTool; 9] = [
     AgentTool {
         name: "remember",
-        about: "Stores what you hold true, and tells whether it holds against what others say. It \
-                replaces what you said of this property before. For one more value (\"also \
+        about: "Stores a fact and reports whether it wins against the claims of others. It \
+                replaces your earlier value for this property. For one more value (\"also \
                 allergic to …\"), set add.",
         fields: &[
             SUBJECT,
@@ -76,20 +76,20 @@ pub(super) static TOOLS: [AgentTool; 9] = [
     },
     AgentTool {
         name: "ask",
-        about: "What is held true of a subject, who supports it, why it counts, how sure that is, \
-                and what it overruled. Without a property: all that is known. With valid_at \
-                each: every period.",
+        about: "Returns the winning value of a subject's property, with its supporters, reason, \
+                confidence and overruled values. Omit property to get all properties. Set \
+                valid_at to each to get every period.",
         fields: &[SUBJECT, PROPERTY, AS_OF, VALID_AT, CURSOR],
         effect: ToolEffect::Reads,
         run: ask::ask,
     },
     AgentTool {
         name: "search",
-        about: "Finds what is known by words, in any language. Use it if you do not know the \
+        about: "Searches claims by keywords, in any language. Use it if you do not know the \
                 subject.",
         fields: &[
-            ToolField::text("words", "Some words, or a whole question").required(),
-            ToolField::text("limit", "The most answers, up to 100; 10 if not given")
+            ToolField::text("words", "Keywords, or a whole question").required(),
+            ToolField::text("limit", "Maximum results, up to 100; default 10")
                 .of(FieldKind::Integer),
             PREFIX,
             VALID_AT,
@@ -100,8 +100,8 @@ pub(super) static TOOLS: [AgentTool; 9] = [
     },
     AgentTool {
         name: "contested",
-        about: "What agents and sources disagree on and no curator has decided, conflicts of \
-                substance first.",
+        about: "Lists disagreements between agents or sources that no curator has decided, most \
+                serious first.",
         fields: &[PREFIX, VALID_AT, CURSOR],
         effect: ToolEffect::Reads,
         run: contested::contested,
@@ -126,8 +126,7 @@ pub(super) static TOOLS: [AgentTool; 9] = [
             ),
             ToolField::text("sources", "True to see who supports each value")
                 .of(FieldKind::Boolean),
-            ToolField::text("limit", "The most rows, up to 100; 20 if not given")
-                .of(FieldKind::Integer),
+            ToolField::text("limit", "Maximum rows, up to 100; default 20").of(FieldKind::Integer),
             AS_OF,
             VALID_AT,
             CURSOR,
@@ -137,8 +136,8 @@ pub(super) static TOOLS: [AgentTool; 9] = [
     },
     AgentTool {
         name: "history",
-        about: "All that was ever said of a property, the latest first, and what became of it. \
-                as_of reaches the end of a long history.",
+        about: "Lists every claim on a property, latest first, and whether it still counts. Use \
+                as_of to see older entries of a long history.",
         fields: &[SUBJECT, PROPERTY.required(), AS_OF],
         effect: ToolEffect::Reads,
         run: history::history,
@@ -151,14 +150,14 @@ pub(super) static TOOLS: [AgentTool; 9] = [
             SUBJECT,
             ToolField::text(
                 "property",
-                "Which property; if not given, all properties of the subject",
+                "The property; omit it to retract the whole subject",
             ),
             ToolField::text(
                 "value",
-                "Only this value, or these; the rest of a list stays",
+                "The value or values to retract; the rest of a list stays",
             )
             .of(FieldKind::Values),
-            ToolField::text("reason", "Why, for those who read the history"),
+            ToolField::text("reason", "The reason, shown in the history"),
             PERIOD,
             UNIT,
         ],
@@ -167,11 +166,11 @@ pub(super) static TOOLS: [AgentTool; 9] = [
     },
     AgentTool {
         name: "subjects",
-        about: "Lists the subjects of which something is known. Use one of these rather than a new \
-                name for the same.",
+        about: "Lists the known subjects. Reuse one rather than inventing a second name for the \
+                same thing.",
         fields: &[
             PREFIX,
-            ToolField::text("limit", "The most subjects, up to 100; 50 if not given")
+            ToolField::text("limit", "Maximum subjects, up to 100; default 50")
                 .of(FieldKind::Integer),
             CURSOR,
         ],
@@ -180,8 +179,8 @@ pub(super) static TOOLS: [AgentTool; 9] = [
     },
     AgentTool {
         name: "words",
-        about: "Lists the properties in use, with the number of claims that have them. Use one of \
-                these rather than a new word for the same.",
+        about: "Lists the properties in use, with their claim counts. Reuse one rather than \
+                inventing a synonym.",
         fields: &[PREFIX],
         effect: ToolEffect::Reads,
         run: listing::words,

@@ -1,4 +1,4 @@
-//! Values as agents read them. What users wrote stands in quotes, so it cannot pose as a remark.
+//! Formats values for agents. User-written text is quoted, so it cannot pose as the server's.
 
 use super::authors::quoted;
 use super::size::{MENTION_BYTES_MAX, cut};
@@ -7,7 +7,7 @@ use api_types::answer::{Claim, ClaimObject, ListedValue, ShownPeriod};
 use terminal::escaping::printable;
 use terminal::text::grouped;
 
-/// What has a value.
+/// A claim or list item that has a value.
 pub(super) trait Valued {
     /// The value, its unit and its period.
     fn parts(&self) -> (&ClaimObject, Option<&str>, Option<&ShownPeriod>);
@@ -31,7 +31,7 @@ impl Valued for ListedValue {
     }
 }
 
-/// One value, or several as a list. Values are cut before any is left out.
+/// Formats one value, or several as a list. Values are truncated before any is omitted.
 pub(super) fn values<V: Valued>(list: &[&V], bytes_max: usize) -> String {
     let share = (bytes_max / list.len().max(1)).max(MENTION_BYTES_MAX);
     let value = |valued: &&V| {
@@ -61,7 +61,7 @@ pub(super) fn values<V: Valued>(list: &[&V], bytes_max: usize) -> String {
     format!("[{}]", shown.join(", "))
 }
 
-/// A period, to stand behind something. Its label needs no quotes if it is like `2020-Q1`.
+/// Formats a period as a suffix in brackets. The label is quoted unless it is like `2020-Q1`.
 pub(super) fn period(period: Option<&ShownPeriod>) -> String {
     let is_plain = |label: &str| {
         label.starts_with(|it: char| it.is_ascii_digit())

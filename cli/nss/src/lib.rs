@@ -1,11 +1,11 @@
 //! Keeps a static program from loading the machine's name service modules.
 //!
 //! A static glibc still loads the modules that `/etc/nsswitch.conf` lists, such as `myhostname`.
-//! They bring a second C library, and crash on its thread-local storage. `tests/trials/static_nss.py`
-//! shows it. This crate holds the only unsafe code of the workspace.
+//! They load a second C library, and crash on its thread-local storage, as
+//! `tests/trials/static_nss.py` shows. This crate holds the only unsafe code of the workspace.
 
-/// Has a static glibc use only the services that are built into it: files and DNS. In any other
-/// build it does nothing. Call it first in `main`.
+/// Restricts a static glibc to its built-in name services: files and DNS. Does nothing in other
+/// builds. Call it first in `main`.
 pub fn use_built_in_services() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     if cfg!(target_feature = "crt-static") {

@@ -1,7 +1,7 @@
-//! Secret keys in files: one key a file, and a folder with one file per source.
+//! Stores secret keys in a folder, with one key file per source.
 //!
 //! Files have mode 600 and folders 700; a file that others may read is refused. A key is never
-//! printed and never leaves its file but to sign.
+//! displayed, and is read from its file only for signing.
 
 use super::sole_author;
 use ed25519_dalek::SigningKey;
@@ -20,24 +20,24 @@ use terminal::text::harmless;
 
 /// The file in the key folder that `assert` and `vote` sign with unless told otherwise.
 pub const OWN_KEY: &str = "default.key";
-/// The fewest digits of an agent's id that are taken for it.
+/// Minimum length of an agent id prefix, in hex digits.
 const DIGITS_MIN: usize = 4;
-/// How each key file begins.
+/// The text at the start of every key file.
 const HEADING: &str = "# A StemeDB secret key";
 const IMPORT_FORMAT: &str = "# its imports have format version: ";
 
-/// A secret key and what it is called.
+/// A secret key and its name.
 #[derive(Clone, Debug)]
 pub struct NamedKey {
-    /// What it is called: the source it signs for.
+    /// The key's name, which is the name of the source that it signs for.
     pub name: String,
-    /// The key.
+    /// The secret signing key.
     pub secret: SigningKey,
-    /// Since when there is a source of that name, on which the claims that it signs rest. So a
-    /// source that several people import has one voice. Older keys have none.
+    /// The timestamp of the source record that this key's claims cite. The record has the key's
+    /// name, so a source that several people import counts as one voice. `None` for older keys.
     pub source_since: Option<Timestamp>,
-    /// The newest format version in which imports spell its claims: the one that was active when an
-    /// import made it. So a file gives the same records before and after an activation.
+    /// The newest format version that imports use with this key: the one active when an import
+    /// created it. A file thus yields the same records before and after a new version is activated.
     pub import_format: u16,
 }
 
@@ -46,7 +46,7 @@ impl NamedKey {
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Failed`] if the system has none to give.
+    /// Returns [`CommandFailure::Failed`] if the system cannot provide random bytes.
     pub fn generate(name: &str) -> Result<Self, CommandFailure> {
         let mut seed = [0; 32];
         getrandom::fill(&mut seed)
@@ -59,13 +59,13 @@ impl NamedKey {
         })
     }
 
-    /// The agent that it signs as.
+    /// The id of the agent that this key signs as.
     pub fn agent_id(&self) -> AgentId {
         AgentId(self.secret.verifying_key().to_bytes())
     }
 
-    /// The source that the claims of this key rest on; nothing where its name is no title. Claims
-    /// of an older key rest on none until it is given an address, so that they keep their ids.
+    /// Builds the source record that this key's claims cite; `None` if the name is not a valid
+    /// title. An older key has no source unless given a `url`, so that its claims keep their ids.
     pub fn source(&self, url: Option<&Brief>, source_class: SourceClass) -> Option<Source> {
         Some(Source {
             authors: sole_author(self.agent_id()).ok()?,
@@ -103,17 +103,17 @@ impl NamedKey {
         })
     }
 
-    /// Writes a key file that did not exist, for the owner's eyes only, and syncs it.
+    /// Writes the key to a new file that only its owner can read, and syncs it.
     ///
     /// # Errors
     ///
-    /// [`CommandFailure::Refused`] if there is such a file, [`CommandFailure::Failed`] if it cannot
-    /// be written.
+    /// Returns [`CommandFailure::Refused`] if the file exists, or [`CommandFailure::Failed`] if it
+    /// cannot be written.
     pub fn write(&self, path: &Path) -> Result<(), CommandFailure> {
         write_new(path, &self.print())
     }
 
-    /// As its file has it, with the secret.
+    /// Formats the key as the contents of its file, including the secret.
     pub fn print(&self) -> String {
         let mut secret = Vec::with_capacity(64);
         hex::push(self.secret.as_bytes(), &mut secret);
@@ -133,7 +133,7 @@ impl NamedKey {
         )
     }
 
-    /// The keys of several files behind each other, each with its text; nothing if one is none.
+    /// Parses concatenated key files into each key's text and the key; `None` if any is invalid.
     pub fn parse_all(text: &str) -> Option<Vec<(&str, Self)>> {
         let starts = text.match_indices(HEADING).map(|(start, _)| start);
         let starts: Vec<_> = starts.skip(1).chain([text.len()]).collect();
@@ -147,20 +147,20 @@ impl NamedKey {
     }
 }
 
-/// A key that lies in a folder.
+/// A key and the path of its file.
 #[derive(Clone, Debug)]
 pub struct StoredKey {
-    /// Its file.
+    /// The path of the key file.
     pub path: PathBuf,
     /// The key.
     pub key: NamedKey,
 }
 
-/// Writes a secret into a file that did not exist, for the owner's eyes only, and syncs it.
+/// Writes a secret to a new file that only its owner can read, and syncs it.
 ///
 /// # Errors
 ///
-/// As [`NamedKey::write`].
+/// Fails like [`NamedKey::write`] if the file exists or cannot be written.
 pub fn write_new(path: &Path, text: &str) -> Result<(), CommandFailure> {
     if path.exists() {
         let path = path.display();
@@ -173,7 +173,7 @@ pub fn write_new(path: &Path, text: &str) -> Result<(), CommandFailure> {
     })
 }
 
-/// A crash leaves either nothing of that name or the whole key.
+/// Writes a secret file atomically and durably: a crash never leaves a partial file at `path`.
 pub fn write_synced(path: &Path, text: &str) -> io::Result<()> {
     let folder = path
         .parent()
@@ -222,15 +222,15 @@ fn parse(text: &str) -> Option<NamedKey> {
 pub struct KeyFolder {
     path: PathBuf,
     known: BTreeMap<String, Arc<NamedKey>>,
-    /// The keys that were made here: their agents have said nothing before.
+    /// The agents whose keys this instance created, and which therefore have no earlier claims.
     made: BTreeSet<AgentId>,
-    /// Every key by its name as people read it, once a name without a key of its own was asked for.
+    /// All keys by normalised name. Loaded on the first look-up of a name that has no key file.
     by_reading: Option<BTreeMap<String, Arc<NamedKey>>>,
-    /// Whether keys that do not exist are made up and forgotten instead of written.
+    /// Whether new keys are kept only in memory instead of being written.
     ephemeral: bool,
-    /// When keys are made for sources, the time of these sources.
+    /// The `source_since` for new keys; `None` unless they are created for imported sources.
     sources_since: Option<Timestamp>,
-    /// See [`NamedKey::import_format`].
+    /// The [`NamedKey::import_format`] for new keys.
     import_format: u16,
 }
 
@@ -248,7 +248,7 @@ impl KeyFolder {
         }
     }
 
-    /// The same folder, for somebody who imports what sources say: a key that is made has one.
+    /// Configures the folder for imports: new keys get a source dated `now`, and use `format`.
     #[must_use]
     pub fn of_sources(mut self, now: Timestamp, format: u16) -> Self {
         self.import_format = format;
@@ -273,7 +273,8 @@ impl KeyFolder {
     ///
     /// # Errors
     ///
-    /// Those of [`NamedKey::read`] and [`NamedKey::write`].
+    /// Fails if the key file cannot be read or created: see [`NamedKey::read`] and
+    /// [`NamedKey::write`].
     pub fn key_of(&mut self, source: &str) -> Result<Arc<NamedKey>, CommandFailure> {
         if let Some(key) = self.known.get(source) {
             return Ok(Arc::clone(key));
@@ -283,24 +284,24 @@ impl KeyFolder {
         Ok(key)
     }
 
-    /// Whether the key of that agent was made here, so that it has said nothing before.
+    /// Whether this instance created the agent's key, so that the agent has no earlier claims.
     pub fn is_new(&self, agent: AgentId) -> bool {
         self.made.contains(&agent)
     }
 
-    /// The keys that were asked for, by their agents.
+    /// The keys that `key_of` has returned so far, by agent.
     pub fn by_agent(&self) -> BTreeMap<AgentId, Arc<NamedKey>> {
         let keys = self.known.values();
         keys.map(|key| (key.agent_id(), Arc::clone(key))).collect()
     }
 
-    /// Every key that lies in the folder, by the names of their files; unreadable files are left
-    /// out.
+    /// Reads every key in the folder, sorted by file name. Unreadable files are skipped.
     pub fn stored(&self) -> Vec<StoredKey> {
         stored_in(&self.path)
     }
 
-    /// Where a key lies that comes from another folder, where its file had that name.
+    /// The path for a key copied from another folder. Keeps its original `file` name if that is
+    /// safe.
     pub fn place_of(&self, key: &NamedKey, file: Option<&str>) -> PathBuf {
         let is_plain = |name: &&str| {
             let letters = name.strip_suffix(".key").unwrap_or_default();
@@ -311,14 +312,14 @@ impl KeyFolder {
         self.path.join(name.unwrap_or_else(|| file_name(&key.name)))
     }
 
-    /// Every key that lies in the folder, by its agent.
+    /// Reads every named key in the folder, by agent.
     pub fn all_by_agent(&self) -> BTreeMap<AgentId, Arc<NamedKey>> {
         let keys = keys_in(&self.path).into_iter();
         keys.map(|key| (key.agent_id(), Arc::new(key))).collect()
     }
 
-    /// A source is one whether its letters are composed or not; a key that lies under its name as
-    /// it stands is used first, then one whose name reads the same.
+    /// Finds a source's key by its exact name, then by its NFC form, then ignoring case and
+    /// spacing. Creates a key if none matches.
     fn read_or_create(&mut self, source: &str) -> Result<Arc<NamedKey>, CommandFailure> {
         let composed = composed(source);
         let [as_it_stands, path] = [source, &composed].map(|name| self.path.join(file_name(name)));
@@ -350,7 +351,7 @@ impl KeyFolder {
         Ok(key)
     }
 
-    /// The names of the agents whose keys lie in the folder; nothing where they cannot be read.
+    /// The names of the folder's keys, by agent id. Unreadable files are skipped.
     pub fn names(&self) -> BTreeMap<String, String> {
         let named = keys_in(&self.path).into_iter();
         named
@@ -359,13 +360,13 @@ impl KeyFolder {
     }
 }
 
-/// The keys with names that lie in a folder, by the names of their files.
+/// Reads the named keys in a folder, sorted by file name.
 fn keys_in(folder: &Path) -> Vec<NamedKey> {
     let keys = stored_in(folder).into_iter().map(|stored| stored.key);
     keys.filter(|key| !key.name.is_empty()).collect()
 }
 
-/// The keys that lie in a folder, by the names of their files; unreadable files are left out.
+/// Reads the keys in a folder, sorted by file name. Unreadable files are skipped.
 fn stored_in(folder: &Path) -> Vec<StoredKey> {
     let files = fs::read_dir(folder)
         .into_iter()
@@ -383,14 +384,13 @@ fn stored_in(folder: &Path) -> Vec<StoredKey> {
     stored.collect()
 }
 
-/// The name of a source as people read it: whatever its case and the blanks in it.
+/// Normalises a source's name for comparison: NFC, lower case and single spaces.
 pub fn as_read(name: &str) -> String {
     let words: Vec<_> = name.split_whitespace().collect();
     composed(&words.join(" ")).to_lowercase()
 }
 
-/// A name that is safe in every file system and different for different sources, whatever their
-/// letters.
+/// Derives a key's file name, which is safe on every file system and unique to the source.
 fn file_name(source: &str) -> String {
     const READABLE_MAX: usize = 48;
     let readable = source
@@ -409,7 +409,7 @@ fn file_name(source: &str) -> String {
     )
 }
 
-/// The key of that name, or of the only agent whose id begins so.
+/// Finds a key by its name, or by a unique prefix of its agent id.
 pub fn find<'a>(stored: &'a [StoredKey], wanted: &str) -> Result<&'a StoredKey, CommandFailure> {
     let named = |key: &&StoredKey| as_read(&key.key.name) == as_read(wanted);
     if let Some(key) = stored.iter().find(named) {
@@ -427,7 +427,7 @@ pub fn find<'a>(stored: &'a [StoredKey], wanted: &str) -> Result<&'a StoredKey, 
             harmless(wanted)
         ))),
         (Some(_), Some(_)) => Err(CommandFailure::Refused(format!(
-            "several ids begin with {wanted}: give more of it"
+            "several ids begin with {wanted}: give more digits"
         ))),
     }
 }

@@ -1,4 +1,4 @@
-//! Envelopes as commands make and send them.
+//! Signs and sends records for commands.
 //!
 //! A command signs with one key; records with several authors come as envelopes made elsewhere.
 
@@ -16,20 +16,20 @@ use model::record::{Authors, Brief, Retraction, RetractionScope, Subject};
 use model::{AgentId, InputRefusal, RecordBody, RecordId, RefusalCode, Timestamp, acceptance};
 use terminal::failure::CommandFailure;
 
-/// The authors of what one key signs.
+/// Builds the author list of a record that one agent signs.
 ///
 /// # Errors
 ///
-/// None in practice: one author is always in order.
+/// Never fails in practice: a list of one author is always valid.
 pub fn sole_author(agent: AgentId) -> Result<Authors, InputRefusal> {
     Authors::new(vec![agent])
 }
 
-/// A signed envelope as one line of JSON, without the newline, and its id. Cost: about 20 us.
+/// Signs a record. Returns its id and one line of JSON, without the newline. Takes about 20 us.
 ///
 /// # Errors
 ///
-/// [`InputRefusal`] if the body breaks a rule as a whole.
+/// Returns an [`InputRefusal`] if the record body is invalid.
 pub fn signed_line(body: RecordBody, key: &NamedKey) -> Result<(RecordId, Vec<u8>), InputRefusal> {
     let record = acceptance::sign(body, std::slice::from_ref(&key.secret))?;
     Ok((
@@ -38,12 +38,12 @@ pub fn signed_line(body: RecordBody, key: &NamedKey) -> Result<(RecordId, Vec<u8
     ))
 }
 
-/// A retraction as one line of JSON, without the newline, and its id. `reason` is signed as it
-/// stands.
+/// Signs a retraction. Returns its id and one line of JSON, without the newline. `reason` is signed
+/// unchanged.
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Refused`] if a field breaks a rule.
+/// Returns [`CommandFailure::Refused`] if a field is invalid.
 pub fn signed_retraction(
     key: &NamedKey,
     timestamp: Timestamp,
@@ -66,12 +66,12 @@ pub fn signed_retraction(
 /// How far clocks may differ: a timestamp that is further ahead is a mistake.
 const AHEAD_MS_MAX: u64 = 24 * 3600 * 1000;
 
-/// A time that has come, or nearly so.
+/// Checks that a timestamp is not in the future, allowing for clock skew.
 ///
 /// # Errors
 ///
-/// [`InputRefusal`] if it is more than a day ahead: until then nothing newer that its author says
-/// would count.
+/// Returns an [`InputRefusal`] if `time` is more than a day ahead. Such a claim would override its
+/// author's newer claims until then.
 pub fn not_ahead(time: Timestamp, now: Timestamp) -> Result<Timestamp, InputRefusal> {
     if time.ms() > now.ms() + AHEAD_MS_MAX {
         let expected =
@@ -85,7 +85,7 @@ pub fn not_ahead(time: Timestamp, now: Timestamp) -> Result<Timestamp, InputRefu
     Ok(time)
 }
 
-/// A refusal of what the user typed.
+/// Converts a validation error in the user's input to a command failure.
 pub fn refused(refusal: &InputRefusal) -> CommandFailure {
     CommandFailure::Refused(format!(
         "{}: expected {} ({})",

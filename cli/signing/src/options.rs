@@ -1,4 +1,4 @@
-//! What the commands that sign share: their options, sending a record, and reading values.
+//! Code shared by the commands that sign: their options, sending a record, and parsing values.
 
 use super::key_folder::{KeyFolder, NamedKey, OWN_KEY};
 use super::{not_ahead, refused, signed_line};
@@ -28,16 +28,16 @@ pub struct SigningOptions {
 }
 
 impl SigningOptions {
-    /// When it is claimed.
+    /// The timestamp to sign: `--timestamp`, or else `now`.
     ///
     /// # Errors
     ///
-    /// [`InputRefusal`] if that is yet to come.
+    /// Returns an [`InputRefusal`] if the timestamp is more than a day in the future.
     pub fn time(&self, now: Timestamp) -> Result<Timestamp, InputRefusal> {
         self.timestamp.map_or(Ok(now), |time| not_ahead(time, now))
     }
 
-    /// The key, and when it is claimed.
+    /// Returns the signing key and the timestamp to sign.
     pub fn key_and_time(
         &self,
         keys: &Path,
@@ -70,7 +70,7 @@ impl SigningOptions {
     }
 }
 
-/// The subject in whose home a record lies; nothing for one that every node has.
+/// Fetches the subject that determines a record's partition; `None` for a global record.
 ///
 /// # Errors
 ///
@@ -91,11 +91,11 @@ pub fn subject_of(client: &NodeClient, id: RecordId) -> Result<Option<String>, C
     Ok(subject.and_then(Value::as_str).map(str::to_owned))
 }
 
-/// Signs a record, sends it where its kind is taken, and tells what became of it.
+/// Signs a record, posts it to the route for its kind, and prints the receipt.
 ///
 /// # Errors
 ///
-/// [`CommandFailure::Refused`] if it is refused, here or by the node.
+/// Returns [`CommandFailure::Refused`] if the record is invalid or the node rejects it.
 pub fn send(
     client: &NodeClient,
     kind: RecordKind,
@@ -108,7 +108,7 @@ pub fn send(
     tell(id, &answer, console)
 }
 
-/// Tells what became of a record.
+/// Prints a record's receipt: its status, copies and effect.
 pub fn tell(
     id: RecordId,
     answer: &Value,
@@ -148,11 +148,12 @@ pub fn tell(
     Ok(())
 }
 
-/// Sends a record and asks what came of it.
+/// Posts a record and returns its receipt, with the effect. `is_signed` also requests the nodes'
+/// signatures.
 ///
 /// # Errors
 ///
-/// [`CommandFailure`] if the node refuses or does not answer.
+/// Returns a [`CommandFailure`] if the node rejects the record or does not respond.
 pub fn post_for_effect(
     client: &NodeClient,
     kind: RecordKind,
@@ -165,11 +166,11 @@ pub fn post_for_effect(
     Ok(reply.taken()?)
 }
 
-/// What a value is, by its look or by the type it is said to have.
+/// Parses a claim's value as `object_type`, or infers the type if that is `None`.
 ///
 /// # Errors
 ///
-/// [`InputRefusal`] if it is not of that type.
+/// Returns an [`InputRefusal`] if the value is not valid for its type.
 pub fn object(value: &str, object_type: Option<&str>) -> Result<Object, InputRefusal> {
     let in_value = |refusal: InputRefusal| InputRefusal {
         field: "object.value".into(),
@@ -204,7 +205,7 @@ pub fn object(value: &str, object_type: Option<&str>) -> Result<Object, InputRef
     }
 }
 
-/// Whether a text is a number that prints like this: a version `1.10` is none.
+/// Whether the text is a number in canonical form. A version such as `1.10` is not.
 fn prints_as_typed(value: &str) -> bool {
     let is_json = serde_json::from_str::<serde_json::Number>(value).is_ok();
     let mut printed = Vec::new();
@@ -217,21 +218,21 @@ fn prints_as_typed(value: &str) -> bool {
     printed == value.as_bytes()
 }
 
-/// A tier given on the command line.
+/// Parses a tier given on the command line.
 ///
 /// # Errors
 ///
-/// A phrase that says what would be accepted.
+/// Fails with the list of valid tiers if `word` is not one.
 pub fn source_class(word: &str) -> Result<SourceClass, String> {
     SourceClass::from_word(word)
         .ok_or_else(|| format!("expected {}", words(SourceClass::ALL, SourceClass::as_str)))
 }
 
-/// An id given on the command line.
+/// Parses a record id given on the command line.
 ///
 /// # Errors
 ///
-/// A phrase that says what would be accepted.
+/// Fails unless the text is 64 lower-case hex digits.
 pub fn record_id(text: &str) -> Result<RecordId, String> {
     RecordId::from_hex(text).ok_or_else(|| "expected 64 lower-case hex digits".to_owned())
 }

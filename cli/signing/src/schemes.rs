@@ -1,12 +1,11 @@
-//! The default class of a claim that names none, as the user chose it for the scheme of its
-//! subject.
+//! Default tiers for claims, which the user can set for each subject scheme.
 //!
-//! A claim's subject says nothing about its source, so no scheme has a built-in class.
+//! A claim's subject says nothing about its source, so no scheme has a built-in tier.
 
 use super::options::source_class;
 use model::record::SourceClass;
 
-/// The user's own word on it.
+/// The user's default tiers, by subject scheme.
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct SchemeChoice {
     /// A scheme's tier: rfc=regulatory
@@ -16,8 +15,7 @@ pub struct SchemeChoice {
 }
 
 impl SchemeChoice {
-    /// The class of a claim that names none: the user's own for the scheme of its subject, else
-    /// community.
+    /// The default tier for a claim on `subject`: the user's choice for its scheme, else community.
     pub fn class_of(&self, subject: &str) -> SourceClass {
         let scheme = subject.split_once("://").map(|(scheme, _)| scheme);
         let of_scheme = self

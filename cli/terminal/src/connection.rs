@@ -11,9 +11,9 @@ use stemedb_client::{
     AccessKey, AnswerMark, CertificateFault, ClientError, NodeClient, WriteSession,
 };
 
-/// The variable with the key itself.
+/// The environment variable that holds the access key.
 pub const VARIABLE: &str = "STEMEDB_ACCESS_KEY";
-/// How operators get in who have no key any more.
+/// Advice for operators who have lost their access key.
 pub const MACHINE_HINT: &str = "An operator on a node's machine needs no key: set \
                                        STEMEDB_DATA_DIR to the node's data folder, and unset \
                                        STEMEDB_ACCESS_KEY and STEMEDB_ACCESS_KEY_FILE";
@@ -25,7 +25,7 @@ pub const INCOMPLETE: &str =
 #[derive(Clone, Debug, Args)]
 pub struct NodeArguments {
     /// Node or ./folder
-    // Its id is its own: `source` has a --url that is the source's.
+    // Needs a distinct clap id, because `source` has its own --url for the source's address.
     #[arg(
         id = "node_url",
         long = "url",
@@ -70,7 +70,7 @@ pub struct NodeArguments {
 }
 
 impl NodeArguments {
-    /// A client of the listener at `url`, without a key. It warns of marked answers.
+    /// Creates a client for `url` without a key. It warns about stale or incomplete responses.
     pub fn client(&self, url: &str) -> Result<NodeClient, CommandFailure> {
         // Each step of a command reads what the steps before it wrote.
         static SESSION: LazyLock<WriteSession> = LazyLock::new(WriteSession::default);
@@ -104,7 +104,7 @@ impl From<ClientError> for CommandFailure {
                 Self::Usage(format!("--ca {}: {source}", file.display()))
             }
             ClientError::NoSystemAuthorities(source) => {
-                Self::of(format!("{error}: name a file of them with --ca"), &**source)
+                Self::of(format!("{error}: pass a CA file with --ca"), &**source)
             }
             ClientError::NoListener { .. } => Self::Failed(format!(
                 "{message}: is a node running? Start one with `stemedb serve`, or name another \
@@ -124,7 +124,7 @@ impl From<ClientError> for CommandFailure {
             }
             ClientError::Problem { .. } if error.is_refusal() => Self::Refused(message),
             ClientError::NotUnderstood(source) => Self::Failed(format!(
-                "{error} ({source}): is it of another release? Try --json"
+                "{error} ({source}): does the node run another release? Try --json"
             )),
             ClientError::Problem { .. }
             | ClientError::MalformedUrl { .. }
@@ -143,13 +143,13 @@ impl From<ClientError> for CommandFailure {
 fn remedy(fault: CertificateFault) -> &'static str {
     match fault {
         CertificateFault::OtherName => {
-            "Use a name that its certificate has; at 127.0.0.1 it is enough that --ca names its \
-             authority"
+            "Use a host name that the certificate lists; at 127.0.0.1, passing its CA with --ca \
+             is enough"
         }
         CertificateFault::Expired => "Renew its certificate",
         CertificateFault::OfAnAuthority => {
-            "It shows the certificate of an authority as its own: make one with `openssl req -x509 \
-             -addext basicConstraints=critical,CA:FALSE`"
+            "The server presents a CA certificate as its own: create a server certificate with \
+             `openssl req -x509 -addext basicConstraints=critical,CA:FALSE`"
         }
         CertificateFault::Unverified => "Does --ca name the authority that signed its certificate?",
     }

@@ -1,6 +1,6 @@
 //! Where a command prints, and how: for a person at a terminal, or for a program that reads a pipe.
 //!
-//! It never decides what is printed; ids are only ever shortened for a person who sees a table.
+//! This module controls only the format of output. Ids are shortened only in a terminal's tables.
 
 use super::escaping::printable;
 use super::text::short;
@@ -17,11 +17,11 @@ pub struct CommandConsole<'a> {
     pub out: &'a mut dyn Write,
     /// Whether results are printed as JSON: `--json`.
     pub is_json: bool,
-    /// Whether a person reads them: then tables fit the screen and may be coloured.
+    /// Whether the output is a terminal. If so, tables fit the screen and may be coloured.
     pub for_person: bool,
-    /// Whether to colour.
+    /// Whether to colour the output.
     pub color: bool,
-    /// How many columns a table may take.
+    /// The maximum width of a table, in characters.
     pub columns: u16,
     /// Whether progress may be drawn on the standard error.
     pub progress: bool,
@@ -32,29 +32,28 @@ pub struct CommandConsole<'a> {
 /// How much a piece of text should stand out.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TextTone {
-    /// What the reader came for.
+    /// Bold, for the main result.
     Strong,
-    /// What may be skipped.
+    /// Dimmed, for secondary details.
     Dim,
-    /// All is well.
+    /// Green, for success.
     Good,
-    /// Worth a second look.
+    /// Yellow, for warnings.
     Warning,
-    /// Something is wrong.
+    /// Red, for errors.
     Bad,
 }
 
-/// How often a spinner moves by itself, if its command is too busy to move it.
+/// The interval at which a spinner redraws itself while its command is busy.
 pub const SPINNER_TICK: Duration = Duration::from_millis(125);
-/// The columns that a table takes where neither the terminal nor `COLUMNS` says how many there are.
+/// The table width to use if neither the terminal nor `COLUMNS` gives one.
 const COLUMNS_DEFAULT: u16 = 100;
-/// From how many columns on there is room for two whole ids, who says it and the claim's, and the
-/// rest of a table.
+/// Minimum terminal width at which a table has room for full author and claim ids.
 const COLUMNS_FOR_IDS: u16 = 200;
 
 impl<'a> CommandConsole<'a> {
-    /// The console of this process: `out` stands for its standard output. `NO_COLOR` and `COLUMNS`
-    /// are heeded.
+    /// Creates the console for this process, where `out` is its standard output. Respects
+    /// `NO_COLOR` and `COLUMNS`.
     pub fn of_process(out: &'a mut dyn Write) -> Self {
         let variable = |name: &str| std::env::var(name).ok().filter(|value| !value.is_empty());
         let for_person = io::stdout().is_terminal();
@@ -75,7 +74,7 @@ impl<'a> CommandConsole<'a> {
 }
 
 impl CommandConsole<'_> {
-    /// The same console with another output.
+    /// Returns a console with the same settings that writes to `out`.
     pub fn onto<'o>(&self, out: &'o mut dyn Write) -> CommandConsole<'o> {
         CommandConsole {
             out,
@@ -88,24 +87,23 @@ impl CommandConsole<'_> {
         }
     }
 
-    /// Writes a line. Whatever in it would act in a terminal is escaped, but for colours.
+    /// Writes a line, escaping all terminal control sequences except colours.
     ///
     /// # Errors
     ///
-    /// Those of the output.
+    /// Fails if the output cannot be written.
     pub fn line(&mut self, text: impl std::fmt::Display) -> io::Result<()> {
         writeln!(self.out, "{}", printable(&text.to_string(), self.color))
     }
 
-    /// Tells on the standard error how far something is, where no progress can be drawn.
+    /// Prints a progress message on standard error, unless progress bars can be drawn there.
     pub fn note(&self, text: impl std::fmt::Display) {
         if !self.progress {
             tell(text);
         }
     }
 
-    /// An id: whole, unless a person sees it on a screen that has no room for tables with whole
-    /// ids.
+    /// Formats an id: shortened in a narrow terminal, otherwise in full.
     pub fn id(&self, id: &str) -> String {
         if self.for_person && self.columns < COLUMNS_FOR_IDS {
             short(id)
@@ -118,7 +116,7 @@ impl CommandConsole<'_> {
     ///
     /// # Errors
     ///
-    /// Those of the output.
+    /// Fails if the output cannot be written.
     pub fn json(&mut self, value: &serde_json::Value) -> io::Result<()> {
         if self.for_person {
             self.line(format_args!("{value:#}"))
@@ -127,7 +125,7 @@ impl CommandConsole<'_> {
         }
     }
 
-    /// An empty table without lines: as wide as the screen for a person, as wide as it gets for a
+    /// Creates an empty, borderless table. It wraps to the width of a terminal, and never in a
     /// pipe.
     pub fn table(&self, header: &[&str]) -> Table {
         let mut table = Table::new();
@@ -152,13 +150,13 @@ impl CommandConsole<'_> {
         table
     }
 
-    /// A line that moves while something is waited for, on a terminal and nowhere else.
+    /// Creates a spinner, which is drawn only on a terminal.
     pub fn spinner(&self, text: &str) -> ProgressBar {
         self.drawn(ProgressBar::no_length(), "{spinner:.cyan} {msg}  {elapsed}")
             .with_message(text.to_owned())
     }
 
-    /// A bar for `total` steps, on a terminal and nowhere else.
+    /// Creates a progress bar for `total` steps, which is drawn only on a terminal.
     pub fn bar(&self, total: usize, text: &str) -> ProgressBar {
         let bar = ProgressBar::new(u64::try_from(total).unwrap_or(u64::MAX));
         self.drawn(bar, "{bar:32.cyan/dim} {percent:>3} %  {msg}")
@@ -177,7 +175,7 @@ impl CommandConsole<'_> {
         bar.with_style(style.progress_chars("━╸─"))
     }
 
-    /// `text` in a tone, where colours are on.
+    /// Styles `text` with a tone, if colours are enabled.
     pub fn paint(&self, tone: TextTone, text: &str) -> String {
         let code = match tone {
             TextTone::Strong => "1",
@@ -194,7 +192,7 @@ impl CommandConsole<'_> {
     }
 }
 
-/// Writes a line on the standard error. No work rests on it, so it may fail.
+/// Writes a line on standard error, ignoring write errors.
 pub fn tell(text: impl std::fmt::Display) {
     writeln!(io::stderr(), "{}", printable(&text.to_string(), false)).ok();
 }
@@ -208,7 +206,7 @@ impl std::fmt::Debug for CommandConsole<'_> {
     }
 }
 
-/// Prints a warning on the standard error; the command goes on in any case.
+/// Prints a warning on standard error, ignoring write errors.
 pub fn warn(warning: &str) {
     tell(format_args!("warning: {warning}"));
 }

@@ -1,7 +1,7 @@
 //! The failure of a command: a message that names the next step, and an exit code.
 //!
-//! 0 is success, 1 a failure (no node reached, or an error on the way), 2 wrong usage, 3 refused
-//! input, 75 a node that is to be started again.
+//! Exit codes: 0 is success, 1 a failure (such as an unreachable node), 2 wrong usage, 3 refused
+//! input, and 75 a node that must be restarted.
 
 use std::error::Error;
 use std::io;
@@ -16,10 +16,10 @@ pub enum CommandFailure {
     /// The command line or the settings are wrong.
     #[error("{0}")]
     Usage(String),
-    /// The input was refused. Unchanged, it will always be refused.
+    /// The input was refused. Retrying with the same input will not help.
     #[error("{0}")]
     Refused(String),
-    /// A node has work that it can only do at its start.
+    /// The node must be restarted, for work that it can only do at startup.
     #[error("{0}")]
     Restart(String),
     /// The output could not be written.
@@ -33,7 +33,7 @@ impl CommandFailure {
         Self::Failed(format!("{what}: {}", host::chain(error)))
     }
 
-    /// The exit code; success if only the reader of the output went away.
+    /// The exit code. A broken output pipe counts as success.
     pub fn exit_code(&self) -> ExitCode {
         match self {
             Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => ExitCode::SUCCESS,
@@ -44,7 +44,7 @@ impl CommandFailure {
         }
     }
 
-    /// Whether to print a message: always, unless only the reader of the output went away.
+    /// Whether to print the error message: always, except for a broken output pipe.
     pub fn is_worth_telling(&self) -> bool {
         !matches!(self, Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
     }

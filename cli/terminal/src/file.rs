@@ -1,4 +1,4 @@
-//! A file that a command writes: it gets its name only once it is complete.
+//! Atomic output files: written under a temporary name, and renamed once complete.
 //!
 //! Only a regular file is ever replaced, and the new one keeps the owner of the old. A device or a
 //! pipe is written to, and a link keeps its target.
@@ -8,21 +8,20 @@ use std::io::{self, Write};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, fchown};
 use std::path::{Path, PathBuf};
 
-/// An open output.
+/// An output file that appears under its final name only after `finish`.
 #[derive(Debug)]
 pub struct OutputFile {
     file: File,
-    /// Its name until it is whole, and after; nothing for what is no file.
+    /// The temporary and final paths; `None` for a device or a pipe.
     names: Option<(PathBuf, PathBuf)>,
 }
 
 impl OutputFile {
-    /// Opens what will be at `path`. A file that is new there has the rights `mode`, as far as the
-    /// process grants them.
+    /// Opens an output for `path`. A new file gets the permissions `mode`, subject to the umask.
     ///
     /// # Errors
     ///
-    /// Those of the disk.
+    /// Fails if the file cannot be created or opened.
     pub fn create(path: &Path, mode: u32) -> io::Result<Self> {
         let replaced = match fs::metadata(path) {
             Ok(it) if it.is_file() => Some(it),
@@ -47,7 +46,7 @@ impl OutputFile {
             .mode(mode)
             .open(&half)?;
         if let Some(replaced) = replaced {
-            // Only root may give a file away; for all others it is theirs, as the old one was.
+            // Only root may change the owner. Other users normally owned the old file anyway.
             fchown(&file, Some(replaced.uid()), Some(replaced.gid())).ok();
             file.set_permissions(fs::Permissions::from_mode(mode))?;
         }
@@ -57,11 +56,11 @@ impl OutputFile {
         })
     }
 
-    /// Has the file be durable under its name.
+    /// Syncs the file and renames it to its final name, durably.
     ///
     /// # Errors
     ///
-    /// Those of the disk.
+    /// Fails if the sync or the rename fails.
     pub fn finish(mut self) -> io::Result<()> {
         let Some((half, path)) = self.names.take() else {
             return Ok(());
@@ -95,8 +94,8 @@ impl Write for OutputFile {
     }
 }
 
-/// What links lead to in the end, whether it is there or not. Links in a circle were refused
-/// before.
+/// Follows symbolic links to the final path, which need not exist. The caller must have ruled out
+/// link cycles.
 fn led_to(path: &Path) -> PathBuf {
     let mut path = path.to_owned();
     while let Ok(target) = fs::read_link(&path) {

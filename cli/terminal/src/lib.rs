@@ -1,5 +1,5 @@
-//! What all commands share: the flags for a node and for times, output for people and for programs,
-//! and failures with their exit codes.
+//! Code shared by all commands: connection and time flags, output for people and for programs, and
+//! failures with their exit codes.
 
 #![expect(
     clippy::missing_errors_doc,

@@ -10,15 +10,15 @@ use tabular::ParquetRows;
 
 pub use tabular::{ColumnType, RowCell, RowColumn};
 
-/// About so many bytes of cells are a row group of Parquet.
+/// The approximate size of a Parquet row group, in bytes of cells.
 const GROUP_BYTES_MAX: usize = 32 << 20;
 
-/// The form of rows.
+/// An output format for rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RowFormat {
     /// Comma-separated values.
     Csv {
-        /// Whether texts stay as they were signed.
+        /// Whether to write text exactly as signed, without escaping spreadsheet formulas.
         is_raw: bool,
     },
     /// JSON Lines.
@@ -27,7 +27,7 @@ pub enum RowFormat {
     Parquet,
 }
 
-/// Where rows go, and in which form.
+/// Writes rows to a stream or a file, in a chosen format.
 #[expect(missing_debug_implementations, reason = "it holds a writer")]
 pub struct RowWriter<'a> {
     columns: Vec<RowColumn>,
@@ -46,7 +46,7 @@ enum RowTarget<'a> {
 }
 
 impl RowFormat {
-    /// The form that the name of a file asks for; CSV if the name has no extension.
+    /// Picks the format from a file's extension; CSV if it has none.
     pub fn of(path: &Path, is_raw: bool) -> Result<Self, CommandFailure> {
         let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
         match extension.to_str() {
@@ -62,7 +62,7 @@ impl RowFormat {
 }
 
 impl<'a> RowWriter<'a> {
-    /// Rows for a stream, as CSV or else as JSON Lines.
+    /// Creates a writer to a stream. Any format other than CSV is written as JSON Lines.
     pub fn stream(
         out: &'a mut dyn Write,
         format: RowFormat,
@@ -71,7 +71,7 @@ impl<'a> RowWriter<'a> {
         Self::new(RowTarget::Stream(out), format, columns)
     }
 
-    /// Rows for a file, which appears once it is whole.
+    /// Creates a writer to a file, which appears only once it is complete.
     pub fn file(
         path: &Path,
         format: RowFormat,
@@ -124,7 +124,7 @@ impl<'a> RowWriter<'a> {
         }
     }
 
-    /// Ends the output.
+    /// Flushes the remaining rows and completes the output.
     pub fn finish(self) -> io::Result<()> {
         let target = match self.encoder {
             RowEncoder::Csv(out, _) => out.into_inner().map_err(|error| error.into_error())?,
@@ -140,7 +140,7 @@ impl<'a> RowWriter<'a> {
     }
 }
 
-/// Keeps the kind of an error of the output, so that a closed pipe is known as one.
+/// Converts a CSV error, preserving its I/O error kind so that a broken pipe is recognised.
 fn unwrapped(error: csv::Error) -> io::Error {
     if let csv::ErrorKind::Io(cause) = error.kind() {
         return io::Error::new(cause.kind(), error);

@@ -15,12 +15,12 @@ const RUN_BYTES_MAX: usize = 4 << 20;
 /// How much of each run is read at once.
 const READ_BYTES: usize = 4096;
 
-/// Takes entries in any order.
+/// Sorts byte strings, spilling sorted runs to a temporary file.
 #[derive(Debug, Default)]
 pub struct EntrySorter {
     recent: Vec<Vec<u8>>,
     recent_bytes: usize,
-    /// Sorted runs, one behind the other. Each entry has its length before it.
+    /// The temporary file of consecutive sorted runs. Each entry is prefixed with its length.
     file: Option<Arc<File>>,
     runs: Vec<Range<u64>>,
 }
@@ -96,7 +96,7 @@ impl SortedEntries {
         self.heads.peek().map(|Reverse((entry, _))| &**entry)
     }
 
-    /// Takes the least entry that is left.
+    /// Removes and returns the smallest remaining entry.
     pub fn pop(&mut self) -> io::Result<Option<Vec<u8>>> {
         let Some(Reverse((entry, run))) = self.heads.pop() else {
             return Ok(None);

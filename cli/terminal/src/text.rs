@@ -12,23 +12,23 @@ use model::Timestamp;
 /// How many hex digits of an id a person sees.
 const SHORT_ID: usize = 8;
 
-/// A time given on the command line: a stamp, or what [`moment`] takes.
+/// Parses a time on the command line: a stamp, or any form that [`moment`] accepts.
 ///
 /// # Errors
 ///
-/// What would be expected.
+/// Fails with a description of the accepted forms if the text is not a time.
 pub fn parse_moment(text: &str) -> Result<Timestamp, String> {
     moment(text).or_else(|expected| {
         time_flags::stamp_time(text).ok_or_else(|| format!("expected {expected}"))
     })
 }
 
-/// A time given by a person or in a file: RFC 3339, a day as people write it, or milliseconds since
-/// 1970.
+/// Parses a time from a user or a file: RFC 3339, a date, or milliseconds since 1970.
 ///
 /// # Errors
 ///
-/// A phrase that says what would be accepted, and in which unit the time seems to be.
+/// Fails with a description of the accepted forms if the text is invalid, ambiguous, or seems to be
+/// in another unit.
 pub fn moment(text: &str) -> Result<Timestamp, String> {
     const EXPECTED: &str =
         "a time as in 2026-07-14T23:44:10Z, a day as in 2026-07-14, or milliseconds since 1970";
@@ -49,7 +49,7 @@ pub fn moment(text: &str) -> Result<Timestamp, String> {
     }
 }
 
-/// The beginning of an id and a mark that it goes on.
+/// Shortens an id to its first digits and an ellipsis.
 pub fn short(id: &str) -> String {
     match id.get(..SHORT_ID) {
         Some(start) if id.len() > SHORT_ID => format!("{start}…"),
@@ -76,7 +76,7 @@ pub fn counted(count: u64, noun: &str) -> String {
     format!("{} {noun}{plural}", grouped(count))
 }
 
-/// A number as a claim gives it, grouped where it is a whole one of five digits or more.
+/// Adds thousands separators to a number literal, if it is an integer of five or more digits.
 pub fn number(literal: &str) -> String {
     let digits = literal.trim_start_matches('-');
     let sign = literal
@@ -104,7 +104,7 @@ pub fn percent(millionths: u64) -> String {
     format!("{}.{} %", tenths / 10, tenths % 10)
 }
 
-/// Millionths as a fraction with two decimals, or as many as it takes up to four.
+/// Formats millionths as a decimal with two to four decimal places.
 pub fn fraction(millionths: u64) -> String {
     let text = format!(
         "{}.{:04}",
@@ -118,7 +118,7 @@ pub fn fraction(millionths: u64) -> String {
         .to_owned()
 }
 
-/// A share drawn as `width` cells.
+/// Draws a share as a bar, where 100 % is `width` cells.
 pub fn bar(millionths: u64, width: u64) -> String {
     const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
     let eighths = millionths.min(1_000_000) * width * 8 / 1_000_000;
@@ -169,7 +169,7 @@ pub fn span(seconds: f64) -> String {
     }
 }
 
-/// The words of an enumeration, for messages.
+/// Lists an enum's names, comma-separated, for messages.
 pub fn words<T: Copy>(all: &[T], word: fn(T) -> &'static str) -> String {
     all.iter()
         .map(|value| word(*value))
@@ -177,8 +177,8 @@ pub fn words<T: Copy>(all: &[T], word: fn(T) -> &'static str) -> String {
         .join(", ")
 }
 
-/// A time in RFC 3339, a time without a zone, or the beginning of a day, at or after 1970. The last
-/// two are in UTC.
+/// Parses an RFC 3339 time, a time without a zone, or a date (its start). The last two are in UTC.
+/// Returns `None` for times before 1970.
 pub fn iso_moment(text: &str) -> Option<Timestamp> {
     let day = || {
         Some(

@@ -10,12 +10,12 @@ use std::convert::Infallible;
 use std::ops::RangeInclusive;
 
 const EXPECTED: &str = "a whole number with a unit (ms, s, m, h, d, w, y), such as 30s or 90d";
-/// The units that settings lack, in hours.
+/// The long duration units that the settings parser lacks, with their length in hours.
 const LONG_UNITS: [(char, u64); 3] = [('d', 24), ('w', 7 * 24), ('y', 365 * 24)];
-/// A smaller number before a dot is more likely a mistyped day than a stamp.
+/// The smallest milliseconds accepted in a stamp. A smaller number is probably a mistyped date.
 const STAMP_MS_MIN: u64 = 1_000_000_000_000;
 
-/// A duration in milliseconds.
+/// Parses a duration with a unit into milliseconds.
 pub fn duration_ms(text: &str) -> Result<u64, String> {
     let of_settings = |text: &str| read_scaled(text, MILLI_UNITS);
     let text = text.strip_prefix('+').unwrap_or(text);
@@ -27,7 +27,7 @@ pub fn duration_ms(text: &str) -> Result<u64, String> {
         .ok_or_else(|| format!("expected {EXPECTED}"))
 }
 
-/// A duration in milliseconds, for a flag that also takes a bare number of them.
+/// Parses a duration into milliseconds. A bare number is taken as milliseconds.
 pub fn milliseconds(text: &str) -> Result<u64, String> {
     text.parse().or_else(|_no_number| duration_ms(text))
 }
@@ -56,26 +56,26 @@ pub fn seconds(
     }
 }
 
-/// The millisecond of a stamp.
+/// Parses a stamp and returns its time, dropping the counter.
 pub(crate) fn stamp_time(text: &str) -> Option<Timestamp> {
     let ms = text.parse::<Stamp>().ok()?.ms();
     Timestamp::meant_by(ms).ok().filter(|_| ms >= STAMP_MS_MIN)
 }
 
-/// A time for a parameter that takes no bare milliseconds, such as `as_of`. All other text goes to
-/// the node as it was typed, and the node reports any mistake.
+/// Converts bare milliseconds to a stamp, for parameters such as `as_of`. Other text is passed on
+/// unchanged, for the node to validate.
 pub fn for_stamp_parameter(text: &str) -> Result<String, Infallible> {
     let time = text.parse::<u64>().ok().and_then(|_| moment(text).ok());
     let stamp = time.map(|time| Stamp::end_of_ms(time.ms()).to_string());
     Ok(stamp.unwrap_or_else(|| text.to_owned()))
 }
 
-/// A time for a parameter that takes no stamp, such as `valid_at`.
+/// Converts a stamp to milliseconds, for parameters such as `valid_at`. Other text is unchanged.
 pub fn for_time_parameter(text: &str) -> Result<String, Infallible> {
     Ok(stamp_time(text).map_or_else(|| text.to_owned(), |time| time.ms().to_string()))
 }
 
-/// A half-life as nodes take it: a duration in seconds, or a word.
+/// Converts a half-life to seconds for the node. Other text, such as `class`, is unchanged.
 pub fn for_half_life(text: &str) -> Result<String, Infallible> {
     let ms = duration_ms(text).ok().filter(|ms| ms.is_multiple_of(1000));
     Ok(ms.map_or_else(|| text.to_owned(), |ms| format!("{}s", ms / 1000)))

@@ -15,7 +15,7 @@ const CLEAR_LINE: &str = "\u{1b}[K";
 const HOME: &str = "\u{1b}[H";
 const CLEAR_ALL: &str = "\u{1b}[2J";
 
-/// Whether to look again.
+/// The `--watch` option, which repeats a command.
 #[derive(Clone, Copy, Debug, Default, clap::Args)]
 pub struct WatchOptions {
     /// Refreshes at this interval, 2s if none is given, until Ctrl-C
@@ -25,13 +25,13 @@ pub struct WatchOptions {
 }
 
 impl WatchOptions {
-    /// Draws once, or until Ctrl-C: for a person each time over what was drawn before, for a pipe
-    /// one after the other.
+    /// Draws once or, with `--watch`, until Ctrl-C. Frames overwrite each other in a terminal, and
+    /// are appended in a pipe.
     ///
     /// # Errors
     ///
-    /// What `draw` returns if it is drawn once; while watching, [`CommandFailure::Output`] and
-    /// [`CommandFailure::Usage`] only.
+    /// Without `--watch`, returns any error of `draw`. While watching, returns only
+    /// [`CommandFailure::Output`], [`CommandFailure::Usage`] and `Restart`.
     pub fn run(
         self,
         console: &mut CommandConsole<'_>,

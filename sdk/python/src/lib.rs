@@ -1,4 +1,5 @@
-//! The bindings to `model` for the Python package `stemedb`: signing and the one acceptance rule.
+//! The bindings to `model` for the Python package `stemedb`: signing, and the same verification
+//! that nodes use.
 //!
 //! Records come and go as JSON, like over HTTP, and are read by the same strict reader as on a
 //! node.
@@ -15,14 +16,14 @@ use model::{
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 
-/// Its functions, as `_model.pyi` describes them.
+/// The native functions of the Python package, as `_model.pyi` describes them.
 #[pymodule]
 mod _model {
     #[pymodule_export]
     use super::{accept, check_act, draft_unread, holds, public_key, sign, validity};
 }
 
-/// A refusal, with its code, field and what is expected there.
+/// Converts a refusal to a Python `ValueError` with the arguments `(code, field, expected)`.
 fn refused(refusal: &InputRefusal) -> PyErr {
     let InputRefusal {
         code,
@@ -41,7 +42,8 @@ fn public_key(seed: [u8; 32]) -> String {
     AgentId(key(seed).verifying_key().to_bytes()).to_string()
 }
 
-/// Signs a record with the keys of all its authors, in place of the signatures that it has.
+/// Signs a record with the keys of all its authors, replacing its signatures. Returns its id and
+/// JSON.
 #[pyfunction]
 fn sign(py: Python<'_>, envelope: &str, seeds: Vec<[u8; 32]>) -> PyResult<(String, String)> {
     let signed = py.detach(|| {
@@ -53,7 +55,7 @@ fn sign(py: Python<'_>, envelope: &str, seeds: Vec<[u8; 32]>) -> PyResult<(Strin
     Ok((record.id().to_string(), printed(record.envelope())))
 }
 
-/// The id of a record, if it is one; of this kind, if the caller expects one.
+/// Verifies a record and returns its id. If `kind` is given, the record must be of that kind.
 #[pyfunction]
 #[pyo3(signature = (envelope, kind = None))]
 fn accept(py: Python<'_>, envelope: &str, kind: Option<&str>) -> PyResult<String> {
@@ -67,7 +69,7 @@ fn accept(py: Python<'_>, envelope: &str, kind: Option<&str>) -> PyResult<String
     Ok(record.id().to_string())
 }
 
-/// The true bounds of a claim, which it may have signed as day codes.
+/// Returns a claim's validity bounds in milliseconds, decoding any day codes.
 #[pyfunction]
 fn validity(envelope: &str) -> PyResult<[Option<i64>; 2]> {
     let envelope = parse_envelope(envelope.as_bytes(), None).map_err(|it| refused(&it))?;
@@ -79,7 +81,7 @@ fn validity(envelope: &str) -> PyResult<[Option<i64>; 2]> {
     Ok([validity.from(), validity.to()].map(|end| end.map(model::ValidTime::ms)))
 }
 
-/// Refuses the drafts of a node unless they say what an act asks.
+/// Raises an error unless the records that a node drafted match the requested act.
 #[pyfunction]
 fn check_act(py: Python<'_>, request: &str, reply: &str) -> PyResult<()> {
     let checked = py.detach(|| {
@@ -90,7 +92,7 @@ fn check_act(py: Python<'_>, request: &str, reply: &str) -> PyResult<()> {
     checked.map_err(|refusal| refused(&refusal))
 }
 
-/// The drafts of the act `say` without a node, in the first format, which every cluster takes.
+/// Drafts the act `say` offline, in format version 1, which every cluster accepts.
 #[pyfunction]
 fn draft_unread(request: &str) -> PyResult<String> {
     let drafted = ActRequest::parse(request.as_bytes()).and_then(|order| {
@@ -107,7 +109,7 @@ fn of_body(error: &dyn std::error::Error) -> InputRefusal {
     InputRefusal::new(RefusalCode::WrongType, "body", error.to_string())
 }
 
-/// Whether a node signed that it has a record on its disk.
+/// Verifies a node's signed proof that it has a record on its disk.
 #[pyfunction]
 fn holds(record: &str, node: &str, received_at: &str, epoch: u64, signature: &str) -> bool {
     let proof = || {

@@ -16,7 +16,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let now_ms = UNIX_EPOCH.elapsed()?.as_millis().try_into()?;
     let now = Timestamp::from_ms(now_ms).ok_or("the clock is wrong")?;
     for (source, city) in [(1, "Sucre"), (2, "Sucre"), (3, "La Paz")] {
-        // A real author draws 32 random bytes once, and keeps them secret.
+        // A real author generates 32 random bytes once, and keeps them secret.
         let key = SigningKey::from_bytes(&[source; 32]);
         let value = Object::Text(Text::new(city)?);
         let claim = claim(&key, "example://bolivia", "capital", value, now)?;

@@ -1,4 +1,4 @@
-//! The secret with which a client proves its rights.
+//! The secret with which a client authenticates.
 
 use crate::ClientError;
 use api_types::access::AccessToken;
@@ -9,12 +9,12 @@ use std::str::FromStr;
 #[derive(Clone)]
 pub struct AccessKey {
     token: String,
-    /// True if only the node on this machine takes it, so that it is sent to no other.
+    /// True for a machine token, which is valid only on the local node and never sent to others.
     pub(crate) is_local: bool,
 }
 
 impl AccessKey {
-    /// The key that the node with this secret takes on its own machine.
+    /// Creates a machine token from a node's secret, for operators on that node's machine.
     pub fn of_machine(secret: [u8; 32]) -> Self {
         Self {
             token: AccessToken::Machine(secret).print(),

@@ -9,16 +9,16 @@ use model::acts::DraftedClaim;
 use serde::Serialize;
 use serde_json::json;
 
-/// What an act has done.
+/// The result of a completed act.
 #[derive(Debug, Default, Serialize)]
 pub struct ActReceipt {
     /// The new claims.
     pub stated: Vec<AffectedClaim>,
     /// The claims that were retracted, whether they counted or not.
     pub retracted: Vec<AffectedClaim>,
-    /// The period of the act; none for all time.
+    /// The period of the act; `None` if it is unbounded.
     pub period: Option<ShownPeriod>,
-    /// What became of the agent's earlier claims.
+    /// The act's effect on the agent's earlier claims.
     pub effect: ShownActEffect,
 }
 
@@ -27,18 +27,19 @@ impl NodeClient {
     ///
     /// # Errors
     ///
-    /// [`ClientError`], such as [`ClientError::AmbiguousPeriod`]. If it broke off, some records may
-    /// be stored, and repeating the act completes it.
+    /// Returns a [`ClientError`], such as [`ClientError::AmbiguousPeriod`], if the act is rejected
+    /// or a request fails. An interrupted act may have stored some records; repeat it to complete
+    /// it.
     pub fn act(&self, request: &ActRequest, key: &SigningKey) -> Result<ActReceipt, ClientError> {
         self.act_with(request, key, |_, _| ())
     }
 
-    /// [`NodeClient::act`], which hands the checked claims to `amend` before it signs them: to give
-    /// them a source or a vector.
+    /// Like [`NodeClient::act`], but calls `amend` on the verified claims before signing them, for
+    /// example to add a source or a vector.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeClient::act`].
+    /// Fails like [`NodeClient::act`] if the act is rejected or a request fails.
     pub fn act_with(
         &self,
         request: &ActRequest,

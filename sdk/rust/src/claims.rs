@@ -17,7 +17,7 @@ use serde_json::Value;
 
 /// The route that takes records of any kind, one in each line.
 const RECORDS: &str = "/v1/records";
-/// The most records of one request.
+/// Maximum number of records per request.
 const BATCH_RECORDS_MAX: usize = 512;
 
 /// An unsigned claim by the holder of `key`, with the defaults of `stemedb assert`: the tier
@@ -25,7 +25,7 @@ const BATCH_RECORDS_MAX: usize = 512;
 ///
 /// # Errors
 ///
-/// [`InputRefusal`] if the subject or the predicate breaks a rule.
+/// Returns an [`InputRefusal`] if the subject or the predicate is invalid.
 pub fn claim(
     key: &SigningKey,
     subject: &str,
@@ -56,7 +56,7 @@ pub fn claim(
 ///
 /// # Errors
 ///
-/// [`InputRefusal`] if the body breaks a rule as a whole, or has another author.
+/// Returns an [`InputRefusal`] if the body is invalid, or names another author.
 pub fn sign(body: impl Into<RecordBody>, key: &SigningKey) -> Result<Record, InputRefusal> {
     acceptance::sign(body.into(), std::slice::from_ref(key))
 }
@@ -66,7 +66,7 @@ impl NodeClient {
     ///
     /// # Errors
     ///
-    /// [`ClientError`] if the node refuses or does not answer.
+    /// Returns a [`ClientError`] if the node rejects the request or does not respond.
     pub fn format_version(&self) -> Result<u16, ClientError> {
         let health = self.get("/v1/health", &[])?.taken()?;
         let active: Option<u16> =
@@ -78,7 +78,8 @@ impl NodeClient {
     ///
     /// # Errors
     ///
-    /// [`ClientError`] if the node refuses or does not answer. Sending it again is always safe.
+    /// Returns a [`ClientError`] if the node rejects the record or does not respond. Retrying is
+    /// always safe.
     pub fn submit(&self, record: &Record) -> Result<Receipt, ClientError> {
         let body = envelope_json(record.envelope());
         let path = record.envelope().body().kind().map(submit_path);
@@ -90,13 +91,14 @@ impl NodeClient {
         understood(reply.taken()?)
     }
 
-    /// For kinds without a route of their own. A refusal comes in the line, under the status 200.
+    /// Submits one record through the batch route, for kinds without their own route. That route
+    /// reports a rejection in the response body, with status 200.
     fn submit_line(&self, line: &[u8]) -> Result<Receipt, ClientError> {
         let reply = in_turn(|| self.post(RECORDS, &[], "application/x-ndjson", line))?;
         line_receipt(reply.taken()?)
     }
 
-    /// Stores records batch by batch, in their order, and fails unless the node takes all.
+    /// Stores records in order, in batches. Fails unless the node accepts all of them.
     pub(crate) fn submit_all(&self, records: &[Record]) -> Result<(), ClientError> {
         for batch in records.chunks(BATCH_RECORDS_MAX) {
             let lines: Vec<_> = batch
@@ -115,11 +117,11 @@ impl NodeClient {
         Ok(())
     }
 
-    /// The answers to a question under all its names: one for each period, in their order.
+    /// Returns a question's answer for each period, in time order, following aliases.
     ///
     /// # Errors
     ///
-    /// [`ClientError`] if the node refuses or does not answer.
+    /// Returns a [`ClientError`] if the node rejects the request or does not respond.
     pub fn periods(&self, subject: &str, predicate: &str) -> Result<Vec<Answer>, ClientError> {
         let mut answers = Vec::new();
         let mut cursor = None::<String>;
@@ -137,12 +139,12 @@ impl NodeClient {
         }
     }
 
-    /// One page of `GET /v1/query`, with all claims of each answer. `meta.cursor` leads to the
-    /// next.
+    /// Fetches one page of `GET /v1/query`, with all claims of each answer. Pass `meta.cursor` to
+    /// get the next page.
     ///
     /// # Errors
     ///
-    /// [`ClientError`] if the node refuses or does not answer.
+    /// Returns a [`ClientError`] if the node rejects the request or does not respond.
     pub fn query(&self, parameters: &[(&str, &str)]) -> Result<QueryAnswer, ClientError> {
         let owned = parameters.iter().map(|&(name, value)| (name, value.into()));
         whole_query(self, &owned.collect::<Vec<_>>())

@@ -1,6 +1,6 @@
 //! Requests to one node.
 //!
-//! A request is repeated only where its method says so: the caller knows what is safe to repeat.
+//! A request is retried only if its method says so, since the caller knows what is safe to retry.
 
 use crate::retry::{self, Attempt, RetryPolicy};
 use crate::transport::{HttpTransport, unreached};
@@ -14,36 +14,36 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How a request waits for its turn, when its key is over a limit.
+/// The retry policy for rate-limited requests.
 const TURNS: RetryPolicy = RetryPolicy {
     attempts_max: 11,
     wait_min: Duration::ZERO,
     wait_max: Duration::from_secs(30),
 };
-/// How long a node may take to begin its answer.
+/// Timeout for a node to start its response.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(60);
-/// The slowest link that is waited for: a request gets more time for its body.
+/// The slowest supported upload rate. A request's timeout grows with its body at this rate.
 const UPLOAD_BYTES_PER_SECOND_MIN: u64 = 16 * 1024;
 
-/// A client of one listener of a node, or of a balancer in front of several.
+/// An HTTP client for a node's client or admin listener, or for a load balancer.
 #[derive(Clone, Debug)]
 pub struct NodeClient {
     transport: HttpTransport,
     base: String,
     key: Option<AccessKey>,
-    /// How long a request may take, with its whole answer.
+    /// Timeout for a whole request, including its response body.
     deadline: Option<Duration>,
     on_mark: fn(AnswerMark),
     session: WriteSession,
     transient: Option<Arc<dyn TransientNode>>,
 }
 
-/// A node that has its address only while it runs, such as that of a folder.
+/// A node whose address is valid only while it runs, such as one started for a local folder.
 pub trait TransientNode: std::fmt::Debug + Send + Sync {
-    /// What names it from one run to the next.
+    /// A name for the node that is stable across restarts.
     fn name(&self) -> &str;
 
-    /// Whether the address is still its own.
+    /// Whether the node is still running, and so still owns its address.
     fn is_running(&self) -> bool;
 }
 
@@ -52,17 +52,17 @@ impl NodeClient {
     ///
     /// # Errors
     ///
-    /// [`ClientError`] if the URL is of another kind.
+    /// Returns a [`ClientError`] if the URL is not HTTP or HTTPS, or the client cannot be set up.
     pub fn new(url: &str) -> Result<Self, ClientError> {
         Self::trusting(url, None)
     }
 
-    /// A client of the node at `url`, which may begin with https://: then its certificate is one of
-    /// the `authorities` in a file, or of those that the system trusts.
+    /// Creates a client for `url`. For HTTPS, it trusts the CA certificates in the file
+    /// `authorities`, or the system's if that is `None`.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeClient::new`], and if a certificate cannot be read.
+    /// Fails like [`NodeClient::new`], or if the CA certificates cannot be read.
     pub fn trusting(url: &str, authorities: Option<&Path>) -> Result<Self, ClientError> {
         let base = url.trim_end_matches('/').to_owned();
         let tls = match base.split_once("://") {
@@ -81,11 +81,12 @@ impl NodeClient {
         })
     }
 
-    /// A client that gives up on an answer that is not whole after `deadline`.
+    /// Creates a client whose requests time out unless the whole response arrives within
+    /// `deadline`.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeClient::new`].
+    /// Fails like [`NodeClient::new`] if the URL is not HTTP or HTTPS.
     pub fn with_deadline(url: &str, deadline: Duration) -> Result<Self, ClientError> {
         Ok(Self {
             deadline: Some(deadline),
@@ -93,20 +94,19 @@ impl NodeClient {
         })
     }
 
-    /// The same client, which sends a key.
+    /// Sets the access key to send with each request; `None` sends no key.
     #[must_use]
     pub fn with_key(self, key: Option<AccessKey>) -> Self {
         Self { key, ..self }
     }
 
-    /// The same client, which reads the writes of all clients in `session`.
+    /// Joins `session`, so that this client reads the writes of all clients that share it.
     #[must_use]
     pub fn in_session(self, session: WriteSession) -> Self {
         Self { session, ..self }
     }
 
-    /// The same client, which sends nothing once `node` has ended: another process may have its
-    /// port by then.
+    /// Makes requests fail once `node` has stopped, since another process may then have its port.
     #[must_use]
     pub fn bound_to(self, node: Arc<dyn TransientNode>) -> Self {
         Self {
@@ -115,19 +115,18 @@ impl NodeClient {
         }
     }
 
-    /// The writes that its reads show, whichever node answers.
+    /// The client's session: the writes that its reads reflect, whichever node responds.
     pub fn session(&self) -> &WriteSession {
         &self.session
     }
 
-    /// The same client, which calls `on_mark` for each warning on an answer.
+    /// Sets a callback for responses that are marked as stale or incomplete.
     #[must_use]
     pub fn on_mark(self, on_mark: fn(AnswerMark)) -> Self {
         Self { on_mark, ..self }
     }
 
-    /// A client of another node of the same cluster, at `address`: with TLS if this one has it, and
-    /// trusting the same authorities.
+    /// Creates a client for another node of the cluster at `address`, with the same TLS settings.
     pub fn of_neighbour(&self, address: &str, deadline: Option<Duration>) -> Self {
         let scheme = self
             .base
@@ -143,12 +142,12 @@ impl NodeClient {
         }
     }
 
-    /// What its requests send as `Authorization`, if it has a key.
+    /// The value of the `Authorization` header, if the client has a key.
     pub fn authorization(&self) -> Option<String> {
         self.key.as_ref().map(AccessKey::header)
     }
 
-    /// What to show and to remember: the address, or the name of a [`TransientNode`].
+    /// The node's identity for display and storage: its URL, or the name of a [`TransientNode`].
     pub fn url(&self) -> &str {
         self.transient
             .as_deref()
@@ -160,8 +159,8 @@ impl NodeClient {
         &self.base
     }
 
-    /// The nodes of the cluster, where clients reach them, as this one tells on its admin listener;
-    /// none if it does not.
+    /// Asks this admin listener for the cluster's members, and returns a client for each one's
+    /// client address. Empty if the request fails.
     pub fn members(&self) -> Vec<Self> {
         let cluster = self
             .get("/v1/admin/cluster", &[])
@@ -179,21 +178,21 @@ impl NodeClient {
             .collect()
     }
 
-    /// Asks for `path` with these parameters.
+    /// Sends a GET request for `path` with these query parameters.
     ///
     /// # Errors
     ///
-    /// [`ClientError`] if no answer came.
+    /// Returns a [`ClientError`] if no response arrives. An error status is not an error here.
     pub fn get(&self, path: &str, parameters: &[(&str, String)]) -> Result<NodeReply, ClientError> {
         let request = self.request(Method::GET, path, parameters);
         self.read(self.send(request, ANSWER_WAIT_MAX)?)
     }
 
-    /// [`NodeClient::get`] for one request of many: over a limit of its key, it waits its turn.
+    /// Like [`NodeClient::get`], but waits and retries if the key is rate-limited.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeClient::get`].
+    /// Fails like [`NodeClient::get`] if no response arrives.
     pub fn get_in_turn(
         &self,
         path: &str,
@@ -202,11 +201,11 @@ impl NodeClient {
         in_turn(|| self.get(path, parameters))
     }
 
-    /// [`NodeClient::get_in_turn`], with the names of authors.
+    /// Like [`NodeClient::get_in_turn`], but also requests the names of authors.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeClient::get`].
+    /// Fails like [`NodeClient::get`] if no response arrives.
     pub fn get_with_names(
         &self,
         path: &str,
@@ -216,12 +215,12 @@ impl NodeClient {
         self.get_in_turn(path, &[parameters, named.as_slice()].concat())
     }
 
-    /// Asks for `path` and hands the body over as it comes.
+    /// Sends a GET request and streams the response body.
     ///
     /// # Errors
     ///
-    /// [`ClientError`] if no answer came, and what [`NodeReply::taken`] makes of a
-    /// refusal.
+    /// Returns a [`ClientError`] if no response arrives or, like [`NodeReply::taken`], if the
+    /// status is not 2xx.
     pub fn stream(
         &self,
         path: &str,
@@ -230,12 +229,12 @@ impl NodeClient {
         self.listen(path, parameters, Duration::MAX)
     }
 
-    /// [`NodeClient::stream`] of a body that never ends by itself: broken off once nothing has come
-    /// for `silence`.
+    /// Like [`NodeClient::stream`], for an endless body: reads fail once no data has arrived for
+    /// `silence`.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeClient::stream`].
+    /// Fails like [`NodeClient::stream`] if no response arrives or the status is not 2xx.
     pub fn listen(
         &self,
         path: &str,
@@ -254,7 +253,7 @@ impl NodeClient {
     ///
     /// # Errors
     ///
-    /// [`ClientError`] if no answer came; what was posted may have been taken.
+    /// Returns a [`ClientError`] if no response arrives. The request may still have taken effect.
     pub fn post(
         &self,
         path: &str,
@@ -270,11 +269,11 @@ impl NodeClient {
         Ok(reply)
     }
 
-    /// Posts a JSON order whose answer may take any time.
+    /// Posts a JSON request and waits for the response without the usual timeout.
     ///
     /// # Errors
     ///
-    /// Those of [`NodeClient::post`].
+    /// Fails like [`NodeClient::post`] if no response arrives.
     pub fn post_and_wait(&self, path: &str, order: &[u8]) -> Result<NodeReply, ClientError> {
         let request = self.request(Method::POST, path, &[]);
         let request = request.header(CONTENT_TYPE, "application/json");
@@ -312,7 +311,7 @@ impl NodeClient {
         {
             return Err(ClientError::NoAnswer {
                 url: self.url().to_owned(),
-                source: "its node has ended".into(),
+                source: "the node has stopped".into(),
             });
         }
         let response = self.transport.send(request, wait_max);
@@ -340,11 +339,12 @@ impl NodeClient {
     }
 }
 
-/// Sends a request that is safe to repeat. Over a limit of its key, it waits for its turn.
+/// Sends a request, and retries it after `Retry-After` while it is rate-limited. The request must
+/// be safe to repeat.
 ///
 /// # Errors
 ///
-/// That of the last attempt.
+/// Returns the error of the last attempt, if it got no response.
 pub fn in_turn(
     send: impl Fn() -> Result<NodeReply, ClientError>,
 ) -> Result<NodeReply, ClientError> {

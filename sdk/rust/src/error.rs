@@ -1,16 +1,16 @@
-//! Why a request has no usable answer.
+//! The client's error types.
 
 use api_types::answer::ShownPeriod;
 use model::InputRefusal;
 use std::path::PathBuf;
 
-/// An error of a library, whose type is no part of this crate's interface.
+/// A dependency's error, boxed to keep its type out of this crate's public interface.
 pub(crate) type Cause = Box<dyn std::error::Error + Send + Sync>;
 
-/// Why a request has no usable answer.
+/// An error in setting up a client, sending a request or reading its response.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
-    /// The URL is not one of HTTP.
+    /// The URL's scheme is neither HTTP nor HTTPS.
     #[error("the URL of a node begins with http:// or https://, not {url:?}")]
     UnknownScheme {
         /// The URL of the node.
@@ -22,8 +22,8 @@ pub enum ClientError {
         /// The URL of the node.
         url: String,
     },
-    /// The path is not one, or the parameters are too long for a URL. Nothing was sent.
-    #[error("the path and the parameters of the request make no URL")]
+    /// The path is invalid, or the parameters are too long for a URL. Nothing was sent.
+    #[error("the request's path and parameters do not form a valid URL")]
     MalformedRequest(#[source] Cause),
     /// The text is not an access key.
     #[error("an access key begins with sdb_")]
@@ -36,10 +36,10 @@ pub enum ClientError {
         /// The cause.
         source: Cause,
     },
-    /// The system trusts no certificate authority. Name a file of them.
+    /// The system has no trusted CA certificates. Pass a CA file instead.
     #[error("the system has no certificate authorities for https://")]
     NoSystemAuthorities(#[source] Cause),
-    /// The system gives no thread, or TLS cannot be set up.
+    /// The client's thread cannot be started, or TLS cannot be set up.
     #[error("cannot set up a client")]
     Setup(#[source] Cause),
     /// The host name does not resolve. Nothing was sent.
@@ -61,12 +61,12 @@ pub enum ClientError {
     Untrusted {
         /// The URL of the node.
         url: String,
-        /// What is wrong with the certificate.
+        /// The reason why the certificate was rejected.
         fault: CertificateFault,
         /// The cause.
         source: Cause,
     },
-    /// No whole answer came. A write may have been taken, and a record is safe to send again.
+    /// No complete response arrived. A write may have been stored; resending a record is safe.
     #[error("no answer from {url}")]
     NoAnswer {
         /// The URL of the node.
@@ -74,7 +74,7 @@ pub enum ClientError {
         /// The cause.
         source: Cause,
     },
-    /// The node answered with an error: see [`ClientError::is_refusal`].
+    /// The node responded with an error: see [`ClientError::is_refusal`].
     #[error("{description}")]
     Problem {
         /// The HTTP status.
@@ -84,30 +84,30 @@ pub enum ClientError {
         /// The problem in one line.
         description: String,
     },
-    /// An act could mean several periods. Ask again with one of them, or with `all`.
+    /// An act could apply to several periods. Retry with one of them, or with `all`.
     #[error("{description}")]
     AmbiguousPeriod {
-        /// The choices.
+        /// The periods that the act could apply to.
         periods: Vec<ShownPeriod>,
         /// The problem in one line.
         description: String,
     },
-    /// An act, or one of its records, breaks a rule.
+    /// An act, or one of its records, is invalid.
     #[error("{}: expected {} ({})", .0.field, .0.expected, .0.code)]
     InvalidAct(InputRefusal),
-    /// The node's drafts do not say what the act asks. They were not signed.
-    #[error("the node drafted other records than were asked for, and they are not signed")]
+    /// The records that the node drafted do not match the act. They were not signed.
+    #[error("the records that the node drafted do not match the request, and were not signed")]
     WrongDrafts(#[source] InputRefusal),
-    /// The node drafts the same retractions again.
+    /// The act makes no progress: the node keeps drafting the same retractions.
     #[error("the retractions are stored, but have no effect: is the agent blocked?")]
     ActStalled,
-    /// The answer or the feed, as named, is not JSON.
+    /// A response or a feed line is not JSON. The field says which of the two.
     #[error("the {0} is not JSON: is this a StemeDB node?")]
     NotJson(&'static str),
-    /// The answer lacks a field that this release needs.
+    /// The response lacks a field that this release needs.
     #[error("the node's answer is not understood")]
     NotUnderstood(#[source] serde_json::Error),
-    /// A feed broke off. Go on from its cursor.
+    /// A feed's connection was interrupted. Resume from its cursor.
     #[error("the feed of {url} broke off")]
     FeedBroken {
         /// The URL of the node.
@@ -115,21 +115,21 @@ pub enum ClientError {
         /// The cause.
         source: Cause,
     },
-    /// The node ended a feed that was to go on. Go on from its cursor.
+    /// The node closed a feed that should have continued. Resume from its cursor.
     #[error("the node ended the feed")]
     FeedEnded,
 }
 
-/// What is wrong with the certificate of a server.
+/// The reason why a server's certificate was rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CertificateFault {
-    /// It is for another name.
+    /// The certificate is for another host name.
     OtherName,
-    /// It has expired.
+    /// The certificate has expired.
     Expired,
-    /// It is the certificate of an authority.
+    /// The server presented a CA certificate as its own.
     OfAnAuthority,
-    /// No trusted authority vouches for it.
+    /// The certificate cannot be verified against a trusted CA.
     Unverified,
 }
 
@@ -147,7 +147,7 @@ impl ClientError {
     }
 }
 
-/// True if a request that got this status may get another one later.
+/// True if a request that got this status may succeed on a retry.
 pub(crate) fn is_transient(status: u16) -> bool {
     matches!(status, 408 | 429 | 500..=599)
 }

@@ -1,6 +1,6 @@
-//! A feed that outlives its node: it goes on at another one, from the last cursor.
+//! A feed with failover: if its node fails, it resumes on another one from the last cursor.
 //!
-//! A record that arrives twice is handed over once, as long as the stream remembers its id.
+//! Duplicate records are dropped, as long as the stream remembers their ids.
 
 use super::NodeClient;
 use super::retry::{self, Attempt, RetryPolicy};
@@ -10,40 +10,40 @@ use std::collections::{BTreeSet, VecDeque};
 use std::io::{BufRead, BufReader};
 use std::time::Duration;
 
-/// How many records it remembers, so as to hand over each once.
+/// How many recent record ids are kept for deduplication.
 const REMEMBERED_MAX: usize = 65_536;
-/// How long a node may say nothing: three times as long as it does.
+/// The read timeout: three times the interval of a node's keep-alive lines.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
-/// A feed that follows has no limit on its attempts.
+/// The reconnection policy. With `follow`, the number of attempts is unlimited.
 const RETRIES: RetryPolicy = RetryPolicy {
     attempts_max: 8,
     wait_min: Duration::from_millis(200),
     wait_max: Duration::from_secs(5),
 };
 
-/// What comes of a feed.
+/// An event from a feed.
 #[derive(Debug)]
 pub enum FeedEvent<'a> {
-    /// A line, as it came and read.
+    /// A line of the feed, both raw and parsed.
     Line(&'a str, &'a Value),
-    /// Nothing came for ten seconds.
+    /// A keep-alive: the node had nothing to send for ten seconds.
     Silence,
 }
 
-/// A feed, and how far it was read.
+/// A resumable reader of a node's feed.
 #[derive(Debug)]
 pub struct FeedStream<'a> {
     client: &'a NodeClient,
-    /// It is asked for the other nodes, if it answers.
+    /// A client of the admin listener, used to discover other nodes for failover.
     admin: &'a NodeClient,
     path: &'static str,
-    /// Whether the last batch of a table left its copy behind.
+    /// For a table's changes, whether the reader has yet to catch up.
     is_behind: bool,
-    /// Which records come.
+    /// The query parameters that select the records.
     filters: Vec<(&'static str, String)>,
-    /// Whether it goes on with what comes.
+    /// Whether to keep waiting for new records after catching up.
     pub follow: bool,
-    /// Where it goes on.
+    /// The position from which the feed resumes.
     pub cursor: String,
     lines: u64,
     ids: BTreeSet<String>,
@@ -52,14 +52,14 @@ pub struct FeedStream<'a> {
 
 /// How one connection ended.
 enum FeedEnding {
-    /// Everything there was came.
+    /// The node ended the response normally.
     Whole,
-    /// It broke off.
+    /// The connection failed or was interrupted.
     Broken(ClientError),
 }
 
 impl<'a> FeedStream<'a> {
-    /// A feed from a cursor on. Nothing is sent yet.
+    /// Creates a feed that starts at `cursor`. Nothing is sent yet.
     pub fn new(
         client: &'a NodeClient,
         admin: &'a NodeClient,
@@ -92,12 +92,12 @@ impl<'a> FeedStream<'a> {
         }
     }
 
-    /// Hands over what comes until there is no more, or for ever.
+    /// Calls `take` for each event until the feed has caught up or, with `follow`, indefinitely.
     ///
     /// # Errors
     ///
-    /// What `take` fails with; [`ClientError::Problem`] if a node refuses the question;
-    /// [`ClientError`] if none answers, unless it follows.
+    /// Returns any error of `take`, or [`ClientError::Problem`] if a node rejects the request.
+    /// Without `follow`, also returns a [`ClientError`] if no node responds.
     pub fn read<E: From<ClientError>>(
         &mut self,
         mut take: impl FnMut(FeedEvent<'_>) -> Result<(), E>,
@@ -131,7 +131,7 @@ impl<'a> FeedStream<'a> {
         })
     }
 
-    /// Hands over what one node says, until it says no more.
+    /// Reads the feed from one node until the connection ends, calling `take` for each event.
     fn listen<E: From<ClientError>>(
         &mut self,
         node: &NodeClient,
@@ -144,7 +144,7 @@ impl<'a> FeedStream<'a> {
         };
         for line in lines.lines() {
             match line {
-                // A node says so for each ten seconds in which nothing came.
+                // A node sends an empty line after every ten idle seconds.
                 Ok(line) if line.is_empty() => take(FeedEvent::Silence)?,
                 Ok(line) => self.line(&line, take)?,
                 Err(error) => {
@@ -169,11 +169,11 @@ impl<'a> FeedStream<'a> {
             .collect()
     }
 
-    /// Hands over a line, unless it is of a record that came before.
+    /// Parses a line, advances the cursor and calls `take`, unless the record is a duplicate.
     ///
     /// # Errors
     ///
-    /// What `take` fails with, or [`ClientError::NotJson`].
+    /// Returns any error of `take`, or [`ClientError::NotJson`] if the line is malformed.
     pub fn line<E: From<ClientError>>(
         &mut self,
         line: &str,
@@ -192,7 +192,7 @@ impl<'a> FeedStream<'a> {
         take(FeedEvent::Line(line, &value))
     }
 
-    /// Whether a record did not come yet.
+    /// Remembers a record id, and returns true if it is new.
     fn remember(&mut self, id: &str) -> bool {
         let is_new = self.ids.insert(id.to_owned());
         if is_new {

@@ -1,4 +1,4 @@
-//! The answer of a node, before it is read as a type.
+//! A node's raw HTTP response.
 
 use crate::ClientError;
 use crate::error::is_transient;
@@ -6,56 +6,59 @@ use serde::Deserialize;
 use serde_json::Value;
 use std::time::Duration;
 
-/// What follows the refusal of a route or a parameter that the node does not know.
-const OLDER_NODE: &str = ". The node may be of an earlier release than this client: upgrade it, \
-                          or use the client of its release";
+/// Advice appended to the error for a route or a parameter that the node does not know.
+const OLDER_NODE: &str = ". The node may run an earlier release than this client: upgrade it, or \
+                          use a client of the same release";
 
-/// A warning that a node attaches to an answer.
+/// A warning that a node attaches to a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnswerMark {
-    /// The answer may lack lost records, or writes of this client that are out of reach.
+    /// The response may be missing lost records, or this client's writes on unreachable nodes.
     MayBeIncomplete,
     /// The node's zone is cut off from the others.
     Stale,
 }
 
-/// An answer, whatever its status.
+/// An HTTP response with any status.
 #[derive(Debug)]
 pub struct NodeReply {
     /// The HTTP status.
     pub status: u16,
-    /// After how long the node wants to be asked again.
+    /// The `Retry-After` header: how long to wait before retrying.
     pub retry_after: Option<Duration>,
     /// The body.
     pub body: Vec<u8>,
 }
 
 impl NodeReply {
-    /// Whether the node refuses this field or parameter, which it may not know yet.
+    /// Whether the response is an error about this field or parameter, which an older node may not
+    /// know.
     pub fn refuses(&self, field: &str) -> bool {
         let names_it = |problem: Value| problem.get("field").is_some_and(|named| named == field);
         !self.is_success() && serde_json::from_slice(&self.body).is_ok_and(names_it)
     }
 
-    /// The JSON of an answer that is no refusal.
+    /// Parses a successful response as JSON.
     ///
     /// # Errors
     ///
-    /// [`ClientError::Problem`] unless the status is 2xx, or [`ClientError::NotJson`].
+    /// Returns [`ClientError::Problem`] unless the status is 2xx, or [`ClientError::NotJson`] if
+    /// the body is malformed.
     pub fn taken(&self) -> Result<Value, ClientError> {
         serde_json::from_slice(self.accepted()?).or(Err(ClientError::NotJson("answer")))
     }
 
-    /// The answer, read straight into its type.
+    /// Deserialises a successful response directly into `T`.
     ///
     /// # Errors
     ///
-    /// [`ClientError::Problem`] unless the status is 2xx, or [`ClientError::NotUnderstood`].
+    /// Returns [`ClientError::Problem`] unless the status is 2xx, or [`ClientError::NotUnderstood`]
+    /// if the body is not a `T`.
     pub fn parsed<T: serde::de::DeserializeOwned>(&self) -> Result<T, ClientError> {
         serde_json::from_slice(self.accepted()?).map_err(ClientError::NotUnderstood)
     }
 
-    /// Where the next page begins, if there is one. This is faster than to parse the whole page.
+    /// Extracts the cursor of the next page, if any. This is faster than parsing the whole page.
     pub fn cursor(&self) -> Option<String> {
         #[derive(Deserialize)]
         struct SkimmedPage {
@@ -68,7 +71,7 @@ impl NodeReply {
         self.parsed::<SkimmedPage>().ok()?.meta.cursor
     }
 
-    /// The body of an answer that is no refusal.
+    /// Returns the body of a successful response, or else the node's error.
     pub(crate) fn accepted(&self) -> Result<&[u8], ClientError> {
         self.is_success()
             .then_some(&*self.body)
@@ -80,12 +83,12 @@ impl NodeReply {
         (200..300).contains(&self.status)
     }
 
-    /// Whether sending the same again may be answered otherwise.
+    /// Whether the status is transient, so that a retry may succeed.
     pub fn is_worth_retrying(&self) -> bool {
         is_transient(self.status)
     }
 
-    /// What an answer that is no success means.
+    /// Converts an unsuccessful response to an error.
     pub fn refusal(&self) -> ClientError {
         let problem: Value = serde_json::from_slice(&self.body).unwrap_or_default();
         problem_error(self.status, &problem)
@@ -102,7 +105,7 @@ pub(crate) fn problem_error(status: u16, problem: &Value) -> ClientError {
             description,
         };
     }
-    // No client works around an older node: this is the one place that tells of it.
+    // Clients have no fallbacks for older nodes, so the version mismatch is explained here.
     let is_unknown = match status {
         400 => code == Some("unknown_field"),
         404 => description.starts_with("there is no such path"),
@@ -118,7 +121,7 @@ pub(crate) fn problem_error(status: u16, problem: &Value) -> ClientError {
     }
 }
 
-/// A problem document (RFC 9457) in a line.
+/// Summarises a problem document (RFC 9457) in one line; `None` if it has no `code`.
 pub fn describe(problem: &Value) -> Option<String> {
     let member = |name| {
         problem

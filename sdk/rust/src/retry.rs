@@ -1,17 +1,17 @@
 //! The retry loop: exponential backoff, which a node's `Retry-After` overrides.
 //!
-//! It sends nothing and waits for nothing itself; both are handed in.
+//! The caller supplies the functions that send and wait.
 
 use std::time::Duration;
 
 /// How often to try, and how long to wait in between.
 #[derive(Clone, Copy, Debug)]
 pub struct RetryPolicy {
-    /// The most attempts in a row that make no progress.
+    /// Maximum number of consecutive attempts without progress.
     pub attempts_max: u32,
     /// The first wait. Each further one is twice as long.
     pub wait_min: Duration,
-    /// The longest wait, also if a node asks for a longer one.
+    /// The longest wait, even if a node asks for a longer one.
     pub wait_max: Duration,
 }
 
@@ -32,7 +32,7 @@ pub enum Attempt<T> {
 }
 
 impl<T> Attempt<T> {
-    /// An attempt that got nowhere.
+    /// A retryable attempt that made no progress.
     pub fn failed(outcome: T, retry_after: Option<Duration>) -> Self {
         Self::Retry {
             outcome,
@@ -43,8 +43,8 @@ impl<T> Attempt<T> {
 }
 
 impl RetryPolicy {
-    /// Returns the result of the last attempt: a final one, the last that is allowed, or the one
-    /// after which `wait` returned false.
+    /// Retries until an attempt is final, the attempts run out, or `wait` returns false. Returns
+    /// the result of the last attempt.
     pub fn run<T>(
         self,
         mut wait: impl FnMut(Duration) -> bool,
@@ -72,7 +72,7 @@ impl RetryPolicy {
     }
 }
 
-/// A wait that only the end of the process cuts short.
+/// An uninterruptible `wait` function for retries: sleeps, and always returns true.
 #[expect(clippy::disallowed_methods, reason = "callers choose this wait")]
 pub fn sleep(time: Duration) -> bool {
     std::thread::sleep(time);

@@ -1,10 +1,10 @@
-//! Remembers a client's writes, so that every node shows them.
+//! Tracks a client's write tokens, so that it reads its own writes from any node.
 
 use api_types::write_tokens::{JoinedTokens, MalformedToken};
 use serde_json::Value;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The field of a receipt with its token.
+/// The receipt field that holds the write token.
 const FIELD: &str = "write_token";
 
 /// The write tokens that clients have received, which they send with each request. Clones share
@@ -19,23 +19,23 @@ impl WriteSession {
         (!tokens.is_empty()).then(|| tokens.to_string())
     }
 
-    /// Has later reads show the writes of a token, such as that of another process.
+    /// Adds a token, such as one from another process, so that later reads reflect its writes.
     ///
     /// # Errors
     ///
-    /// [`MalformedToken`].
+    /// Returns [`MalformedToken`] if the text is not a write token.
     pub fn add(&self, token: &str) -> Result<(), MalformedToken> {
         self.tokens().add(token)
     }
 
-    /// Takes the token from an answer, if that is a receipt or lines of them.
+    /// Stores the write token from a response body, if that is a receipt or a batch of receipts.
     pub(crate) fn note_receipts(&self, body: &[u8]) {
         let lines = str::from_utf8(body).unwrap_or_default().lines();
         let add = |line: &str| {
             let receipt: Value = serde_json::from_str(line).ok()?;
             self.add(receipt.get(FIELD)?.as_str()?).ok()
         };
-        // The last token stands for all lines before it.
+        // The last token covers all lines before it.
         lines
             .rev()
             .filter(|line| line.contains(FIELD))

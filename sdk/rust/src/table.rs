@@ -5,7 +5,7 @@ use api_types::answer::{RowCountAnswer, StatementList, TableAnswer, TableMeta};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-/// As much of a page as leads to the next one.
+/// The parts of a table page that are needed to request the next one.
 #[derive(Deserialize)]
 struct SkimmedPage {
     result: SkimmedRows,
@@ -18,8 +18,8 @@ struct SkimmedRows {
 }
 
 impl NodeClient {
-    /// The pages of `GET /v1/table`, as of one time: all of them, or those with the first `limit`
-    /// rows. They end with the first error.
+    /// Iterates over the pages of `GET /v1/table`, all as of one time. Stops after `limit` rows, if
+    /// given, or at the first error.
     pub fn table(
         &self,
         parameters: &[(&str, String)],
@@ -29,7 +29,8 @@ impl NodeClient {
             .map(|reply| reply?.parsed())
     }
 
-    /// The same unparsed, so that another thread can read one page while the next is fetched.
+    /// Iterates over the unparsed pages of `GET /v1/table`, so that another thread can parse one
+    /// page while the next is fetched.
     pub fn table_replies(
         &self,
         parameters: &[(&str, String)],
@@ -53,7 +54,8 @@ impl NodeClient {
         })
     }
 
-    /// The pages of `GET /v1/statements`, as of one time. They end with the first error.
+    /// Iterates over the pages of `GET /v1/statements`, all as of one time. Stops at the first
+    /// error.
     pub fn statements(
         &self,
         parameters: &[(&str, String)],
@@ -72,11 +74,11 @@ impl NodeClient {
         })
     }
 
-    /// `GET /v1/table/count`.
+    /// Counts the rows of the resolved table with `GET /v1/table/count`.
     ///
     /// # Errors
     ///
-    /// [`ClientError`] if the node refuses or does not answer.
+    /// Returns a [`ClientError`] if the node rejects the request or does not respond.
     pub fn count_rows(&self, parameters: &[(&str, String)]) -> Result<RowCountAnswer, ClientError> {
         self.get_in_turn("/v1/table/count", parameters)?.parsed()
     }

@@ -1,8 +1,8 @@
 //! HTTPS, for a node behind a balancer that speaks TLS.
 //!
-//! The certificate of the other side is always checked: against the authorities that the system
-//! trusts, or those of a file alone. With a file, a node at a loopback address may have any name:
-//! the admin listener is there by default, and authorities do not vouch for such an address.
+//! The server's certificate is always verified, against either the system's CAs or only those in a
+//! file. With a file, the host name is not checked for a loopback address: the admin listener uses
+//! one by default, and CAs do not issue certificates for it.
 
 use crate::error::Cause;
 use crate::{CertificateFault, ClientError};
@@ -20,8 +20,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 
-/// TLS to servers with a certificate from the authorities in `file`, in PEM. Without a file, the
-/// system's authorities are trusted.
+/// Builds a TLS configuration that trusts the CAs in the PEM `file`, or else the system's.
 pub(crate) fn trusting(file: Option<&Path>) -> Result<ClientConfig, ClientError> {
     let builder = builder()?;
     let builder = match file {
@@ -42,7 +41,7 @@ pub(crate) fn trusting(file: Option<&Path>) -> Result<ClientConfig, ClientError>
     Ok(builder.with_no_client_auth())
 }
 
-/// For plain HTTP, which works on a system without authorities, and does not wait to load them.
+/// Builds a TLS configuration with no CAs, so that plain HTTP neither needs nor loads them.
 pub(crate) fn trusting_nobody() -> Result<ClientConfig, ClientError> {
     let builder = builder()?.with_root_certificates(RootCertStore::empty());
     Ok(builder.with_no_client_auth())
@@ -54,7 +53,7 @@ pub(crate) fn fault_of(why: &CertificateError) -> CertificateFault {
     match why {
         NotValidForName | NotValidForNameContext { .. } => CertificateFault::OtherName,
         Expired | ExpiredContext { .. } => CertificateFault::Expired,
-        // rustls has no variant of its own for it.
+        // rustls has no dedicated variant for this error.
         _ if format!("{why:?}").contains("CaUsedAsEndEntity") => CertificateFault::OfAnAuthority,
         _ => CertificateFault::Unverified,
     }
@@ -167,7 +166,7 @@ mod tests {
             }
         }
 
-        /// Answers one request, if there is one; the other side may hang up at what it sees.
+        /// Serves one request. The client may disconnect after seeing the certificate.
         fn answer(&self) -> io::Result<()> {
             let (socket, _): (TcpStream, _) = self.listener.accept()?;
             let session =
@@ -216,7 +215,7 @@ mod tests {
         assert_eq!(refused, CertificateFault::Unverified);
         let misnamed = other.ask(Some(&other.authority)).unwrap_err();
         assert_eq!(misnamed, CertificateFault::OtherName);
-        // At a loopback address the name does not count, and the authority does.
+        // At a loopback address the name is not checked, but the CA still is.
         assert_eq!(other.ask_at("127.0.0.1", Some(&other.authority)), Ok(200));
         assert!(other.ask_at("127.0.0.1", Some(&front.authority)).is_err());
     }

@@ -1,4 +1,4 @@
-//! Blocking HTTP requests with limits of time and size. One thread drives the connections of all
+//! Blocking HTTP requests with timeouts and size limits. One thread drives the connections of all
 //! clients in the process.
 
 use crate::error::Cause;
@@ -15,12 +15,13 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-/// The longest answer that is held in memory.
+/// Maximum size of a response body that is held in memory.
 const ANSWER_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// How many parts of a streamed answer may wait for its reader.
+/// Maximum number of buffered chunks of a streamed response.
 const PARTS_AHEAD_MAX: usize = 16;
 const CONNECT_WAIT_MAX: Duration = Duration::from_secs(5);
-/// Shorter than servers keep an idle connection, so that no request meets its end.
+/// The pool's idle timeout. It is shorter than servers' own, so that no request uses a connection
+/// that is being closed.
 const IDLE_MAX: Duration = Duration::from_secs(15);
 
 static RUNTIME: LazyLock<io::Result<Runtime>> = LazyLock::new(|| {
@@ -55,7 +56,7 @@ impl HttpTransport {
         Ok(Self { http, runtime })
     }
 
-    /// Sends a request, and waits at most `wait_max` for its answer to begin.
+    /// Sends a request, and waits at most `wait_max` for its response to begin.
     pub(crate) fn send(
         &self,
         request: RequestBuilder,
@@ -67,12 +68,12 @@ impl HttpTransport {
 
     /// Reads a whole body.
     pub(crate) fn read(&self, mut response: Response) -> Result<Vec<u8>, Cause> {
-        // Beside its connection, so that no part waits for another thread.
+        // Read on the connection's thread, to avoid a thread switch for each chunk.
         let body = self.runtime.spawn(async move {
             let mut body = Vec::new();
             while let Some(part) = response.chunk().await.map_err(without_url)? {
                 if body.len() + part.len() > ANSWER_BYTES_MAX {
-                    return Err(format!("it has more than {ANSWER_BYTES_MAX} bytes").into());
+                    return Err(format!("the response exceeds {ANSWER_BYTES_MAX} bytes").into());
                 }
                 body.extend_from_slice(&part);
             }
@@ -81,7 +82,7 @@ impl HttpTransport {
         self.runtime.block_on(body)?
     }
 
-    /// A body as it comes. A read fails once nothing has come for `silence_max`.
+    /// Streams a response body. A read fails once no data has arrived for `silence_max`.
     pub(crate) fn stream(&self, mut response: Response, silence_max: Duration) -> BodyStream {
         let (sender, parts) = mpsc::channel(PARTS_AHEAD_MAX);
         self.runtime.spawn(async move {
@@ -104,10 +105,10 @@ impl HttpTransport {
     }
 }
 
-/// The body of an answer. Dropping it before its end closes the connection.
+/// A streamed response body. Dropping it before its end closes the connection.
 pub(crate) struct BodyStream {
     parts: mpsc::Receiver<Result<Option<Bytes>, Cause>>,
-    /// What is left of the last part; `None` after the end of a whole body.
+    /// The unread rest of the current chunk; `None` once the body is complete.
     part: Option<Bytes>,
 }
 
@@ -127,7 +128,7 @@ impl Read for BodyStream {
     }
 }
 
-/// Tells why the node at `url` gave no answer.
+/// Classifies the transport error of a request to `url` that got no response.
 pub(crate) fn unreached(url: &str, source: Cause) -> ClientError {
     let url = url.to_owned();
     let causes = || std::iter::successors(Some(&*source as &dyn Error), |error| cause_of(*error));
@@ -158,12 +159,12 @@ pub(crate) fn unreached(url: &str, source: Cause) -> ClientError {
     }
 }
 
-/// The errors around it only name the layers of the HTTP library.
+/// Returns the innermost error's message. The outer errors only name layers of the HTTP library.
 fn root_cause(error: &(dyn Error + 'static)) -> String {
     cause_of(error).map_or_else(|| error.to_string(), root_cause)
 }
 
-/// The `source` of an I/O error skips the error that it wraps.
+/// Like `Error::source`, but returns the error that an I/O error wraps, which `source` skips.
 fn cause_of<'a>(error: &'a (dyn Error + 'static)) -> Option<&'a (dyn Error + 'static)> {
     match error.downcast_ref().and_then(io::Error::get_ref) {
         Some(wrapped) => Some(wrapped),
@@ -178,7 +179,7 @@ async fn within<T>(
     timeout(wait_max, step).await?.map_err(without_url)
 }
 
-/// The URL holds the whole query, which may be long.
+/// Strips the URL from an error, since its query string may be long.
 fn without_url(error: reqwest::Error) -> Cause {
     error.without_url().into()
 }

@@ -1,4 +1,4 @@
-//! Sends requests and reads answers as the types of [`api_types`].
+//! Sends requests and parses responses as the types of [`api_types`].
 
 use crate::ClientError;
 use crate::NodeClient;
@@ -7,41 +7,41 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// What the answer of `/v1/ready` has in common with its problem.
+/// The fields that successful and failed responses of `/v1/ready` share.
 #[derive(Debug, Default, Deserialize)]
 pub struct ReadyAnswer {
-    /// What must hold before the node gets traffic.
+    /// The readiness checks that must pass before the node gets traffic.
     #[serde(default)]
     pub parts: Vec<ReadinessPart>,
-    /// What is not well with the node; none if its release does not tell.
+    /// The node's health problems; `None` if its release does not report them.
     pub findings: Option<Vec<ReportedFinding>>,
 }
 
-/// Gets an answer and reads it.
+/// Sends a GET request and deserialises the response.
 ///
 /// # Errors
 ///
-/// [`ClientError`] if the node refuses or does not answer.
+/// Returns a [`ClientError`] if the node rejects the request or does not respond.
 pub fn get<T: DeserializeOwned>(node: &NodeClient, path: &str) -> Result<T, ClientError> {
     understood(node.get(path, &[])?.taken()?)
 }
 
-/// Sends a request. The answer is whole, with the fields of later releases.
+/// Posts a request as JSON. Returns untyped JSON, which keeps fields added by later releases.
 ///
 /// # Errors
 ///
-/// [`ClientError`] if the node refuses or does not answer.
+/// Returns a [`ClientError`] if the node rejects the request or does not respond.
 pub fn post(node: &NodeClient, path: &str, request: &impl Serialize) -> Result<Value, ClientError> {
     let body = json!(request).to_string();
     node.post(path, &[], "application/json", body.as_bytes())?
         .taken()
 }
 
-/// Reads the fields of an answer that this release knows.
+/// Deserialises a response, ignoring fields that this release does not know.
 ///
 /// # Errors
 ///
-/// [`ClientError::NotUnderstood`].
+/// Returns [`ClientError::NotUnderstood`] if the JSON is not a `T`.
 pub fn understood<T: DeserializeOwned>(answer: Value) -> Result<T, ClientError> {
     serde_json::from_value(answer).map_err(ClientError::NotUnderstood)
 }

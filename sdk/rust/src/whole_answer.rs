@@ -1,7 +1,7 @@
 //! Answers with all of their claims, for clients that act on them.
 //!
-//! A node may list only the strongest claims of a long answer, and names in `meta.more_claims`
-//! where its lists go on. This asks for the other parts, and joins them.
+//! A node may list only the strongest claims of a long answer, and says in `meta.more_claims` where
+//! the lists continue. This module fetches the remaining parts and joins them.
 
 use crate::ClientError;
 use crate::typed::understood;
@@ -9,7 +9,7 @@ use crate::{NodeClient, NodeReply};
 use api_types::answer::QueryAnswer;
 use serde_json::Value;
 
-/// The lists that come in parts.
+/// The fields whose lists a node may split over several responses.
 const IN_PARTS: [&str; 7] = [
     "candidates",
     "excluded",
@@ -19,9 +19,9 @@ const IN_PARTS: [&str; 7] = [
     "claims",
     "authors",
 ];
-/// What each part has alike, and holds such lists.
+/// The fields that are repeated in every part of an answer, and contain split lists.
 const AROUND_LISTS: [&str; 5] = ["conflict", "cross_tier", "statements", "tiers", "values"];
-/// The parameters that choose questions, or a part of their lists.
+/// The parameters that select questions or list offsets. Follow-up requests drop or replace them.
 const CHOOSING: [&str; 11] = [
     "subject",
     "predicate",
@@ -40,7 +40,7 @@ const CHOOSING: [&str; 11] = [
 ///
 /// # Errors
 ///
-/// [`ClientError`] if the node refuses or does not answer.
+/// Returns a [`ClientError`] if the node rejects the request or does not respond.
 pub fn whole_query(
     client: &NodeClient,
     parameters: &[(&str, String)],
@@ -49,12 +49,13 @@ pub fn whole_query(
     understood(whole(client, ("/v1/query", parameters), reply)?)
 }
 
-/// The page in `reply`, which answers `path` with `parameters`, with all claims of each answer.
-/// It stays JSON, with the fields of later releases.
+/// Completes the page in `reply`, the response to `path` with `parameters`, by fetching the
+/// remaining claims of each answer. Returns untyped JSON, which keeps fields added by later
+/// releases.
 ///
 /// # Errors
 ///
-/// [`ClientError`] if the node refuses or does not answer.
+/// Returns a [`ClientError`] if the node rejects the request or does not respond.
 pub fn whole(
     client: &NodeClient,
     (path, parameters): (&str, &[(&str, String)]),
@@ -103,7 +104,7 @@ fn join(answer: &mut Value, part: Value) {
             let mut parts = parts.into_iter();
             let pairs = rows.iter_mut().zip(&mut parts);
             pairs.for_each(|(row, part)| join(row, part));
-            // A part has the values up to the last one that its claims name.
+            // A part lists values only up to the last that its claims use, so it may add rows.
             rows.extend(parts);
         }
         (Value::Object(fields), Value::Object(part)) => {

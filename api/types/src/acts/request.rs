@@ -220,7 +220,7 @@ impl RequestBody for ActRequest {
         ("source_class", "a tier, such as `expert` or `community`"),
         ("lifecycle", "a lifecycle, such as `proposed` or `approved`"),
         ("aliases", "`follow` or `ignore`"),
-        ("cursor", "the cursor of the last drafts of this act"),
+        ("cursor", "the cursor from this act's previous response"),
     ];
 
     fn check(self) -> Result<ActOrder, InputRefusal> {

@@ -23,7 +23,7 @@ impl PrintedIds {
         list.push('[');
         for (position, id) in ids.iter().enumerate() {
             let comma = if position == 0 { "" } else { "," };
-            write!(list, "{comma}\"{id}\"").unwrap_or_default(); // a string takes any text
+            write!(list, "{comma}\"{id}\"").unwrap_or_default(); // cannot fail for a String
         }
         list.push(']');
         Self(

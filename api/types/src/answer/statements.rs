@@ -54,8 +54,8 @@ pub struct ListedCell {
     pub claims: u64,
     /// How many of the author's latest claims a curator has retracted, quarantined or superseded.
     pub overruled: u64,
-    /// A digest of the author's latest claims; null if the author also has other claims that apply
-    /// to their period.
+    /// A digest of the author's latest claims; null unless they are the author's only claims
+    /// for their period, and share one date and source.
     pub digest: Option<String>,
     /// With `values=true`: the claim's text, number or Boolean.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -9,8 +9,8 @@ use model::record::{Authors, CellKey, Edition, Predicate, Subject};
 use model::{InputRefusal, RecordId, RecordKind, RefusalCode, Timestamp};
 use std::collections::BTreeSet;
 
-const NAMES: &str = "at least one string, each once, in the order of their bytes";
-const EXCEPT: &str = "1 to 4,096 keys of cells, each once, ascending";
+const NAMES: &str = "one or more distinct strings, sorted in byte order";
+const EXCEPT: &str = "1 to 4,096 distinct cell keys, in ascending order";
 const PREFIX: &str = "a prefix that ends with `/`, `:` or `#`";
 
 /// The fields of an edition that have been parsed so far.

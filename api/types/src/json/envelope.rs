@@ -450,7 +450,7 @@ impl EnvelopeFields {
             to: predicate(self.to, "to")?,
         };
         if alias.from == alias.to {
-            let expected = "another predicate than `from`";
+            let expected = "a predicate different from `from`";
             return Err(InputRefusal::new(RefusalCode::NotDistinct, "to", expected));
         }
         Ok(alias)

@@ -159,7 +159,7 @@ impl<'a> JsonReader<'a> {
             {
                 path.refuse(
                     RefusalCode::UnknownField,
-                    format!("{expected}; a field without a value is left out"),
+                    format!("{expected}; omit the field instead of sending null"),
                 )
             }
             Ok(()) => path.refuse(RefusalCode::WrongType, expected),

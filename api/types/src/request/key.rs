@@ -157,7 +157,7 @@ impl RequestBody for LoginTokens {
 
     const EXPECTED: &[(&str, &str)] = &[(
         "id_token",
-        "a token of the issuer: three parts with dots between them",
+        "an ID token from the issuer: three dot-separated parts",
     )];
 
     fn check(self) -> Result<Self, InputRefusal> {

@@ -301,7 +301,7 @@ impl ContestedCommand {
         );
         show.console.line(table.trim_fmt())?;
         let more = cursor.map_or_else(String::new, |next| {
-            format!("; for more, ask the same with --cursor {next}")
+            format!("; for more, repeat the command with --cursor {next}")
         });
         let hint = self.total(count) + &more;
         let hint = show.console.paint(TextTone::Dim, &hint);
