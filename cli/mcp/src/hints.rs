@@ -27,7 +27,7 @@ pub(super) fn for_write(call: &ToolCall<'_>, subject: &str, property: &str) -> V
     let new = |what: &str, near: String| {
         format!(
             "The {what} is new, but resembles {near}. If you meant that name, `forget` this \
-                 claim and use that name."
+             claim and use that name."
         )
     };
     let subjects = names.near_subjects().map(|near| new("subject", near));

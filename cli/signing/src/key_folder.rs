@@ -1,7 +1,7 @@
 //! Stores secret keys in a folder, with one key file per source.
 //!
 //! Files have mode 600 and folders 700; a file that others may read is refused. A key is never
-//! displayed, and is read from its file only for signing.
+//! displayed, and is read from its file only for signing or export.
 
 use super::sole_author;
 use ed25519_dalek::SigningKey;
