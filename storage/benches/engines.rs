@@ -1,13 +1,13 @@
-//! The index engines side by side, on the entries that claims really have.
+//! Compares the index engines on realistic index entries.
 //!
-//! `cargo bench -p storage --bench engines -- [--records 100000,1000000] [--engine sled,fjall]`.
-//! For each engine and size: inserting, reading by id, a scan of 20 claims, memory, disk, opening
-//! again, and rebuilding from a log. It ends with a table. Each measurement runs in a process of
-//! its own, so that resident memory is that of one engine alone.
+//! Run with `cargo bench -p storage --bench engines -- [--records 100000,1000000] [--engine
+//! sled,fjall]`. For each engine and size, it measures inserts, reads by id, a scan of 20 claims,
+//! memory, disk use, reopening and a rebuild from the log, and prints a table. Each measurement
+//! runs in its own process, so that resident memory belongs to one engine.
 //!
-//! Claims have about 600 canonical bytes in the shape of the advisories: two a question in the
-//! mean, up to 32. Their signatures are dummies, since neither the index nor a rebuild looks at
-//! them.
+//! The claims resemble security advisories: about 600 canonical bytes each, with two per question
+//! on average and at most 32. Their signatures are dummies, since neither the index nor a rebuild
+//! verifies them.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 #![expect(
@@ -36,9 +36,9 @@ use storage::index::{Index, IndexBatch, IndexEngine};
 use storage::log::{ArchiveKind, Frame, LogPosition, LogWriter, RecordFrame};
 use storage::store::{Store, StoreSetup};
 
-/// Records that are inserted together, as the node does.
+/// Number of records per insert batch, as in a node.
 const BATCH: u64 = 512;
-/// How many reads by id are timed, and how many scans.
+/// Number of timed reads by id.
 const LOOKUPS: u64 = 100_000;
 const SCANS: u64 = 20_000;
 /// How many claims a scan visits.
@@ -47,13 +47,13 @@ const SCANNED: usize = 20;
 const CACHE_BYTES: u64 = 64 << 20;
 /// A step that is coprime to every size used here, to visit records out of order.
 const STEP: u64 = 7_368_787;
-/// Agents that sign.
+/// Number of distinct signing agents.
 const AGENTS: u64 = 64;
 /// The length of a value in bytes.
 const VALUE_BYTES: usize = 250;
 /// A time in milliseconds, for stamps and claims.
 const NOW_MS: u64 = 1_780_000_000_000;
-/// What begins a line with a figure on a child's output.
+/// Prefix of the lines on which a child process reports a measurement.
 const MARK: &str = "figure\t";
 
 fn main() {
@@ -68,8 +68,7 @@ fn argument(name: &str) -> Option<String> {
     arguments.next().and_then(|_| arguments.next())
 }
 
-/// Runs the phases as processes of their own, one after the other, and prints what they found as a
-/// table.
+/// Runs each phase in its own process, in sequence, and prints the measurements as a table.
 fn parent() {
     let sizes = argument("--records").unwrap_or_else(|| "100000,1000000".to_owned());
     let engines = argument("--engine").unwrap_or_else(|| "sled,fjall".to_owned());
@@ -164,12 +163,12 @@ impl EnginePhase {
             .unwrap()
     }
 
-    /// Where the index that is filled directly is.
+    /// The folder of the index that the benchmark fills directly.
     fn index_folder(&self) -> PathBuf {
         self.folder.join(format!("index-{}", self.engine))
     }
 
-    /// Where the index that the store builds is.
+    /// The folder of the index that the store builds.
     fn db_dir(&self) -> PathBuf {
         self.folder.join(format!("db-{}", self.engine))
     }
@@ -290,7 +289,7 @@ impl EnginePhase {
         );
     }
 
-    /// `count` records, far from their neighbours.
+    /// Returns `count` record numbers, scattered so that consecutive reads are far apart.
     fn numbers(&self, count: u64) -> impl Iterator<Item = u64> {
         let records = self.records;
         (0..count).map(move |turn| turn * STEP % records)
@@ -314,7 +313,7 @@ impl EnginePhase {
         }
     }
 
-    /// Builds an index from the log, and stops in order.
+    /// Builds an index from the log, and shuts the store down cleanly.
     fn rebuild(&self) {
         let (took, (appender, reader, _)) = timed(|| Store::open(self.setup()).unwrap());
         assert_eq!(reader.counts().of(ArchiveKind::Assertion), self.records);
@@ -352,7 +351,8 @@ struct UnsignedClaim {
     envelope: Envelope,
 }
 
-/// About two claims a question; every 16th block of 32 is one question.
+/// The question of claim `number`. Most questions have about two claims; every 16th block of 32
+/// claims shares one question.
 fn question(number: u64) -> Question {
     let (subject, predicate) = if (number / 32).is_multiple_of(16) {
         (format!("cve://CVE-{}-CROWD", number / 32), "affects")
@@ -383,7 +383,7 @@ fn agent(number: u64) -> AgentId {
     AgentId(*blake3::hash(&(number / 4 % AGENTS).to_le_bytes()).as_bytes())
 }
 
-/// An id as good as any other, for entries that no log stands behind.
+/// An arbitrary id, for index entries that have no record in a log.
 fn id(number: u64) -> RecordId {
     RecordId(*blake3::hash(&number.to_le_bytes()).as_bytes())
 }
@@ -421,7 +421,7 @@ fn claim(number: u64) -> UnsignedClaim {
     }
 }
 
-/// The entries of one claim, as the store files it.
+/// Adds the index entries that the store would write for one claim.
 fn entries_of(number: u64, batch: &mut IndexBatch) {
     let question = question(number);
     let position = LogPosition {
@@ -474,7 +474,7 @@ fn timed<T>(call: impl FnOnce() -> T) -> (Duration, T) {
     (WallTime.end(start), value)
 }
 
-/// The resident memory of this process now and at most, in MiB.
+/// The current and peak resident memory of this process, in MiB.
 fn resident() -> (f64, f64) {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let fields: BTreeMap<_, _> = status
@@ -494,7 +494,7 @@ fn resident() -> (f64, f64) {
     (mib("VmRSS"), mib("VmHWM"))
 }
 
-/// The files in a folder and below it, in MiB.
+/// Total size of the files in a folder and its subfolders, in MiB.
 fn folder_mib(folder: &Path) -> f64 {
     let parts =
         std::fs::read_dir(folder)

@@ -1,9 +1,9 @@
 //! Measures the costs and the savings of trees and sketches.
 //!
-//! `cargo bench -p storage --bench trees -- [--records 100000,1000000] [--engine sled,fjall]`. For
-//! each engine and size: an insert, the part of it that makes elements into sums and sketches,
-//! memory, making the sketches after a start, and the questions of a comparison against one reading
-//! of all elements. It ends with a table.
+//! Run with `cargo bench -p storage --bench trees -- [--records 100000,1000000] [--engine
+//! sled,fjall]`. For each engine and size, it measures an insert, the share of it that updates sums
+//! and sketches, memory, and building the sketches at startup. It also compares the requests of
+//! anti-entropy with a scan of all elements, and prints a table.
 //!
 //! Figures "on a processor" are the CPU time of their thread: other load on the machine counts
 //! little, and waits for the disk do not count. The rest is the median of [`ROUNDS`] rounds.
@@ -32,13 +32,13 @@ use storage::index::IndexEngine;
 use storage::log::{Frame, LogWriter, RecordFrame};
 use storage::store::{HomeElement, OpenReport, Store, StoreReader, StoreSetup, StoreWriter};
 
-/// Records that are inserted together, as the node does.
+/// Number of records per insert batch, as in a node.
 const BATCH: usize = 512;
 /// How many inserts are timed.
 const INSERTS: u64 = 20 * BATCH as u64;
-/// How often what is short is timed.
+/// Number of repetitions when a short operation is timed.
 const ROUNDS: usize = 21;
-/// How far the stamps of the records that are there before lie apart: a million are those of a day.
+/// Interval between the stamps of the preloaded records: a million of them span a day.
 const APART_MS: u64 = 86;
 /// The first stamp.
 const START_MS: u64 = 1_780_000_000_000;
@@ -93,7 +93,7 @@ type Figures = Vec<(&'static str, f64)>;
 
 fn measure(engine: IndexEngine, records: u64) -> Figures {
     let folder = tempfile::tempdir().unwrap();
-    // In a process of its own, so that its memory is not used again here.
+    // Preload in a child process, so that this process cannot reuse the memory freed afterwards.
     let mut make = Command::new(std::env::current_exe().unwrap());
     make.args([
         "--engine",
@@ -113,12 +113,12 @@ fn measure(engine: IndexEngine, records: u64) -> Figures {
     figures
 }
 
-/// A time after that of all records that are there before.
+/// A time later than the stamps of all preloaded records.
 fn after(records: u64) -> u64 {
     START_MS + records * APART_MS
 }
 
-/// Makes the sketches as the node does, without its rests.
+/// Builds the sketches as a node does at startup, but without pauses.
 fn made_after_a_start(appender: &StoreWriter) -> Figures {
     let mut maintenance = appender.maintenance();
     let before = resident_mib();
@@ -176,9 +176,9 @@ fn inserted(
     ]
 }
 
-/// Does with the elements of the inserts what the store does with them; how many milliseconds each
-/// batch took. The store takes about twice as long, since the rest of an insert takes the sketches
-/// out of the processor's cache.
+/// Updates sums and sketches with the inserted elements, as the store does, and returns the
+/// milliseconds per batch. The store takes about twice as long, because the rest of an insert
+/// evicts the sketches from the CPU cache.
 fn keep_current(reader: &StoreReader, elements: &[(Home, HomeElement)]) -> Vec<f64> {
     let sums_key = reader.set_key();
     let key = reader.sketch_key();
@@ -206,7 +206,7 @@ fn keep_current(reader: &StoreReader, elements: &[(Home, HomeElement)]) -> Vec<f
     batches.collect()
 }
 
-/// What a comparison asks, and what one reading of all elements costs in its place.
+/// Times the requests of an anti-entropy comparison, and a scan of all elements as a baseline.
 fn compared(reader: &StoreReader) -> Figures {
     let homes: BTreeSet<Home> = reader
         .homes()
@@ -284,7 +284,7 @@ fn all_elements(reader: &StoreReader) -> Vec<(Home, HomeElement)> {
 
 type Sums = BTreeMap<(Home, TimeSpan), SetSum>;
 
-/// The sums by home and hour, and the sketches by home.
+/// Computes the sums per partition and hour, and the sketch of each partition.
 fn made_of(
     reader: &StoreReader,
     elements: &[(Home, HomeElement)],
@@ -393,14 +393,14 @@ fn claim(number: u64) -> RecordBody {
     }))
 }
 
-/// How many milliseconds a call took, and what it returned.
+/// Returns the duration of `call` in milliseconds, and its result.
 fn timed<T>(call: impl FnOnce() -> T) -> (f64, T) {
     let start = WallTime.start();
     let value = call();
     (WallTime.end(start).as_secs_f64() * 1e3, value)
 }
 
-/// The same of [`ROUNDS`] calls: the median.
+/// Returns the median duration of [`ROUNDS`] calls in milliseconds, and the result of one call.
 fn often<T>(call: impl Fn() -> T) -> (f64, T) {
     let times = (0..ROUNDS).map(|_| timed(&call).0).collect();
     (median(times), call())
@@ -411,8 +411,8 @@ fn median(mut times: Vec<f64>) -> f64 {
     *times.get(times.len() / 2).unwrap()
 }
 
-/// For how many milliseconds this thread had a processor during a call, to some 4 ms, and what the
-/// call returned.
+/// Returns this thread's CPU time during `call` in milliseconds (accurate to about 4 ms), and the
+/// call's result.
 fn on_processor<T>(call: impl FnOnce() -> T) -> (f64, T) {
     let spent = || {
         let spent = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap();

@@ -1,45 +1,44 @@
-//! The references of a record, apart from its question. Retractions, votes, outcomes and the like
-//! are found by them.
+//! The references from a record to anything other than its question. The index uses them to find
+//! retractions, votes, outcomes and similar records.
 //!
-//! Everything that can be referred to has an **anchor** of 32 bytes: a record its id, an agent its
-//! key, a subject or a question the BLAKE3 of its text. The index files a record under the anchors
-//! that it refers to. A cache of values computed from records uses the anchors to detect that a
-//! value is out of date.
+//! Every target of a reference has a 32-byte **anchor**: a record's id, an agent's key, or the
+//! BLAKE3 of a subject or a question. The index lists a record under each anchor that it refers to.
+//! Caches use the anchors to detect stale values.
 //!
-//! A statement on a source, an epoch, an agent or a subject mostly counts only from certain
-//! authors. So does a record that retracts or follows a claim. These records are therefore also
-//! filed under their signers ([`ReferenceAnchor::by_agent`]), so no number of records by strangers
-//! can crowd them out.
+//! Records about a source, an epoch, an agent or a subject usually count only from certain authors,
+//! as do records that retract or follow a claim. They are therefore also indexed per signer
+//! ([`ReferenceAnchor::by_agent`]), so that records by other agents cannot crowd them out.
 
 use crate::log::ArchiveKind;
 use crate::stored::StoredRecord;
 use model::record::{KnownKind, OpaqueTopic, Predicate, Subject};
 use model::{AgentId, Home, RecordId};
 
-/// What can be referred to, in 32 bytes. Two things of one anchor would be a collision of BLAKE3,
-/// or a key that is somebody's id.
+/// A 32-byte index key for something that records can refer to. Two targets share an anchor only if
+/// BLAKE3 collides, or if an agent's key equals a record's id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReferenceAnchor(pub [u8; 32]);
 
 impl ReferenceAnchor {
-    /// Its length in bytes.
+    /// The length of an anchor in bytes.
     pub const LENGTH: usize = 32;
-    /// What every gold standard refers to, so that all of them can be found.
+    /// The anchor that lists all gold standards.
     pub const GOLD_STANDARDS: Self = Self([0; Self::LENGTH]);
 
-    /// What every claim refers to that can be searched by likeness.
+    /// The anchor that lists all claims that can be searched by similarity.
     pub const LIKENESS: Self = Self([2; Self::LENGTH]);
 
-    /// What every retraction refers to that only sets a claim aside.
+    /// The anchor that lists all retractions that quarantine a claim.
     pub const QUARANTINE: Self = Self([3; Self::LENGTH]);
 
-    /// What every record of an opaque kind refers to that has this
-    /// [`LIST`](model::record::OpaqueKind::LIST).
+    /// The anchor that lists all records of the opaque kind with this
+    /// [`LIST`](model::record::OpaqueKind::LIST) number.
     pub const fn list(number: u8) -> Self {
         Self([number; Self::LENGTH])
     }
 
-    /// That of the topic of an opaque record: of its predicate, or else of a question without one.
+    /// The anchor of an opaque record's topic: its predicate if it has one, and otherwise its
+    /// subject with an empty predicate.
     pub fn topic(topic: &OpaqueTopic) -> Self {
         match &topic.predicate {
             Some(predicate) => Self::predicate(predicate),
@@ -47,22 +46,22 @@ impl ReferenceAnchor {
         }
     }
 
-    /// That of a predicate: of a question about nothing.
+    /// The anchor of a predicate, computed as for a question with an empty subject.
     pub fn predicate(predicate: &Predicate) -> Self {
         Self::of_question("", predicate.as_str())
     }
 
-    /// That of a subject.
+    /// The anchor of a subject.
     pub fn subject(subject: &Subject) -> Self {
         Self::text(subject.as_str())
     }
 
-    /// That of a question.
+    /// The anchor of a question.
     pub fn question(subject: &Subject, predicate: &Predicate) -> Self {
         Self::of_question(subject.as_str(), predicate.as_str())
     }
 
-    /// What one agent says of it.
+    /// The anchor for only those references to this anchor that `agent` signed.
     pub fn by_agent(&self, agent: &AgentId) -> Self {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&self.0).update(&agent.0);
@@ -73,7 +72,7 @@ impl ReferenceAnchor {
         Self(*blake3::hash(subject.as_bytes()).as_bytes())
     }
 
-    /// A zero byte parts the two: neither can hold one.
+    /// Hashes a subject and a predicate, separated by a zero byte, which neither can contain.
     fn of_question(subject: &str, predicate: &str) -> Self {
         let mut hasher = blake3::Hasher::new();
         hasher
@@ -99,31 +98,31 @@ impl From<&AgentId> for ReferenceAnchor {
 /// How a record refers to something.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ReferenceKind {
-    /// A vote, to the claim voted on.
+    /// A vote refers to the claim that it rates.
     Vote,
-    /// A retraction, to the claim or the source retracted.
+    /// A retraction refers to the claim or the source that it retracts.
     Retraction,
-    /// An epoch, to each that it supersedes.
+    /// An epoch refers to each epoch that it supersedes.
     Supersedes,
-    /// An outcome, to the agent it is about.
+    /// An outcome refers to the agent that it judges.
     Outcome,
-    /// An alias, to each of its two subjects.
+    /// An alias refers to both of its subjects.
     Alias,
-    /// A gold standard, to its question and to [`ReferenceAnchor::GOLD_STANDARDS`].
+    /// A gold standard refers to its question and to [`ReferenceAnchor::GOLD_STANDARDS`].
     GoldStandard,
-    /// A claim, to the one that it follows.
+    /// A claim refers to its parent claim (`parent_hash`).
     Successor,
-    /// An opaque record, to its [topic](ReferenceAnchor::topic) and to the
+    /// An opaque record refers to its [topic](ReferenceAnchor::topic) and to the
     /// [list](ReferenceAnchor::list) of its kind.
     Opaque,
-    /// A claim with a vector or the hash of an image, to [`ReferenceAnchor::LIKENESS`].
+    /// A claim with a vector or an image hash refers to [`ReferenceAnchor::LIKENESS`].
     Likeness,
-    /// A retraction that only sets a claim aside, to [`ReferenceAnchor::QUARANTINE`].
+    /// A retraction that quarantines a claim refers to [`ReferenceAnchor::QUARANTINE`].
     Quarantine,
 }
 
 impl ReferenceKind {
-    /// All of them.
+    /// All reference kinds.
     pub const ALL: [Self; 10] = [
         Self::Vote,
         Self::Retraction,
@@ -137,7 +136,7 @@ impl ReferenceKind {
         Self::Quarantine,
     ];
 
-    /// The kind of the records that refer so.
+    /// The kind of record that makes this kind of reference.
     pub fn kind(self) -> ArchiveKind {
         match self {
             Self::Vote => ArchiveKind::Vote,
@@ -151,7 +150,7 @@ impl ReferenceKind {
         }
     }
 
-    /// The byte that stands for it in the index.
+    /// The byte that identifies this kind of reference in index keys.
     pub fn byte(self) -> u8 {
         match self {
             Self::Vote => 1,
@@ -168,17 +167,17 @@ impl ReferenceKind {
     }
 }
 
-/// What a record refers to, and how.
+/// A reference from a record to an anchor.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RecordReference {
-    /// To what.
+    /// The target of the reference.
     pub to: ReferenceAnchor,
-    /// How.
+    /// The kind of reference.
     pub relation: ReferenceKind,
 }
 
 impl StoredRecord {
-    /// What it refers to beside its question, each once.
+    /// The record's references, without duplicates. A claim's own question is not included.
     pub fn references(&self) -> Vec<RecordReference> {
         let one = |anchor: [u8; 32], relation| {
             vec![RecordReference {
@@ -263,8 +262,9 @@ impl StoredRecord {
             .unwrap_or_default()
     }
 
-    /// What the index files it under beside its question: its references, and each of them by who
-    /// signed it. Of the records on claims only retractions and successors count by that.
+    /// The references under which the record is indexed: those of `references`, plus a copy of each
+    /// per signer. Outside the global partition, only retractions and successor claims get
+    /// per-signer copies.
     pub fn filed_under(&self) -> Vec<RecordReference> {
         let mut all = self.references();
         let counts_by_signer = |reference: &RecordReference| match reference.relation {

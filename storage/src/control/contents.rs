@@ -4,7 +4,7 @@ use super::ControlLogError;
 use super::frame::ControlFrame;
 use std::collections::BTreeMap;
 
-/// The state that the frames lead to.
+/// The state that results from applying the frames of a control log in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ControlContents {
     pub(super) vote: Option<Vec<u8>>,
@@ -14,7 +14,7 @@ pub(super) struct ControlContents {
 }
 
 impl ControlContents {
-    /// Takes one frame.
+    /// Applies one frame to the state.
     ///
     /// # Errors
     ///
@@ -38,7 +38,8 @@ impl ControlContents {
         Ok(())
     }
 
-    /// Whether `found` may come after `last`; anything may after nothing.
+    /// Checks that entry index `found` directly follows `last`. Any index is valid if `last` is
+    /// `None`.
     pub(super) fn check_follows(
         &self,
         last: Option<u64>,
@@ -50,13 +51,13 @@ impl ControlContents {
         }
     }
 
-    /// The last entry, or the last that was purged if there is none.
+    /// The index of the last entry, or of the last purged entry if no entries remain.
     pub(super) fn last_index(&self) -> Option<u64> {
         let last = self.entries.last_key_value().map(|(index, _)| *index);
         last.or_else(|| self.purged.as_ref().map(|(upto, _)| *upto))
     }
 
-    /// The frames that lead to this state from nothing.
+    /// The frames that recreate this state in an empty log.
     pub(super) fn frames(&self) -> impl Iterator<Item = ControlFrame> + '_ {
         let purge = self
             .purged

@@ -3,10 +3,10 @@
 use crate::disk::is_full;
 use std::io;
 
-/// Why the control log could not do what was asked.
+/// An error of the control log.
 #[derive(Debug, thiserror::Error)]
 pub enum ControlLogError {
-    /// There is no room. Nothing of it was acknowledged. Free some space, then open the log again.
+    /// The disk is full, and the write was not acknowledged. Free some space, then reopen the log.
     #[error("the disk is full: free some space, then open the control log again")]
     DiskFull(#[source] io::Error),
     /// A write or a sync failed, now or before, so the contents of the disk are unknown. Stop the
@@ -15,44 +15,43 @@ pub enum ControlLogError {
         "the control log stopped after a failed write or sync: stop the node and check the disk"
     )]
     Stopped(#[source] Option<io::Error>),
-    /// Acknowledged data is not there any more, so this node might vote twice. Have another one
-    /// take its place.
+    /// Acknowledged data is lost, so this node might vote twice. Replace the node.
     #[error(
         "{file} of the control log is damaged at byte {at}, so this node may have forgotten how \
          it voted"
     )]
     Damaged {
-        /// The file.
+        /// The name of the damaged file.
         file: &'static str,
-        /// Where in it.
+        /// The byte offset of the damage.
         at: u64,
     },
-    /// One of the files is missing although the other proves that it was there. As if it were
-    /// damaged.
+    /// The log file or the snapshot is missing, although the other one proves that it existed.
+    /// Treat this like damage.
     #[error("{0} of the control log is missing, so this node may have forgotten what was decided")]
     Missing(&'static str),
-    /// A newer release wrote it. Upgrade the node.
+    /// A newer release wrote the file. Upgrade the node.
     #[error("{file} has version {version}, which this release does not know: upgrade the node")]
     Version {
-        /// The file.
+        /// The name of the file.
         file: &'static str,
-        /// Its version.
+        /// The file's format version.
         version: u16,
     },
-    /// An entry or a snapshot is longer than it may be. Refuse it.
+    /// An entry or a snapshot exceeds the size limit. The caller should refuse it.
     #[error("{bytes} bytes are more than the {bytes_max} that fit")]
     TooLarge {
-        /// Its length in bytes.
+        /// The actual length in bytes.
         bytes: usize,
-        /// The longest that fits.
+        /// The maximum length in bytes.
         bytes_max: usize,
     },
-    /// An entry does not follow the one before. An error of the caller.
+    /// An entry's index does not follow the previous one. This is a bug in the caller.
     #[error("entry {found} is out of order: expected {expected}")]
     Gap {
-        /// The index that would follow.
+        /// The next index in sequence.
         expected: u64,
-        /// The index that came.
+        /// The index of the rejected entry.
         found: u64,
     },
     /// Another process has the log open. Stop it first.
@@ -61,21 +60,21 @@ pub enum ControlLogError {
     /// The disk refused to open, list or read. Check the disk and try again.
     #[error("cannot {what}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         what: &'static str,
-        /// What the disk said.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
 }
 
 impl ControlLogError {
-    /// For a read, with what was tried.
+    /// Wraps the error of a read; `what` names the operation.
     pub(super) fn io(what: &'static str) -> impl FnOnce(io::Error) -> Self {
         move |source| Self::Io { what, source }
     }
 
-    /// For a write or a sync.
+    /// Converts the error of a write or a sync to `DiskFull` or `Stopped`.
     pub(super) fn write(source: io::Error) -> Self {
         if is_full(&source) {
             Self::DiskFull(source)

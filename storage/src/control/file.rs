@@ -1,6 +1,7 @@
-//! The file of the control log: made whole under another name, then filled.
+//! The control log's file. It is preallocated under a temporary name, renamed, and then appended
+//! to.
 //!
-//! It tracks the room that is left and the bytes that are durable. It does not interpret frames.
+//! This module tracks the free space and the durable bytes. It does not interpret frames.
 
 use super::contents::ControlContents;
 use super::frame::FramePlace;
@@ -12,27 +13,26 @@ use std::path::Path;
 
 const TEMPORARY: &str = "LOG.tmp";
 
-/// The open file.
+/// An open control log file.
 #[derive(Debug)]
 pub(super) struct ControlLogFile {
     file: Box<dyn DiskFile>,
-    /// Counts the rewritings, from 1.
+    /// Starts at 1 and increases each time the file is rewritten.
     pub(super) generation: u64,
-    /// How many frames it has, all of them durable.
+    /// Number of frames in the file, all of them durable.
     frames: u64,
-    /// Where the next frame goes.
+    /// The offset of the next frame.
     end: usize,
-    /// How long it is: zeros from `end` on.
+    /// The file's length in bytes. It is filled with zeros from `end` on.
     length: usize,
 }
 
 impl ControlLogFile {
-    /// Writes a file that holds `contents` and nothing else, with room for more, in place of the
-    /// one before.
+    /// Replaces the log file with one that holds only `contents`, followed by preallocated space.
     ///
     /// # Errors
     ///
-    /// What the disk says; then either file may be there after a crash.
+    /// Fails on an I/O error. After a crash, either the old or the new file may then be present.
     pub(super) fn write(
         disk: &dyn Disk,
         dir: &Path,
@@ -76,7 +76,7 @@ impl ControlLogFile {
         })
     }
 
-    /// The places of the next frames, if they are written together.
+    /// The numbering of the next frames, assuming that they are written in one batch.
     pub(super) fn places(&self) -> impl Iterator<Item = FramePlace> {
         let Self {
             generation,
@@ -90,16 +90,16 @@ impl ControlLogFile {
         })
     }
 
-    /// Whether so many bytes fit.
+    /// Whether `bytes` more bytes fit in the preallocated space.
     pub(super) fn fits(&self, bytes: usize) -> bool {
         self.length - self.end >= bytes
     }
 
-    /// Writes frames behind the others, durably.
+    /// Appends encoded frames and syncs them.
     ///
     /// # Errors
     ///
-    /// What the disk says; then the file is not to be written to any more.
+    /// Fails on an I/O error. The file must not be written to afterwards.
     pub(super) fn extend(&mut self, bytes: &[u8], frames: usize) -> io::Result<()> {
         self.file
             .write_all_at(bytes, u64::try_from(self.end).map_err(io::Error::other)?)?;
@@ -114,7 +114,7 @@ impl ControlLogFile {
 ///
 /// # Errors
 ///
-/// As [`recovery::read`], or what the disk says.
+/// Fails if [`recovery::read`] rejects the contents, or on an I/O error.
 pub(super) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<ReadLogFile>, ControlLogError> {
     let failed = || ControlLogError::io("read the control log");
     let file = match disk.open(&dir.join(LOG)) {

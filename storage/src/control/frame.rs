@@ -1,19 +1,20 @@
 //! The frames of the control log, as bytes. The byte diagram is in `docs/formats.md`.
 //!
-//! It knows no file: it writes into a buffer and reads from a slice, and never panics on any input.
+//! This module does no I/O: it writes to a buffer and reads from a slice. No input makes it panic.
 
-/// What the log is made of.
+/// One change recorded in the control log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ControlFrame {
-    /// The vote of this node, in place of the one before.
+    /// This node's Raft vote, which replaces the previous one.
     Vote(Vec<u8>),
-    /// How far entries are known to be committed.
+    /// The id of the last entry known to be committed.
     Committed(Vec<u8>),
-    /// An entry.
+    /// A Raft log entry: its index and its bytes.
     Entry(u64, Vec<u8>),
-    /// Entries from this one on are gone.
+    /// Removes the entries from this index on.
     Truncate(u64),
-    /// Entries up to this one are gone; a snapshot holds what they did.
+    /// Removes the entries up to and including this index, which a snapshot covers. The bytes are
+    /// the id of the last removed entry.
     Purge(u64, Vec<u8>),
 }
 
@@ -21,25 +22,25 @@ pub(super) enum ControlFrame {
 pub(super) const VERSION: u8 = 1;
 /// The length of a frame's header.
 pub(super) const HEADER: usize = 32;
-/// What the disk writes as a whole.
+/// Size of the unit that a disk writes atomically, in bytes.
 const SECTOR: usize = 512;
-/// Ends every frame, once to eight times. Not zero, so that a frame of which the end was not
-/// written shows it.
+/// The padding byte that ends every frame, one to eight times. It is non-zero, so that a partly
+/// written frame can be recognised.
 const END: u8 = 0xa5;
 const ALIGN: usize = 8;
 
-/// Where a frame stands among the others.
+/// A frame's place in the sequence of frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FramePlace {
-    /// Which file it is in: counts the rewritings.
+    /// The generation of the frame's file, which increases with each rewrite.
     pub(super) generation: u64,
-    /// Which frame of the file it is, from 1.
+    /// The frame's number within its file, from 1.
     pub(super) number: u64,
-    /// Up to which frame all were durable when it was written.
+    /// Number of the last frame that was durable when this frame was written.
     pub(super) durable: u64,
 }
 
-/// A header that is in order.
+/// A frame header with a valid checksum.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ControlFrameHeader {
     length: usize,
@@ -50,7 +51,7 @@ pub(super) struct ControlFrameHeader {
 }
 
 impl ControlFrameHeader {
-    /// How many bytes the frame takes.
+    /// The frame's total length in bytes, including header and padding.
     pub(super) fn total(&self) -> usize {
         extent(self.length)
     }
@@ -84,7 +85,7 @@ impl ControlFrame {
         out.resize(begin + extent(payload.len()), END);
     }
 
-    /// How many bytes of the caller's it holds.
+    /// Length of the caller's payload in bytes.
     pub(super) fn length(&self) -> usize {
         match self {
             Self::Vote(bytes)
@@ -95,8 +96,8 @@ impl ControlFrame {
         }
     }
 
-    /// The frame that `header` announces at the beginning of `bytes`; `None` if it is not as it was
-    /// written.
+    /// Decodes the frame that has this `header` and starts at the beginning of `bytes`. Returns
+    /// `None` if the frame is damaged or incomplete.
     pub(super) fn read(header: &ControlFrameHeader, bytes: &[u8]) -> Option<Self> {
         let payload = bytes.get(HEADER..HEADER.checked_add(header.length)?)?;
         let end = bytes.get(HEADER + header.length..header.total())?;
@@ -121,7 +122,7 @@ impl ControlFrame {
     }
 }
 
-/// The header at the beginning of `bytes`; `None` if there is none that is in order.
+/// Decodes the header at the start of `bytes`. Returns `None` if there is no valid header.
 pub(super) fn read_header(bytes: &[u8], generation: u64) -> Option<ControlFrameHeader> {
     let (fields, crc) = bytes.first_chunk::<HEADER>()?.split_last_chunk()?;
     if header_crc(fields, generation) != u32::from_le_bytes(*crc) {
@@ -146,9 +147,8 @@ pub(super) fn read_header(bytes: &[u8], generation: u64) -> Option<ControlFrameH
     })
 }
 
-/// Whether a frame that should begin at `at`, but is not in order, is what a write leaves that did
-/// not come to its end: its end or one of its sectors still zero. Anything else means that bytes
-/// have changed since they were written.
+/// Whether the invalid frame at `at` looks like a torn write: its end or one of its sectors is
+/// still zero. Anything else means that bytes changed after they were written.
 pub(super) fn is_torn(bytes: &[u8], at: usize, generation: u64) -> bool {
     let rest = bytes.get(at..).unwrap_or_default();
     let header = read_header(rest, generation);
@@ -167,7 +167,7 @@ pub(super) fn is_torn(bytes: &[u8], at: usize, generation: u64) -> bool {
             .any(is_zero)
 }
 
-/// Whether there is nothing but zeros.
+/// Whether all bytes are zero.
 pub(super) fn is_zero(bytes: &[u8]) -> bool {
     const ZEROS: [u8; SECTOR] = [0; SECTOR];
     bytes
@@ -175,7 +175,7 @@ pub(super) fn is_zero(bytes: &[u8]) -> bool {
         .all(|chunk| ZEROS.get(..chunk.len()) == Some(chunk))
 }
 
-/// How many bytes there are up to the last one that is not zero.
+/// The length of `bytes` without trailing zeros.
 pub(super) fn length_without_zeros(bytes: &[u8]) -> usize {
     let zero_sectors = bytes
         .rchunks(SECTOR)

@@ -7,40 +7,41 @@ use crate::disk::Disk;
 use std::ops::RangeBounds;
 use std::path::Path;
 
-/// This node's vote, its entries, and a snapshot.
+/// The contents of a control log: this node's Raft vote, the entries and the snapshot.
 #[derive(Debug, Default)]
 pub struct HeldControl {
     pub(super) contents: ControlContents,
     pub(super) snapshot: Option<ControlSnapshot>,
 }
 
-/// What was found, and in which state.
+/// A control log as read from disk, with the details of its recovery.
 #[derive(Debug, Default)]
 pub(super) struct FoundControl {
     pub(super) held: HeldControl,
     /// How often the file was rewritten.
     pub(super) generation: u64,
-    /// How many bytes of a torn write were left out.
+    /// Number of bytes of a torn write that were discarded.
     pub(super) torn_bytes: u64,
 }
 
 impl HeldControl {
-    /// Reads the log in `dir`, if there is one, and changes nothing. Cost: reads all of it.
+    /// Reads the whole control log in `dir` without changing it. Returns `None` if there is none.
     ///
     /// # Errors
     ///
-    /// [`ControlLogError::Damaged`], [`ControlLogError::Missing`] or [`ControlLogError::Version`],
-    /// or what the disk says.
+    /// Fails if a file is damaged ([`ControlLogError::Damaged`]), missing
+    /// ([`ControlLogError::Missing`]) or too new ([`ControlLogError::Version`]), or on an I/O
+    /// error.
     pub fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Self>, ControlLogError> {
         Ok(find(disk, dir)?.map(|found| found.held))
     }
 
-    /// The vote.
+    /// This node's last saved Raft vote, if any.
     pub fn vote(&self) -> Option<&[u8]> {
         self.contents.vote.as_deref()
     }
 
-    /// How far entries are known to be committed.
+    /// The id of the last entry known to be committed, if one was saved.
     pub fn committed(&self) -> Option<&[u8]> {
         self.contents.committed.as_deref()
     }
@@ -58,7 +59,7 @@ impl HeldControl {
         self.snapshot.as_ref()
     }
 
-    /// The entries of a range, by index.
+    /// Iterates over the entries whose index is in `range`, in order.
     pub fn entries(
         &self,
         range: impl RangeBounds<u64>,
@@ -70,7 +71,8 @@ impl HeldControl {
     }
 }
 
-/// Reads what is in `dir`, if anything is, and checks that nothing is missing.
+/// Reads the log file and the snapshot in `dir`, and checks that no required file is missing.
+/// Returns `None` if neither exists.
 pub(super) fn find(disk: &dyn Disk, dir: &Path) -> Result<Option<FoundControl>, ControlLogError> {
     let snapshot = ControlSnapshot::read(disk, dir)?;
     let Some(found) = file::read(disk, dir)? else {

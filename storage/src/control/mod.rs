@@ -1,16 +1,15 @@
-//! The control plane's log on disk: this node's vote, its entries, and a snapshot. Consensus stands
-//! on it.
+//! Durable storage for Raft: this node's vote, the log entries and a snapshot.
 //!
-//! It never loses an acknowledged write, and never goes on if it might have: a node that forgot its
-//! vote can help to elect two leaders. It knows nothing of consensus: votes, ids and entries are
-//! bytes.
+//! The control log never loses an acknowledged write, and refuses to continue if it might have: a
+//! node that forgot its vote can help to elect two leaders. It treats votes, ids and entries as
+//! opaque bytes.
 //!
-//! - A folder with `LOG`, `SNAPSHOT` and `LOCK`. Each call is one write and one sync into zeros
-//!   that are there already, and durable when it returns. After a failed one every other is
-//!   refused: open the log anew.
-//! - Opening reads everything and writes it into a new file, so that the recovered data is durable
-//!   whatever a page cache claimed, and a torn end is gone. So does a call that finds the file
-//!   full; the garbage is then left out.
+//! - The folder holds `LOG`, `SNAPSHOT` and `LOCK`. Each call does one write into preallocated
+//!   space and one sync, and is durable when it returns. After a failure, all writes are refused
+//!   until the log is reopened.
+//! - Opening reads everything and writes it to a new file. This makes the recovered data durable,
+//!   even if it came from the page cache, and drops a torn tail. A call that finds the file full
+//!   also rewrites it, leaving out obsolete frames.
 //! - Entries and snapshot are also in memory: the caller purges the entries that a snapshot covers.
 
 mod contents;
@@ -39,20 +38,20 @@ use std::sync::Arc;
 
 /// The longest entry, vote or id, in bytes.
 pub const ENTRY_BYTES_MAX: usize = 4 << 20;
-/// The longest snapshot, in bytes, with what is known about it.
+/// Maximum size of a snapshot in bytes, including its metadata.
 pub const SNAPSHOT_BYTES_MAX: usize = 64 << 20;
-/// How much can be written before the log is rewritten, at least: so much garbage it holds at most,
-/// or as much again as is not garbage.
+/// Minimum free space in a rewritten log file, in bytes. The free space is the larger of this and
+/// the size of the live data, which bounds the garbage in the file.
 pub const ROOM_BYTES_MIN: usize = 256 << 10;
 
-/// What opening did beside reading.
+/// The repairs made while opening the control log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ControlRecovery {
-    /// How many bytes of a write that never ended were cut off. None of it was acknowledged.
+    /// Number of bytes of a torn write that were cut off. None of them was acknowledged.
     pub torn_bytes: u64,
 }
 
-/// The log, open.
+/// An open control log.
 #[derive(Debug)]
 pub struct ControlLog {
     disk: Arc<dyn Disk>,
@@ -64,12 +63,13 @@ pub struct ControlLog {
 }
 
 impl ControlLog {
-    /// Opens the log in `dir`, or makes one if there is none. Cost: reads and writes all of it.
+    /// Opens the log in `dir`, or creates it. This reads and rewrites the whole log.
     ///
     /// # Errors
     ///
-    /// [`ControlLogError::Damaged`], [`ControlLogError::Missing`] or [`ControlLogError::Version`]
-    /// if the node must not go on with it; [`ControlLogError::Locked`]; or what the disk says.
+    /// Returns [`ControlLogError::Damaged`], [`ControlLogError::Missing`] or
+    /// [`ControlLogError::Version`] if the log is unsafe to use, and [`ControlLogError::Locked`] if
+    /// another process has it open. Also fails on an I/O error.
     pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -99,30 +99,32 @@ impl ControlLog {
         Ok((log, ControlRecovery { torn_bytes }))
     }
 
-    /// Keeps the vote in place of the one before. Durable on return.
+    /// Saves the vote, replacing the previous one. Durable on return.
     ///
     /// # Errors
     ///
-    /// [`ControlLogError`]; then it is unknown whether the vote is kept, and the log has stopped.
+    /// Returns a [`ControlLogError`] if the value is too large, the log has stopped, or the write
+    /// fails. A failed write stops the log, and may or may not be on disk.
     pub fn save_vote(&mut self, vote: Vec<u8>) -> Result<(), ControlLogError> {
         self.write(vec![ControlFrame::Vote(vote)])
     }
 
-    /// Keeps how far entries are known to be committed. Durable on return.
+    /// Saves the id of the last entry known to be committed. Durable on return.
     ///
     /// # Errors
     ///
-    /// As [`ControlLog::save_vote`].
+    /// Fails in the same cases as [`ControlLog::save_vote`].
     pub fn save_committed(&mut self, id: Vec<u8>) -> Result<(), ControlLogError> {
         self.write(vec![ControlFrame::Committed(id)])
     }
 
-    /// Appends entries, each following the one before. Durable on return. A failed append may keep
-    /// some of them.
+    /// Appends entries with consecutive indexes. Durable on return. A failed append may store some
+    /// of the entries.
     ///
     /// # Errors
     ///
-    /// [`ControlLogError::Gap`] if one does not follow; otherwise as [`ControlLog::save_vote`].
+    /// Returns [`ControlLogError::Gap`] if an index is not consecutive. Otherwise fails in the same
+    /// cases as [`ControlLog::save_vote`].
     pub fn append(
         &mut self,
         entries: impl IntoIterator<Item = (u64, Vec<u8>)>,
@@ -149,27 +151,27 @@ impl ControlLog {
     ///
     /// # Errors
     ///
-    /// As [`ControlLog::save_vote`].
+    /// Fails in the same cases as [`ControlLog::save_vote`].
     pub fn truncate(&mut self, from: u64) -> Result<(), ControlLogError> {
         self.write(vec![ControlFrame::Truncate(from)])
     }
 
-    /// Drops the entries up to `upto`, which a saved snapshot holds, and keeps the id of that one.
-    /// Durable on return.
+    /// Drops the entries up to and including `upto`, which a saved snapshot must cover, and saves
+    /// `id` as the last purged id. Durable on return.
     ///
     /// # Errors
     ///
-    /// As [`ControlLog::save_vote`].
+    /// Fails in the same cases as [`ControlLog::save_vote`].
     pub fn purge(&mut self, upto: u64, id: Vec<u8>) -> Result<(), ControlLogError> {
         self.write(vec![ControlFrame::Purge(upto, id)])
     }
 
-    /// Keeps a snapshot in place of the one before. Durable on return. One that holds less than the
-    /// one before is not kept: entries that only that one holds may be purged.
+    /// Saves a snapshot, replacing the current one. Durable on return. An older snapshot is
+    /// ignored, because entries that only the current one covers may already be purged.
     ///
     /// # Errors
     ///
-    /// As [`ControlLog::save_vote`].
+    /// Fails in the same cases as [`ControlLog::save_vote`].
     pub fn save_snapshot(&mut self, snapshot: ControlSnapshot) -> Result<(), ControlLogError> {
         check_length(snapshot.length(), SNAPSHOT_BYTES_MAX)?;
         self.guard()?;
@@ -187,17 +189,17 @@ impl ControlLog {
         Ok(())
     }
 
-    /// What it says.
+    /// The log's current contents.
     pub fn held(&self) -> &HeldControl {
         &self.held
     }
 
-    /// Whether a write failed, so that every call is refused until the log is opened anew.
+    /// Whether a write has failed, so that all writes are refused until the log is reopened.
     pub fn is_stopped(&self) -> bool {
         self.stopped
     }
 
-    /// Writes frames that make sense, durably.
+    /// Writes frames durably and applies them in memory. The caller has checked their order.
     fn write(&mut self, frames: Vec<ControlFrame>) -> Result<(), ControlLogError> {
         self.guard()?;
         let bytes = self.encode(&frames)?;

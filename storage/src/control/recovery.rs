@@ -13,17 +13,17 @@ pub(super) const LOG: &str = "LOG";
 const MAGIC: &[u8; 8] = b"STEMECTL";
 const FILE_VERSION: u16 = 1;
 
-/// The head of a log file.
+/// The header of a control log file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LogFileHead {
-    /// Counts the rewritings, from 1.
+    /// Starts at 1 and increases each time the file is rewritten.
     pub(super) generation: u64,
-    /// How many frames the file had when it got its name; all of them durable.
+    /// Number of frames in the file when it was renamed into place. All of them are durable.
     pub(super) settled: u64,
 }
 
 impl LogFileHead {
-    /// The bytes of the head.
+    /// Encodes the header.
     pub(super) fn write(self) -> Vec<u8> {
         let mut bytes = MAGIC.to_vec();
         bytes.extend_from_slice(&FILE_VERSION.to_le_bytes());
@@ -64,12 +64,12 @@ impl LogFileHead {
     }
 }
 
-/// What a log file holds.
+/// The decoded contents of a control log file.
 #[derive(Debug)]
 pub(super) struct ReadLogFile {
     pub(super) head: LogFileHead,
     pub(super) contents: ControlContents,
-    /// How many bytes of a torn write were left out.
+    /// Number of bytes of a torn write that were discarded.
     pub(super) torn_bytes: u64,
 }
 
@@ -77,7 +77,8 @@ pub(super) struct ReadLogFile {
 ///
 /// # Errors
 ///
-/// [`ControlLogError::Damaged`] or [`ControlLogError::Version`].
+/// Returns [`ControlLogError::Damaged`] for any damage other than a torn tail, and
+/// [`ControlLogError::Version`] for an unknown format version.
 pub(super) fn read(bytes: &[u8]) -> Result<ReadLogFile, ControlLogError> {
     let head = LogFileHead::read(bytes)?;
     let mut contents = ControlContents::default();
@@ -105,8 +106,8 @@ pub(super) fn read(bytes: &[u8]) -> Result<ReadLogFile, ControlLogError> {
     })
 }
 
-/// The frame with that number at the beginning of `rest`, and its length; `None` if it is not there
-/// or not in order.
+/// Decodes frame `number` at the start of `rest`, and returns it with its length. Returns `None` if
+/// the frame is missing or damaged.
 fn read_frame(
     rest: &[u8],
     generation: u64,
@@ -126,7 +127,7 @@ fn read_frame(
     Ok(ControlFrame::read(&header, rest).map(|frame| (frame, header.total())))
 }
 
-/// Whether a frame further on says that the one with that number was durable when it was written.
+/// Whether the header of a later frame proves that frame `number` was already durable.
 fn is_proven_durable(rest: &[u8], generation: u64, number: u64) -> bool {
     let later = (0..rest.len())
         .step_by(8)

@@ -1,4 +1,4 @@
-//! A snapshot of the control plane's state, in a file of its own, replaced whole.
+//! A snapshot of the control state, in its own file, which is replaced atomically.
 //!
 //! This module never interprets the state. The byte diagram is in `docs/formats.md`.
 
@@ -13,14 +13,14 @@ const MAGIC: &[u8; 8] = b"STEMESNP";
 const VERSION: u16 = 1;
 const HEADER: usize = 32;
 
-/// A state, and up to where it holds what the log did.
+/// The control state after applying the log up to a given entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ControlSnapshot {
-    /// The index of the last entry that it holds.
+    /// The index of the last entry that the snapshot covers.
     pub index: u64,
-    /// What the consensus knows about it; opaque here.
+    /// Raft's metadata for the snapshot, as opaque bytes.
     pub about: Vec<u8>,
-    /// The state; opaque here.
+    /// The serialised control state, as opaque bytes.
     pub state: Vec<u8>,
 }
 
@@ -29,7 +29,8 @@ impl ControlSnapshot {
     ///
     /// # Errors
     ///
-    /// [`ControlLogError::Damaged`], [`ControlLogError::Version`], or what the disk says.
+    /// Fails if the file is damaged ([`ControlLogError::Damaged`]) or too new
+    /// ([`ControlLogError::Version`]), or on an I/O error.
     pub(super) fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<Self>, ControlLogError> {
         let failed = || ControlLogError::io("read the snapshot");
         let file = match disk.open(&dir.join(NAME)) {
@@ -45,11 +46,12 @@ impl ControlSnapshot {
         Self::decode(&bytes).map(Some)
     }
 
-    /// Writes the snapshot durably in place of the one before.
+    /// Writes the snapshot durably, replacing the previous one.
     ///
     /// # Errors
     ///
-    /// What the disk says; then the one before still stands, unless only the last step failed.
+    /// Fails on an I/O error. The previous snapshot then remains, unless only the final directory
+    /// sync failed.
     pub(super) fn write(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
         let temporary = dir.join(TEMPORARY);
         let file = disk.create(&temporary)?;
@@ -59,7 +61,7 @@ impl ControlSnapshot {
         disk.sync_dir(dir)
     }
 
-    /// How many bytes it takes, header not counted.
+    /// The snapshot's size in bytes, without the header.
     pub(super) fn length(&self) -> usize {
         self.about.len().saturating_add(self.state.len())
     }

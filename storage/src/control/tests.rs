@@ -7,7 +7,7 @@ use std::fs;
 
 const DIR: &str = "/node/control";
 
-/// Everything that a log keeps.
+/// A model of the contents of a control log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct KeptControl {
     vote: Option<Vec<u8>>,
@@ -25,7 +25,7 @@ enum ControlCall {
     Append(u64, usize),
     Truncate(u64),
     Snapshot(u64),
-    /// Up to where the snapshot goes.
+    /// Purges the entries that the snapshot covers.
     Purge,
 }
 
@@ -53,8 +53,8 @@ impl KeptControl {
         }
     }
 
-    /// What this may have become after `call` was refused or cut short, the call done in full
-    /// coming last.
+    /// The possible states after `call` failed or was interrupted. The last one is the state after
+    /// the complete call.
     fn after(&self, call: ControlCall) -> Vec<Self> {
         let mut next = self.clone();
         match call {
@@ -128,7 +128,7 @@ fn reopened(disk: &MemoryDisk) -> KeptControl {
     kept(&open(disk).unwrap().0)
 }
 
-/// A bit of everything, with calls that find the file full.
+/// A sequence with every kind of call, including calls that find the file full.
 fn script() -> Vec<ControlCall> {
     let big = ROOM_BYTES_MIN / 2;
     let mut calls = vec![
@@ -161,7 +161,8 @@ fn script() -> Vec<ControlCall> {
     calls
 }
 
-/// Runs calls until one fails; what is kept for certain, and what may be kept instead.
+/// Runs calls until one fails. Returns the acknowledged state, and the other states that the failed
+/// call may have left.
 fn work(disk: &MemoryDisk, calls: &[ControlCall]) -> (KeptControl, Vec<KeptControl>) {
     let mut certain = KeptControl::default();
     let Ok((mut log, _)) = open(disk) else {

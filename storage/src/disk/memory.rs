@@ -12,34 +12,34 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// What the disk writes as a whole, in bytes: a crash may keep one such block and lose its
-/// neighbour.
+/// Size of the unit that the disk writes atomically, in bytes. A crash may keep one block and lose
+/// its neighbour.
 const BLOCK: usize = 512;
 
-/// What a crash leaves behind.
+/// The data that survives a simulated crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskCrash {
-    /// Everything: the process died, the machine did not.
+    /// All data survives: the process died, but the machine did not.
     KeepAll,
-    /// Nothing but what was synced.
+    /// Only synced data survives.
     DropUnsynced,
-    /// What was synced, and of the rest some blocks and some directory changes, drawn from the
-    /// seed.
+    /// Synced data survives, and so do some unsynced blocks and directory changes, chosen at random
+    /// from this seed.
     Torn(u64),
 }
 
-/// How a call fails.
+/// A fault to inject into a disk call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DiskFault {
-    /// It fails, and the next succeeds. Of a failed write the first half is written.
+    /// One call fails, and later calls succeed. A failed write stores its first half.
     Once,
-    /// It and all after it fail.
+    /// The call and all later calls fail.
     ForEver,
-    /// If it is a read, one bit of what it returns is wrong; otherwise it succeeds.
+    /// A read returns data with one flipped bit. Any other call succeeds.
     FlipRead,
 }
 
-/// The disk. Clones are the same disk.
+/// An in-memory disk with fault injection. Clones share the same contents.
 #[derive(Clone, Debug, Default)]
 pub struct MemoryDisk {
     state: Arc<Mutex<DiskState>>,
@@ -51,7 +51,7 @@ struct DiskState {
     files: BTreeMap<u64, FileContent>,
     locks: BTreeSet<PathBuf>,
     next_file: u64,
-    /// Counts crashes: handles of an earlier life are dead.
+    /// Number of crashes so far. Handles opened before the latest crash are invalid.
     life: u64,
     calls: u64,
     syncs: u64,
@@ -59,8 +59,7 @@ struct DiskState {
     capacity: Option<u64>,
 }
 
-/// The entries that a process sees, those on the disk, and the changes that lead from these to
-/// those.
+/// A directory's visible entries, its durable entries, and the unsynced changes between the two.
 #[derive(Debug, Default)]
 struct DirectoryEntries {
     seen: BTreeMap<String, u64>,
@@ -89,8 +88,8 @@ impl MemoryDisk {
         Self::default()
     }
 
-    /// Ends the life of the process and perhaps of the machine: all handles and locks die, faults
-    /// are over.
+    /// Simulates a crash of the process or the machine. Invalidates all handles, releases all locks
+    /// and clears any injected fault.
     pub fn crash(&self, crash: DiskCrash) {
         let mut state = self.state();
         let state = &mut *state;
@@ -131,14 +130,14 @@ impl MemoryDisk {
         state.files.retain(|file, _| reachable.contains(file));
     }
 
-    /// Makes the `call`-th call from now on, from 1, fail. Every call of the two traits counts, but
-    /// locks and those that ask for lengths and room.
+    /// Injects `fault` into the `call`-th call from now, counting from 1. All `Disk` and `DiskFile`
+    /// calls count, except locking and queries of lengths or free space.
     pub fn fail_at(&self, call: u64, fault: DiskFault) {
         let mut state = self.state();
         state.fault = Some((state.calls + call, fault));
     }
 
-    /// No more faults.
+    /// Clears any injected fault.
     pub fn heal(&self) {
         self.state().fault = None;
     }
@@ -153,18 +152,18 @@ impl MemoryDisk {
         self.state().used()
     }
 
-    /// How many calls there were.
+    /// Number of disk calls so far, as `fail_at` counts them.
     pub fn calls(&self) -> u64 {
         self.state().calls
     }
 
-    /// How many files were synced; directories not counted.
+    /// Number of file syncs so far, excluding directory syncs.
     pub fn syncs(&self) -> u64 {
         self.state().syncs
     }
 
-    /// Flips the bits of `mask` in a byte of a file, on the disk and in what processes see; `false`
-    /// if it is not there.
+    /// Flips the bits of `mask` in one byte of a file, in both its durable and its visible
+    /// contents. Returns `false` if the byte does not exist.
     pub fn flip(&self, path: &Path, offset: usize, mask: u8) -> bool {
         let mut state = self.state();
         let Some(content) = state
@@ -179,12 +178,12 @@ impl MemoryDisk {
         durable.or(seen).is_some()
     }
 
-    /// A disk of its own with the same durable content and the same unsynced changes.
+    /// Returns an independent copy of this disk, including its unsynced changes.
     pub fn fork(&self) -> Self {
         self.fork_where(|_| true)
     }
 
-    /// As [`MemoryDisk::fork`], of one folder alone, without those in it.
+    /// Like [`MemoryDisk::fork`], but copies only one folder, without its subfolders.
     pub fn fork_folder(&self, folder: &Path) -> Self {
         self.fork_where(|path| path == folder)
     }
@@ -251,7 +250,7 @@ impl MemoryDisk {
 }
 
 impl DirectoryEntries {
-    /// The files that it names, or may name after a crash.
+    /// The files that this directory refers to now, or may refer to after a crash.
     fn files(&self) -> impl Iterator<Item = u64> {
         let pending = self.pending.iter().filter_map(|change| match change {
             DirectoryChange::Put(_, file) => Some(*file),
@@ -292,8 +291,8 @@ fn apply(entries: &mut BTreeMap<String, u64>, change: DirectoryChange) {
 }
 
 impl FileContent {
-    /// Leaves of each unsynced block the old or the new bytes, and of an unsynced length the old or
-    /// the new one.
+    /// Simulates a torn write: randomly keeps the old or the new version of each unsynced block,
+    /// and of the file's length.
     fn tear(&mut self, chance: &mut DiskChance) {
         let length = if chance.below(2) == 0 {
             self.durable.len()
@@ -340,7 +339,7 @@ impl FileContent {
 }
 
 impl DiskState {
-    /// Counts a call; whether it must fail or flip a bit.
+    /// Counts a call, and returns the fault to inject into it, if any.
     fn call(&mut self) -> Option<DiskFault> {
         self.calls += 1;
         let (at, fault) = self.fault?;
@@ -352,7 +351,7 @@ impl DiskState {
         hit.then_some(fault)
     }
 
-    /// Counts a call that is not a read.
+    /// Counts a call other than a read, and fails if a fault is due.
     fn may_call(&mut self) -> io::Result<()> {
         match self.call() {
             Some(DiskFault::Once | DiskFault::ForEver) => Err(injected()),
@@ -374,7 +373,7 @@ impl DiskState {
             .map_or(0, |content| to_u64(content.seen.len()))
     }
 
-    /// How many more bytes fit.
+    /// The free space in bytes.
     fn room(&self) -> usize {
         self.capacity.map_or(usize::MAX, |capacity| {
             to_usize(capacity.saturating_sub(self.used()))
@@ -534,7 +533,7 @@ impl Disk for MemoryDisk {
     }
 }
 
-/// Gives the lock back, unless a crash did.
+/// Releases the lock on drop, unless a crash has already released it.
 #[derive(Debug)]
 struct MemoryLock {
     disk: MemoryDisk,
@@ -551,7 +550,7 @@ impl Drop for MemoryLock {
     }
 }
 
-/// A handle, dead after the next crash.
+/// A file handle that becomes invalid at the next crash.
 #[derive(Debug)]
 struct MemoryFile {
     disk: MemoryDisk,
@@ -670,12 +669,12 @@ impl DiskFile for MemoryFile {
     }
 }
 
-/// A small generator of numbers from a seed. Source: Steele et al., "Fast splittable pseudorandom
+/// A small seeded random number generator. Source: Steele et al., "Fast splittable pseudorandom
 /// number generators", OOPSLA 2014.
 struct DiskChance(u64);
 
 impl DiskChance {
-    /// A number below `limit`, which is not 0.
+    /// Returns a random number below `limit`, which must not be 0.
     fn below(&mut self, limit: usize) -> usize {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut z = self.0;

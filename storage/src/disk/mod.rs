@@ -1,12 +1,12 @@
-//! The disk as the log needs it: two small synchronous traits.
+//! The file system abstraction for the logs: two small synchronous traits.
 //!
 //! Everything the store keeps goes through them, so that one log runs on a real disk and on one
 //! that crashes, tears, fills up and fails on request. Nothing here caches, maps files into memory
 //! or runs in the background.
 //!
-//! The order that survives every crash: write a temporary file, sync it, rename it, sync the
-//! directory, and open the file again under its new name (a handle from before a rename is not to
-//! be used any more).
+//! To replace a file safely across crashes: write a temporary file, sync it, rename it, sync the
+//! directory, and reopen the file under its new name. A handle from before the rename must not be
+//! used.
 
 mod memory;
 mod standard;
@@ -23,9 +23,8 @@ use std::fmt::Debug;
 use std::io;
 use std::path::Path;
 
-/// Whether an error, or one that caused it, says that there is no room: on the disk, in a quota, or
-/// in the longest file that is allowed. That passes without a restart, and existing data can be
-/// read meanwhile.
+/// Whether an error or one of its causes is a full disk, an exceeded quota or a file size limit.
+/// These conditions can clear without a restart, and existing data stays readable.
 pub fn is_full(error: &(dyn Error + 'static)) -> bool {
     let of_io = |error: &io::Error| {
         let full = [
@@ -46,7 +45,7 @@ pub fn is_full(error: &(dyn Error + 'static)) -> bool {
 ///
 /// # Errors
 ///
-/// [`io::ErrorKind::NotFound`] if it does not; otherwise what the disk says.
+/// Returns [`io::ErrorKind::NotFound`] if `path` no longer names the file, or any other I/O error.
 pub fn must_be_at(file: &dyn DiskFile, path: &Path) -> io::Result<()> {
     if file.is_at(path)? {
         return Ok(());
@@ -58,15 +57,15 @@ pub fn must_be_at(file: &dyn DiskFile, path: &Path) -> io::Result<()> {
     Err(io::Error::new(io::ErrorKind::NotFound, why))
 }
 
-/// What [`Disk::lock`] returns: the lock is given up when this is dropped.
+/// The guard that [`Disk::lock`] returns. Dropping it releases the lock.
 pub type DiskLock = Box<dyn Any + Send + Sync>;
 
-/// The room on a disk, in bytes.
+/// The free and total space of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskRoom {
-    /// What this process may still write.
+    /// Bytes available to this process.
     pub free_bytes: u64,
-    /// What there is in all.
+    /// The disk's total size in bytes.
     pub size_bytes: u64,
 }
 
@@ -78,39 +77,39 @@ pub trait Disk: Debug + Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::NotFound`] if there is none; otherwise what the disk says.
+    /// Returns [`io::ErrorKind::NotFound`] if the file does not exist, or any other I/O error.
     fn open(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
-    /// Creates a file, empty, for reading and writing; one of that name is emptied.
+    /// Creates an empty file for reading and writing. An existing file is truncated.
     ///
     /// # Errors
     ///
-    /// What the disk says.
+    /// Fails on an I/O error.
     fn create(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
-    /// [`Disk::create`] for a secret: only the owner may read the file.
+    /// Like [`Disk::create`], but only the owner may read the file. Used for secrets.
     ///
     /// # Errors
     ///
-    /// What the disk says.
+    /// Fails on an I/O error.
     fn create_private(&self, path: &Path) -> io::Result<Box<dyn DiskFile>>;
 
-    /// All of a small file with a secret, which need not be writable.
+    /// Reads a small file that holds a secret. The file may be read-only.
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::NotFound`] if there is none, [`io::ErrorKind::PermissionDenied`] if anybody
-    /// may read it, [`io::ErrorKind::FileTooLarge`] beyond `bytes_max`; otherwise what the disk
-    /// says.
+    /// Returns [`io::ErrorKind::NotFound`] if the file does not exist,
+    /// [`io::ErrorKind::PermissionDenied`] if it is world-readable, [`io::ErrorKind::FileTooLarge`]
+    /// if it exceeds `bytes_max`, or any other I/O error.
     fn read_secret(&self, path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
         self.read_small(path, bytes_max)
     }
 
-    /// All of a small file that anybody may read, and that need not be writable.
+    /// Reads a small file, which may be world-readable or read-only.
     ///
     /// # Errors
     ///
-    /// As [`Disk::read_secret`], except that the file's permissions are not checked.
+    /// Fails like [`Disk::read_secret`], except that the file's permissions are not checked.
     fn read_small(&self, path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
         let file = self.open(path)?;
         let length = file.length()?;
@@ -126,21 +125,21 @@ pub trait Disk: Debug + Send + Sync {
     ///
     /// # Errors
     ///
-    /// What the disk says.
+    /// Fails on an I/O error.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
 
     /// Removes a file. Handles that are open keep reading it.
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::NotFound`] if there is none; otherwise what the disk says.
+    /// Returns [`io::ErrorKind::NotFound`] if the file does not exist, or any other I/O error.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// Makes what was created, renamed and removed in a directory durable.
+    /// Makes the file creations, renames and removals in a directory durable.
     ///
     /// # Errors
     ///
-    /// What the disk says; then it is unknown which of it is durable.
+    /// Fails on an I/O error. It is then unknown which changes are durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
 
     /// The names of the files in a directory, sorted. Subdirectories and names that are not UTF-8
@@ -148,43 +147,43 @@ pub trait Disk: Debug + Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::NotFound`] if there is no such directory; otherwise what the disk says.
+    /// Returns [`io::ErrorKind::NotFound`] if the directory does not exist, or any other I/O error.
     fn list(&self, dir: &Path) -> io::Result<Vec<String>>;
 
-    /// Makes a directory and those above it, durably; existing ones are fine.
+    /// Durably creates a directory and its parents, unless they exist.
     ///
     /// # Errors
     ///
-    /// What the disk says.
+    /// Fails on an I/O error.
     fn make_dirs(&self, dir: &Path) -> io::Result<()>;
 
     /// The length of a file in bytes.
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::NotFound`] if there is none; otherwise what the disk says.
+    /// Returns [`io::ErrorKind::NotFound`] if the file does not exist, or any other I/O error.
     fn file_length(&self, path: &Path) -> io::Result<u64>;
 
-    /// The sum of the lengths of all files in a directory and below it, in bytes. Cost: a look at
-    /// each of them.
+    /// Total size of the files in a directory and its subdirectories, in bytes. Reads the metadata
+    /// of every file.
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::NotFound`] if there is no such directory; otherwise what the disk says.
+    /// Returns [`io::ErrorKind::NotFound`] if the directory does not exist, or any other I/O error.
     fn used_bytes(&self, dir: &Path) -> io::Result<u64>;
 
-    /// How much room there is on the disk that holds a directory.
+    /// The free and total space of the disk that holds `dir`.
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::NotFound`] if there is no such directory; otherwise what the disk says.
+    /// Returns [`io::ErrorKind::NotFound`] if the directory does not exist, or any other I/O error.
     fn room(&self, dir: &Path) -> io::Result<DiskRoom>;
 
-    /// Takes an exclusive lock named by a file, which is made if it is missing, and never waits.
+    /// Takes an exclusive lock on a file without waiting. Creates the file if it is missing.
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::WouldBlock`] if somebody holds it; otherwise what the disk says.
+    /// Returns [`io::ErrorKind::WouldBlock`] if the lock is already held, or any other I/O error.
     fn lock(&self, path: &Path) -> io::Result<DiskLock>;
 }
 
@@ -194,31 +193,31 @@ pub trait DiskFile: Debug + Send + Sync {
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::UnexpectedEof`] if the file ends before; otherwise what the disk says.
+    /// Returns [`io::ErrorKind::UnexpectedEof`] if the file is too short, or any other I/O error.
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
 
     /// Writes all of `bytes` at `offset`. Not durable before a sync.
     ///
     /// # Errors
     ///
-    /// [`io::ErrorKind::StorageFull`] if there is no room; a part may have been written all the
-    /// same.
+    /// Returns [`io::ErrorKind::StorageFull`] if the disk is full. Some of the bytes may still have
+    /// been written.
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
 
     /// The length in bytes.
     ///
     /// # Errors
     ///
-    /// What the disk says.
+    /// Fails on an I/O error.
     fn length(&self) -> io::Result<u64>;
 
-    /// Whether `path` still names this very file. A file that was deleted, moved or unmounted takes
-    /// writes and syncs without an error, and no later start finds them. Always true on a disk
-    /// that no other program changes.
+    /// Whether `path` still names this open file. A file that was deleted, moved or unmounted
+    /// accepts writes and syncs without an error, but the data is gone after a restart. Always true
+    /// on a disk that no other program changes.
     ///
     /// # Errors
     ///
-    /// What the disk says, unless it says that there is no such file.
+    /// Fails on any I/O error other than a missing file.
     fn is_at(&self, _path: &Path) -> io::Result<bool> {
         Ok(true)
     }
@@ -227,20 +226,20 @@ pub trait DiskFile: Debug + Send + Sync {
     ///
     /// # Errors
     ///
-    /// What the disk says.
+    /// Fails on an I/O error.
     fn set_length(&self, length: u64) -> io::Result<()>;
 
-    /// Makes the bytes written durable, and the length if they need it.
+    /// Makes the written bytes durable, and the file's length if needed to read them (`fdatasync`).
     ///
     /// # Errors
     ///
-    /// What the disk says; then it is unknown what is durable, and trying again proves nothing.
+    /// Fails on an I/O error. It is then unknown which data is durable, even if a retry succeeds.
     fn sync_data(&self) -> io::Result<()>;
 
-    /// [`DiskFile::sync_data`], and everything else about the file besides.
+    /// Like [`DiskFile::sync_data`], but also syncs all file metadata (`fsync`).
     ///
     /// # Errors
     ///
-    /// As [`DiskFile::sync_data`].
+    /// Fails in the same cases as [`DiskFile::sync_data`].
     fn sync_all(&self) -> io::Result<()>;
 }

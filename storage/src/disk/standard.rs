@@ -1,4 +1,4 @@
-//! The disk of the machine, through the standard library.
+//! The real file system, accessed through the standard library.
 //!
 //! Never maps a file into memory: an error while reading a mapped file ends the process.
 
@@ -37,7 +37,7 @@ impl Disk for StdDisk {
             .truncate(true)
             .mode(0o600)
             .open(path)?;
-        // A file that was there keeps its mode otherwise.
+        // An existing file would otherwise keep its old mode.
         file.set_permissions(fs::Permissions::from_mode(0o600))?;
         Ok(Box::new(StdFile(file)))
     }
@@ -151,7 +151,7 @@ impl Disk for StdDisk {
     }
 }
 
-/// A file of the machine.
+/// An open file on the real file system.
 #[derive(Debug)]
 struct StdFile(File);
 
@@ -191,7 +191,7 @@ impl DiskFile for StdFile {
     }
 }
 
-/// All of a file, if it is no longer than this.
+/// Reads a whole file, or fails if it is longer than `bytes_max`.
 fn read_up_to(file: File, bytes_max: u64) -> io::Result<Vec<u8>> {
     if file.metadata()?.len() > bytes_max {
         return Err(io::ErrorKind::FileTooLarge.into());

@@ -4,7 +4,7 @@ use super::*;
 use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
 
-/// The rules that both disks share.
+/// Checks the behaviour that both `Disk` implementations must share.
 fn check(disk: Arc<dyn Disk>, root: &Path) {
     let dir = root.join("a/b");
     disk.make_dirs(&dir).unwrap();
@@ -169,7 +169,7 @@ fn a_crash_tears_unsynced_writes_by_blocks() {
     assert!(mixed > 30, "{mixed} mixed, {whole} whole");
 }
 
-/// The block that a disk writes as a whole.
+/// Size of the unit that a disk writes atomically, in bytes.
 const BLOCK: usize = 512;
 
 #[test]
@@ -218,7 +218,7 @@ fn faults_hit_the_call_they_were_asked_for() {
 
 #[test]
 fn a_full_disk_error_is_recognised_however_it_is_wrapped() {
-    // ENOSPC, EDQUOT and EFBIG, as the system numbers them, and two that are something else.
+    // The error numbers of ENOSPC, EDQUOT and EFBIG, and two that do not mean a full disk.
     for (number, full) in [(28, true), (122, true), (27, true), (5, false), (13, false)] {
         let error = || io::Error::from_raw_os_error(number);
         let wrapped: [Box<dyn Error + Send + Sync>; 4] = [

@@ -146,7 +146,7 @@ fn a_folder_is_open_once() {
     }
 }
 
-/// Copies a folder and what is in it: what a killed process leaves behind.
+/// Copies a folder recursively, to capture the files that a killed process would leave.
 pub(crate) fn copy_folder(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).unwrap();
     for entry in std::fs::read_dir(from).unwrap() {

@@ -8,7 +8,7 @@ use std::fmt;
 use std::path::Path;
 use std::str::FromStr;
 
-/// An index engine, chosen by setting. A change of it is a rebuild, by itself, at the next start.
+/// An index engine. After a change of engine, the index is rebuilt automatically at the next start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum IndexEngine {
     /// sled: the default. Slows down once the index outgrows its cache.
@@ -22,10 +22,10 @@ pub enum IndexEngine {
 }
 
 impl IndexEngine {
-    /// All of them.
+    /// All engines.
     pub const ALL: &[Self] = &[Self::Sled, Self::Fjall, Self::Memory];
 
-    /// The word that stands for it in settings.
+    /// The engine's name in settings.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Sled => "sled",
@@ -34,7 +34,7 @@ impl IndexEngine {
         }
     }
 
-    /// Its number on disk: never reused.
+    /// The number that identifies the engine on disk. Numbers are never reused.
     pub fn number(self) -> u8 {
         match self {
             Self::Sled => 1,
@@ -43,12 +43,12 @@ impl IndexEngine {
         }
     }
 
-    /// The most records of a node that it suits, if it has such a limit.
+    /// The recommended maximum number of records per node; `None` if the engine has no such limit.
     pub fn records_max(self) -> Option<u64> {
         (self == Self::Sled).then_some(1_000_000)
     }
 
-    /// Whether its entries outlive the process, in a folder.
+    /// Whether the engine persists its entries in a folder.
     pub fn has_folder(self) -> bool {
         self != Self::Memory
     }
@@ -60,7 +60,7 @@ impl fmt::Display for IndexEngine {
     }
 }
 
-/// A word that names no engine.
+/// The error for an unknown engine name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("not an index engine: use sled, fjall or memory")]
 pub struct UnknownEngine;
@@ -77,20 +77,20 @@ impl FromStr for IndexEngine {
     }
 }
 
-/// How an engine is tuned.
+/// Tuning settings for an index engine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct IndexSettings {
-    /// Memory for cached pages and, under fjall, for entries not yet in a table: bytes, at least 4
-    /// MiB under fjall. Default 256 MiB. sled takes it as advice.
+    /// Memory in bytes for cached pages and, with fjall, for memtables. Default 256 MiB; fjall
+    /// needs at least 4 MiB. sled does not enforce it strictly.
     pub cache_bytes: u64,
     /// Size of the segments of sled's file: bytes, a power of two from 256. Default 512 KiB, sled's
     /// own.
     pub sled_segment_bytes: usize,
-    /// How many changes wait in memory for their pages in sled, at some 200 bytes each; up to four
-    /// times as many in a large index. Default 100,000.
+    /// Number of changes buffered in memory before they are written to pages in sled, at about 200
+    /// bytes each. A large index buffers up to four times as many. Default 100,000.
     pub sled_memtable_entries: usize,
-    /// How long after a change sled's file is synced, in milliseconds. Default 500.
-    /// `None`: never, so that the state after a kill depends on no clock.
+    /// Delay between a change and the sync of sled's file, in milliseconds. Default 500. `None`
+    /// disables timed syncs, so that the state after a kill does not depend on timing.
     pub sled_flush_ms: Option<u64>,
 }
 

@@ -14,32 +14,31 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The least that fjall gets for entries not yet in a table, in bytes.
+/// Minimum size of a fjall memtable, in bytes.
 const MEMTABLE_BYTES_MIN: u64 = 1 << 20;
-/// The most that it gets for them, in bytes: fjall's own default.
+/// Maximum size of a fjall memtable, in bytes. This is fjall's default.
 const MEMTABLE_BYTES_MAX: u64 = 64 << 20;
-/// The most that its journals may hold before it makes tables of them, in bytes: the least it
-/// takes.
+/// Journal size at which fjall flushes to tables, in bytes. This is the lowest value that fjall
+/// accepts.
 const JOURNAL_BYTES_MAX: u64 = 64 << 20;
-/// Threads that make tables and merge them. With more than one, fjall 3.1 keeps the first for
-/// making tables, and while merges wait it takes them from the queue and puts them back without a
-/// pause: a core's worth of work for nothing.
+/// Number of fjall's flush and compaction threads. With more than one, fjall 3.1 reserves the first
+/// for flushes, and that thread requeues pending compactions in a busy loop, wasting a core.
 const WORKERS: usize = 1;
-/// How many tables of new entries may lie on top of the merged ones. At fjall's 4, merging takes a
-/// quarter of a busy node's time.
+/// Number of level-0 tables that triggers a compaction. With fjall's default of 4, compaction takes
+/// a quarter of a busy node's time.
 const NEW_TABLES_MAX: u8 = 8;
 /// The name of the only keyspace.
 const KEYSPACE: &str = "entries";
 
-/// An index in a folder of fjall's.
+/// An index stored in a fjall database.
 ///
-/// A panic in fjall may leave a lock poisoned on which its own drop panics too, and two panics at a
-/// time end the process. So no handle is dropped while a panic unwinds, nor after one: an engine
-/// that panicked once is left alone until the process ends.
+/// A panic in fjall may poison a lock, so that fjall's destructor panics too, and a double panic
+/// aborts the process. Therefore no handle is dropped during or after a panic: the engine is
+/// leaked.
 pub(super) struct FjallIndex {
-    /// `None` until it is open, and once it is closed.
+    /// The keyspace; `None` before it is opened and after it is closed.
     entries: Option<Keyspace>,
-    /// `None` once it is closed.
+    /// The database; `None` after it is closed.
     database: Option<Database>,
     has_panicked: AtomicBool,
 }
@@ -67,9 +66,9 @@ impl FjallIndex {
         };
         let options = || {
             let merging = Leveled::default().with_l0_threshold(NEW_TABLES_MAX);
-            // Of a large table the whole filter and the whole list of its blocks take hundreds of
-            // KiB each. Once they are too many for the cache, each key that is looked up reads some
-            // of them again: so only the newest tables have them in one piece.
+            // A large table's filter and block index take hundreds of KiB each. Once they outgrow
+            // the cache, every lookup reloads some of them, so only the newest tables store them
+            // unsplit.
             let in_parts = || PartitioningPolicy::new([false, true]);
             KeyspaceCreateOptions::default()
                 .max_memtable_size(memtable)
@@ -81,7 +80,7 @@ impl FjallIndex {
         Ok(index)
     }
 
-    /// Runs `call` guarded, and remembers if it panicked.
+    /// Runs `call`, converts a panic into an error, and records that the engine panicked.
     fn call<T>(
         &self,
         doing: &'static str,
@@ -104,7 +103,8 @@ impl FjallIndex {
 }
 
 impl Drop for FjallIndex {
-    /// The keyspace goes before the database, which stops fjall's threads and unlocks the folder.
+    /// Drops the keyspace first, and then the database, which stops fjall's threads and unlocks the
+    /// folder.
     fn drop(&mut self) {
         let entries = self.entries.take();
         let database = self.database.take();

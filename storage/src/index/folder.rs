@@ -9,15 +9,15 @@ use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-/// Before the number of an index in use.
+/// Name prefix of an active index folder.
 const INDEX: &str = "index-";
-/// Before the number of one that was given up.
+/// Name prefix of an abandoned index folder.
 const SET_ASIDE: &str = "set-aside-";
-/// The file that finds out whether there is room.
+/// Name of the temporary file that probes for free disk space.
 const ROOM: &str = "room";
-/// So much room an index that had none must find before it is tried again: 16 MiB.
+/// Free space required before an index that hit a full disk is retried: 16 MiB.
 const ROOM_BYTES: usize = 16 << 20;
-/// What the file is filled with; not zeros, which some file systems do not store.
+/// Filler for the probe file. It is non-zero, because some file systems do not store zeros.
 const ROOM_CHUNK: [u8; 4 << 10] = [0xA5; 4 << 10];
 
 /// The folder of index number `number` below `dir`.
@@ -25,19 +25,19 @@ pub fn folder(dir: &Path, number: u32) -> PathBuf {
     dir.join(format!("{INDEX}{number}"))
 }
 
-/// Whether an index is, or was, below `dir`.
+/// Whether `dir` contains an index folder, active or set aside.
 pub fn is_used(dir: &Path) -> bool {
     [INDEX, SET_ASIDE]
         .into_iter()
         .any(|name| numbers(dir, name).is_ok_and(|numbers| !numbers.is_empty()))
 }
 
-/// Renames every index folder below `dir` to `set-aside-N` and removes all of those but the newest.
-/// Returns the number to give the next index: it was never used before in what `dir` still shows.
+/// Renames every index folder in `dir` to `set-aside-N`, and removes all but the newest. Returns
+/// the number for the next index, which is higher than that of any folder in `dir`.
 ///
 /// # Errors
 ///
-/// What the file system says; another call picks up where this one stopped.
+/// Fails on an I/O error. Calling it again resumes the work.
 pub fn set_aside_all(dir: &Path) -> io::Result<u32> {
     std::fs::create_dir_all(dir)?;
     let used = numbers(dir, INDEX)?;
@@ -57,12 +57,12 @@ pub fn set_aside_all(dir: &Path) -> io::Result<u32> {
     Ok(last + 1)
 }
 
-/// Makes an empty folder below `dir` for an index that is to follow number `current`, and returns
-/// its number. One that an earlier call made, and that never came into use, is removed.
+/// Creates an empty folder in `dir` for the successor of index `current`, and returns its number.
+/// Removes unused folders left by earlier calls.
 ///
 /// # Errors
 ///
-/// What the file system says.
+/// Fails on an I/O error.
 pub fn make_next(dir: &Path, current: u32) -> io::Result<u32> {
     let used = numbers(dir, INDEX)?;
     for unfinished in used.iter().filter(|number| **number > current) {
@@ -74,11 +74,11 @@ pub fn make_next(dir: &Path, current: u32) -> io::Result<u32> {
     Ok(next)
 }
 
-/// Removes every index below `dir` with a smaller number, set aside or not, durably.
+/// Durably removes every index folder in `dir` numbered below `current`, including those set aside.
 ///
 /// # Errors
 ///
-/// What the file system says.
+/// Fails on an I/O error.
 pub fn remove_before(dir: &Path, current: u32) -> io::Result<()> {
     for name in [INDEX, SET_ASIDE] {
         for number in numbers(dir, name)?.into_iter().filter(|it| *it < current) {
@@ -88,14 +88,13 @@ pub fn remove_before(dir: &Path, current: u32) -> io::Result<()> {
     std::fs::File::open(dir)?.sync_all()
 }
 
-/// Removes what a process left below `dir` that was killed while it looked for room.
+/// Removes the probe file that a process leaves in `dir` if it is killed during `has_room`.
 pub fn remove_leftovers(dir: &Path) {
-    // There is none, mostly; one that stays is written over.
+    // The file rarely exists. If it cannot be removed, the next probe overwrites it.
     std::fs::remove_file(dir.join(ROOM)).ok();
 }
 
-/// Whether a file of 16 MiB fits beside the indexes below `dir`. Leaves nothing behind. Cost:
-/// writes and syncs it.
+/// Checks for 16 MiB of free space in `dir` by writing, syncing and removing a probe file.
 pub fn has_room(dir: &Path) -> bool {
     let path = dir.join(ROOM);
     let filled = std::fs::File::create(&path).and_then(|mut file| {
@@ -125,13 +124,12 @@ fn remove_if_there(dir: &Path) -> io::Result<()> {
     }
 }
 
-/// What is in `folder`, one line a file, in the order of their names: BLAKE3 of the content, size
-/// in bytes, path below the folder. Two folders with the same text hold the same bytes. Cost: reads
-/// every file once.
+/// Lists the files in `folder`, sorted by name, one per line: BLAKE3 of the content, size in bytes
+/// and relative path. Equal listings mean equal contents. Reads every file once.
 ///
 /// # Errors
 ///
-/// What the file system says; [`io::ErrorKind::NotFound`] if there is no such folder.
+/// Returns [`io::ErrorKind::NotFound`] if the folder does not exist, or any other I/O error.
 pub fn contents(folder: &Path) -> io::Result<String> {
     let mut paths = Vec::new();
     collect(folder, folder, &mut paths)?;

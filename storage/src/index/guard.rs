@@ -1,13 +1,13 @@
-//! Calls into an engine, with its errors and its panics made into [`IndexError`].
+//! Converts the errors and panics of an index engine into [`IndexError`].
 //!
-//! A damaged folder makes both engines panic now and then; the process must live on and rebuild.
-//! Nothing is retried here.
+//! Both engines sometimes panic on a damaged folder, and the process must survive to rebuild the
+//! index. Nothing is retried here.
 
 use super::{IndexEngine, IndexError};
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// Runs `call`, which asks `engine` to do what `doing` says.
+/// Runs an engine call and converts its error or panic. `doing` names the operation in the error.
 ///
 /// Unwind safety: after a panic the engine is never called again, since the store gives the index
 /// up.

@@ -1,17 +1,17 @@
 //! Copies an index into another one while it is in use.
 //!
-//! The copy is filled page by page in key order, and gets every change to the keys that it has
-//! reached. So it equals the original once the last page is in, and has never seen a key that was
-//! removed before it began. A copy that fails never fails the original.
+//! The copy is filled page by page in key order, and receives every change to the key range copied
+//! so far. After the last page it equals the original, and its files hold no trace of keys removed
+//! before the copy began. A failure of the copy never affects the original.
 
 use super::{EntryVisitor, Index, IndexBatch, IndexError};
 use std::ops::ControlFlow;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// How many entries are copied at a time: a few milliseconds, during which writes wait.
+/// Number of entries copied per step. A step blocks writes for a few milliseconds.
 const PAGE: usize = if cfg!(test) { 8 } else { 256 };
 
-/// The place for a copy, which is empty most of the time.
+/// Holds the index copy in progress, if there is one.
 #[derive(Debug, Default)]
 pub(crate) struct IndexMirror(Mutex<Option<IndexCopy>>);
 
@@ -27,12 +27,12 @@ struct IndexCopy {
     index: Box<dyn Index>,
     /// The first key that is not copied yet; `None` once all are.
     next: Option<Vec<u8>>,
-    /// Why it no longer follows the original.
+    /// The error that stopped the copy from following the original.
     failure: Option<IndexError>,
 }
 
 impl IndexMirror {
-    /// The original, as everybody has to use it.
+    /// Wraps `original` so that its writes also reach the copy. All writes must use this wrapper.
     pub(crate) fn over<'a>(&'a self, original: &'a dyn Index) -> MirroredIndex<'a> {
         MirroredIndex {
             original,
@@ -53,7 +53,8 @@ impl IndexMirror {
     ///
     /// # Errors
     ///
-    /// Those of the original; [`IndexMirror::end`] has those of the copy.
+    /// Fails if reading the original fails. Errors of the copy are returned by
+    /// [`IndexMirror::end`].
     pub(crate) fn copy_page(&self, original: &dyn Index) -> Result<bool, IndexError> {
         let mut copy = self.copy();
         let Some(copy) = copy.as_mut().filter(|copy| copy.failure.is_none()) else {
@@ -77,7 +78,7 @@ impl IndexMirror {
         Ok(copy.next.is_some())
     }
 
-    /// Has the copy on disk as far as it is. Writes wait meanwhile.
+    /// Flushes the entries copied so far to disk. This blocks writes.
     pub(crate) fn flush(&self) {
         if let Some(copy) = self.copy().as_mut().filter(|copy| copy.failure.is_none()) {
             copy.failure = copy.index.flush().err();
@@ -88,7 +89,7 @@ impl IndexMirror {
     ///
     /// # Errors
     ///
-    /// The first one that the copy met.
+    /// Returns the first error that occurred in the copy.
     pub(crate) fn end(&self) -> Result<Option<Box<dyn Index>>, IndexError> {
         let Some(copy) = self.copy().take() else {
             return Ok(None);
@@ -105,7 +106,8 @@ impl IndexMirror {
 }
 
 impl IndexCopy {
-    /// Takes the changes to keys that it has reached. The others come with their page.
+    /// Applies the changes within the key range copied so far. Later keys are copied with their
+    /// page.
     fn follow(&mut self, batch: &IndexBatch) {
         let is_reached = |key: &[u8]| self.next.as_deref().is_none_or(|next| key < next);
         let mut reached = IndexBatch::default();
@@ -120,7 +122,7 @@ impl IndexCopy {
 
 impl Index for MirroredIndex<'_> {
     fn apply(&self, batch: IndexBatch) -> Result<(), IndexError> {
-        // Held to the end, so that no page is read between the two.
+        // Hold the lock across both writes, so that no page is copied between them.
         let mut copy = self.mirror.copy();
         if let Some(copy) = copy.as_mut() {
             copy.follow(&batch);

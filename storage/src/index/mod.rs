@@ -1,11 +1,11 @@
-//! The index: small entries in key order, all of them rebuilt from the claim log at will.
+//! The index: an ordered map of small entries, which can always be rebuilt from the claim log.
 //!
 //! The index must never hold the only copy of any data: an index that fails, panics or disagrees is
 //! set aside and rebuilt.
 //!
-//! [`Index`] is the store's interface to an engine. [`IndexEngine`] names the three there are;
-//! [`entry`] is the only place that knows the layout of keys and values. The engines do their own
-//! file I/O, on real folders: in a simulation the index is [`IndexEngine::Memory`].
+//! [`Index`] is the store's interface to an engine, and [`IndexEngine`] lists the three engines.
+//! Only [`entry`] knows the layout of keys and values. The engines do their own I/O on real
+//! folders, so simulations use [`IndexEngine::Memory`].
 
 mod engine;
 pub mod entry;
@@ -30,9 +30,9 @@ use std::ops::{Bound, ControlFlow};
 
 /// An ordered map from byte strings to byte strings, written in atomic batches.
 ///
-/// Calls may come from many threads; a reader sees either all of a batch or, before it is applied,
-/// none of it key by key. Dropping an index without [`Index::flush`] may lose the last batches,
-/// never half of one.
+/// Any thread may call it. Each key is read as of either before or after a batch, and the whole
+/// batch is visible once it is applied. Dropping an index without [`Index::flush`] may lose the
+/// last batches, but never part of a batch.
 pub trait Index: Send + Sync + fmt::Debug {
     /// Applies all of `batch` or none of it. Visible to every call that starts after it.
     ///
@@ -45,7 +45,7 @@ pub trait Index: Send + Sync + fmt::Debug {
     ///
     /// # Errors
     ///
-    /// [`IndexError::Broken`].
+    /// Returns [`IndexError::Broken`] if the engine fails.
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, IndexError>;
 
     /// Visits the entries whose key starts with `prefix` and is at least `from`, in ascending order
@@ -54,7 +54,8 @@ pub trait Index: Send + Sync + fmt::Debug {
     ///
     /// # Errors
     ///
-    /// [`IndexError::Broken`], after any number of visits.
+    /// Returns [`IndexError::Broken`] if the engine fails, possibly after some entries were
+    /// visited.
     fn scan(
         &self,
         prefix: &[u8],
@@ -66,61 +67,61 @@ pub trait Index: Send + Sync + fmt::Debug {
     ///
     /// # Errors
     ///
-    /// [`IndexError::Broken`].
+    /// Returns [`IndexError::Broken`] if the engine fails.
     fn flush(&self) -> Result<(), IndexError>;
 }
 
-/// What a scan hands each entry to: key, then value.
+/// The callback of a scan, which receives each entry's key and value.
 pub type EntryVisitor<'a> = dyn FnMut(&[u8], &[u8]) -> ControlFlow<()> + 'a;
 
-/// Why the index cannot be used as it is. The answer to each of them is the same: set its folder
-/// aside and rebuild it.
+/// An error that makes the index unusable. The remedy is always to set its folder aside and rebuild
+/// it.
 #[derive(Debug, thiserror::Error)]
 pub enum IndexError {
     /// The engine returned an error. Set the folder aside and rebuild; if the disk is full, make
     /// room first.
     #[error("the {engine} index failed to {doing}")]
     Broken {
-        /// Which engine.
+        /// The engine that failed.
         engine: IndexEngine,
-        /// What it was asked to do, as a verb.
+        /// The operation that failed, as a verb.
         doing: &'static str,
-        /// What it said.
+        /// The engine's own error.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// The engine panicked, and the panic was caught. Set the folder aside and rebuild.
     #[error("the {engine} index panicked while it was asked to {doing}: {message}")]
     Panicked {
-        /// Which engine.
+        /// The engine that panicked.
         engine: IndexEngine,
-        /// What it was asked to do, as a verb.
+        /// The operation that panicked, as a verb.
         doing: &'static str,
-        /// What it panicked with.
+        /// The panic message.
         message: String,
     },
-    /// An entry does not say what the log says. Set the folder aside and rebuild.
+    /// An index entry contradicts the log. Set the folder aside and rebuild.
     #[error("the index disagrees with the log: {0}")]
     Disagrees(String),
 }
 
 impl IndexError {
-    /// Whether the engine found no room on its disk. Its entries can still be read; whether it
-    /// takes writes again once there is room is up to the engine: sled and fjall do not.
+    /// Whether the engine failed because its disk is full. The index can still be read, but sled
+    /// and fjall accept no more writes, even after space is freed.
     pub fn is_no_room(&self) -> bool {
         matches!(self, Self::Broken { source, .. } if is_full(source.as_ref()))
     }
 }
 
-/// Changes that are applied together, at most one a key: a later change of a key replaces the
-/// earlier one.
+/// Index changes that are applied atomically. A later change to a key replaces the earlier one.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct IndexBatch {
-    /// The new value, or `None` for a key that goes.
+    /// The new value of each key, or `None` to delete the key.
     changes: BTreeMap<InlineKey, Option<InlineValue>>,
 }
 
-/// Most keys and values lie in the map's own nodes, so a search follows no pointer for each.
+/// Most keys and values are stored inline in the map's nodes, which avoids pointer chasing in
+/// lookups.
 type InlineKey = SmallVec<[u8; 64]>;
 type InlineValue = SmallVec<[u8; 24]>;
 
@@ -135,8 +136,7 @@ impl IndexBatch {
         self.set(&key, None);
     }
 
-    /// What this batch makes of `key`: `None` if it does not change it, `Some(None)` if it removes
-    /// it.
+    /// Returns this batch's change to `key`: `None` if unchanged, `Some(None)` if deleted.
     pub fn change(&self, key: &[u8]) -> Option<Option<&[u8]>> {
         self.changes.get(key).map(Option::as_deref)
     }
@@ -147,12 +147,12 @@ impl IndexBatch {
         changes.take_while(move |(key, _)| key.starts_with(prefix))
     }
 
-    /// How many keys change.
+    /// Number of keys that the batch changes.
     pub fn len(&self) -> usize {
         self.changes.len()
     }
 
-    /// Whether none does.
+    /// Whether the batch has no changes.
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty()
     }
@@ -167,7 +167,7 @@ impl IndexBatch {
             .insert(SmallVec::from_slice(key), value.map(SmallVec::from_slice));
     }
 
-    /// Takes over the changes of a later batch.
+    /// Merges in a later batch, whose changes take precedence.
     fn absorb(&mut self, later: Self) {
         self.changes.extend(later.changes);
     }
@@ -179,7 +179,7 @@ impl IndexBatch {
     }
 }
 
-/// Where a scan over `prefix` from `from` begins.
+/// The key at which a scan starts: the greater of `prefix` and `from`.
 fn scan_start<'a>(prefix: &'a [u8], from: &'a [u8]) -> &'a [u8] {
     if from > prefix { from } else { prefix }
 }

@@ -1,8 +1,8 @@
 //! A Bloom filter, with one hash, over the records that have a retraction.
 //!
-//! Once a store has any retraction, a table looks for those of each claim, and hardly ever finds
-//! one. The filter answers most of these looks without the engine. It is not stored: the first
-//! looks after a start each load a part of it.
+//! Once a store has any retraction, a table query looks up the retractions of every claim, and
+//! rarely finds one. The filter answers most of these lookups without the engine. It is not
+//! persisted: after a start, each lookup loads a part of it until it is complete.
 
 use super::entry::IndexTable;
 use super::{EntryVisitor, Index, IndexBatch, IndexError};
@@ -11,15 +11,16 @@ use std::ops::ControlFlow;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-/// 2 MiB. With a million retractions, one look in nine reaches the engine in vain.
+/// Size of the filter in 64-bit words (2 MiB). With a million retractions, one lookup in nine is a
+/// false positive.
 const WORDS: usize = 1 << 18;
-/// How many entries one look loads.
+/// Number of index entries that one lookup loads into the filter.
 const LOAD_STEP_ENTRIES: usize = 256;
 
-/// An index with the same content as its engine.
+/// Wraps an index, and skips lookups of retractions that cannot exist.
 pub(super) struct RetractionFilter<Engine> {
     engine: Engine,
-    /// A bit is set before its entry is visible, and is never cleared.
+    /// The filter's bits. A bit is set before its index entry is visible, and is never cleared.
     words: Box<[AtomicU64]>,
     /// The first key that is yet to be loaded.
     load_from: Mutex<Vec<u8>>,
@@ -36,7 +37,8 @@ impl<Engine: Index> RetractionFilter<Engine> {
         }
     }
 
-    /// The word and the mask for the key of a retraction, or its prefix. Anchors are hashes.
+    /// The filter word and bit mask for a retraction's key or key prefix; `None` for other keys.
+    /// Anchors are already hashes.
     fn bit(&self, key: &[u8]) -> Option<(&AtomicU64, u64)> {
         let rest = key.strip_prefix(&[IndexTable::Reference.byte()])?;
         let is_retraction = *rest.get(ReferenceAnchor::LENGTH)? == ReferenceKind::Retraction.byte();
@@ -150,7 +152,7 @@ mod tests {
             retract(&index, record);
         }
         assert!((0..2_100).all(|record| is_retracted(&index, record)));
-        // The engine is no longer asked about others.
+        // Once the filter is loaded, lookups of other records no longer reach the engine.
         retract(&index.engine, 9_999);
         assert!(!is_retracted(&index, 9_999));
     }

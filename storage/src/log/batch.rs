@@ -1,41 +1,41 @@
 //! Batches: the frames that one sync makes durable.
 //!
-//! A header proves that the batch belongs to this store, this segment and this place. It never
-//! covers the frames' own CRCs: a batch may be damaged and most of its frames whole.
+//! A batch header ties the batch to its store, segment and offset. Each frame also has its own CRC,
+//! so most frames of a damaged batch may still be intact.
 
 use super::bytes::{u32_at, u64_at};
 
 /// The length of a batch's header in bytes.
 pub(super) const BATCH_HEADER: u32 = 32;
-/// What a batch begins with.
+/// The magic bytes at the start of a batch.
 pub(super) const BATCH_MAGIC: [u8; 4] = *b"BTCH";
-/// Where the header's own CRC stands.
+/// Offset of the header's own CRC.
 const CRC_AT: usize = 28;
 
-/// Which segment of which store a batch belongs to.
+/// Identifies the store and the segment that a batch belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct BatchOwner {
     pub(super) store: [u8; 16],
     pub(super) segment: u32,
 }
 
-/// What stands before the frames of a batch.
+/// The header that precedes the frames of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct BatchHeader {
     /// The length of the frames in bytes.
     pub(super) length: u32,
     /// The CRC of the frames.
     pub(super) frames_crc: u32,
-    /// Where the batch before ended; 64 for the first.
+    /// The end offset of the previous batch; 64 for the first batch of a segment.
     pub(super) previous_end: u32,
     /// The number of the batch in the log, from 1.
     pub(super) number: u64,
-    /// How many frames follow.
+    /// Number of frames in the batch.
     pub(super) frames: u32,
 }
 
 impl BatchHeader {
-    /// The header's bytes in the segment `owner`.
+    /// Encodes the header, with a CRC that also covers `owner`.
     pub(super) fn encode(&self, owner: BatchOwner) -> [u8; 32] {
         let mut bytes = [0; 32];
         let parts: [&[u8]; 6] = [
@@ -54,7 +54,8 @@ impl BatchHeader {
         bytes
     }
 
-    /// The header at the start of `bytes`; `None` if it is none of the segment `owner`.
+    /// Decodes the header at the start of `bytes`. Returns `None` if it is damaged or does not
+    /// belong to `owner`.
     pub(super) fn read(bytes: &[u8], owner: BatchOwner) -> Option<Self> {
         let covered = bytes.get(..CRC_AT)?;
         if !bytes.starts_with(&BATCH_MAGIC) || u32_at(bytes, CRC_AT)? != crc(covered, owner) {
@@ -69,8 +70,8 @@ impl BatchHeader {
         })
     }
 
-    /// The CRC of the header in the segment `owner`: what the manifest keeps of a segment's last
-    /// batch.
+    /// The header's CRC in the segment `owner`. The manifest stores it for the last batch of each
+    /// sealed segment.
     pub(super) fn crc(&self, owner: BatchOwner) -> u32 {
         let bytes = self.encode(owner);
         u32_at(&bytes, CRC_AT).unwrap_or_default()

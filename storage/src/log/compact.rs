@@ -1,9 +1,8 @@
 //! Compaction: rewrites a sealed segment without the frames that are no longer needed.
 //!
-//! The new generation is complete and durable before the manifest names it, and the old one is
-//! there until then, so a crash at any step leaves one of them whole. Frames are copied as they
-//! are: their positions, their CRCs and their order never change. Appends and reads go on
-//! meanwhile.
+//! The segment's new generation is complete and durable before the manifest names it, and the old
+//! one stays until then, so a crash at any step leaves one of them intact. Frames are copied
+//! verbatim: their positions, CRCs and order never change. Appends and reads continue meanwhile.
 
 use super::batch::{BATCH_HEADER, BatchHeader, BatchOwner};
 use super::bytes::{align, narrow, u32_at, wide};
@@ -22,7 +21,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, PoisonError};
 
-/// The name under which a new generation is written.
+/// The temporary file name of a segment that is being compacted.
 const COMPACTING: &str = "compact.tmp";
 
 /// Compacts the sealed segments of a log, one at a time. Cheap to clone.
@@ -31,41 +30,41 @@ pub struct LogCompactor {
     pub(super) shared: Arc<SharedLog>,
 }
 
-/// What a compaction did.
+/// The result of compacting one segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SegmentCompaction {
-    /// How many frames were kept, seals and tables not counted.
+    /// Number of frames kept, excluding seals and offset tables.
     pub frames_kept: u64,
-    /// How many were dropped because the caller said so.
+    /// Number of frames dropped because the caller no longer needs them.
     pub frames_dropped: u64,
     /// The length of the old file in bytes.
     pub bytes_before: u64,
-    /// The length of the new one.
+    /// The length of the new file in bytes.
     pub bytes_after: u64,
-    /// What was damaged in the old one, and is not in the new one: copied to `damaged/`, unless a
-    /// body was erased.
+    /// Damage found in the old file and left out of the new one. The bytes are copied to
+    /// `damaged/`, unless a record in the segment was erased.
     pub damages: Vec<LogDamage>,
 }
 
-/// What a store knows of the frames of a segment that is compacted.
+/// Tells compaction which frames of a segment to keep, and which records were in damaged ranges.
 pub trait FrameKnowledge {
-    /// Whether a frame is needed; asked for all but seals and tables.
+    /// Whether to keep a frame. Called for every frame except seals and offset tables.
     fn needs(&mut self, position: LogPosition, frame: &Frame<'_>) -> bool;
 
-    /// What frames lay from `from` up to `to`, as far as it is known: each that is damaged stays
-    /// known as lost.
+    /// Lists the records known to be stored from `from` up to `to`. Compaction writes a `lost`
+    /// frame for each one that it cannot read.
     ///
     /// # Errors
     ///
-    /// Whatever keeps it from telling; the segment is not compacted then.
+    /// Fails if the records cannot be listed, which aborts the compaction.
     fn lost(&mut self, from: LogPosition, to: LogPosition) -> io::Result<Vec<LostRecord>>;
 
-    /// Whether a body in the segment was erased: then nothing damaged is copied aside, and copies
-    /// from before go, for their contents cannot be determined.
+    /// Whether a record in the segment was erased. If so, damaged bytes are not copied aside and
+    /// earlier copies are deleted, because they might contain the erased body.
     fn erases(&self) -> bool;
 }
 
-/// A caller that knows only what it needs.
+/// Adapts a keep-or-drop callback to `FrameKnowledge`, reporting no lost or erased records.
 struct FrameNeeds<'k>(&'k mut dyn FnMut(LogPosition, &Frame<'_>) -> bool);
 
 impl FrameKnowledge for FrameNeeds<'_> {
@@ -83,11 +82,11 @@ impl FrameKnowledge for FrameNeeds<'_> {
 }
 
 impl LogCompactor {
-    /// Whether `damaged/` holds a copy of bytes of a segment, whichever its generation was.
+    /// Whether `damaged/` holds bytes copied from any generation of `segment`.
     ///
     /// # Errors
     ///
-    /// What the disk says.
+    /// Fails if the folder cannot be listed.
     pub fn has_copies(&self, segment: u32) -> io::Result<bool> {
         Ok(!self.shared.copies(segment)?.is_empty())
     }
@@ -96,22 +95,21 @@ impl LogCompactor {
     ///
     /// # Errors
     ///
-    /// What the disk says.
+    /// Fails if the folder cannot be listed.
     pub fn all_copies(&self) -> io::Result<Vec<std::path::PathBuf>> {
         let dir = self.shared.dir.join(super::shared::DAMAGED);
         let names = self.shared.disk.list(&dir)?;
         Ok(names.into_iter().map(|name| dir.join(name)).collect())
     }
 
-    /// Rewrites a sealed segment with the frames for which `keep` says true; it is asked for all
-    /// but seals and tables.
+    /// Rewrites a sealed segment with the frames for which `keep` returns true. `keep` is not
+    /// called for seals and offset tables.
     ///
-    /// As [`LogCompactor::compact_knowing`], by a caller that does not know what damaged frames
-    /// were.
+    /// Unlike [`LogCompactor::compact_knowing`], this leaves no `lost` frames for damaged records.
     ///
     /// # Errors
     ///
-    /// As there.
+    /// Fails in the same cases as `compact_knowing`.
     pub fn compact(
         &self,
         segment: u32,
@@ -121,16 +119,17 @@ impl LogCompactor {
         self.compact_knowing(segment, now, &mut FrameNeeds(keep))
     }
 
-    /// Rewrites a sealed segment with the frames that are needed, and with a `lost` frame for each
-    /// damaged one that is known.
+    /// Rewrites a sealed segment with the frames that `known` needs, plus a `lost` frame for each
+    /// damaged record that it can identify.
     ///
     /// `now` goes into the frames that compaction writes itself. Cost: the segment is read, and the
     /// kept frames are written and synced. Memory: 8 bytes a kept frame and one batch.
     ///
     /// # Errors
     ///
-    /// [`LogError::NotSealed`], [`LogError::DiskFull`], [`LogError::Upgrade`] or [`LogError::Io`];
-    /// the old generation is still there and in use.
+    /// Returns [`LogError::NotSealed`] if the segment is open or missing, [`LogError::Upgrade`] for
+    /// a frame from a newer release, and [`LogError::DiskFull`] or [`LogError::Io`] if the disk
+    /// fails. The segment stays readable.
     pub fn compact_knowing(
         &self,
         segment: u32,
@@ -153,8 +152,8 @@ impl LogCompactor {
         let generation = entry.generation.saturating_add(1);
         let written = self.write(&old, generation, (sealed.last, now), known);
         if written.is_err() {
-            // It takes room on a disk that may be full. If this fails too, the next start removes
-            // it.
+            // Remove the partial file, since the disk may be full. If this fails too, the next
+            // start removes it.
             drop(shared.disk.remove(&shared.dir.join(COMPACTING)));
         }
         let written = written?;
@@ -189,12 +188,13 @@ impl LogCompactor {
         self.shared.missing()
     }
 
-    /// Puts a segment without frames in the place of one that is missing: nothing that it held is
-    /// wanted any more, so no later start needs to know of it. Cost: one short file.
+    /// Replaces a missing segment with an empty one, so that later starts no longer report it. Call
+    /// this once none of its records is needed. Writes one short file.
     ///
     /// # Errors
     ///
-    /// [`LogError::DiskFull`] or [`LogError::Io`]; the segment is still missing.
+    /// Returns [`LogError::DiskFull`] or [`LogError::Io`] if writing fails. The segment is then
+    /// still missing.
     pub fn close_gap(&self, number: u32, now: Stamp) -> Result<(), LogError> {
         let shared = self.shared.as_ref();
         let _one_at_a_time = shared
@@ -295,8 +295,8 @@ impl LogCompactor {
             };
             let is_damaged = number.is_none();
             self.copy_frames(old, (walk.bytes(), from), is_damaged, &mut rewrite, known)?;
-            // The last batch carries the last number, and the old segment need not have ended with
-            // a batch of its own.
+            // Reserve the last batch number for the closing batch, since the old segment's last
+            // batch may hold more than a seal.
             if let Some(number) = number.filter(|number| *number < last_number) {
                 rewrite
                     .flush_if_long(number)
@@ -310,7 +310,7 @@ impl LogCompactor {
         Ok(rewrite)
     }
 
-    /// Takes over the frames of one batch or of what remains of some.
+    /// Copies the needed frames of one batch, or of a damaged range, to the new generation.
     fn copy_frames(
         &self,
         old: &SharedSegment,
@@ -372,7 +372,7 @@ impl LogCompactor {
         Ok(())
     }
 
-    /// Gives the new generation its name and opens it.
+    /// Renames the new generation into place and opens it.
     fn publish(
         &self,
         owner: BatchOwner,
@@ -413,26 +413,27 @@ impl LogCompactor {
     }
 }
 
-/// A new generation that is being written.
+/// A compacted segment file that is being written.
 struct SegmentRewrite {
     file: Box<dyn DiskFile>,
     owner: BatchOwner,
     batch_bytes_max: u32,
-    /// The header's place, and the frames of the batch that is being filled.
+    /// The batch being filled: space for its header, then its frames.
     buffer: Vec<u8>,
     frames: u32,
-    /// Where the last batch ended.
+    /// The end offset of the last batch written.
     end: u32,
-    /// How many bytes before that were written since the last sync.
+    /// Number of bytes written since the last sync.
     unsynced: u32,
-    /// The pairs of all frames so far.
+    /// The offset table so far: each frame's original offset (`at`) and its new offset.
     pairs: Vec<u8>,
     /// The old seal: its `at` and its reason.
     seal: (u32, SealReason),
     last: (u32, BatchHeader),
     /// The `at` of the last frame that was read from the old segment.
     last_read: u32,
-    /// What is known to follow in the old segment, by `at`; asked for at the first damage.
+    /// The records expected in the rest of the old segment, by `at`. Loaded when damage is first
+    /// found.
     expected: Option<BTreeMap<u32, LostRecord>>,
     kept: u64,
     dropped: u64,
@@ -467,13 +468,13 @@ impl SegmentRewrite {
         }
     }
 
-    /// Where the next frame goes.
+    /// The file offset of the next frame.
     fn offset(&self) -> u32 {
         align(self.end).saturating_add(narrow(self.buffer.len()))
     }
 
-    /// Something in the old segment is damaged: from here on, each frame known to be in it must be
-    /// found, or is lost.
+    /// Loads the records expected in the rest of a damaged segment. From here on, each is either
+    /// found or marked as lost.
     fn expect_all(
         &mut self,
         old: &SharedSegment,
@@ -500,7 +501,7 @@ impl SegmentRewrite {
         Ok(())
     }
 
-    /// Puts a `lost` frame in the place of each frame that was expected before `at`.
+    /// Writes a `lost` frame for each expected record before `at` that was not found.
     fn pass(&mut self, at: u32) {
         while let Some(first) = self
             .expected
@@ -513,8 +514,8 @@ impl SegmentRewrite {
         }
     }
 
-    /// Whether something else was expected at `at` than this frame: then that is lost, and the
-    /// frame is no part of the segment.
+    /// Whether a different record was expected at `at`. If so, marks that record as lost; `frame`
+    /// does not belong in this segment.
     fn is_displaced(&mut self, at: u32, frame: &Frame<'_>) -> bool {
         let expected = self
             .expected
@@ -578,12 +579,12 @@ impl SegmentRewrite {
         Ok(())
     }
 
-    /// Writes what is left, the table and the seal as the last batch, with the number of the old
-    /// last, and syncs all.
+    /// Writes the remaining frames, the offset table and the seal as batch `last_number`, and syncs
+    /// the file.
     fn close(&mut self, last_number: u64, now: Stamp) -> io::Result<()> {
         let (seal_at, reason) = self.seal;
         let pairs = std::mem::take(&mut self.pairs);
-        // The old segment need not have ended with a seal; positions ascend all the same.
+        // Keep positions ascending even if the old segment did not end with a seal.
         let last_at = pairs
             .last_chunk::<PAIR>()
             .and_then(|pair| u32_at(pair, 0))

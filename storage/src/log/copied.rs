@@ -1,8 +1,8 @@
-//! Erasing records in a copy of a segment, such as a backup has.
+//! Erases records in a copy of a segment, such as one in a backup.
 //!
-//! An `erased` frame takes the place of each body, and zeros fill up the rest. The copy keeps its
-//! length and every other frame its place, so it is a segment as before, and a reader sees that the
-//! records were erased. The log itself is never touched: compaction does that there.
+//! Each record is overwritten with an `erased` frame and padded with zeros. The copy keeps its
+//! length and all other frames keep their offsets, so it remains a valid segment. In the live log,
+//! compaction removes erased records instead.
 
 use super::batch::{BATCH_HEADER, BATCH_MAGIC, BatchHeader, BatchOwner};
 use super::bytes::{align, narrow, wide};
@@ -13,18 +13,18 @@ use model::RecordId;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// Why nothing can be erased in a copy of a segment. It is as it was.
+/// An error that prevents erasing records in a copy of a segment. The copy is unchanged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CopyError {
-    /// Its header is damaged, so its frames cannot be located.
+    /// The segment's header is damaged, so its frames cannot be located.
     #[error("the header of this segment is damaged")]
     Header,
-    /// A later release wrote it. Run that one.
+    /// A newer release wrote the segment. Use that release.
     #[error("this segment has format {0}: run a later release")]
     Version(u16),
 }
 
-/// What a copy of a segment is, and what is to be erased in it.
+/// The identity of a copied segment, and the records to erase in it.
 struct CopiedSegment<'e> {
     owner: BatchOwner,
     compacted: bool,
@@ -32,15 +32,15 @@ struct CopiedSegment<'e> {
     erased: &'e BTreeMap<RecordId, Frame<'static>>,
 }
 
-/// Erases records in `bytes`, a copy of a segment from its beginning to the end of a batch.
-/// `erased` has their `erased` frames. Returns whether there was one.
+/// Erases records in `bytes`, a copy of a segment from its start to the end of a batch. `erased`
+/// maps their ids to their `erased` frames. Returns whether anything was erased.
 ///
-/// Damaged bytes that name one of the ids become zeros: they may be its body. Cost: one look at all
-/// bytes.
+/// A damaged range that contains one of the ids is zeroed, since it may hold that record's body.
+/// Scans all bytes once.
 ///
 /// # Errors
 ///
-/// [`CopyError`].
+/// Returns a [`CopyError`] if the segment's header is damaged or too new.
 pub fn erase_in_copy(
     bytes: &mut [u8],
     erased: &BTreeMap<RecordId, Frame<'static>>,
@@ -73,7 +73,7 @@ impl CopiedSegment<'_> {
             .step_by(8)
             .find_map(|at| {
                 let rest = bytes.get(wide(at)..)?;
-                // Most of what is looked at is no header at all.
+                // Most offsets hold no header, so check the magic bytes first.
                 let header =
                     BatchHeader::read(rest.starts_with(&BATCH_MAGIC).then_some(rest)?, self.owner)?;
                 let room = rest.len().checked_sub(wide(BATCH_HEADER))?;
@@ -83,7 +83,7 @@ impl CopiedSegment<'_> {
             })
     }
 
-    /// Erases records in a batch, whose header then fits what is left.
+    /// Erases records in one batch, and updates the batch's CRC.
     fn erase_in_batch(&self, bytes: &mut [u8], at: u32, header: BatchHeader) -> bool {
         let frames_at = at + BATCH_HEADER;
         let frames = frames_at..frames_at + header.length;
@@ -92,7 +92,7 @@ impl CopiedSegment<'_> {
         if !self.erase(bytes, frames.clone()) {
             return false;
         }
-        // One that was damaged stays known as damaged.
+        // A damaged batch keeps its wrong CRC, so that the damage stays detectable.
         if was_whole {
             let frames_crc = crc(bytes);
             let header = BatchHeader {
@@ -106,7 +106,7 @@ impl CopiedSegment<'_> {
 
     /// Erases records among the frames in a stretch of `bytes`.
     fn erase(&self, bytes: &mut [u8], stretch: Range<u32>) -> bool {
-        // Where something has to go, and what takes its place.
+        // The ranges to overwrite, each with its replacement frame, if any.
         let mut found = Vec::new();
         let base = stretch.start;
         pieces(
@@ -129,7 +129,7 @@ impl CopiedSegment<'_> {
         for (place, erasure) in &found {
             let mut left = Vec::new();
             let length = wide(place.end - place.start);
-            // A record has a signature, so it is longer than what is left of it.
+            // A record includes a signature, so its frame is longer than its `erased` frame.
             if let Some((at, erasure)) = erasure
                 && erasure.length() <= length
             {
@@ -141,7 +141,7 @@ impl CopiedSegment<'_> {
         !found.is_empty()
     }
 
-    /// Whether damaged bytes name one of the records.
+    /// Whether `bytes` contain the id of a record to erase.
     fn names_one(&self, bytes: &[u8]) -> bool {
         let mut ids = bytes.array_windows::<{ RecordId::LENGTH }>();
         ids.any(|id| self.erased.contains_key(&RecordId(*id)))
@@ -172,7 +172,7 @@ mod tests {
     const SECRET: &[u8] = b"has to go";
     const FILE: [&str; 2] = ["/wal/0000000001-0000.log", "/wal/0000000001-0001.log"];
 
-    /// The record number `n`; every third holds the secret.
+    /// The body of record `n`. Every third record contains the secret.
     fn archive(n: u8) -> Vec<u8> {
         let text = if n.is_multiple_of(3) {
             SECRET
@@ -204,7 +204,7 @@ mod tests {
         opened.unwrap().0
     }
 
-    /// A log with 30 records, a few to a batch, in one sealed segment and the next.
+    /// A log with 60 records, three per batch, in a sealed segment and its successor.
     fn filled() -> MemoryDisk {
         let disk = MemoryDisk::new();
         let mut log = open(&disk);
@@ -239,8 +239,8 @@ mod tests {
         bytes.windows(text.len()).any(|window| window == text)
     }
 
-    /// What a log has in its first segment: ids by position, `true` for erased ones; and how much
-    /// of it is damaged.
+    /// Scans the first segment. Returns the ids by position (`true` if erased), and the number of
+    /// damaged ranges.
     fn scanned(disk: &MemoryDisk) -> (BTreeMap<LogPosition, (RecordId, bool)>, usize) {
         let mut found = BTreeMap::new();
         let mut damaged = 0;
@@ -308,10 +308,11 @@ mod tests {
         let copy = &whole[header_at.unwrap()..][..56];
         let erased = BTreeMap::from([erasure(15)]);
         let body_at = narrow(place(&[SECRET, &[15; 20]].concat()).unwrap());
-        // Everywhere before the frame: the batch that it claims may end within the body.
+        // Try each offset before the frame: the stray header may describe a batch that ends inside
+        // the body.
         for at in (align(body_at - 800)..body_at - 120).step_by(8) {
             let mut bytes = whole.clone();
-            // The same block hides the header of the batch that stood there.
+            // The same bad block also overwrites the real batch header.
             put(&mut bytes, at - 640, &[0; 640]);
             put(&mut bytes, at, copy);
             assert_eq!(erase_in_copy(&mut bytes, &erased), Ok(true), "{at}");

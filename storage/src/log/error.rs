@@ -4,11 +4,11 @@ use super::frame::FrameError;
 use super::position::LogPosition;
 use std::io;
 
-/// Why the log could not do what was asked.
+/// An error from opening, writing or compacting the claim log.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
-    /// There is no room. Nothing of it was acknowledged; the log goes on by itself when there is
-    /// room again.
+    /// The disk is full, and the write was not acknowledged. The log resumes automatically once
+    /// there is space.
     #[error("the disk is full: free some space, the log resumes automatically")]
     DiskFull(#[source] io::Error),
     /// A write or a sync failed, now or before, so the contents of the disk are unknown. Stop the
@@ -18,9 +18,9 @@ pub enum LogError {
     /// One frame is longer than a segment. Refuse it.
     #[error("a frame of {bytes} bytes does not fit in a segment, which takes {bytes_max}")]
     TooLarge {
-        /// Its length in bytes.
+        /// The frame's length in bytes.
         bytes: usize,
-        /// The longest that fits.
+        /// The maximum frame length in bytes.
         bytes_max: usize,
     },
     /// Another process has the log open. Stop it first.
@@ -29,44 +29,43 @@ pub enum LogError {
     /// A newer release wrote something that this one cannot read. Upgrade the node.
     #[error("cannot read {at}")]
     Upgrade {
-        /// Where it is.
+        /// The position of the unreadable frame.
         at: LogPosition,
-        /// What it is.
+        /// The reason why the frame cannot be decoded.
         #[source]
         source: FrameError,
     },
-    /// The log was raised to a version of the formats that this node does not speak. Run a release
-    /// that speaks it.
+    /// The log has a format version that this release does not support. Run a release that does.
     #[error(
         "the log has version {version}, which this release does not speak: run a release that \
          speaks version {version}"
     )]
     Later {
-        /// Its version.
+        /// The log's format version.
         version: u16,
     },
     /// The segment has a version that this release does not know. Upgrade the node.
     #[error("{what} has version {version}, which this release does not know: upgrade the node")]
     Version {
-        /// The file.
+        /// The segment's file name.
         what: String,
-        /// Its version.
+        /// The segment's format version.
         version: u32,
     },
-    /// The segments belong to different stores. Put back the folder as it was.
+    /// The segments belong to different stores. Restore the folder's original contents.
     #[error("{file} belongs to another store: put back the folder as it was")]
     ForeignSegment {
-        /// The file.
+        /// The file name of the foreign segment.
         file: String,
     },
-    /// No manifest and no segment says of which store the log is. Fetch everything from other
+    /// Neither the manifest nor any segment has a readable store id. Fetch all data from other
     /// nodes, or from a backup.
     #[error(
         "no readable part of the log identifies its node: replace the node by a new one (`stemedb \
          node replace`), or restore it from a backup (`stemedb restore`)"
     )]
     Unnamed,
-    /// The settings contradict the format.
+    /// A setting is outside the limits of the log format.
     #[error("{0}")]
     Settings(&'static str),
     /// The segment is not there, or not sealed, so that it cannot be compacted.
@@ -76,9 +75,9 @@ pub enum LogError {
     /// again.
     #[error("cannot {what}")]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         what: &'static str,
-        /// What the disk said.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
@@ -90,24 +89,24 @@ pub enum FrameReadError {
     /// The stored bytes differ from those written. Fetch the record from a replica.
     #[error("the frame at {0} is damaged: fetch it from a replica")]
     Damaged(LogPosition),
-    /// Compaction dropped it, or nothing was ever there.
+    /// No frame is at this position: compaction dropped it, or it never existed.
     #[error("there is no frame at {0}")]
     Gone(LogPosition),
-    /// A newer release wrote it. Upgrade the node.
+    /// A newer release wrote the frame. Upgrade the node.
     #[error("cannot read the frame at {at}")]
     Upgrade {
-        /// Where it is.
+        /// The frame's position.
         at: LogPosition,
-        /// What it is.
+        /// The reason why the frame cannot be decoded.
         #[source]
         source: FrameError,
     },
-    /// The disk refused. Try again; then check the disk.
+    /// The read failed with an I/O error. Retry, and check the disk if it persists.
     #[error("cannot read the log at {at}")]
     Io {
-        /// Where.
+        /// The position that was being read.
         at: LogPosition,
-        /// What the disk said.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },

@@ -1,8 +1,8 @@
 //! Lists the bytes that a copy of the log needs: the durable part of every segment, unchanged.
 //!
-//! Segments name themselves, and recovery cuts a torn end. So the files of one call of
-//! [`LogReader::extents`] form a valid log, as if the store had lost power at that time. This
-//! module writes nothing and blocks no writer.
+//! Segment headers identify their segments, and recovery cuts a torn tail. So the files from one
+//! call of [`LogReader::extents`] form a valid log, as if the store had lost power at that moment.
+//! This module writes nothing and blocks no writer.
 
 use super::error::FrameReadError;
 use super::position::LogPosition;
@@ -11,8 +11,8 @@ use super::segment::file_name;
 use super::shared::SharedSegment;
 use std::sync::Arc;
 
-/// The durable part of a segment at one time. Its bytes can be read as long as this is held, also
-/// after a compaction.
+/// A snapshot of the durable part of a segment. It stays readable while it is held, even after a
+/// compaction.
 #[derive(Debug, Clone)]
 pub struct SegmentExtent {
     segment: Arc<SharedSegment>,
@@ -43,7 +43,7 @@ impl LogReader {
 }
 
 impl SegmentExtent {
-    /// The name of its file in the log's folder. A segment that is compacted gets another one.
+    /// The segment's file name in the log's folder. Compaction changes the name.
     pub fn file_name(&self) -> String {
         file_name(self.segment.number(), self.segment.generation)
     }
@@ -54,17 +54,17 @@ impl SegmentExtent {
         self.bytes
     }
 
-    /// Whether nothing is written to the file any more.
+    /// Whether the segment is sealed, so that its file no longer changes.
     pub fn is_sealed(&self) -> bool {
         self.sealed
     }
 
-    /// The bytes from `from` on, `length` at most and none beyond [`SegmentExtent::bytes`]. They
-    /// are not checked.
+    /// Reads up to `length` bytes at offset `from`, stopping at [`SegmentExtent::bytes`]. CRCs are
+    /// not checked.
     ///
     /// # Errors
     ///
-    /// [`FrameReadError::Io`].
+    /// Returns [`FrameReadError::Io`] if the read fails.
     pub fn read(&self, from: u32, length: u32) -> Result<Vec<u8>, FrameReadError> {
         let length = length.min(self.bytes.saturating_sub(from));
         let mut bytes = vec![0; super::bytes::wide(length)];

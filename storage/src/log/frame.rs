@@ -1,8 +1,8 @@
 //! Frames: the typed entries of the log.
 //!
-//! Encoding appends to a buffer and decoding borrows from one: nothing here allocates. A frame is
-//! decoded only after its CRC was found right. So a decoding error means that this release is too
-//! old, never that the disk is damaged.
+//! Encoding appends to a buffer and decoding borrows from one, so nothing here allocates. A frame
+//! is decoded only after its CRC is verified. A decoding error therefore means that this release is
+//! too old, never that the disk is damaged.
 
 use super::bytes::{array, narrow, u16_at, u32_at, u64_at, wide};
 use super::position::LogPosition;
@@ -11,25 +11,26 @@ use std::cmp::Ordering;
 
 /// The length of a frame's header in bytes.
 pub const FRAME_HEADER: usize = 24;
-/// Record kind and id, which stand before the archive.
+/// Length of the record kind and id that precede the archive.
 const RECORD_PREFIX: usize = 1 + RecordId::LENGTH;
-/// Where the bytes begin that the CRC covers, after the length and the CRC itself.
+/// Offset of the first byte that the CRC covers, after the length and the CRC itself.
 const COVERED_AT: usize = 8;
 /// The length of an `erased` payload: id, hash of the signatures, key, time.
 const ERASED_PAYLOAD: usize = 32 + 32 + 32 + 8;
-/// One pair of an offsets table: `at` and offset.
+/// Length of one entry of an offset table: the original offset (`at`) and the new offset.
 pub(super) const PAIR: usize = 8;
-/// The type of the frame that marks where a version takes effect.
+/// The type number of `Frame::Version`, which marks where a format version takes effect.
 const VERSION: u8 = 12;
-/// The version that brought it.
+/// The format version that introduced `Frame::Version`.
 pub(crate) const VERSION_SINCE: u8 = 3;
 /// The length of a `lost` payload: segment, `at`, length, kind, id.
 const LOST_PAYLOAD: usize = 4 + 4 + 4 + RECORD_PREFIX;
-/// The types that are of no home: ceiling, seal, offsets, version. They state 256.
+/// The frame types that belong to no partition: ceiling, seal, offsets and version. Their partition
+/// field is 256.
 const WITHOUT_HOME: [u8; 4] = [4, 9, 10, 12];
 
-/// The version of the formats that brought a type, which a frame of it states; `None` of types that
-/// this release does not know.
+/// The format version that introduced a frame type, as written in the frame's header. `None` for an
+/// unknown type.
 fn version_of(number: u8) -> Option<u8> {
     match number {
         1..=11 => Some(1),
@@ -58,12 +59,13 @@ pub enum ArchiveKind {
     GoldStandard,
     /// An outcome.
     Outcome,
-    /// A [`model::record::StoredOpaque`]: of a kind that the release which wrote it did not know.
+    /// A [`model::record::StoredOpaque`]: a record whose kind had no archive layout in the release
+    /// that wrote it.
     Opaque,
 }
 
 impl ArchiveKind {
-    /// All of them.
+    /// All archive kinds.
     pub const ALL: [Self; 9] = [
         Self::Assertion,
         Self::Vote,
@@ -76,7 +78,7 @@ impl ArchiveKind {
         Self::Opaque,
     ];
 
-    /// The number that stands for it in a frame, and between nodes.
+    /// The number that identifies this kind in frames and between nodes.
     pub fn number(self) -> u8 {
         match self {
             Self::Assertion => 1,
@@ -91,7 +93,7 @@ impl ArchiveKind {
         }
     }
 
-    /// The kind of this number.
+    /// The kind with this number; `None` if the number is unknown.
     pub fn from_number(number: u8) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.number() == number)
     }
@@ -100,44 +102,44 @@ impl ArchiveKind {
 /// A record as the log keeps it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordFrame<'a> {
-    /// The partition it lives in.
+    /// The record's partition.
     pub home: Home,
-    /// When a node accepted it.
+    /// The time at which a node accepted the record.
     pub stamp: Stamp,
-    /// What the archive holds.
+    /// The kind of record in `archive`.
     pub kind: ArchiveKind,
-    /// Its name.
+    /// The record's id.
     pub id: RecordId,
-    /// The rkyv archive of the signed body. Not checked to be one.
+    /// The rkyv archive of the signed body. The log does not validate it.
     pub archive: &'a [u8],
 }
 
-/// A record or an erasure whose frame is damaged: what is known of it all the same.
+/// The metadata that is still known about a record or an erasure whose frame is damaged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LostRecord {
-    /// The partition it lives in.
+    /// The record's partition.
     pub home: Home,
-    /// Its stamp.
+    /// The record's stamp.
     pub stamp: Stamp,
-    /// Where the damaged frame was.
+    /// The position of the damaged frame.
     pub position: LogPosition,
-    /// The length that it had, header included.
+    /// The length of the damaged frame in bytes, including its header.
     pub length: u32,
-    /// What the record was; `None` if the frame was the erasure of one.
+    /// The record's kind; `None` if the damaged frame was an erasure.
     pub kind: Option<ArchiveKind>,
-    /// Its name.
+    /// The record's id.
     pub id: RecordId,
 }
 
-/// What a `lost` frame states as the kind of an erasure.
+/// The kind byte of a `lost` frame that stands for an erasure.
 const LOST_ERASURE: u8 = 0;
 
-/// Why a batch ends the log for now.
+/// The reason why a seal frame was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SealReason {
     /// The segment is full; nothing follows in it.
     Full,
-    /// The node stopped in order; after a restart the segment goes on.
+    /// The node shut down cleanly. The segment is continued after a restart.
     CleanStop,
 }
 
@@ -146,98 +148,99 @@ pub enum SealReason {
 pub enum Frame<'a> {
     /// A record.
     Record(RecordFrame<'a>),
-    /// A record has a new stamp.
+    /// Changes the stamp of a stored record.
     Stamp {
-        /// The record's home.
+        /// The record's partition.
         home: Home,
         /// The new stamp.
         stamp: Stamp,
-        /// The record.
+        /// The record's id.
         id: RecordId,
     },
-    /// This owner closed a time: no stamp at or below it is admitted from anyone but an owner.
+    /// Raises the closed time: records stamped at or below it are accepted only from other owners.
     Close {
-        /// The home it was closed for.
+        /// The partition to which the closed time applies.
         home: Home,
         /// The closed time.
         closed: Stamp,
     },
-    /// The clock gives no stamp above this one before the next such frame.
+    /// Raises the clock's ceiling. The node issues no higher stamp until the next such frame.
     Ceiling {
-        /// The highest stamp that may have been given.
+        /// The highest stamp that may have been issued.
         ceiling: Stamp,
     },
-    /// The home moved away; its records may go.
+    /// A partition moved to other nodes, so its records may be removed.
     HomeDropped {
-        /// The home.
+        /// The dropped partition.
         home: Home,
-        /// When.
+        /// The time at which the partition was dropped.
         now: Stamp,
-        /// The epoch of the placement that moved it.
+        /// The placement epoch in which the partition moved.
         epoch: u64,
     },
-    /// A body was erased; the id is never admitted again.
+    /// A record's body was erased. Its id is never accepted again.
     Erased {
-        /// The record's home.
+        /// The record's partition.
         home: Home,
         /// The record's stamp.
         stamp: Stamp,
-        /// The record.
+        /// The record's id.
         id: RecordId,
-        /// BLAKE3 of its signatures.
+        /// BLAKE3 of the record's signatures.
         signatures: [u8; 32],
-        /// The key that erased it.
+        /// The agent that erased the record.
         eraser: AgentId,
-        /// When it was erased.
+        /// The time of the erasure.
         erased_at: Timestamp,
     },
     /// A record kept for an owner that was down.
     Hint(RecordFrame<'a>),
-    /// A hint is delivered.
+    /// Marks a hint as delivered.
     HintDone {
-        /// The record's home.
+        /// The record's partition.
         home: Home,
-        /// When.
+        /// The time at which this frame was written.
         now: Stamp,
-        /// The record.
+        /// The id of the hinted record.
         id: RecordId,
     },
-    /// Everything before is complete.
+    /// Marks all earlier frames as completely written.
     Seal {
-        /// When.
+        /// The time at which the seal was written.
         now: Stamp,
-        /// Why.
+        /// The reason for the seal.
         reason: SealReason,
     },
-    /// Where a compacted segment keeps its frames.
+    /// The offset table of a compacted segment, which maps original offsets to new ones.
     Offsets {
-        /// When.
+        /// The time of the compaction.
         now: Stamp,
         /// Pairs of `at` and offset, 4 bytes each, ascending.
         pairs: &'a [u8],
     },
-    /// A frame is damaged. Compaction leaves it in the place of that frame; an erasure of what
-    /// cannot be read writes it first.
+    /// Records that a frame is damaged. Compaction writes it in place of that frame, and erasing an
+    /// unreadable record writes it before the erasure.
     Lost(LostRecord),
-    /// From here on the log may hold what this version of the formats brought.
+    /// Marks the point from which the log may use a newer format version.
     Version {
-        /// When.
+        /// The time at which the version was raised.
         now: Stamp,
-        /// Which.
+        /// The new format version.
         version: u16,
     },
 }
 
-/// Why a frame with a right CRC cannot be read: a later release wrote it. Run that one.
+/// A frame has a valid CRC but cannot be decoded, because a newer release wrote it. Use that
+/// release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
-    /// It is of a version of the formats that this node does not speak.
+    /// The frame has a format version that this node does not support.
     #[error("it has format version {0}: run a release that speaks version {0}")]
     Version(u8),
-    /// Its type is none of those that its version has.
+    /// The frame's type does not exist in its format version.
     #[error("frame type {0} is unknown to this release; upgrade the node")]
     Type(u8),
-    /// Its payload is not of the form that its type has.
+    /// The payload does not match the frame's type.
     #[error(
         "the payload of a frame of type {0} has a form unknown to this release; upgrade the node"
     )]
@@ -245,14 +248,14 @@ pub enum FrameError {
 }
 
 impl Frame<'_> {
-    /// Its length in the log in bytes, header included: the length that [`super::LogReader::read`]
-    /// takes.
+    /// The frame's encoded length in bytes, including the header, as [`super::LogReader::read`]
+    /// expects it.
     pub fn length(&self) -> usize {
         FRAME_HEADER + self.payload_length()
     }
 
-    /// The stamp in its header, if that is one of a record; not a ceiling, a closed time or a time
-    /// of writing.
+    /// The stamp of the record that this frame concerns. `None` if the header holds a ceiling, a
+    /// closed time or the time of writing.
     pub fn record_stamp(&self) -> Option<Stamp> {
         match self {
             Self::Record(record) | Self::Hint(record) => Some(record.stamp),
@@ -269,7 +272,7 @@ impl Frame<'_> {
         }
     }
 
-    /// The id of the record that an `i` entry may name this frame for.
+    /// The record's id, if this is a type of frame that an `i` index entry can point to.
     pub fn record_id(&self) -> Option<RecordId> {
         match self {
             Self::Record(record) => Some(record.id),
@@ -286,7 +289,7 @@ impl Frame<'_> {
         }
     }
 
-    /// Whether this stands in the place of a damaged frame, at `position`.
+    /// Whether this is the `lost` frame that replaces a damaged frame at `position`.
     pub(super) fn marks_loss_at(&self, position: LogPosition) -> bool {
         matches!(self, Self::Lost(lost) if lost.position == position)
     }
@@ -305,7 +308,7 @@ impl Frame<'_> {
         }
     }
 
-    /// Type, home and stamp, as they stand in the header.
+    /// The type number, partition and stamp for the frame's header.
     fn header(&self) -> (u8, Home, Stamp) {
         match self {
             Self::Record(record) => (1, record.home, record.stamp),
@@ -389,7 +392,7 @@ impl Frame<'_> {
     }
 }
 
-/// A frame's header, before anything was checked.
+/// A frame's header, not yet validated.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FrameHeader {
     payload: u32,
@@ -397,13 +400,13 @@ pub(super) struct FrameHeader {
     pub(super) version: u8,
     number: u8,
     home: u16,
-    /// The offset in generation 0.
+    /// The frame's original offset in its segment, before any compaction.
     pub(super) at: u32,
     stamp: Stamp,
 }
 
 impl FrameHeader {
-    /// Reads the header at the start of `bytes`; `None` if they are too few.
+    /// Reads the header at the start of `bytes`; `None` if the slice is too short.
     pub(super) fn read(bytes: &[u8]) -> Option<Self> {
         let [version, number] = array(bytes, 8)?;
         Some(Self {
@@ -417,42 +420,42 @@ impl FrameHeader {
         })
     }
 
-    /// The length of the whole frame that it announces.
+    /// The length of the whole frame, according to this header.
     pub(super) fn length(&self) -> usize {
         FRAME_HEADER.saturating_add(wide(self.payload))
     }
 
-    /// Whether this release could have written it; says nothing of the payload.
+    /// Whether this release could have written the header. The payload is not checked.
     pub(super) fn is_plausible(&self) -> bool {
         version_of(self.number) == Some(self.version) && Home::from_number(self.home).is_some()
     }
 }
 
-/// A frame whose CRC is right, not decoded.
+/// An undecoded frame with a valid CRC.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CheckedFrame<'a> {
-    /// Its header.
+    /// The frame's header.
     pub(super) header: FrameHeader,
     /// Header and payload.
     pub(super) bytes: &'a [u8],
 }
 
 impl<'a> CheckedFrame<'a> {
-    /// The frame at the start of `bytes`, which may go on after it; `None` if it is not whole or
-    /// its CRC is wrong.
+    /// Reads the frame at the start of `bytes`, ignoring trailing bytes. Returns `None` if it is
+    /// truncated or its CRC is wrong.
     pub(super) fn read(bytes: &'a [u8]) -> Option<Self> {
         let header = FrameHeader::read(bytes)?;
         let bytes = bytes.get(..header.length())?;
         (crc32c::crc32c(bytes.get(COVERED_AT..)?) == header.crc).then_some(Self { header, bytes })
     }
 
-    /// The frame that `bytes` are, whose CRC was found right before; `None` if they are too few for
-    /// a header.
+    /// Wraps a frame whose CRC was already verified. Returns `None` if `bytes` is shorter than a
+    /// header.
     pub(super) fn trust(bytes: &'a [u8]) -> Option<Self> {
         FrameHeader::read(bytes).map(|header| Self { header, bytes })
     }
 
-    /// The frame in its own type.
+    /// Decodes the frame's type and payload.
     pub(super) fn decode(self) -> Result<Frame<'a>, FrameError> {
         let FrameHeader {
             version,

@@ -1,8 +1,7 @@
 //! The manifest: which segments make up the log, and how they are chained.
 //!
-//! A text file that people can read and that ends with its own CRC. It is replaced whole or not at
-//! all, and it never holds the only copy of a fact: segments name themselves, so a lost manifest is
-//! made anew from them.
+//! It is a human-readable text file that ends with its own CRC, and is replaced atomically. It
+//! never holds the only copy of a fact: a lost manifest is rebuilt from the segments.
 
 use super::FIRST_VERSION as FIRST;
 use super::error::LogError;
@@ -15,41 +14,42 @@ use std::path::Path;
 
 /// The name of the file.
 pub(super) const MANIFEST: &str = "MANIFEST";
-/// The name under which a new one is written.
+/// The temporary file name of a new manifest.
 pub(super) const MANIFEST_NEW: &str = "MANIFEST.tmp";
-/// What the first line begins with, before the version.
+/// Prefix of the manifest's first line, followed by the version.
 const TITLE: &str = "stemedb-log-manifest";
-/// What the last line begins with, before the CRC of all before it.
+/// Prefix of the manifest's last line, followed by the CRC of all earlier lines.
 const CRC_KEY: &str = "crc32c ";
-/// The longest manifest that is read: a million segments.
+/// Maximum size of a manifest that is read, enough for a million segments.
 const BYTES_MAX: u64 = 128 << 20;
 
-/// What is known of a sealed segment without opening it.
+/// The manifest's metadata for a sealed segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SealedSegment {
     /// The length of the file in bytes.
     pub(super) length: u32,
-    /// Where its last batch begins.
+    /// The offset of the segment's last batch.
     pub(super) last_at: u32,
-    /// The number of its last batch.
+    /// The number of the segment's last batch.
     pub(super) last: u64,
-    /// The CRC in the header of its last batch: the chain between segments.
+    /// The header CRC of the segment's last batch, which chains the segments together.
     pub(super) chain: u32,
 }
 
-/// One segment.
+/// The manifest's entry for one segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ManifestEntry {
-    /// Its generation.
+    /// The segment's generation, which each compaction increments.
     pub(super) generation: u32,
-    /// The number that its first batch has, or had before compaction, or will have.
+    /// The number of the segment's first batch before any compaction, even if that batch is not
+    /// written yet.
     pub(super) first: u64,
-    /// `None` for the open one.
+    /// Metadata of a sealed segment; `None` for the open segment.
     pub(super) sealed: Option<SealedSegment>,
 }
 
 impl ManifestEntry {
-    /// Of a segment that is missing and of which nothing is known.
+    /// The placeholder entry for a missing segment about which nothing is known.
     pub(super) const UNKNOWN: Self = Self {
         generation: 0,
         first: 0,
@@ -57,10 +57,10 @@ impl ManifestEntry {
     };
 }
 
-/// The whole of it.
+/// The contents of the manifest file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LogManifest {
-    /// The version of the formats that a reader of the log must speak.
+    /// The format version that a reader of the log must support.
     pub(super) version: u16,
     /// The store's id.
     pub(super) store: [u8; 16],
@@ -72,21 +72,21 @@ pub(super) struct LogManifest {
     pub(super) segments: BTreeMap<u32, ManifestEntry>,
 }
 
-/// Why a manifest could not be taken.
+/// An error from loading the manifest.
 #[derive(Debug)]
 pub(super) enum ManifestError {
-    /// There is none.
+    /// The file does not exist.
     Missing,
-    /// It is not what was written.
+    /// The file is malformed, or its CRC is wrong.
     Damaged,
-    /// Its version is later than any that is spoken here.
+    /// The manifest's format version is newer than this node supports.
     Version(u16),
-    /// The disk refused.
+    /// Reading the file failed.
     Io(io::Error),
 }
 
 impl LogManifest {
-    /// A manifest of no segments.
+    /// Creates a manifest without segments.
     pub(super) fn new(store: [u8; 16]) -> Self {
         Self {
             version: FIRST,
@@ -97,8 +97,8 @@ impl LogManifest {
         }
     }
 
-    /// The entry of a segment that is missing, with the batches that the segments beside it leave
-    /// to it, and the last of these.
+    /// Returns the entry and the last batch number for a missing segment, inferring its batch
+    /// numbers from its neighbours.
     pub(super) fn gap(&self, number: u32) -> (ManifestEntry, u64) {
         let entry = self
             .segments
@@ -192,7 +192,7 @@ impl LogManifest {
         Some(manifest)
     }
 
-    /// Reads the manifest of the log in `dir`, if that is of a version up to `version_max`.
+    /// Reads the manifest of the log in `dir`. Fails if its version is above `version_max`.
     pub(super) fn load(
         disk: &dyn Disk,
         dir: &Path,
@@ -215,8 +215,8 @@ impl LogManifest {
         Self::parse(&bytes, version_max)
     }
 
-    /// Puts this manifest in the place of the one in `dir`, durably. On an error either of them may
-    /// be there.
+    /// Durably replaces the manifest in `dir`. After an error, either the old or the new one may be
+    /// present.
     pub(super) fn store(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
         let new = dir.join(MANIFEST_NEW);
         let write = |file: Box<dyn DiskFile>| {
@@ -225,8 +225,8 @@ impl LogManifest {
         };
         let written = disk.create(&new).and_then(write);
         if written.is_err() {
-            // It takes room on a disk that may be full. If this fails too, the next start removes
-            // it.
+            // Remove the partial file, since the disk may be full. If this fails too, the next
+            // start removes it.
             drop(disk.remove(&new));
         }
         written?;
@@ -255,7 +255,7 @@ impl From<ManifestError> for LogError {
     }
 }
 
-/// The text before the last line, if that states its CRC.
+/// Verifies the CRC on the last line, and returns the text before it; `None` on a mismatch.
 fn checked(text: &str) -> Option<&str> {
     let crc_at = text.strip_suffix('\n')?.rfind('\n')? + 1;
     let (covered, last) = text.split_at_checked(crc_at)?;

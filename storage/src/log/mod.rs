@@ -1,4 +1,4 @@
-//! The claim log: the truth from which everything else is rebuilt.
+//! The claim log: the source of truth from which everything else is rebuilt.
 //!
 //! An append-only sequence of typed frames in segment files. It never interprets a record, never
 //! reads a clock, and never serves a frame whose CRC is wrong. The formats are drawn in
@@ -7,8 +7,8 @@
 //! Invariants:
 //! - Every later open finds the frames that [`LogWriter::append`] acknowledged, despite crashes,
 //!   full disks and failures in between.
-//! - One batch is in flight at a time, so only the last one can be torn; damage before it is damage
-//!   and is reported.
+//! - One batch is in flight at a time, so only the last one can be torn. An invalid earlier batch
+//!   is reported as damage.
 //! - A position never changes and never names two frames.
 //! - Nothing is cut before a copy of it is durable in `damaged/`.
 
@@ -57,14 +57,14 @@ pub use writer::LogWriter;
 use batch::BATCH_HEADER;
 use segment::SEGMENT_HEADER;
 
-/// The version of the formats of a log that was never raised; see [`LogWriter::raise`].
+/// The format version of a log on which [`LogWriter::raise`] was never called.
 pub const FIRST_VERSION: u16 = 1;
 /// The longest segment that the format allows, in bytes: 1 GiB.
 pub const SEGMENT_BYTES_LIMIT: u32 = 1 << 30;
-/// The shortest segment that makes sense, in bytes.
+/// The minimum segment size in bytes.
 pub const SEGMENT_BYTES_LEAST: u32 = 1024;
 
-/// What can be tuned.
+/// Tuning settings for the claim log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogSettings {
     /// The length of a segment in bytes, [`SEGMENT_BYTES_LEAST`] to [`SEGMENT_BYTES_LIMIT`].
@@ -73,7 +73,7 @@ pub struct LogSettings {
     /// The longest batch in bytes; a longer append is several batches and several syncs. Default 8
     /// MiB.
     pub batch_bytes_max: u32,
-    /// The latest version of the formats that this node speaks: a log of a later one is not opened.
+    /// The newest format version that this node supports. A log with a newer version is not opened.
     /// Default [`FIRST_VERSION`].
     pub version_max: u16,
 }

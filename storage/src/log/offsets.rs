@@ -1,8 +1,8 @@
 //! Maps the original offsets of frames to their places in a compacted segment.
 //!
-//! Memory holds every 256th pair; the rest is read from the segment's own table when it is needed.
-//! A wrong table never makes a wrong answer: it is checked when it is read, and the caller checks
-//! the frame. If the table is damaged, the frames are walked instead.
+//! Every 256th pair is kept in memory; the rest is read from the segment's offset table on demand.
+//! A damaged table never yields a wrong frame: the table is checked when it is read, and the caller
+//! checks the frame. If the table is damaged, the frames are scanned instead.
 
 use super::bytes::{narrow, u32_at, wide};
 use super::frame::{CheckedFrame, Frame, PAIR};
@@ -10,25 +10,25 @@ use super::shared::SharedSegment;
 use super::walk::{BatchPiece, SegmentWalk, WalkItem, pieces};
 use std::io;
 
-/// How many pairs of the table one pair in memory stands for.
+/// Number of offset table entries per entry kept in memory.
 const STRIDE: usize = 256;
 
-/// The table of one segment.
+/// The offset table of one compacted segment.
 #[derive(Debug)]
 pub(super) enum SegmentOffsets {
-    /// The first `at` and the CRC of every [`STRIDE`] pairs, and where the pairs begin and how many
-    /// they are.
+    /// A sparse index of the table on disk: the first `at` and the CRC of each [`STRIDE`] pairs,
+    /// plus the table's offset and number of pairs.
     Sparse {
         every: Vec<(u32, u32)>,
         pairs_at: u32,
         count: usize,
     },
-    /// All pairs, ascending: the table in the file is damaged.
+    /// All pairs in ascending order. Used when the table on disk is damaged.
     Full(Vec<(u32, u32)>),
 }
 
 impl SegmentOffsets {
-    /// Loads the table of `segment`, or makes it from the frames.
+    /// Loads the offset table of `segment`, or rebuilds it from the frames if it is damaged.
     pub(super) fn load(segment: &SharedSegment) -> io::Result<Self> {
         match Self::from_table(segment)? {
             Some(offsets) => Ok(offsets),
@@ -73,7 +73,7 @@ impl SegmentOffsets {
         Ok(offsets)
     }
 
-    /// Makes the table by walking through the segment.
+    /// Rebuilds the offset table by scanning the segment.
     pub(super) fn from_frames(segment: &SharedSegment) -> io::Result<Self> {
         let mut all = Vec::new();
         let mut walk = segment.walk();

@@ -1,4 +1,4 @@
-//! Positions: the names of places in the log.
+//! Positions, which address frames in the log.
 //!
 //! A position never changes, not even when its segment is compacted, and never names two different
 //! frames.
@@ -18,7 +18,8 @@ impl LogPosition {
     /// Before everything in the log.
     pub const START: Self = Self { segment: 0, at: 0 };
 
-    /// As one number that sorts alike: the segment in the upper 32 bits, the offset in the lower.
+    /// Packs the position into a number with the same sort order: the segment in the upper 32 bits,
+    /// the offset in the lower.
     pub fn to_bits(self) -> u64 {
         u64::from(self.segment) << 32 | u64::from(self.at)
     }

@@ -15,9 +15,10 @@ use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-/// To copy so many bytes between two frames costs less than another read.
+/// Largest gap between two frames that share one read. Reading the gap costs less than another
+/// system call.
 const GAP_BYTES_MAX: u32 = 2 << 10;
-/// The most frames in one read.
+/// Maximum number of frames in one read.
 const RUN_FRAMES_MAX: usize = 128;
 
 /// Reads a log. Cheap to clone; any number of threads may read at once.
@@ -26,13 +27,13 @@ pub struct LogReader {
     pub(super) shared: Arc<SharedLog>,
 }
 
-/// One thing that a scan comes across, in log order.
+/// A frame or a damaged range found by a log scan.
 #[derive(Debug)]
 pub enum ScanItem<'a> {
-    /// A frame; seals and offset tables too. Before a [`Frame::Lost`] in the place of a damaged
-    /// frame comes a damage.
+    /// A frame, including seals and offset tables. A [`Frame::Lost`] that replaces a damaged frame
+    /// is preceded by a `Damage` item.
     Frame(LogPosition, Frame<'a>),
-    /// A stretch that is not what was written. Nothing in it is served.
+    /// A damaged range of the log. Damaged frames are never served.
     Damage(LogDamage),
 }
 
@@ -44,7 +45,7 @@ pub struct OwnedFrame {
 }
 
 impl OwnedFrame {
-    /// Where it was read.
+    /// The frame's position in the log.
     pub fn position(&self) -> LogPosition {
         self.position
     }
@@ -65,8 +66,8 @@ impl LogReader {
         self.shared.store
     }
 
-    /// Where the log ends: every frame at a position below is durable, every later one will lie at
-    /// or above.
+    /// The end of the log. All frames below it are durable, and all future frames will be at or
+    /// above it.
     pub fn end(&self) -> LogPosition {
         self.shared.end()
     }
@@ -77,9 +78,9 @@ impl LogReader {
     ///
     /// # Errors
     ///
-    /// [`FrameReadError::Gone`] if compaction dropped it or nothing was ever there,
-    /// [`FrameReadError::Damaged`] if the bytes there are not a frame of that length written at
-    /// that position.
+    /// Returns [`FrameReadError::Gone`] if compaction dropped the frame or it never existed, and
+    /// [`FrameReadError::Damaged`] if the bytes are not a frame of that length written at that
+    /// position.
     pub fn read(&self, position: LogPosition, length: u32) -> Result<OwnedFrame, FrameReadError> {
         let failed = |source| FrameReadError::Io {
             at: position,
@@ -102,9 +103,9 @@ impl LogReader {
         }
     }
 
-    /// Hands `visit` the frames at these positions, which ascend, each with its number among them.
-    /// Neighbours share one read. A frame that cannot be read is left out: [`LogReader::read`]
-    /// tells why.
+    /// Reads `frames`, given as ascending positions with lengths, and passes each to `visit` with
+    /// its index in the slice. Nearby frames share one read. Unreadable frames are skipped;
+    /// [`LogReader::read`] returns the reason.
     pub fn read_each(
         &self,
         frames: &[(LogPosition, u32)],
@@ -136,7 +137,8 @@ impl LogReader {
         }
     }
 
-    /// Reads from the first of some frames of one segment to the last, and returns its offset.
+    /// Reads the bytes that span a run of frames in one segment into `buffer`, and returns their
+    /// start offset. Returns `None` if the frames must be read one by one.
     fn read_run(&self, run: &[(LogPosition, u32)], buffer: &mut Vec<u8>) -> Option<u32> {
         let (first, _) = run.first()?;
         let (last, length) = run.last()?;
@@ -150,14 +152,15 @@ impl LogReader {
         Some(first.at)
     }
 
-    /// Whether the batch with the frame at `position` is as it was written. A frame names its
-    /// offset, but not its segment: only so can it be told that the disk put another one in its
-    /// place. Cost: the headers of the segment up to there, and the batch; of a compacted segment
-    /// all before it.
+    /// Whether the batch that contains the frame at `position` is intact. A frame records its
+    /// offset but not its segment, so only the batch's CRC reveals a frame misplaced from another
+    /// segment.
+    ///
+    /// Reads the batch and all earlier batch headers, or in a compacted segment all earlier bytes.
     ///
     /// # Errors
     ///
-    /// [`FrameReadError::Io`].
+    /// Returns [`FrameReadError::Io`] if a read fails.
     pub fn vouches_for(&self, position: LogPosition) -> Result<bool, FrameReadError> {
         let Some(segment) = self.shared.segment(position.segment) else {
             return Ok(false);
@@ -187,15 +190,15 @@ impl LogReader {
         }
     }
 
-    /// Hands everything from `from` on to `visit`, in log order, up to the end at the time; returns
-    /// where to go on.
+    /// Passes frames and damage to `visit` in log order, from `from` to the current end. Returns
+    /// the position at which to resume.
     ///
-    /// `visit` may break off. Memory: one batch, or one damaged stretch, at a time.
+    /// `visit` may stop the scan. Only one batch or damaged range is in memory at a time.
     ///
     /// # Errors
     ///
-    /// [`FrameReadError::Io`] if the disk refuses, [`FrameReadError::Upgrade`] if a newer release
-    /// wrote a frame.
+    /// Returns [`FrameReadError::Io`] if a read fails, and [`FrameReadError::Upgrade`] if a newer
+    /// release wrote a frame.
     pub fn scan(
         &self,
         from: LogPosition,
@@ -259,7 +262,7 @@ impl LogReader {
     }
 }
 
-/// Reads and checks the frame of `position`, which now is at `offset`.
+/// Reads and checks the frame at `position`, whose current file offset is `offset`.
 fn read_at(
     segment: &SharedSegment,
     position: LogPosition,
@@ -284,7 +287,7 @@ fn read_at(
     Ok(OwnedFrame { position, bytes })
 }
 
-/// The frame in `bytes`, if they are just the one that was written at `position`.
+/// Decodes `bytes`, checking that they are exactly the frame written at `position`.
 fn checked_frame(bytes: &[u8], position: LogPosition) -> Result<Frame<'_>, FrameReadError> {
     let whole = CheckedFrame::read(bytes).filter(|frame| frame.header.at == position.at);
     let frame = whole
@@ -300,11 +303,11 @@ fn checked_frame(bytes: &[u8], position: LogPosition) -> Result<Frame<'_>, Frame
     Ok(decoded)
 }
 
-/// What a step of a walk came to.
+/// The result of one step through a segment.
 pub(super) enum WalkStep {
-    /// Something was visited.
+    /// A batch or a damaged range was visited. Holds the visitor's decision whether to continue.
     Batch(ControlFlow<()>),
-    /// The segment is at its end.
+    /// The end of the segment was reached.
     End,
 }
 
@@ -332,14 +335,15 @@ pub(super) fn visit_next(
             let damage = LogDamage::new(DamageKind::Padding, segment, from, to);
             return Ok(WalkStep::Batch(visit(ScanItem::Damage(damage))));
         }
-        // A whole batch may be a copy of one from elsewhere in the segment: its frames say so.
+        // An intact batch may be a stray copy from elsewhere in the segment; its frames' offsets
+        // reveal that.
         WalkItem::Batch { frames_at, .. } => (frames_at, false),
         WalkItem::Tail { frames_at, .. }
             if is_whole(walk.bytes(), frames_at, segment.is_compacted()) =>
         {
             (frames_at, true)
         }
-        // Its intact frames are handed on, too, but some may be missing, or come from elsewhere.
+        // Report the damaged range, then visit its intact frames. Some may be missing or misplaced.
         WalkItem::Broken { from, to }
         | WalkItem::Tail {
             frames_at: from,

@@ -1,12 +1,12 @@
-//! Opening a log: finding its segments, and mending the end of the last one.
+//! Opens a log: finds its segments, and repairs the tail of the last one.
 //!
 //! Nothing that was acknowledged is dropped, and nothing is cut before a copy of it is durable in
 //! `damaged/`. Only the open segment is read; scrubbing finds damage in sealed ones.
 //!
-//! A damaged end is cut off and replaced by zeros, and the log goes on behind it: a position never
-//! names two frames. Whole frames in that end are appended again before the cut, in one batch or in
-//! a new segment, so a crash in the middle leaves one or the other. Source for rewriting the kept
-//! frames: Rebello et al., "Can applications recover from fsync failures?", USENIX ATC 2020.
+//! A damaged tail is replaced by zeros and the log continues after it, so a position is never
+//! reused. Intact frames in the tail are first appended again, in one batch or in a new segment, so
+//! a crash leaves at least one copy. Source for rewriting the kept frames: Rebello et al., "Can
+//! applications recover from fsync failures?", USENIX ATC 2020.
 
 use super::LogSettings;
 use super::batch::BatchOwner;
@@ -29,7 +29,7 @@ use std::sync::Arc;
 
 /// The name of the file whose lock keeps other processes out.
 const LOCK: &str = "LOCK";
-/// How the names of unfinished files end.
+/// File name suffix of unfinished files.
 const UNFINISHED: &str = ".tmp";
 
 /// See [`LogWriter::open`].
@@ -79,23 +79,24 @@ pub(super) fn open(
     Ok((log, recovery))
 }
 
-/// The end of the log, as far as it was mended.
+/// The state of the log's end during recovery, including any tail still to be cut.
 struct OpenLogEnd {
     active: Option<ActiveSegment>,
     next_number: u64,
     cut: Option<SegmentCut>,
 }
 
-/// What is to be cut from the end of a segment.
+/// A damaged tail to cut from a segment.
 struct SegmentCut {
     segment: Arc<SharedSegment>,
     from: u32,
-    /// Where the first frame may be expected.
+    /// The offset at which the tail's first frame is expected.
     frames_at: u32,
     bytes: Vec<u8>,
 }
 
-/// Appends again what is whole among what is cut, cuts it, and sees to it that a segment is open.
+/// Re-appends the intact frames of a damaged tail, cuts the tail, and ensures that a segment is
+/// open.
 fn finish(
     log: &mut LogWriter,
     mut recovery: LogRecovery,
@@ -141,18 +142,17 @@ fn finish(
     Ok(recovery)
 }
 
-/// Appends `frames`, which do not fit behind the end that is to be cut, to a new segment, and then
-/// cuts that end.
+/// Appends salvaged `frames` that do not fit in the current segment to a new one, and then cuts the
+/// damaged tail.
 ///
-/// A crash in between leaves the old segment with that end, whose frames are still read where they
-/// are.
+/// A crash in between leaves the tail in the old segment, where its frames stay readable.
 fn go_on_in_a_new_segment(log: &mut LogWriter, frames: &[Frame<'_>]) -> Result<(), LogError> {
     let left = log.active.take();
     match log
         .prepared()
         .and_then(|prepared| log.begin_segment(prepared))
     {
-        // Nothing is lost by leaving the end as it is; the next start finds the same again.
+        // Leaving the tail in place loses nothing; the next start retries.
         Err(LogError::DiskFull(_)) if frames.is_empty() => return Ok(()),
         begun => begun?,
     }
@@ -160,7 +160,7 @@ fn go_on_in_a_new_segment(log: &mut LogWriter, frames: &[Frame<'_>]) -> Result<(
     left.map_or(Ok(()), |left| log.finish_segment(left))
 }
 
-/// The whole frames in `bytes`, without seals.
+/// Returns the intact frames in `bytes`, except seals and offset tables.
 fn salvage<'a>(
     segment: &SharedSegment,
     from: u32,
@@ -189,18 +189,18 @@ struct LogOpening<'d> {
     disk: &'d dyn Disk,
     dir: &'d Path,
     manifest: LogManifest,
-    /// As it is on the disk; `None` if it is not there.
+    /// The manifest as stored on disk; `None` if it is missing or damaged.
     loaded: Option<LogManifest>,
-    /// The generations that are there, by segment.
+    /// The generations found on disk, by segment number.
     files: BTreeMap<u32, BTreeSet<u32>>,
     recovery: LogRecovery,
     version_max: u16,
 }
 
 impl<'d> LogOpening<'d> {
-    /// Takes stock of the folder and reads the manifest, or begins a new one.
+    /// Lists the folder and reads the manifest, or starts a new manifest.
     ///
-    /// Of a log of a later version than `version_max` nothing is touched.
+    /// A log with a version above `version_max` is left untouched.
     fn begin(
         disk: &'d dyn Disk,
         dir: &'d Path,
@@ -263,8 +263,8 @@ impl<'d> LogOpening<'d> {
         Ok(opening)
     }
 
-    /// Writes the manifest if it changed. A full disk is no reason not to open: the next start
-    /// finds the same again.
+    /// Writes the manifest if it changed. A full disk is ignored, since the next start derives the
+    /// same manifest.
     fn store_manifest(&self) -> Result<(), LogError> {
         if self.loaded.as_ref() == Some(&self.manifest) {
             return Ok(());
@@ -332,8 +332,8 @@ impl<'d> LogOpening<'d> {
         Ok(segments)
     }
 
-    /// Numbers leave no gaps, so those of `segments` tell which are missing that no manifest knows
-    /// of any more.
+    /// Reports missing segments that the manifest does not list. Segment numbers are consecutive,
+    /// so any gap is a missing segment.
     fn find_gaps(&mut self, segments: &[Arc<SharedSegment>]) {
         let last = segments.last().map_or(0, |segment| segment.number());
         for number in 1..last {
@@ -404,8 +404,7 @@ impl<'d> LogOpening<'d> {
         ))
     }
 
-    /// Surveys the segments of which the manifest does not know that they are sealed, and mends the
-    /// last.
+    /// Scans the segments that the manifest does not list as sealed, and repairs the last one.
     fn mend(&mut self, segments: &mut [Arc<SharedSegment>]) -> Result<OpenLogEnd, LogError> {
         let mut next_number = 1;
         let mut before = 0;
@@ -440,7 +439,7 @@ impl<'d> LogOpening<'d> {
         }
         self.manifest.ceiling = self.recovery.ceiling;
         self.manifest.greatest_stamp = self.recovery.greatest_stamp;
-        // If the last segments are missing, their numbers are used up all the same.
+        // Do not reuse the batch numbers of missing segments at the end of the log.
         let used = self
             .manifest
             .segments
@@ -457,7 +456,7 @@ impl<'d> LogOpening<'d> {
         })
     }
 
-    /// Copies aside what is damaged in the open segment and makes durable what is kept.
+    /// Copies the open segment's damaged ranges aside, and makes its intact data durable.
     fn mend_end(
         &mut self,
         segment: &Arc<SharedSegment>,
@@ -566,8 +565,8 @@ fn survey(
     Ok(survey)
 }
 
-/// The store's id, from the first header that can be read; or `expected`, if there are no files or
-/// a batch says that it is that one's.
+/// Reads the store id from the first readable segment header. Falls back to `expected` if there are
+/// no segments, or if a batch's CRC matches that id.
 fn store_of(
     disk: &dyn Disk,
     dir: &Path,
@@ -621,8 +620,7 @@ fn read_header(file: &dyn DiskFile) -> Result<Result<SegmentHeader, HeaderError>
     Ok(SegmentHeader::read(&bytes))
 }
 
-/// Writes the last whole batch once more and syncs it: the page cache may hold what the disk does
-/// not.
+/// Rewrites and syncs the last intact batch, which may exist only in the page cache.
 fn rewrite_last(segment: &SharedSegment, survey: &SegmentSurvey) -> io::Result<()> {
     #[cfg(feature = "planted")]
     if planted::is(planted::PlantedBug::UnsealedTailTrusted) {
@@ -637,7 +635,7 @@ fn rewrite_last(segment: &SharedSegment, survey: &SegmentSurvey) -> io::Result<(
     segment.file.sync_data()
 }
 
-/// Sees to it that the open segment is long enough for its seals, and returns its length.
+/// Extends the open segment if it has no space for its seals, and returns its length.
 fn extend(file: &dyn DiskFile, length: u32, next: u32) -> io::Result<u32> {
     let needed = next.saturating_add(RESERVE);
     if needed > length {

@@ -1,52 +1,50 @@
-//! Reports of damage in the log and of the results of opening it, as values for programs and as
-//! sentences for people.
+//! Reports of log damage and of recovery, with their human-readable descriptions.
 
 use super::position::LogPosition;
 use super::shared::SharedSegment;
 use model::Stamp;
 use std::fmt;
 
-/// What is wrong with a stretch of the log.
+/// The kind of damage in a range of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DamageKind {
-    /// The manifest was missing or unreadable and was made anew from the segments.
+    /// The manifest was missing or unreadable, and was rebuilt from the segments.
     Manifest,
-    /// A segment is not there, though the manifest names it or later ones are. Its frames are gone,
-    /// as far as this log knows.
+    /// A segment file is missing, although the manifest lists it or later segments exist. Its
+    /// frames are lost to this log.
     SegmentMissing,
-    /// A segment's header is not what was written; its identity was taken from the manifest.
+    /// A segment's header is damaged. Its identity was taken from the manifest.
     SegmentHeader,
-    /// Frames, or a whole batch, are not what was written. They are never served; those around them
-    /// are.
+    /// Some frames or an entire batch are damaged. They are never served, but the frames around
+    /// them are.
     Frames,
     /// Batches are missing between two others, or between two segments.
     BatchesMissing,
-    /// Bytes that are no part of a batch and should be zero. No frame is affected.
+    /// Padding outside the batches is not zero. No frame is affected.
     Padding,
     /// The unsealed end of the log was torn or damaged. It was copied aside and cut.
     Tail,
 }
 
-/// A stretch of a segment that is not what was written.
+/// A damaged byte range of a segment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogDamage {
-    /// What is wrong.
+    /// The kind of damage.
     pub kind: DamageKind,
     /// The segment's number.
     pub segment: u32,
     /// The segment's generation.
     pub generation: u32,
-    /// The first byte, an offset in this generation's file.
+    /// The start offset of the range in this generation's file.
     pub from: u32,
-    /// Behind the last byte.
+    /// The end offset of the range, exclusive.
     pub to: u32,
     /// The file in `damaged/` with a copy of the bytes, if one was made.
     pub copy: Option<String>,
 }
 
 impl LogDamage {
-    /// A segment that is not there. Nothing says how long it was, so it is taken for as long as one
-    /// can be.
+    /// The damage report for a missing segment. Its length is unknown, so the maximum is assumed.
     pub fn missing(segment: u32) -> Self {
         let to = super::SEGMENT_BYTES_LIMIT;
         Self {
@@ -59,7 +57,7 @@ impl LogDamage {
         }
     }
 
-    /// Damage to a stretch of `segment`, not copied anywhere.
+    /// Creates a damage report for a range of `segment` that was not copied aside.
     pub(super) fn new(kind: DamageKind, segment: &SharedSegment, from: u32, to: u32) -> Self {
         Self {
             kind,
@@ -101,16 +99,16 @@ impl fmt::Display for LogDamage {
     }
 }
 
-/// What opening the log found and did.
+/// A report of the state found and the repairs made while opening the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogRecovery {
-    /// The store's id, as it was given when the log was begun.
+    /// The store's id, assigned when the log was created.
     pub store: [u8; 16],
-    /// Whether the log was begun just now.
+    /// Whether the log was newly created.
     pub created: bool,
     /// Whether the log ended with a seal and nothing after it.
     pub clean: bool,
-    /// What was found wrong, in log order.
+    /// The damage found, in log order.
     pub damages: Vec<LogDamage>,
     /// How many bytes were cut from the unsealed end.
     pub cut_bytes: u64,
@@ -126,7 +124,7 @@ pub struct LogRecovery {
     pub batches: u64,
     /// How many frames the open segment held.
     pub frames: u64,
-    /// Where the log ends now.
+    /// The end of the log after recovery.
     pub end: LogPosition,
 }
 

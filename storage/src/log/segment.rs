@@ -10,21 +10,21 @@ use model::Stamp;
 
 /// The length of a segment's header in bytes: where the first batch begins.
 pub(super) const SEGMENT_HEADER: u32 = 64;
-/// What a segment begins with.
+/// The magic bytes at the start of a segment.
 const SEGMENT_MAGIC: [u8; 8] = *b"STEMELOG";
 /// The format version that this release writes, and the only one it reads.
 const FORMAT_VERSION: u16 = 1;
 /// The flag of a compacted segment.
 const COMPACTED: u16 = 1;
-/// Where the header's own CRC stands.
+/// Offset of the header's own CRC.
 const CRC_AT: usize = 60;
 
-/// What stands at the start of a segment.
+/// The header at the start of a segment file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SegmentHeader {
-    /// The number, from 1.
+    /// The segment's number, from 1.
     pub(super) number: u32,
-    /// 0 until compacted.
+    /// Number of times the segment has been compacted.
     pub(super) generation: u32,
     /// The store's id.
     pub(super) store: [u8; 16],
@@ -32,12 +32,12 @@ pub(super) struct SegmentHeader {
     pub(super) ceiling: Stamp,
 }
 
-/// Why a segment's header could not be taken.
+/// An error from decoding a segment's header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum HeaderError {
-    /// It is not what was written.
+    /// The header is truncated, or its magic bytes or CRC are wrong.
     Damaged,
-    /// A newer release wrote it.
+    /// A newer release wrote the segment.
     Version(u16),
 }
 
@@ -86,7 +86,7 @@ impl SegmentHeader {
         }))
     }
 
-    /// What its batches must prove to belong to.
+    /// The store id and segment number, which the CRC of each batch header covers.
     pub(super) fn owner(&self) -> BatchOwner {
         BatchOwner {
             store: self.store,
@@ -100,7 +100,7 @@ pub(super) fn file_name(number: u32, generation: u32) -> String {
     format!("{number:010}-{generation:04}.log")
 }
 
-/// The number and the generation that a file's name states; `None` if it is no segment's.
+/// Parses the segment number and generation from a file name; `None` for other files.
 pub(super) fn parse_name(name: &str) -> Option<(u32, u32)> {
     let (number, generation) = name.strip_suffix(".log")?.split_once('-')?;
     let parsed = (number.parse().ok()?, generation.parse().ok()?);

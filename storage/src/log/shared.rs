@@ -1,8 +1,8 @@
 //! The state that the writer, the readers and the compactor of one log share.
 //!
-//! The table of segments changes only by putting in a segment that is complete on the disk; readers
-//! hold the old one as long as they need it. Locks are held for a look or a swap, never across a
-//! sync, except that of the manifest.
+//! A segment enters the table only once it is complete on disk, and readers may keep using the
+//! generation that it replaces. Locks are held only for a lookup or a swap; only the manifest's
+//! lock is held across a sync.
 
 use super::LogSettings;
 use super::batch::BatchOwner;
@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 
-/// The folder inside the log's for what recovery and compaction could not keep.
+/// The log's subfolder for copies of damaged bytes that recovery or compaction removed.
 pub(super) const DAMAGED: &str = "damaged";
 
 /// A segment as readers see it.
@@ -27,16 +27,17 @@ pub(super) const DAMAGED: &str = "damaged";
 pub(super) struct SharedSegment {
     pub(super) owner: BatchOwner,
     pub(super) generation: u32,
-    /// The number of its first batch, if it is known.
+    /// The number of the segment's first batch, if known.
     pub(super) first: Option<u64>,
     pub(super) file: Box<dyn DiskFile>,
-    /// Where its last durable batch ends.
+    /// The end offset of the last durable batch.
     end: AtomicU32,
-    /// Where a compacted segment keeps its frames; loaded by the first read.
+    /// The offset table of a compacted segment, loaded on the first read.
     offsets: OnceLock<SegmentOffsets>,
-    /// The path of its file; made by the first batch that is written.
+    /// The segment's file path, set when the first batch is written.
     pub(super) path: OnceLock<PathBuf>,
-    /// Where its last batch begins, if it is sealed: there a compacted one keeps its table.
+    /// The offset of a sealed segment's last batch. In a compacted segment, that batch holds the
+    /// offset table.
     pub(super) last_at: u32,
 }
 
@@ -68,12 +69,13 @@ impl SharedSegment {
         self.generation > 0
     }
 
-    /// Where its last durable batch ends.
+    /// The end offset of the last durable batch.
     pub(super) fn end(&self) -> u32 {
         self.end.load(Ordering::Acquire)
     }
 
-    /// Where it ends, as a part of a position: a compacted segment keeps those of generation 0.
+    /// The segment's end as the `at` of a position. It is `u32::MAX` for a compacted segment, whose
+    /// positions may exceed its file length.
     fn end_position(&self) -> u32 {
         if self.is_compacted() {
             u32::MAX
@@ -82,7 +84,7 @@ impl SharedSegment {
         }
     }
 
-    /// Called by the writer after a sync.
+    /// Publishes a new durable end offset. The writer calls this after a sync.
     pub(super) fn set_end(&self, end: u32) {
         self.end.store(end, Ordering::Release);
     }
@@ -100,9 +102,9 @@ impl SharedSegment {
         Ok(self.offsets.get_or_init(|| loaded))
     }
 
-    /// Takes the frames out of what a walk found at the offset `base`. In a damaged stretch of a
-    /// compacted segment it goes by the table, if that can be read: only the table tells where a
-    /// frame belongs.
+    /// Splits `bytes`, read at offset `base`, into frames and damaged ranges. For a damaged range
+    /// of a compacted segment it uses the offset table if readable, since only the table says where
+    /// frames belong.
     pub(super) fn pieces<'a>(
         &self,
         (bytes, base): (&'a [u8], u32),
@@ -120,7 +122,7 @@ impl SharedSegment {
         Ok(())
     }
 
-    /// A walk through what is durable.
+    /// Starts a walk through the segment's durable batches.
     pub(super) fn walk(&self) -> SegmentWalk<'_> {
         SegmentWalk::new(
             self.file.as_ref(),
@@ -132,7 +134,7 @@ impl SharedSegment {
     }
 }
 
-/// Whether the next segment is ready.
+/// The state of the preallocated file for the next segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SpareSegment {
     Absent,
@@ -140,7 +142,7 @@ pub(super) enum SpareSegment {
     Ready,
 }
 
-/// The parts of a log.
+/// The state shared by a log's writer, readers and compactor.
 #[derive(Debug)]
 pub(super) struct SharedLog {
     pub(super) disk: Arc<dyn Disk>,
@@ -150,7 +152,7 @@ pub(super) struct SharedLog {
     table: RwLock<BTreeMap<u32, Arc<SharedSegment>>>,
     manifest: Mutex<LogManifest>,
     spare: Mutex<SpareSegment>,
-    /// One compaction at a time.
+    /// Held during a compaction, so that only one runs at a time.
     pub(super) compacting: Mutex<()>,
     _lock: DiskLock,
 }
@@ -196,7 +198,7 @@ impl SharedLog {
         self.spare.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Puts a segment in the table, in the place of another generation of it.
+    /// Adds a segment to the table, replacing any other generation of it.
     pub(super) fn put(&self, segment: Arc<SharedSegment>) {
         self.table
             .write()
@@ -212,7 +214,7 @@ impl SharedLog {
             .cloned()
     }
 
-    /// The segments from a number on.
+    /// The segments numbered `number` or higher, in order.
     pub(super) fn segments_from(&self, number: u32) -> Vec<Arc<SharedSegment>> {
         self.table
             .read()
@@ -222,7 +224,7 @@ impl SharedLog {
             .collect()
     }
 
-    /// The numbers of segments that are not there, although the manifest knows of them.
+    /// The numbers of the segments that the manifest lists but that are missing.
     pub(super) fn missing(&self) -> Vec<u32> {
         let known: Vec<_> = self.manifest().segments.keys().copied().collect();
         known
@@ -231,7 +233,7 @@ impl SharedLog {
             .collect()
     }
 
-    /// Where the log ends.
+    /// The position after the last durable frame.
     pub(super) fn end(&self) -> LogPosition {
         let table = self.table.read().unwrap_or_else(PoisonError::into_inner);
         let last = table.last_key_value();
@@ -267,7 +269,7 @@ impl SharedLog {
         )
     }
 
-    /// Removes every copy in `damaged/` of bytes of a segment, whichever its generation was.
+    /// Removes all files in `damaged/` that were copied from any generation of a segment.
     pub(super) fn remove_copies(&self, number: u32) -> io::Result<()> {
         let dir = self.dir.join(DAMAGED);
         for name in self.copies(number)? {
@@ -276,7 +278,7 @@ impl SharedLog {
         self.disk.sync_dir(&dir)
     }
 
-    /// The names of these copies.
+    /// The names of the files in `damaged/` that were copied from a segment.
     pub(super) fn copies(&self, number: u32) -> io::Result<Vec<String>> {
         let stem = format!("{number:010}-");
         let mut names = self.disk.list(&self.dir.join(DAMAGED))?;
@@ -285,8 +287,8 @@ impl SharedLog {
     }
 }
 
-/// Copies `bytes` to a file in `dir` that names segment, generation and offset; a copy that is
-/// there is kept.
+/// Durably writes `bytes` to a file in `dir` named after the segment, generation and offset, and
+/// returns its name. Never overwrites an existing copy.
 pub(super) fn copy_aside(
     disk: &dyn Disk,
     dir: &Path,
@@ -317,7 +319,8 @@ pub(super) fn copy_aside(
     Err(io::ErrorKind::AlreadyExists.into())
 }
 
-/// An error of an operation on which no acknowledgement depends.
+/// Converts the I/O error of an operation on which no acknowledgement depends; `what` names the
+/// operation.
 pub(super) fn failed(what: &'static str) -> impl FnOnce(io::Error) -> LogError {
     move |source| {
         if is_full(&source) {

@@ -1,8 +1,8 @@
 //! The next segment's file, prepared before it is needed.
 //!
-//! A new segment is filled with zeros to its full length and synced, so that appending never
-//! changes a file's length and a full disk is met here rather than in the middle of a batch. Until
-//! it is adopted the file is no segment.
+//! A new segment is filled with zeros and synced, so that appends never change the file's length,
+//! and a full disk shows up here rather than in the middle of a batch. The file becomes a segment
+//! only when the writer adopts it.
 
 use super::error::LogError;
 use super::position::LogPosition;
@@ -13,31 +13,30 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-/// The name of a file that a maintenance thread prepares.
+/// File name of the next segment while a maintenance thread preallocates it.
 pub(super) const SPARE: &str = "spare.tmp";
-/// The name of a file that an append prepares because there is no spare.
+/// File name of the next segment when an append has to preallocate it, because no spare is ready.
 pub(super) const NEXT: &str = "next.tmp";
-/// How much may be written beside the appends before it is synced, in bytes: a sync of a whole
-/// segment holds up theirs.
+/// Bytes of zeros per write when an append has to preallocate a segment itself.
 pub(super) const CHUNK: u32 = 1 << 20;
-/// The same limit for work that is not urgent: a concurrent append waits for at most this many
-/// bytes.
+/// Bytes that background work writes between syncs. Syncing a whole segment at once would stall
+/// concurrent appends.
 pub(super) const PIECE: u32 = 256 << 10;
 
-/// The preparing of the next segment, to be run outside the append path.
+/// A job that preallocates the next segment, outside the append path.
 #[derive(Debug)]
 pub struct SpareJob {
     shared: Arc<SharedLog>,
-    /// Where the log ended when this was taken.
+    /// The end of the log when the job was created.
     taken_at: LogPosition,
-    /// The file as far as it is; none before the first step.
+    /// The partly written file; `None` before the first step.
     zeros: Option<ZeroedFile>,
-    /// Whether there is a spare now, which outlives the job.
+    /// Whether the spare file is complete, and must be kept when the job is dropped.
     finished: bool,
 }
 
 impl SpareJob {
-    /// A job, if no other thread has it and there is no spare.
+    /// Claims the job. Returns `None` if a spare is ready or already being prepared.
     pub(super) fn take(shared: &Arc<SharedLog>) -> Option<Self> {
         let mut spare = shared.spare();
         if *spare != SpareSegment::Absent {
@@ -53,14 +52,14 @@ impl SpareJob {
         })
     }
 
-    /// Writes and syncs the next piece of the file; returns whether there is more. Each holds up
-    /// the syncs of everybody on the same disk, so rest between them. If the job is dropped before
-    /// its end, the next roll does the same itself.
+    /// Writes and syncs the next piece of the file, and returns whether work remains. Each step
+    /// delays other syncs on the disk, so pause between steps. If the job is dropped early, the
+    /// writer preallocates the segment when it needs it.
     ///
     /// # Errors
     ///
-    /// [`LogError::DiskFull`] or [`LogError::Io`]; the log is none the worse and offers the job
-    /// again.
+    /// Returns [`LogError::DiskFull`] or [`LogError::Io`] if writing fails. The log is unaffected,
+    /// and offers the job again.
     pub fn step(&mut self) -> Result<bool, LogError> {
         let more = self.grow();
         if let Ok(false) = more {
@@ -70,8 +69,9 @@ impl SpareJob {
         more.map_err(failed("prepare the next segment"))
     }
 
-    /// Whether the open segment may be full before the file is whole: less of that is done than
-    /// twice the share that was filled since of the room there was. Then do not rest.
+    /// Whether the open segment may fill up before the spare is ready, so that the caller should
+    /// not pause. The job must progress twice as fast as appends use up the space that was free
+    /// when it began.
     pub fn is_late(&self) -> bool {
         let end = self.shared.end();
         let length = u64::from(self.shared.settings.segment_bytes_max);
@@ -82,11 +82,11 @@ impl SpareJob {
             && u64::from(written) * (length - taken_at.min(length)) < 2 * length * filled
     }
 
-    /// Takes all steps that are left.
+    /// Runs the job to completion.
     ///
     /// # Errors
     ///
-    /// As [`SpareJob::step`].
+    /// Fails in the same cases as [`SpareJob::step`].
     pub fn run(mut self) -> Result<(), LogError> {
         while self.step()? {}
         Ok(())
@@ -132,8 +132,8 @@ impl Drop for SpareJob {
     }
 }
 
-/// Makes a file of `length` zeros, durably but for its directory entry; none is left behind if that
-/// fails.
+/// Creates and syncs a file of `length` zeros, without syncing its directory. Removes the file on
+/// failure.
 pub(super) fn prepare(disk: &dyn Disk, path: &Path, length: u32) -> io::Result<()> {
     let made = zero_filled(disk, path, length);
     if made.is_err() {
@@ -176,7 +176,7 @@ impl ZeroedFile {
         self.written == self.length
     }
 
-    /// Writes so many zeros more, or those that are left.
+    /// Appends up to `bytes` zeros, stopping at the target length.
     fn grow(&mut self, bytes: u32) -> io::Result<()> {
         let more = bytes.min(self.length - self.written);
         self.file

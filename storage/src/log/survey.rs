@@ -1,4 +1,4 @@
-//! Surveys one segment, and collects the facts that recovery needs before it may go on.
+//! Scans one segment and collects the facts that recovery needs.
 //!
 //! Reads all of the segment and changes nothing.
 
@@ -14,36 +14,36 @@ use super::shared::{SharedSegment, failed};
 use super::walk::{BatchPiece, WalkItem, pieces};
 use model::Stamp;
 
-/// What a segment holds.
+/// A summary of a segment's contents and damage.
 #[derive(Debug, Default)]
 pub(super) struct SegmentSurvey {
-    /// The number of the first batch that is whole.
+    /// The number of the first intact batch.
     pub(super) first: Option<u64>,
-    /// The last batch that is whole and where it begins.
+    /// The offset and header of the last intact batch.
     pub(super) last: Option<(u32, BatchHeader)>,
-    /// Where that ends.
+    /// The end offset of the last batch before the tail.
     pub(super) end: u32,
-    /// How many batches are whole.
+    /// Number of intact batches.
     pub(super) batches: u64,
-    /// How many frames are.
+    /// Number of intact frames.
     pub(super) frames: u64,
-    /// The version of the formats that the frames were raised to.
+    /// The highest format version in any `Version` frame.
     pub(super) version: u16,
-    /// The highest ceiling.
+    /// The highest clock ceiling in the segment.
     pub(super) ceiling: Stamp,
     /// The greatest stamp of a record.
     pub(super) greatest_stamp: Stamp,
-    /// The seal that the last whole batch ends with.
+    /// The seal at the end of the last intact batch, if any.
     pub(super) seal: Option<SealReason>,
-    /// What is damaged before the tail.
+    /// The damage found before the tail.
     pub(super) damages: Vec<LogDamage>,
-    /// What is not zero behind the last whole batch: from, where frames may be expected, to.
+    /// Non-zero bytes after the last intact batch: their start, the expected offset of the first
+    /// frame, and their end.
     pub(super) tail: Option<(u32, u32, u32)>,
 }
 
 impl SegmentSurvey {
-    /// Surveys `segment`, which is to hold no frame of a later version of the formats than
-    /// `version_max`.
+    /// Scans `segment`. Fails if a frame has a format version above `version_max`.
     pub(super) fn of(segment: &SharedSegment, version_max: u16) -> Result<Self, LogError> {
         let mut survey = Self {
             end: SEGMENT_HEADER,
@@ -67,8 +67,9 @@ impl SegmentSurvey {
                 }
                 WalkItem::Broken { from, to } => {
                     survey.damage(segment, DamageKind::Frames, from, to);
-                    // Behind it, also if no whole batch follows: the next one would else be in
-                    // order with the one before, and the frames between no part of the log.
+                    // Move the end past the damage even if no intact batch follows. Otherwise the
+                    // next batch would chain to the earlier one, and the frames in between would
+                    // drop out of the log.
                     survey.end = walk.end().max(to);
                     survey.take(segment, (walk.bytes(), from), true, version_max)?;
                 }
@@ -87,8 +88,8 @@ impl SegmentSurvey {
         }
     }
 
-    /// Takes the frames among `bytes`, which begin at `base`; `is_reported` if all of it is known
-    /// as damaged.
+    /// Adds the frames in `bytes`, read at offset `base`, to the survey. `is_reported` means that
+    /// the range is already reported as damaged.
     fn take(
         &mut self,
         segment: &SharedSegment,

@@ -12,19 +12,20 @@ use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-/// Where somebody is who reads on.
+/// A cursor that follows the log as it grows.
 #[derive(Debug)]
 pub struct LogTail {
     reader: LogReader,
-    /// Everything before it was read.
+    /// The position up to which the log has been read.
     position: LogPosition,
-    /// The same in the file of that segment: its generation, the offset, and the number of the next
-    /// batch if that is known.
+    /// The resume point in the segment's file: generation, offset, and the next batch number if
+    /// known.
     within: Option<(u32, u32, Option<u64>)>,
 }
 
 impl LogReader {
-    /// Reads on from where a batch ended: [`LogReader::end`] at any time.
+    /// Starts following the log at `from`, which must be a batch boundary, such as a value of
+    /// [`LogReader::end`].
     pub fn tail(&self, from: LogPosition) -> LogTail {
         LogTail {
             reader: self.clone(),
@@ -35,17 +36,17 @@ impl LogReader {
 }
 
 impl LogTail {
-    /// Everything before it was read.
+    /// The position up to which the log has been read.
     pub fn position(&self) -> LogPosition {
         self.position
     }
 
-    /// Hands the next batch before `until`, where one ended, to `visit`, or damage in its place.
-    /// Whether there was any.
+    /// Passes the next batch or damaged range before `until` to `visit`, and returns whether there
+    /// was one. `until` must be a batch boundary.
     ///
     /// # Errors
     ///
-    /// As [`LogReader::scan`]; the next call tries the same place again.
+    /// Fails in the same cases as [`LogReader::scan`]. The next call retries at the same position.
     pub fn next(
         &mut self,
         until: LogPosition,
@@ -87,8 +88,7 @@ impl LogTail {
         Ok(false)
     }
 
-    /// Reads the next batch of a segment that has frames which were not read; false at the end of
-    /// it.
+    /// Reads the next batch with unread frames. Returns `false` at the end of the segment.
     fn step(
         &mut self,
         segment: &Arc<SharedSegment>,
@@ -105,7 +105,8 @@ impl LogTail {
         }
         walk = match resumed {
             Some((_, at, number)) => walk.resumed(at, number),
-            // It was compacted since: positions are what they were, offsets are not.
+            // The segment is new or was compacted meanwhile, so resume by position rather than by
+            // file offset.
             None => walk.skipping_to(from.at),
         };
         let any = Cell::new(false);

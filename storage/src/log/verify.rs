@@ -15,24 +15,24 @@ use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-/// How far a scrubber is.
+/// The progress of a scrubber after one step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ScrubProgress {
     /// How many bytes this step read.
     pub bytes: u64,
-    /// Where the next step goes on, an offset in the file of the segment's present generation.
+    /// The segment and the file offset, in its current generation, at which the next step resumes.
     pub next: LogPosition,
-    /// Whether the whole log was read; the next step begins again.
+    /// Whether the whole log has been read. The next step then starts a new pass.
     pub complete: bool,
 }
 
-/// Re-reads a log step by step, so that the caller can keep to a rate.
+/// Re-reads a log in steps, so that the caller can limit the rate.
 #[derive(Debug)]
 pub struct LogScrubber {
     reader: LogReader,
     /// The segment that comes next.
     segment: u32,
-    /// Where to go on in it: generation, offset, the number of the next batch.
+    /// The resume point within `segment`: generation, offset and next batch number.
     within: Option<(u32, u32, Option<u64>)>,
     /// The number of the last batch of the segment before.
     last_number: Option<u64>,
@@ -43,14 +43,14 @@ impl LogReader {
     ///
     /// # Errors
     ///
-    /// As [`LogReader::scan`]. Damage is no error.
+    /// Fails in the same cases as [`LogReader::scan`]. Damage is not an error.
     pub fn verify(&self, visit: &mut dyn FnMut(ScanItem<'_>)) -> Result<(), FrameReadError> {
         let mut scrubber = self.scrubber();
         while !scrubber.step(u64::MAX, visit)?.complete {}
         Ok(())
     }
 
-    /// A scrubber that begins at the beginning.
+    /// Creates a scrubber at the start of the log.
     pub fn scrubber(&self) -> LogScrubber {
         LogScrubber {
             reader: self.clone(),
@@ -66,7 +66,7 @@ impl LogScrubber {
     ///
     /// # Errors
     ///
-    /// As [`LogReader::scan`]; the next step tries the same place again.
+    /// Fails in the same cases as [`LogReader::scan`]. The next step retries at the same position.
     pub fn step(
         &mut self,
         bytes_max: u64,
@@ -110,7 +110,7 @@ impl LogScrubber {
         })
     }
 
-    /// Reads on in one segment and returns how many bytes were read.
+    /// Continues reading one segment, and returns the number of bytes read.
     fn step_segment(
         &mut self,
         segment: &SharedSegment,
@@ -118,7 +118,7 @@ impl LogScrubber {
         bytes_max: u64,
         visit: &mut dyn FnMut(ScanItem<'_>),
     ) -> Result<u64, FrameReadError> {
-        // A segment that was compacted since the last step begins again.
+        // Restart a segment that was compacted since the last step.
         let resumed = self
             .within
             .filter(|(generation, ..)| *generation == segment.generation);

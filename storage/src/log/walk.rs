@@ -1,13 +1,12 @@
 //! Walking through a segment, batch by batch, past any damage.
 //!
-//! The one reader of segments: recovery, scans, verification and compaction all walk. It never
-//! decides what to do about damage, never writes, and never takes a byte for a frame unless the
-//! frame's CRC, and in a segment that was not compacted its own offset, say so.
+//! Recovery, scans, verification and compaction all read segments through this module. It never
+//! writes, and leaves the handling of damage to its caller. It accepts a frame only if the CRC is
+//! valid and, in an uncompacted segment, the frame's recorded offset matches.
 //!
-//! A batch is in order if it states the number after that of the batch before it and the place
-//! where that one ended. Bytes between two batches in order are no part of the log. Where a batch
-//! is not in order, batches between are lost, and the frames among their remains are looked for one
-//! by one.
+//! A batch is *in order* if its header has the next batch number and the previous batch's end
+//! offset. Bytes between two such batches are not part of the log. A batch that is out of order
+//! means that the batches before it are damaged, and their remains are searched for intact frames.
 
 use super::batch::{BATCH_HEADER, BATCH_MAGIC, BatchHeader, BatchOwner};
 use super::bytes::{align, is_zero, narrow, wide};
@@ -16,61 +15,62 @@ use super::segment::SEGMENT_HEADER;
 use crate::disk::DiskFile;
 use std::io;
 
-/// How much is read at once when looking for the next batch, in bytes; a multiple of 8.
+/// Read size when searching for the next batch, in bytes; a multiple of 8.
 const SEARCH_BYTES: u32 = 64 * 1024;
 
-/// How much is read at once while one batch follows the other, in bytes.
+/// Read-ahead size when reading consecutive batches, in bytes.
 const AHEAD_BYTES: usize = 64 * 1024;
 
-/// What a walk comes across next.
+/// The next batch or anomaly found in a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WalkItem {
-    /// A whole batch; [`SegmentWalk::bytes`] are its frames, which begin at `frames_at`.
+    /// An intact batch. [`SegmentWalk::bytes`] returns its frames, which begin at `frames_at`.
     Batch {
         at: u32,
         header: BatchHeader,
         frames_at: u32,
     },
-    /// A stretch where one or more batches are damaged, although later ones are there;
-    /// [`SegmentWalk::bytes`] is all of it, but for the header of a batch of which only frames are
-    /// damaged. All frames in it may be whole: one may be of another segment.
+    /// A range of damaged batches that is not at the end of the segment. [`SegmentWalk::bytes`]
+    /// returns the range, which excludes the batch header if only frames are damaged. Every frame
+    /// in it may have a valid CRC, since one may be misplaced from another segment.
     Broken { from: u32, to: u32 },
     /// Batches are missing, without a trace, between these offsets.
     Missing { from: u32, at: u32 },
     /// Bytes between batches that should be zero.
     Padding { from: u32, to: u32 },
-    /// Bytes after the last whole batch that are none; [`SegmentWalk::bytes`] is what lies from
-    /// `frames_at` on, where the first frame may be expected. Comes last.
+    /// Invalid bytes after the last intact batch; always the last item before `End`.
+    /// [`SegmentWalk::bytes`] returns them from `frames_at`, the expected offset of the first
+    /// frame.
     Tail { from: u32, frames_at: u32, to: u32 },
-    /// Nothing more.
+    /// The end of the segment.
     End,
 }
 
-/// A walk through one segment.
+/// A cursor over the batches and damaged ranges of one segment.
 #[derive(Debug)]
 pub(super) struct SegmentWalk<'f> {
     file: &'f dyn DiskFile,
     owner: BatchOwner,
     compacted: bool,
-    /// Nothing is read from here on.
+    /// The offset at which reading stops.
     limit: u32,
-    /// Where the last batch is known to begin: if the end comes earlier, batches are missing.
+    /// The known offset of the segment's final batch. If the data ends earlier, batches are
+    /// missing.
     last_at: u32,
-    /// Where the last batch ended.
+    /// The end offset of the last batch read.
     end: u32,
-    /// The number that the next batch must have, or in a compacted segment at least have.
+    /// The expected number of the next batch. In a compacted segment, it is a lower bound.
     number: Option<u64>,
-    /// A batch that was found, behind something that was reported.
+    /// A batch found after damage, to be returned by the next step.
     pending: Option<(u32, BatchHeader)>,
-    /// Batches that end before are not read.
+    /// The frames of batches that end at or before this offset are skipped.
     skip_to: u32,
     bytes: Vec<u8>,
     ahead: ReadAhead,
 }
 
-/// What was read of the file beyond what was wanted, since batches are short and calls of the disk
-/// are not cheap. Where something is wrong it is forgotten: the disk may have it right the next
-/// time.
+/// A read-ahead buffer, which saves system calls because batches are short. It is discarded when
+/// damage is found, since a second read may return correct bytes.
 #[derive(Debug, Default)]
 struct ReadAhead {
     from: u32,
@@ -78,8 +78,8 @@ struct ReadAhead {
 }
 
 impl ReadAhead {
-    /// Reads as [`DiskFile::read_exact_at`] does, and on up to `limit` if this follows what was
-    /// read last.
+    /// Like [`DiskFile::read_exact_at`], but reads ahead, at most to `limit`, when access is
+    /// sequential.
     fn read(
         &mut self,
         file: &dyn DiskFile,
@@ -96,7 +96,8 @@ impl ReadAhead {
         }
         let more = wide(limit.saturating_sub(from)).min(AHEAD_BYTES);
         if known.is_none() || more <= wanted.len() {
-            // The first read, or one far from the last: the following bytes may never be wanted.
+            // Do not read ahead on the first read or after a seek: the following bytes may never be
+            // needed.
             (self.from, self.bytes) = (from.saturating_add(narrow(wanted.len())), Vec::new());
             return file.read_exact_at(wanted, u64::from(from));
         }
@@ -109,7 +110,7 @@ impl ReadAhead {
                 Ok(())
             }
             None => {
-                // A bad sector further on is no reason to miss what lies before it.
+                // Retry without read-ahead, since a bad sector may lie beyond the requested bytes.
                 self.bytes.clear();
                 file.read_exact_at(wanted, u64::from(from))
             }
@@ -151,7 +152,7 @@ impl<'f> SegmentWalk<'f> {
         }
     }
 
-    /// Reads nothing from `offset` on.
+    /// Stops the walk at `offset`. Has no effect in a compacted segment.
     pub(super) fn until(self, offset: u32) -> Self {
         Self {
             limit: if self.compacted {
@@ -163,12 +164,14 @@ impl<'f> SegmentWalk<'f> {
         }
     }
 
-    /// The same walk through a sealed segment, whose last batch begins at `last_at`.
+    /// Sets the known offset of a sealed segment's last batch, so that missing batches at its end
+    /// are detected.
     pub(super) fn up_to(self, last_at: u32) -> Self {
         Self { last_at, ..self }
     }
 
-    /// The same walk, gone on from where a batch ended; `number` is what the next one must have.
+    /// Resumes the walk at the batch boundary `end`. `number` is the expected number of the next
+    /// batch.
     pub(super) fn resumed(self, end: u32, number: Option<u64>) -> Self {
         Self {
             end,
@@ -177,7 +180,7 @@ impl<'f> SegmentWalk<'f> {
         }
     }
 
-    /// Where the last batch ended.
+    /// The end offset of the last batch read.
     pub(super) fn end(&self) -> u32 {
         self.end
     }
@@ -187,12 +190,12 @@ impl<'f> SegmentWalk<'f> {
         self.number
     }
 
-    /// The bytes of what was found last.
+    /// The bytes of the item that `step` last returned.
     pub(super) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// Goes on to the next thing.
+    /// Advances to the next batch or anomaly.
     pub(super) fn step(&mut self) -> io::Result<WalkItem> {
         loop {
             let found = match self.pending.take() {
@@ -205,7 +208,8 @@ impl<'f> SegmentWalk<'f> {
         }
     }
 
-    /// Finds the next batch and says what lies before it; `None` if the batch was skipped.
+    /// Finds the next batch, and returns it or the damage before it. Returns `None` if the batch
+    /// was skipped.
     fn find(&mut self) -> io::Result<Option<WalkItem>> {
         let FrameSearch { header, nonzero } = self.search(self.end)?;
         if nonzero.is_some()
@@ -241,7 +245,7 @@ impl<'f> SegmentWalk<'f> {
         Ok(Some(WalkItem::Padding { from, to }))
     }
 
-    /// Nothing more is there: either that is all, or the last batches are gone.
+    /// Handles the end of the data: returns `End`, or `Missing` if more batches were expected.
     fn end_here(&mut self) -> WalkItem {
         if self.end > self.last_at || self.end >= self.limit {
             return WalkItem::End;
@@ -283,8 +287,8 @@ impl<'f> SegmentWalk<'f> {
         }))
     }
 
-    /// A batch whose frames do not match its header: the last one may be torn, one before it is
-    /// damaged.
+    /// Classifies a batch whose frames fail its CRC: a possibly torn tail if it is the last, and
+    /// damage otherwise.
     fn take_broken(&mut self, at: u32, end: u32, header: BatchHeader) -> io::Result<WalkItem> {
         let FrameSearch {
             header: later,
@@ -327,8 +331,8 @@ impl<'f> SegmentWalk<'f> {
         })
     }
 
-    /// Where the last whole frame ends that begins between `from` and `to`, at least `to`. Only
-    /// zeros follow `to`, but a frame may end in some.
+    /// Extends `to` to the end of the last intact frame that starts in `from..to`. Only zeros
+    /// follow `to`, but a frame may end in zeros.
     fn end_of_frames(&mut self, from: u32, to: u32) -> io::Result<u32> {
         let with_header = to.saturating_add(narrow(FRAME_HEADER));
         self.load(from, with_header.min(self.limit))?;
@@ -351,8 +355,7 @@ impl<'f> SegmentWalk<'f> {
             .read(self.file, &mut self.bytes, from, self.limit)
     }
 
-    /// Looks for the next header of this segment from `from` on, and for what is not zero before
-    /// it.
+    /// Searches from `from` for the segment's next batch header, and for non-zero bytes before it.
     fn search(&mut self, from: u32) -> io::Result<FrameSearch> {
         let mut found = FrameSearch {
             header: None,
@@ -408,13 +411,14 @@ impl<'f> SegmentWalk<'f> {
     }
 }
 
-/// Whether the header at the start of `bytes` is a copy of an earlier one, which the disk put at
-/// `at`. To believe it would be to pass over whole frames before and behind it. `passed` is where
-/// the last batch that was believed ends.
+/// Whether the batch header at the start of `bytes` is a stray copy of an earlier one, which the
+/// disk wrote at `at`. Trusting it would skip intact frames around it. `passed` is the end of the
+/// last trusted batch.
 ///
-/// A batch begins where the one before ended, unless recovery cut something there. Then its first
-/// frame tells where it was written. That frame may be damaged, so another offset in it is not
-/// enough: it is that of the original, or the header leads back to what was passed.
+/// A batch starts where the previous one ended, unless recovery cut a tail there. In that case, its
+/// first frame records where it was written. That frame may be damaged, so a mismatch alone proves
+/// nothing: the frame must have the original batch's offset, or the header must point back before
+/// `passed`.
 pub(super) fn is_misplaced(
     (at, header): (u32, &BatchHeader),
     bytes: &[u8],
@@ -430,29 +434,29 @@ pub(super) fn is_misplaced(
     compacted || is_at(original) || (header.previous_end < passed && !is_at(at))
 }
 
-/// What a search found.
+/// The result of searching for the next batch header.
 struct FrameSearch {
     header: Option<(u32, BatchHeader)>,
-    /// From the first to behind the last byte before it that is not zero.
+    /// The range of non-zero bytes before the header, with an exclusive end.
     nonzero: Option<(u32, u32)>,
 }
 
-/// A part of a batch or of its remains.
+/// An intact frame or a damaged range within a batch.
 #[derive(Debug)]
 pub(super) enum BatchPiece<'a> {
-    /// A frame whose CRC is right, and its offset.
+    /// The offset and contents of a frame with a valid CRC.
     Frame(u32, CheckedFrame<'a>),
-    /// Bytes that are none, from and to.
+    /// The start and end offsets of bytes that are not a valid frame.
     Bad(u32, u32),
 }
 
-/// Takes the frames out of `bytes`, which begin at the offset `base`, and hands what is between
-/// them to `visit` too.
+/// Splits `bytes`, read at offset `base`, into intact frames and damaged ranges, and passes them to
+/// `visit`.
 ///
-/// Where a frame is damaged, its header is believed if that leads to something believable; else
-/// every next byte is tried. In a compacted segment, where a frame does not prove its offset,
-/// headers are believed only where a frame is expected, and positions must ascend. Zeros are not
-/// reported.
+/// A damaged frame is skipped by the length in its header if that leads to a plausible boundary;
+/// otherwise the search advances byte by byte. In a compacted segment a frame's offset cannot be
+/// checked, so such headers are trusted only where a frame is expected, and positions must ascend.
+/// Ranges of zeros are not reported.
 pub(super) fn pieces<'a>(
     bytes: &'a [u8],
     base: u32,
@@ -500,8 +504,8 @@ pub(super) fn pieces<'a>(
     report(&mut bad_from, bytes.len(), visit);
 }
 
-/// As [`pieces`], for a compacted segment whose table gives the `at` and the offset of each frame.
-/// A frame that the disk put elsewhere is none, and hides no other.
+/// Like [`pieces`], but follows the offset table of a compacted segment. A misplaced frame counts
+/// as damage, and cannot hide other frames.
 pub(super) fn listed_pieces<'a>(
     bytes: &'a [u8],
     base: u32,
@@ -526,8 +530,8 @@ pub(super) fn listed_pieces<'a>(
     bad(done, bytes.len()).into_iter().for_each(visit);
 }
 
-/// Whether there is nothing but whole frames in `bytes`, and zeros. An end that was left like this
-/// was saved elsewhere.
+/// Whether `bytes` holds only intact frames and zeros. Recovery has already re-appended the frames
+/// of such a tail.
 pub(super) fn is_whole(bytes: &[u8], base: u32, compacted: bool) -> bool {
     let mut is_whole = true;
     pieces(bytes, base, compacted, &mut |piece| {
@@ -536,9 +540,9 @@ pub(super) fn is_whole(bytes: &[u8], base: u32, compacted: bool) -> bool {
     is_whole
 }
 
-/// Hands the whole frames among `bytes`, which were written at offset `at` of a segment that was
-/// never compacted, to `visit`. It does not check that they are part of a log; it serves callers
-/// that observe a log's writes.
+/// Passes the intact frames in `bytes`, written at offset `at` of an uncompacted segment, to
+/// `visit`. This is for observing a log's writes, and does not check that the frames belong to a
+/// valid batch.
 pub fn frames_written(bytes: &[u8], at: u32, visit: &mut dyn FnMut(Frame<'_>)) {
     pieces(bytes, at, false, &mut |piece| {
         if let BatchPiece::Frame(_, frame) = piece

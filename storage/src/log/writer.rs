@@ -1,9 +1,10 @@
 //! Appending to the log.
 //!
-//! One batch is in flight at a time: one write and one sync each, so that only the last batch can
-//! ever be torn. Nothing is acknowledged before its sync has returned. After a failed write or sync
-//! nothing is appended any more, because the contents of the disk are unknown; a full disk is no
-//! such failure. A segment that is no longer in its folder is one: no start would find the batch.
+//! One batch is in flight at a time, with one write and one sync, so only the last batch can be
+//! torn. Nothing is acknowledged before its sync returns. A failed write or sync stops the log,
+//! because the contents of the disk are then unknown; a write that hits a full disk does not. The
+//! log also stops if the open segment disappears from its folder, since a restart would not find
+//! the batch.
 
 use super::LogSettings;
 use super::batch::{BATCH_HEADER, BatchHeader};
@@ -25,16 +26,17 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-/// What a batch with a seal takes, aligned: 32 of header, 25 of frame.
+/// Aligned size of a batch that holds only a seal: a 32-byte header and a 25-byte frame.
 pub(super) const SEAL_BYTES: u32 = 64;
-/// What is kept free at the end of a segment: a clean stop, and the seal of the full segment.
+/// Bytes reserved at the end of a segment for two seals: one for a clean stop, and one for the full
+/// segment.
 pub(super) const RESERVE: u32 = 2 * SEAL_BYTES;
 
-/// The writer of a log: one a log.
+/// The single writer of a log.
 #[derive(Debug)]
 pub struct LogWriter {
     pub(super) shared: Arc<SharedLog>,
-    /// The segment that takes appends; `None` if the disk was too full to begin it.
+    /// The open segment; `None` if the disk was too full to create it.
     pub(super) active: Option<ActiveSegment>,
     /// The number of the next batch.
     pub(super) next_number: u64,
@@ -44,7 +46,7 @@ pub struct LogWriter {
     pub(super) greatest_stamp: Stamp,
     /// A write or a sync failed.
     pub(super) stopped: bool,
-    /// One batch, encoded; reused.
+    /// A reused buffer for encoding one batch.
     pub(super) buffer: Vec<u8>,
 }
 
@@ -52,9 +54,9 @@ pub struct LogWriter {
 #[derive(Debug)]
 pub(super) struct ActiveSegment {
     pub(super) segment: Arc<SharedSegment>,
-    /// Where the last batch ended.
+    /// The end offset of the last batch.
     pub(super) end: u32,
-    /// Where the next batch begins: behind what was cut, at a multiple of 8.
+    /// The offset of the next batch: after any cut tail, at a multiple of 8.
     pub(super) next: u32,
     /// The length of the file.
     pub(super) capacity: u32,
@@ -65,8 +67,8 @@ pub(super) struct ActiveSegment {
 }
 
 impl ActiveSegment {
-    /// How many bytes of frames the next batch may hold so that it leaves the reserve; `None` if
-    /// not even none.
+    /// Bytes available for the next batch's frames without using the reserve; `None` if not even an
+    /// empty batch fits.
     fn room(&self) -> Option<u32> {
         self.capacity
             .checked_sub(RESERVE + BATCH_HEADER + 7)?
@@ -75,17 +77,19 @@ impl ActiveSegment {
 }
 
 impl LogWriter {
-    /// Opens the log in `dir`, recovering it if need be, or begins one with the id `new_store_id`.
+    /// Opens the log in `dir`, recovering it if necessary, or creates one with the id
+    /// `new_store_id`.
     ///
-    /// Holds an exclusive lock on the folder until this, its readers and its compactors are
-    /// dropped. Cost: the open segment is read once, of the others the headers.
+    /// Locks the folder until the writer and all its readers and compactors are dropped. Reads the
+    /// open segment once, and only the headers of the others.
     ///
     /// # Errors
     ///
-    /// [`LogError::Locked`] if another process has it; [`LogError::Upgrade`] or
-    /// [`LogError::Version`] if a newer release wrote it; [`LogError::ForeignSegment`];
-    /// [`LogError::DiskFull`] if the bytes to be cut cannot be copied aside; [`LogError::Io`].
-    /// Damage is no error: it is in the [`LogRecovery`].
+    /// Returns [`LogError::Locked`] if another process has the log open, [`LogError::Upgrade`] or
+    /// [`LogError::Version`] if a newer release wrote it, [`LogError::ForeignSegment`] if a segment
+    /// belongs to another store, [`LogError::DiskFull`] if a damaged tail cannot be copied aside,
+    /// and [`LogError::Io`] on an I/O error. Damage is not an error; the [`LogRecovery`] reports
+    /// it.
     pub fn open(
         disk: Arc<dyn Disk>,
         dir: &Path,
@@ -97,14 +101,14 @@ impl LogWriter {
 
     /// Appends `frames`, durably, and returns their positions in the same order.
     ///
-    /// One batch and one sync, unless they are longer than [`LogSettings::batch_bytes_max`]
-    /// together.
+    /// Uses one batch and one sync, unless the frames exceed [`LogSettings::batch_bytes_max`] or
+    /// the open segment.
     ///
     /// # Errors
     ///
     /// [`LogError::TooLarge`]: nothing was written. [`LogError::DiskFull`]: nothing is
-    /// acknowledged, and the log goes on. [`LogError::Stopped`]: nothing is acknowledged, some of
-    /// it may be found after a restart, and every later append fails likewise.
+    /// acknowledged, and the log stays usable. [`LogError::Stopped`]: nothing is acknowledged, some
+    /// frames may be present after a restart, and every later append fails too.
     pub fn append(&mut self, frames: &[Frame<'_>]) -> Result<Vec<LogPosition>, LogError> {
         let limit = self.shared.settings.frame_bytes_max();
         let too_large = frames
@@ -133,7 +137,7 @@ impl LogWriter {
     ///
     /// # Errors
     ///
-    /// As [`LogWriter::append`].
+    /// Fails in the same cases as [`LogWriter::append`].
     pub fn seal(&mut self, now: Stamp) -> Result<(), LogError> {
         match &self.active {
             Some(active) if !active.is_sealed && !self.stopped => self.write_batch(
@@ -147,11 +151,11 @@ impl LogWriter {
         }
     }
 
-    /// Seals the open segment before it is full and begins the next, so that it can be compacted.
+    /// Seals the open segment early, so that it can be compacted, and starts the next one.
     ///
     /// # Errors
     ///
-    /// As [`LogWriter::append`].
+    /// Fails in the same cases as [`LogWriter::append`].
     pub fn roll_early(&mut self) -> Result<(), LogError> {
         self.check()?;
         if self.active.is_some() {
@@ -161,13 +165,13 @@ impl LogWriter {
         }
     }
 
-    /// Goes on in a new segment and leaves a number out, since something was in the log that no
-    /// file tells of: that segment counts as missing from now on, so that later starts know of the
-    /// loss, too, until [`LogCompactor::close_gap`]. Returns it as damage.
+    /// Records a data loss that left no trace in the log's files, by skipping a segment number and
+    /// continuing in a new segment. Later starts report the skipped segment as missing, until
+    /// [`LogCompactor::close_gap`] is called. Returns the damage report for it.
     ///
     /// # Errors
     ///
-    /// As [`LogWriter::append`]; then nothing tells of it yet.
+    /// Fails in the same cases as [`LogWriter::append`]. The loss is then not recorded yet.
     pub fn leave_gap(&mut self) -> Result<LogDamage, LogError> {
         self.check()?;
         let prepared = self.prepared()?;
@@ -177,8 +181,8 @@ impl LogWriter {
             ..ManifestEntry::UNKNOWN
         };
         self.next_number += 1;
-        // Only in memory until the manifest names the segment behind it, too: both are written, or
-        // neither.
+        // Add the gap in memory only. It is written atomically with the manifest entry of the next
+        // segment.
         let mut manifest = self.shared.manifest();
         let missing = manifest
             .segments
@@ -190,13 +194,13 @@ impl LogWriter {
         Ok(LogDamage::missing(missing))
     }
 
-    /// The version of the formats that a release must speak to open the log.
+    /// The format version that a release must support to open the log.
     pub fn version(&self) -> u16 {
         self.shared.manifest().version
     }
 
-    /// Raises the version of the formats, durably: from then on no release opens the log that does
-    /// not speak it. It is never lowered. Cost: one manifest, if it is raised.
+    /// Durably raises the log's format version, so that releases without support for it refuse to
+    /// open the log. Never lowers it. A change rewrites the manifest.
     ///
     /// # Errors
     ///
@@ -225,7 +229,7 @@ impl LogWriter {
         }
     }
 
-    /// Where the log ends: the frames of the next append will lie above.
+    /// The end of the log. The next append's frames get higher positions.
     pub fn end(&self) -> LogPosition {
         self.shared.end()
     }
@@ -235,7 +239,7 @@ impl LogWriter {
         self.greatest_stamp
     }
 
-    /// The longest frame that it takes, in bytes, header included.
+    /// The maximum frame length in bytes, including the header.
     pub fn frame_bytes_max(&self) -> usize {
         self.shared.settings.frame_bytes_max()
     }
@@ -245,13 +249,13 @@ impl LogWriter {
         self.stopped
     }
 
-    /// The numbers of the sealed segments, ascending: what can be compacted.
+    /// The numbers of the sealed segments, ascending. Only these can be compacted.
     pub fn sealed_segments(&self) -> Vec<u32> {
         self.shared.sealed()
     }
 
-    /// The job of preparing the next segment, once the open one is half full; offered until
-    /// somebody takes it.
+    /// Returns a job that preallocates the next segment, once the open one is half full. Returns
+    /// `None` before that, or if the job is already taken or done.
     pub fn wants_spare(&self) -> Option<SpareJob> {
         let wanted = self
             .active
@@ -268,8 +272,8 @@ impl LogWriter {
         }
     }
 
-    /// How many of `frames` make the next batch, at least one, and their length in bytes: what fits
-    /// in the open segment, or in a new one if the first of them does not.
+    /// Returns the count (at least one) and total length of the leading `frames` that form the next
+    /// batch. They fit in the open segment, or in a new one if the first frame does not.
     fn first_batch(&self, frames: &[Frame<'_>]) -> (usize, u32) {
         let mut count = 0;
         let mut length = 0;
@@ -292,15 +296,15 @@ impl LogWriter {
         (count, narrow(length))
     }
 
-    /// Whether the open segment takes all of `frames` as one batch.
+    /// Whether all of `frames` fit in the open segment as one batch.
     pub(super) fn fits_in_one_batch(&self, frames: &[Frame<'_>]) -> bool {
         let length: usize = frames.iter().map(Frame::length).sum();
         let room = self.active.as_ref().and_then(ActiveSegment::room);
         room.is_some_and(|room| length <= wide(room.min(self.shared.settings.batch_bytes_max)))
     }
 
-    /// Sees to it that the open segment has room for a batch of `length` bytes; a new one has it
-    /// for every batch.
+    /// Ensures that the open segment has space for a batch of `length` bytes, starting a new
+    /// segment if needed.
     fn make_room(&mut self, length: u32) -> Result<(), LogError> {
         self.check()?;
         match &self.active {
@@ -334,7 +338,7 @@ impl LogWriter {
             .map_or(Ok(()), |active| self.finish_segment(active))
     }
 
-    /// Cuts a segment that takes no more appends to where its last batch ends.
+    /// Truncates a finished segment after its last batch, and marks it as sealed.
     pub(super) fn finish_segment(&mut self, active: ActiveSegment) -> Result<(), LogError> {
         let ActiveSegment {
             segment, end, last, ..
@@ -361,7 +365,8 @@ impl LogWriter {
         Ok(())
     }
 
-    /// The name of a file of zeros for the next segment.
+    /// Returns the name of a preallocated file for the next segment, creating one if no spare is
+    /// ready.
     pub(super) fn prepared(&self) -> Result<&'static str, LogError> {
         let mut spare = self.shared.spare();
         if *spare == SpareSegment::Ready {
@@ -420,7 +425,7 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Gives the prepared file its header and its name.
+    /// Writes the segment header to the preallocated file, and renames it into place.
     fn adopt(&self, prepared: &str, header: &SegmentHeader) -> io::Result<SharedSegment> {
         let SharedLog { disk, dir, .. } = self.shared.as_ref();
         let from = dir.join(prepared);
@@ -441,7 +446,7 @@ impl LogWriter {
         ))
     }
 
-    /// Writes one batch, which fits, and syncs it.
+    /// Writes and syncs one batch. The caller has ensured that it fits.
     fn write_batch(
         &mut self,
         frames: &[Frame<'_>],
@@ -516,7 +521,7 @@ impl LogWriter {
         header
     }
 
-    /// Keeps the highest ceiling and the greatest stamp.
+    /// Updates the highest ceiling and the greatest record stamp from the written frames.
     fn note(&mut self, frames: &[Frame<'_>]) {
         for frame in frames {
             if let Frame::Ceiling { ceiling } = frame {
@@ -528,7 +533,8 @@ impl LogWriter {
         }
     }
 
-    /// After a failed write: on a full disk, puts zeros back over what was written; else stops.
+    /// Handles a failed write: zeroes the partial batch if the disk is full, and stops the log
+    /// otherwise.
     fn undo(&mut self, error: io::Error, segment: &SharedSegment, at: u32) -> LogError {
         if !is_full(&error) {
             self.stopped = true;
@@ -556,7 +562,7 @@ impl LogWriter {
         }
     }
 
-    /// Stops the log on any error: the effect of a sync that failed for want of room is unknown.
+    /// Stops the log on any error, even a full disk, since the effect of a failed sync is unknown.
     pub(super) fn or_stop_hard<T>(&mut self, result: io::Result<T>) -> Result<T, LogError> {
         result.map_err(|error| {
             self.stopped = true;

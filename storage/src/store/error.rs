@@ -5,14 +5,14 @@ use crate::log::{self, LogError, LogPosition};
 use model::clock::ClockError;
 use std::{fmt, io};
 
-/// How far a rebuild of the index is, in bytes of log.
+/// The progress of an index rebuild, in bytes of log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RebuildProgress {
     /// Bytes read so far; the log is read twice.
     pub done: u64,
-    /// Bytes to read in all.
+    /// Total bytes to read.
     pub total: u64,
-    /// How many seconds it still takes, once that can be told.
+    /// Estimated seconds remaining; `None` until there is an estimate.
     pub seconds_left: Option<u64>,
 }
 
@@ -47,7 +47,7 @@ impl fmt::Display for RebuildProgress {
 /// Why the store could not be opened, closed or maintained.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// The log: see there.
+    /// The claim log failed. The inner error gives the remedy.
     #[error("the claim log")]
     Log(#[from] LogError),
     /// The log could not be read to build the index. Check the disk and try again.
@@ -56,19 +56,19 @@ pub enum StoreError {
     /// An engine cannot make a new index in an empty folder. Check the folder's disk.
     #[error("cannot create a new index in {folder}")]
     NewIndex {
-        /// The folder.
+        /// The index folder's path.
         folder: String,
-        /// What the engine said.
+        /// The engine's error.
         #[source]
         source: IndexError,
     },
-    /// The index folder or the note on it could not be read or written. Check the disk and the
-    /// rights on the folder.
+    /// The index folder or its state file could not be read or written. Check the disk and the
+    /// folder's permissions.
     #[error("cannot {doing}")]
     Folder {
-        /// What was tried.
+        /// The operation that failed.
         doing: &'static str,
-        /// What the disk said.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
@@ -77,21 +77,21 @@ pub enum StoreError {
 /// Why records were not appended.
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {
-    /// The log did not take them; see there whether to wait or to stop. None of them was
-    /// acknowledged.
+    /// The log rejected the records, and none was acknowledged. The inner error says whether to
+    /// retry or to stop.
     #[error("the claim log did not accept the records")]
     Log(#[from] LogError),
-    /// The index is being rebuilt; writes wait for it. Try again later.
+    /// The index is being rebuilt, and writes are refused until it is done. Retry later.
     #[error("the index is being rebuilt ({0}); try again later")]
     Rebuilding(RebuildProgress),
     /// The index failed. The records may be in the log; they become visible when it is rebuilt. Try
     /// again later.
     #[error("the index failed; it is being rebuilt, try again later")]
     Index(#[source] ReadError),
-    /// The clock gives no stamp. Put it right.
+    /// The clock cannot issue a stamp. Correct the system clock.
     #[error("the clock cannot issue a stamp")]
     Clock(#[from] ClockError),
-    /// A record cannot be archived: there is no memory for it. Try again.
+    /// A record could not be serialised for lack of memory. Retry.
     #[error("a record cannot be archived")]
     Archive(#[source] rkyv::rancor::Error),
 }
@@ -102,16 +102,16 @@ pub enum EraseError {
     /// No record of this id is known here. Ask the other nodes.
     #[error("no record with this id is known")]
     NotFound,
-    /// It was erased, and both copies of its erasure are damaged, so that it cannot be told who
-    /// erased it and when.
+    /// The record is already erased, but both copies of the erasure are damaged, so its author and
+    /// time are unknown.
     #[error("the erasure at {0} is damaged: the record stays erased")]
     Damaged(LogPosition),
-    /// It could not be logged or indexed.
+    /// The erasure could not be logged or indexed.
     #[error("the erasure was not stored")]
     Append(#[from] AppendError),
 }
 
-/// Why a question was not answered.
+/// An error from reading the store.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The index is being rebuilt. Try again later.
@@ -123,26 +123,28 @@ pub enum ReadError {
     /// The index failed or disagrees with the log; it is set aside and rebuilt. Try again later.
     #[error("the index failed; it is being rebuilt, try again later")]
     Index(#[from] IndexError),
-    /// The log cannot be read there. Fetch the record from a replica, or check the disk.
+    /// A frame could not be read from the log. Fetch the record from a replica, or check the disk.
     #[error("the log cannot be read")]
     Log(#[from] log::FrameReadError),
-    /// The archive in a sound frame is not well-formed: a release with a fault wrote it. Report it.
+    /// An intact frame holds a malformed archive. This is a bug in the release that wrote it;
+    /// report it.
     #[error("the record at {0} is not well-formed")]
     Archive(LogPosition),
-    /// There are more than the caller can take. Narrow the question.
+    /// More records match than the caller's limit allows. Narrow the query.
     #[error("more than {0} records match")]
     TooMany(usize),
-    /// The answer has more bytes than the caller can take. Narrow the question.
+    /// The matching records exceed the caller's byte limit. Narrow the query.
     #[error("more than {0} bytes of records match")]
     TooLarge(u64),
 }
 
-/// The index points to `position`, where `what` it should be.
+/// The error for an index entry that points to the wrong thing. `what` describes the contents of
+/// `position`.
 pub(super) fn disagrees(what: &str, position: LogPosition) -> IndexError {
     IndexError::Disagrees(format!("{what} at {position}, where an entry points"))
 }
 
-/// The entry for `of` in table `table` cannot be decoded.
+/// The error for an entry of `table` that cannot be decoded. `of` identifies the entry.
 pub(super) fn unreadable(table: &str, of: &dyn fmt::Display) -> IndexError {
     IndexError::Disagrees(format!("the {table} entry of {of} cannot be read"))
 }

@@ -1,4 +1,4 @@
-//! The store: the claim log and the index over it, as one.
+//! The store, which combines the claim log and its index.
 //!
 //! Every answer comes from the log; the index only locates the records. The store never reads a
 //! clock, never spawns a thread and never trusts an index that might be wrong.
@@ -11,7 +11,7 @@
 //! by every reader from then on; no reader ever finds an erased record again; the index can be
 //! deleted at any time and costs a rebuild, never a record.
 //!
-//! Each module imports only those listed before it; `.ci/rooms.py` rejects a circle.
+//! Each module imports only those listed before it; `.ci/rooms.py` rejects import cycles.
 //!
 //! | module | job |
 //! |---|---|

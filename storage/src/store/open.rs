@@ -1,9 +1,9 @@
 //! Opens a store, and decides whether its index can be used.
 //!
-//! The index is derived and never trusted blindly. After a clean stop its folder must hold, byte
-//! for byte, the files that the note lists. After any other it is opened with panics caught,
-//! brought up to the end of the log, and compared with it. In every other case it is set aside and
-//! rebuilt. No path here can lose a record: the log is opened first, and alone.
+//! The index is derived data, and is never trusted blindly. After a clean stop, its folder must
+//! match the state file byte for byte. After a crash, it is opened with panics caught, brought up
+//! to the end of the log, and checked against it. In every other case it is set aside and rebuilt.
+//! No path here can lose a record, since the log is opened first and independently.
 
 use super::error::{ReadError, StoreError};
 use super::maintenance::index_state::RebuildReason;
@@ -26,70 +26,68 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// Of the frames that opening may read, one in so many is read to check an index that is in use
-/// already.
+/// Opening checks an existing index for `open_frames_max` divided by this many frames, and leaves
+/// the rest to maintenance.
 const CHECKED_SHARE: u64 = 10;
 
-/// Where [`Store::open`] is; it holds nothing.
+/// A namespace for [`Store::open`].
 #[derive(Debug)]
 pub struct Store;
 
-/// Everything that opening a store takes.
+/// The arguments for opening a store.
 #[derive(Debug)]
 pub struct StoreSetup {
     /// The disk of the log. The index engines do their own I/O.
     pub disk: Arc<dyn Disk>,
     /// The folder of the log, on `disk`.
     pub wal_dir: PathBuf,
-    /// The folder below which the index is, on the real disk; not touched with
-    /// [`IndexEngine::Memory`].
+    /// The parent folder of the index, on the real disk. Unused with [`IndexEngine::Memory`].
     pub db_dir: PathBuf,
-    /// The index engine. Another one than the last time means a rebuild.
+    /// The index engine. Changing it causes a rebuild.
     pub engine: IndexEngine,
-    /// The settings.
+    /// The store's tuning settings.
     pub settings: StoreSettings,
-    /// The id of the store, random, if one is begun; otherwise not used.
+    /// A random store id, used only if a new store is created.
     pub store_id_seed: [u8; 16],
-    /// Whether the caller knows that there was a log: if none is there, it is lost, and not one to
-    /// begin with.
+    /// Whether the caller knows that a log existed. A missing log then counts as lost, rather than
+    /// as a first start.
     pub had_log: bool,
-    /// The secret under which the sums of the homes' sets are made: that of the cluster, unknown to
-    /// clients. Another one than the last time means a rebuild.
+    /// The cluster's secret key for set sums, unknown to clients. Changing it causes a rebuild.
     pub set_key: SetKey,
     /// The time now, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
 }
 
-/// What opening found and did.
+/// A report of the recovery performed while opening a store.
 #[derive(Debug)]
 pub struct OpenReport {
-    /// What the log says.
+    /// The claim log's recovery report.
     pub recovery: LogRecovery,
-    /// Why the index was set aside and is rebuilt, if it was.
+    /// The reason for rebuilding the index; `None` if the existing index was kept.
     pub rebuilt: Option<RebuildReason>,
-    /// What the store can do now.
+    /// The store's state after opening.
     pub state: StoreState,
-    /// Whether the index is still being compared with the log, after an unclean stop;
-    /// [`super::StoreMaintenance::step`] goes on.
+    /// Whether the index is still being checked against the log after an unclean stop.
+    /// [`super::StoreMaintenance::step`] continues the check.
     pub checking: bool,
-    /// How many records the index knows that were in segments which are missing. An index that is
-    /// made anew knows of none.
+    /// Number of indexed records that were in missing segments. Zero if the index is rebuilt.
     pub lost: u64,
-    /// How many records of each home an index counted that was ahead of the log, and was set aside
-    /// for that. Empty otherwise.
+    /// The old index's record count per partition, if it was set aside for being ahead of the log.
+    /// Empty otherwise.
     pub counted_before: Vec<(Home, u64)>,
 }
 
 impl Store {
     /// Opens the store in its two folders, or makes one there.
     ///
-    /// Returns when reads and writes are possible, or when `open_frames_max` frames were read to
-    /// get there; then the rest is for [`super::StoreMaintenance::step`], and until that is done
-    /// writes and queries are refused.
+    /// Returns once the store is ready, or after reading `open_frames_max` frames. In the latter
+    /// case, writes and queries are refused until [`super::StoreMaintenance::step`] has finished
+    /// the work.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]. An index that does not open is no error: it is set aside and rebuilt.
+    /// Returns a [`StoreError`] if the log cannot be opened or read, or the index's folder or state
+    /// file cannot be written. An index that fails to open is set aside and rebuilt instead.
     pub fn open(setup: StoreSetup) -> Result<(StoreWriter, StoreReader, OpenReport), StoreError> {
         let StoreSetup {
             disk,
@@ -103,7 +101,8 @@ impl Store {
             wall_ms,
         } = setup;
         let noted = IndexNote::read(&*disk, &wal_dir).ok().flatten();
-        // If no segment says any more which store it is of, the note does.
+        // Fall back to the store id in the index's state file, in case no segment header is
+        // readable.
         let store_id = noted.as_ref().map_or(store_id_seed, |noted| noted.store);
         let (mut log, mut recovery) =
             LogWriter::open(Arc::clone(&disk), &wal_dir, settings.log, store_id)?;
@@ -178,22 +177,22 @@ impl Store {
     }
 }
 
-/// What is to be done about the index that is there.
+/// The decision whether to reuse the existing index.
 enum IndexPlan {
-    /// It may be opened.
+    /// Open the existing index.
     Keep {
-        /// The number of its folder.
+        /// The number of the index folder.
         number: u32,
-        /// Whether its files are exactly those of the last clean stop.
+        /// Whether the index files are unchanged since the last clean stop.
         trusted: bool,
     },
-    /// It may not.
+    /// Set the index aside and rebuild it.
     Rebuild(RebuildReason),
 }
 
 impl SharedStore {
-    /// Puts a fit index in use, within the limits of the settings. Returns why it was rebuilt, if
-    /// it was, and how many records it knows that were in missing segments.
+    /// Opens or rebuilds the index, within the `open_frames_max` budget. Returns the reason for a
+    /// rebuild, if any, and the number of indexed records that were in missing segments.
     fn ready_the_index(
         &self,
         log: &mut LogWriter,
@@ -208,7 +207,8 @@ impl SharedStore {
             }
             IndexPlan::Rebuild(reason) => Some(reason),
         };
-        // Only what is durable in the log gets into the index: the log had it once.
+        // Only durable frames are indexed, so an index ahead of the log proves that the log lost
+        // data.
         if matches!(reason, Some(RebuildReason::AheadOfLog)) && !recovery.created {
             remember_loss(log, recovery)?;
         }
@@ -222,7 +222,7 @@ impl SharedStore {
             }
         }
         let frames_max = self.place.settings.open_frames_max;
-        // One that is there is used while it is compared with the log.
+        // An existing index is usable during its check, so spend only a part of the budget here.
         if reason.is_none() && !self.work_off(&mut writer, &mut (frames_max / CHECKED_SHARE))? {
             reason = Some(RebuildReason::Disagrees);
         }
@@ -280,7 +280,7 @@ impl SharedStore {
         Ok(IndexPlan::Keep { number, trusted })
     }
 
-    /// Opens the index that is there; returns why it cannot be used, if it cannot.
+    /// Opens the existing index. Returns `None` on success, or the reason why it must be rebuilt.
     fn open_kept(
         &self,
         writer: &mut IndexWriter,
@@ -336,8 +336,8 @@ impl SharedStore {
     }
 }
 
-/// Up to where the log is still what an index may have seen: frames that were cut and written anew
-/// elsewhere come after. Where the last segment is missing, that is reported separately.
+/// The highest log position that a valid index may have reached. Frames that recovery cut and
+/// re-appended lie after it. A missing last segment is included, because it is reported separately.
 fn known_until(recovery: &LogRecovery) -> LogPosition {
     let cut = recovery
         .damages
@@ -357,8 +357,7 @@ fn known_until(recovery: &LogRecovery) -> LogPosition {
     cut.map_or(end, |cut| cut.min(end))
 }
 
-/// Something was in the log that no file tells of any more. Sees to it that later starts know, and
-/// reports it.
+/// Reports a data loss that left no trace in the log's files, and records it for later starts.
 fn remember_loss(log: &mut LogWriter, recovery: &mut LogRecovery) -> Result<(), LogError> {
     match log.leave_gap() {
         Ok(missing) => recovery.damages.push(missing),

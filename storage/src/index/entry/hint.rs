@@ -1,5 +1,5 @@
-//! The two index entries of each hint: `h` gives its position, and `j` gives the home of the hint
-//! for an id.
+//! The two index entries of each hint: `h` gives its log position, and `j` maps its id to its
+//! partition.
 
 use super::{IndexTable, joined, position, take};
 use crate::log::LogPosition;
@@ -8,9 +8,9 @@ use model::{Home, RecordId, Stamp};
 /// The value of an `h` entry: segment (4), `at` (4), length of the whole frame (4), stamp (8).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HintEntry {
-    /// Where the frame is.
+    /// The frame's position in the log.
     pub position: LogPosition,
-    /// Its length in bytes.
+    /// The frame's length in bytes.
     pub length: u32,
     /// The stamp of the record.
     pub stamp: Stamp,
@@ -22,7 +22,7 @@ impl HintEntry {
         joined(IndexTable::Hint, &[&home.number().to_be_bytes(), &id.0])
     }
 
-    /// The value.
+    /// Encodes the entry's value.
     pub fn encode(&self) -> Vec<u8> {
         let mut value = Vec::with_capacity(20);
         value.extend(self.position.segment.to_le_bytes());
@@ -32,7 +32,7 @@ impl HintEntry {
         value
     }
 
-    /// The inverse of [`HintEntry::encode`]; `None` for anything else.
+    /// The inverse of [`HintEntry::encode`]; `None` if the value is malformed.
     pub fn decode(mut value: &[u8]) -> Option<Self> {
         let position = position(
             u32::from_le_bytes(take(&mut value)?),
@@ -53,7 +53,7 @@ pub fn hints_for(home: Home) -> Vec<u8> {
     joined(IndexTable::Hint, &[&home.number().to_be_bytes()])
 }
 
-/// Takes the key of an `h` entry apart.
+/// Parses the key of an `h` entry; `None` if it is malformed.
 pub fn hint(key: &[u8]) -> Option<(Home, RecordId)> {
     let mut rest = key.strip_prefix(b"h")?;
     let home = home(&mut rest)?;
@@ -66,12 +66,12 @@ pub fn hint_home_key(id: &RecordId) -> Vec<u8> {
     joined(IndexTable::HintHome, &[&id.0])
 }
 
-/// The value of a `j` entry: the home (2), big-endian as in the key that it leads to.
+/// Encodes the value of a `j` entry: the partition in 2 bytes, big-endian as in the `h` key.
 pub fn hint_home_value(home: Home) -> Vec<u8> {
     home.number().to_be_bytes().to_vec()
 }
 
-/// Takes a `j` entry apart.
+/// Parses a `j` entry into the hint's id and partition; `None` if it is malformed.
 pub fn hint_home(key: &[u8], mut value: &[u8]) -> Option<(RecordId, Home)> {
     let mut rest = key.strip_prefix(b"j")?;
     let id = RecordId(take(&mut rest)?);

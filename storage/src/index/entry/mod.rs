@@ -13,44 +13,44 @@ use crate::reference::{ReferenceAnchor, ReferenceKind};
 use model::record::{KnownKind, Predicate, Subject};
 use model::{AgentId, Home, Question, RecordId, Stamp, Timestamp};
 
-/// The version of the entries. An index of another version is rebuilt. Each kind of opaque
-/// records that is filed raises it.
+/// The format version of index entries. An index of another version is rebuilt. Each kind of opaque
+/// record that becomes indexed raises the version.
 pub const FORMAT: u16 = 12 + KnownKind::LISTED;
 
-/// What ends a subject or a predicate inside a key.
+/// The byte that terminates a subject or a predicate inside a key.
 const END: u8 = 0;
 
 /// One of the eleven kinds of entry: the first byte of every key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IndexTable {
-    /// `i` id: where the record with this id is, or that it was erased.
+    /// Maps a record's id to its log position, or marks it as erased. Key: `i id`.
     Id,
-    /// `q` subject 00 predicate 00 author time place position: the claims on a question, by each
-    /// author the newest first.
+    /// Lists the claims on a question, by author and then newest first. Key:
+    /// `q subject 00 predicate 00 author time place position`.
     Question,
-    /// `p` predicate 00 subject: the questions with a predicate.
+    /// Lists the questions that have a given predicate. Key: `p predicate 00 subject`.
     Predicate,
-    /// `a` anchor subject 00 predicate: the questions that an agent spoke on, or on which a claim
-    /// rests on a source.
+    /// Lists the questions that have a claim by a given agent, or a claim that cites a given
+    /// source. Key: `a anchor subject 00 predicate`.
     Origin,
-    /// `r` anchor relation position: the records that refer to something.
+    /// Lists the records that refer to an anchor. Key: `r anchor relation position`.
     Reference,
-    /// `s` home stamp id: the elements of a home's set.
+    /// Lists the elements of a partition's record set, by stamp. Key: `s partition stamp id`.
     Element,
-    /// `t` home: the sum of a home's set, and of the newest hour in it.
+    /// Holds the set sum of a partition, and that of its newest hour. Key: `t partition`.
     Sum,
-    /// `u` home hour: the sum of an hour of a home's set that is over.
+    /// Holds the set sum of one past hour of a partition. Key: `u partition hour`.
     Hour,
-    /// `h` home id: the records kept for owners of their home.
+    /// Lists the hints kept for the owners of a partition. Key: `h partition id`.
     Hint,
-    /// `j` id: the home for whose owners a record is kept.
+    /// Maps a hint's record id to its partition. Key: `j id`.
     HintHome,
-    /// `m` name: what the index says of itself.
+    /// Holds the index's own metadata. Key: `m name`.
     Meta,
 }
 
 impl IndexTable {
-    /// All of them.
+    /// All tables.
     pub const ALL: [Self; 11] = [
         Self::Id,
         Self::Question,
@@ -65,14 +65,14 @@ impl IndexTable {
         Self::Meta,
     ];
 
-    /// The table that a key is of.
+    /// The table that `key` belongs to; `None` if its first byte is unknown.
     pub fn of(key: &[u8]) -> Option<Self> {
         Self::ALL
             .into_iter()
             .find(|table| key.first() == Some(&table.byte()))
     }
 
-    /// The first byte of its keys.
+    /// The first byte of this table's keys.
     pub fn byte(self) -> u8 {
         match self {
             Self::Id => b'i',
@@ -89,7 +89,7 @@ impl IndexTable {
         }
     }
 
-    /// The prefix of all its keys.
+    /// The prefix of all keys in this table.
     pub fn prefix(self) -> Vec<u8> {
         vec![self.byte()]
     }
@@ -110,24 +110,24 @@ impl IndexTable {
 /// are the kind's number, 0 for opaque.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct IdEntry {
-    /// Where the frame is.
+    /// The frame's position in the log.
     pub position: LogPosition,
     /// The length of the whole frame in bytes.
     pub length: u32,
-    /// The home of the record.
+    /// The record's partition.
     pub home: Home,
-    /// Its stamp.
+    /// The record's stamp.
     pub stamp: Stamp,
-    /// What the record is; of an erased one that this index never saw the body of, opaque.
+    /// The record's kind. `Opaque` for an erased record whose body this index never saw.
     pub kind: ArchiveKind,
-    /// Whether the record was erased; then it stays so for ever.
+    /// Whether the record was erased. Erasure is permanent.
     pub erased: bool,
 }
 
 /// Bit 0 of the flags of an `i` entry.
 const ERASED: u8 = 1;
 
-/// The other bits, by kind.
+/// Encodes a record's kind as bits 1 to 7 of the flags of an `i` entry.
 fn kind_bits(kind: ArchiveKind) -> u8 {
     if kind == ArchiveKind::Opaque {
         0
@@ -142,7 +142,7 @@ impl IdEntry {
         joined(IndexTable::Id, &[&id.0])
     }
 
-    /// The value.
+    /// Encodes the entry's value.
     pub fn encode(&self) -> Vec<u8> {
         let mut value = Vec::with_capacity(23);
         value.extend(self.position.segment.to_le_bytes());
@@ -154,7 +154,7 @@ impl IdEntry {
         value
     }
 
-    /// The inverse of [`IdEntry::encode`]; `None` for anything else.
+    /// The inverse of [`IdEntry::encode`]; `None` if the value is malformed.
     pub fn decode(mut value: &[u8]) -> Option<Self> {
         let position = position(
             u32::from_le_bytes(take(&mut value)?),
@@ -178,17 +178,19 @@ impl IdEntry {
     }
 }
 
-/// A statement on a question, as the keys of its claims have it: the first 8 bytes of one author's
-/// key, and 8 bytes that sort the newest `timestamp` first. A claim of several authors is filed
-/// under each; the byte behind the statement is 0 for the first of them and 1 for the others.
+/// The part of a `q` key that identifies a statement: the first 8 bytes of the author's public key,
+/// then 8 bytes that sort the newest `timestamp` first.
+///
+/// A claim with several authors is indexed under each. The next byte of the key is 0 for the first
+/// author and 1 for the others.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct StatementKey([u8; 16]);
 
 impl StatementKey {
-    /// Its length in bytes.
+    /// The length of a statement key in bytes.
     pub const LENGTH: usize = 16;
 
-    /// What `author` claims at `timestamp`.
+    /// The key of the statement that `author` made at `timestamp`.
     pub fn new(author: &AgentId, timestamp: Timestamp) -> Self {
         let mut key = [0; Self::LENGTH];
         let (who, when) = key.split_at_mut(8);
@@ -197,7 +199,7 @@ impl StatementKey {
         Self(key)
     }
 
-    /// What stands for an agent in these keys.
+    /// The first 8 bytes of the agent's public key, which identify it in statement keys.
     pub fn author(agent: &AgentId) -> [u8; 8] {
         let [first, ..] = agent.0.as_chunks::<8>().0 else {
             unreachable!("a key has 32 bytes")
@@ -205,7 +207,7 @@ impl StatementKey {
         *first
     }
 
-    /// What stands for its author.
+    /// The 8 bytes that identify this statement's author.
     pub fn author_bytes(&self) -> [u8; 8] {
         let [author, ..] = self.0.as_chunks::<8>().0 else {
             unreachable!("it has 16 bytes")
@@ -213,41 +215,43 @@ impl StatementKey {
         *author
     }
 
-    /// Whether the `q` entry with this tail is the first of its claim.
+    /// Whether the `q` entry with this key tail is the one for its claim's first author.
     pub fn is_first(tail: &[u8]) -> bool {
         tail.get(Self::LENGTH) == Some(&0)
     }
 
-    /// What a key of a `q` entry says behind the question.
+    /// Reads the statement key from `tail`, the part of a `q` key after the question.
     pub fn of_tail(tail: &[u8]) -> Option<Self> {
         tail.first_chunk().map(|key| Self(*key))
     }
 
-    /// Whether both are by one author.
+    /// Whether both statements have the same author.
     pub fn is_by_the_author_of(&self, other: &Self) -> bool {
         self.author_bytes() == other.author_bytes()
     }
 
-    /// What stands behind the question in front of all older statements of the same author.
+    /// The key tail to seek to in order to skip this statement and reach the author's older ones.
     pub fn older(&self) -> Vec<u8> {
         let mut key = self.0.to_vec();
         key.extend([0xff; 10]);
         key
     }
 
-    /// What stands behind the question in front of the next author's statements.
+    /// The key tail to seek to in order to reach the next author's statements.
     pub fn next_author(&self) -> Vec<u8> {
         let (author, _) = self.0.split_at(8);
         [author, &[0xff; 18]].concat()
     }
 }
 
-/// A `q` or `r` entry without what it is filed under: where the record is, and its stamp, so that
-/// `as_of` can be decided without reading it. The position ends the key, 8 bytes; the value is the
-/// frame's length, 4, and the stamp, 8.
+/// The payload of a `q` or `r` entry: a record's log position and stamp. The stamp lets a query
+/// apply `as_of` without reading the record.
+///
+/// The position is the last 8 bytes of the key. The value holds the frame's length (4 bytes) and
+/// the stamp (8 bytes).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Posting {
-    /// Where the frame is.
+    /// The frame's position in the log.
     pub position: LogPosition,
     /// The length of the whole frame in bytes.
     pub length: u32,
@@ -288,7 +292,7 @@ impl Posting {
         )
     }
 
-    /// The value of either.
+    /// Encodes the value of a `q` or `r` entry.
     pub fn value(&self) -> Vec<u8> {
         let mut value = Vec::with_capacity(12);
         value.extend(self.length.to_le_bytes());
@@ -296,14 +300,15 @@ impl Posting {
         value
     }
 
-    /// The inverse of [`Posting::claim_key`] and [`Posting::value`]: `tail` stands behind the
-    /// question.
+    /// The inverse of [`Posting::claim_key`] and [`Posting::value`]. `tail` is the part of the key
+    /// after the question.
     pub fn decode_claim(tail: &[u8], value: &[u8]) -> Option<Self> {
         let (_, position) = tail.split_at_checked(StatementKey::LENGTH + 1)?;
         Self::decode(position, value)
     }
 
-    /// Takes apart what stands behind the prefix in the key of a reference, and the value.
+    /// Parses a posting from the position that ends its key (`tail`) and its value; `None` if
+    /// either is malformed.
     pub fn decode(mut tail: &[u8], mut value: &[u8]) -> Option<Self> {
         let position = position(
             u32::from_be_bytes(take(&mut tail)?),
@@ -329,7 +334,7 @@ pub fn claims_on(question: &Question) -> Vec<u8> {
     )
 }
 
-/// After every claim on `question` and before those on the next.
+/// A key that sorts after all claims on `question` and before those on the next question.
 pub fn claims_after(question: &Question) -> Vec<u8> {
     let mut key = claims_on(question);
     if let Some(end) = key.last_mut() {
@@ -348,14 +353,14 @@ pub fn claims_below(subject_prefix: &str) -> Vec<u8> {
     joined(IndexTable::Question, &[subject_prefix.as_bytes()])
 }
 
-/// Takes the key of a `q` entry apart: the question, and the tail for [`Posting::decode_claim`].
+/// Parses the key of a `q` entry into the question and the tail for [`Posting::decode_claim`].
 pub fn claim_question(key: &[u8]) -> Option<(Question, &[u8])> {
     let (subject, rest) = ended(key.strip_prefix(b"q")?)?;
     let (predicate, tail) = ended(rest)?;
     Some((question(subject, predicate)?, tail))
 }
 
-/// The key of a `q` entry as [`claims_on`] its question, and its tail. Nothing is checked.
+/// Splits the key of a `q` entry into its [`claims_on`] prefix and its tail, without validation.
 pub fn split_claim_key(key: &[u8]) -> Option<(&[u8], &[u8])> {
     key.split_at_checked(
         key.len()
@@ -403,8 +408,8 @@ pub fn predicate_question(key: &[u8]) -> Option<Question> {
     question(subject, predicate)
 }
 
-/// The prefix of the questions with a claim of this origin: its author, or the source that it rests
-/// on.
+/// The key prefix of the questions that have a claim from `origin`, which is an author or a cited
+/// source.
 pub fn questions_of(origin: &ReferenceAnchor) -> Vec<u8> {
     joined(IndexTable::Origin, &[&origin.0])
 }
@@ -440,7 +445,7 @@ fn question(subject: &[u8], predicate: &[u8]) -> Option<Question> {
     Some(Question { subject, predicate })
 }
 
-/// What stands before the next [`END`], and what stands behind it.
+/// Splits `bytes` at the first [`END`], which is dropped.
 fn ended(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let end = bytes.iter().position(|byte| *byte == END)?;
     Some((bytes.get(..end)?, bytes.get(end + 1..)?))
@@ -462,7 +467,7 @@ pub fn position_at_the_end_of(key: &[u8]) -> Option<LogPosition> {
         .map(|bytes| LogPosition::from_bits(u64::from_be_bytes(*bytes)))
 }
 
-/// A position as it ends the keys of postings: segment, `at`.
+/// Encodes a position for the end of a posting's key: the segment, then `at`, big-endian.
 pub fn position_bytes(position: LogPosition) -> [u8; 8] {
     (u64::from(position.segment) << 32 | u64::from(position.at)).to_be_bytes()
 }
@@ -485,7 +490,7 @@ mod tests {
         })
     }
 
-    /// The first byte of an author, and when it speaks.
+    /// Generates the first byte of an author's key, and a timestamp.
     fn statements() -> impl Strategy<Value = (u8, u64)> {
         (0..3_u8, 0..3_u64)
     }

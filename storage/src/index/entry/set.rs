@@ -1,9 +1,9 @@
-//! The index entries of the homes' sets: one `s` per element, one `t` per home, and one `u` per
-//! past hour.
+//! The index entries of the partitions' record sets: one `s` per element, one `t` per partition,
+//! and one `u` per past hour.
 //!
-//! An element's key begins with its stamp, so that the elements above a cutoff are one range of
-//! keys. An hour is a [`TimeSpan`] of depth [`TimeSpan::HOUR_DEPTH`], and in keys and values its
-//! number, counted from the Unix epoch.
+//! Within a partition, elements sort by stamp, so those above a cutoff form one key range. An hour
+//! is a [`TimeSpan`] of depth [`TimeSpan::HOUR_DEPTH`]; keys and values store its number since the
+//! Unix epoch.
 
 use super::{IndexTable, joined, take};
 use model::set::{SetLeaf, SetSum};
@@ -13,7 +13,7 @@ use model::{Home, RecordId, Stamp};
 /// The value of an `s` entry: the leaf (16), then flags (1; bit 0 = erased).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ElementEntry {
-    /// What the element adds to its home's sum.
+    /// The element's contribution to its partition's set sum.
     pub leaf: SetLeaf,
     /// Whether the record was erased; its leaf stays.
     pub erased: bool,
@@ -32,12 +32,12 @@ impl ElementEntry {
         )
     }
 
-    /// The value.
+    /// Encodes the entry's value.
     pub fn encode(&self) -> Vec<u8> {
         [self.leaf.0.as_slice(), &[u8::from(self.erased)]].concat()
     }
 
-    /// The inverse of [`ElementEntry::encode`]; `None` for anything else.
+    /// The inverse of [`ElementEntry::encode`]; `None` if the value is malformed.
     pub fn decode(mut value: &[u8]) -> Option<Self> {
         let leaf = SetLeaf(take(&mut value)?);
         let erased = match value {
@@ -54,7 +54,7 @@ pub fn elements_of(home: Home) -> Vec<u8> {
     joined(IndexTable::Element, &[&home.number().to_be_bytes()])
 }
 
-/// Takes the key of an `s` entry apart.
+/// Parses the key of an `s` entry; `None` if it is malformed.
 pub fn element(key: &[u8]) -> Option<(Home, Stamp, RecordId)> {
     let mut rest = key.strip_prefix(b"s")?;
     let home = Home::from_number(u16::from_be_bytes(take(&mut rest)?))?;
@@ -66,19 +66,19 @@ pub fn element(key: &[u8]) -> Option<(Home, Stamp, RecordId)> {
 /// The value of a `t` entry: the sum of all elements (24), the number of an hour (4), and the sum
 /// of that hour (24).
 ///
-/// No element is in a later hour. The sums of those before it are in `u` entries.
+/// The stored hour is the partition's newest. The sums of earlier hours are in `u` entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SumEntry {
-    /// The sum of the home's set.
+    /// The sum of all elements of the partition.
     pub total: SetSum,
-    /// The newest hour in which the home had an element; it may be gone.
+    /// The newest hour in which the partition has had an element, even if that was since removed.
     pub hour: TimeSpan,
-    /// The sum of that hour.
+    /// The sum of the elements in `hour`.
     pub newest: SetSum,
 }
 
 impl SumEntry {
-    /// The value.
+    /// Encodes the entry's value.
     pub fn encode(&self) -> Vec<u8> {
         let mut value = Vec::with_capacity(2 * SetSum::LENGTH + size_of::<u32>());
         value.extend(self.total.to_bytes());
@@ -87,7 +87,7 @@ impl SumEntry {
         value
     }
 
-    /// The inverse of [`SumEntry::encode`]; `None` for anything else.
+    /// The inverse of [`SumEntry::encode`]; `None` if the value is malformed.
     pub fn decode(mut value: &[u8]) -> Option<Self> {
         let total = SetSum::from_bytes(&take::<{ SetSum::LENGTH }>(&mut value)?)?;
         let hour = hour(u32::from_le_bytes(take(&mut value)?))?;
@@ -104,7 +104,7 @@ pub fn sum_key(home: Home) -> Vec<u8> {
     joined(IndexTable::Sum, &[&home.number().to_be_bytes()])
 }
 
-/// The home of a `t` entry, from its key.
+/// Parses the partition from the key of a `t` entry.
 pub fn sum_home(key: &[u8]) -> Option<Home> {
     let mut rest = key.strip_prefix(b"t")?;
     let home = Home::from_number(u16::from_be_bytes(take(&mut rest)?))?;
@@ -127,7 +127,7 @@ pub fn hour_key(home: Home, hour: TimeSpan) -> Vec<u8> {
     )
 }
 
-/// The home and the hour of a `u` entry, from its key.
+/// Parses the partition and the hour from the key of a `u` entry.
 pub fn home_hour(key: &[u8]) -> Option<(Home, TimeSpan)> {
     let mut rest = key.strip_prefix(b"u")?;
     let home = Home::from_number(u16::from_be_bytes(take(&mut rest)?))?;
@@ -140,12 +140,12 @@ fn hour_number(hour: TimeSpan) -> u32 {
     u32::try_from(hour.to_bits() >> DEPTH_BITS).unwrap_or(u32::MAX)
 }
 
-/// The inverse of [`hour_number`]; `None` for an hour that there is not.
+/// The inverse of [`hour_number`]; `None` if the number is out of range.
 fn hour(number: u32) -> Option<TimeSpan> {
     TimeSpan::from_bits(u64::from(number) << DEPTH_BITS | u64::from(TimeSpan::HOUR_DEPTH))
 }
 
-/// How many bits of [`TimeSpan::to_bits`] are its depth.
+/// Number of bits in [`TimeSpan::to_bits`] that hold the span's depth.
 const DEPTH_BITS: u32 = 4;
 
 #[cfg(test)]

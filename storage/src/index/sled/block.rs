@@ -1,4 +1,5 @@
-//! A block: changes in key order, as one value of sled's. Pages and the journal consist of blocks.
+//! A block is a list of changes in key order, stored as one sled value. Pages and the journal
+//! consist of blocks.
 //!
 //! Each change has three lengths in LEB128, the rest of its key, and its value. The lengths are
 //! those of the prefix that it shares with the key before it, of the rest of the key, and of the
@@ -9,7 +10,7 @@ use std::io;
 /// A key with its value, or with `None` if it is deleted.
 pub(super) type KeyChange<'a> = (&'a [u8], Option<&'a [u8]>);
 
-/// Room for a key that most do not outgrow, in bytes.
+/// Initial capacity of a key buffer in bytes, enough for most keys.
 const KEY_BYTES: usize = 128;
 
 /// Encodes changes, which must come in ascending order of their keys.
@@ -104,7 +105,7 @@ impl<'a> BlockReader<'a> {
     }
 }
 
-/// The error for bytes that no writer of this index made.
+/// The error for a block that cannot be decoded.
 pub(super) fn malformed() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "a block is malformed")
 }

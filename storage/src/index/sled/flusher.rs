@@ -1,18 +1,19 @@
-//! Syncs sled's file a while after a change. It stands in for sled's own thread, which also syncs
-//! when nothing has changed, so that a disk never rests.
+//! Syncs sled's file after a delay whenever it has changed. This replaces sled's own flush thread,
+//! which also syncs without changes and so keeps the disk from idling.
 
 use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
 
-/// A thread that flushes after changes. Dropping this flushes the last ones, and waits for that.
+/// A thread that flushes after changes. Dropping it flushes pending changes and waits for the
+/// thread.
 #[derive(Debug)]
 pub(super) struct DelayedFlusher {
     changed: SyncSender<()>,
     /// Dropped to cut the delay short.
     _running: SyncSender<()>,
-    /// Last, since the thread ends only without the senders.
+    /// Declared last, because the thread only exits once both senders are dropped.
     _thread: JoinedWhenDropped,
 }
 

@@ -1,8 +1,8 @@
-//! The journal: what happened to the memtable, so that it can be made again on opening.
+//! The journal records changes to the memtable, so that it can be rebuilt when the index is opened.
 //!
-//! A record's key is `J` and its number (8 bytes, big-endian). Its value is a byte for its kind,
-//! and a block. After a crash sled is as it was at some moment, so only the last batch can lack its
-//! end; it is then left out.
+//! A record's key is `J` and its number (8 bytes, big-endian). Its value is a kind byte and a
+//! block. After a crash, sled recovers a prefix of its writes, so only the last batch can be
+//! incomplete; it is then discarded.
 
 use super::block::{BlockReader, BlockWriter, malformed};
 use super::plain;
@@ -11,22 +11,23 @@ use ::sled::{Batch, Tree};
 use std::io;
 
 const PREFIX: u8 = b'J';
-/// Changes of a batch that goes on in the next record.
+/// Record kind: part of a batch that continues in the next record.
 const PART: u8 = 1;
-/// The last changes of a batch.
+/// Record kind: the last part of a batch.
 const COMMIT: u8 = 2;
-/// The first and the last key of a range whose changes went from the memtable into pages.
+/// Record kind: the first and last key of a range whose changes moved from the memtable into pages.
 const SWEPT: u8 = 3;
-/// How many obsolete records are removed for each new one, so that no write waits for all.
+/// Number of obsolete records removed with each new record, which spreads the cleanup over many
+/// writes.
 const REMOVED_PER_RECORD: usize = 4;
 
-/// The numbers of the records that are in sled.
+/// Tracks the range of journal records stored in sled.
 #[derive(Debug, Default)]
 pub(super) struct IndexJournal {
     first: u64,
-    /// All changes of the records before it are in pages.
+    /// The oldest record still needed. All changes of earlier records are in pages.
     needed_from: u64,
-    /// The first record that the present sweep may leave changes of.
+    /// The first record written during the current sweep, which may miss its changes.
     sweep_began: u64,
     next: u64,
 }
@@ -58,7 +59,7 @@ impl IndexJournal {
                 _ => return Err(malformed()),
             }
         }
-        // The next batch would commit them.
+        // Remove the parts of an incomplete batch, or the next batch would commit them.
         for (key, _) in uncommitted {
             tree.remove(key).map_err(plain)?;
         }
@@ -95,7 +96,8 @@ impl IndexJournal {
         self.write(tree, COMMIT, &block)
     }
 
-    /// Adds to `writes` that they have all changes from `first` to `last`.
+    /// Adds a journal record to `writes` which says that all changes to the keys from `first` to
+    /// `last` are in pages.
     pub(super) fn note_swept(&mut self, first: &[u8], last: &[u8], writes: &mut Batch) {
         let mut block = BlockWriter::with_capacity(first.len() + last.len());
         block.push((first, None));
@@ -110,7 +112,8 @@ impl IndexJournal {
     }
 
     fn write(&mut self, tree: &Tree, kind: u8, block: &BlockWriter) -> io::Result<()> {
-        // The oldest go first: any end of the journal gives each of its keys the latest value.
+        // Remove the oldest records first: any suffix of the journal gives its keys their latest
+        // values.
         for obsolete in (self.first..self.needed_from).take(REMOVED_PER_RECORD) {
             tree.remove(key(obsolete)).map_err(plain)?;
             self.first += 1;

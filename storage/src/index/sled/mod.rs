@@ -1,11 +1,11 @@
 //! The index on sled 0.34, which holds the entries in pages, and new ones in a journal.
 //!
-//! sled copies a node of its tree for each change, and needs some hundred bytes for each key. So it
-//! gets few, large values. A batch goes to the [`journal`] and into a memtable, which reads consult
-//! first. Once the memtable is full, each batch also moves some of its changes into their
-//! [`page`]s. This sweep goes round in key order, so a page is written once for all changes that
-//! came since the last round. The memtable grows with the number of pages, so that as many changes
-//! still share a write.
+//! sled copies a tree node for each change, and has an overhead of about a hundred bytes or more
+//! per key, so this index gives it few, large values. A batch goes to the [`journal`] and into a
+//! memtable, which reads consult first. Once the memtable is full, each write also moves some
+//! buffered changes into their [`page`]s. This sweep cycles through the keys in order, so a page is
+//! written once for all changes since the last round. The memtable grows with the number of pages,
+//! to keep the number of changes per page write constant.
 //!
 //! sled writes to disk on [`Index::flush`] and `sled_flush_ms` after a change, never on each
 //! batch: entries lost in a crash are replayed from the log.
@@ -30,39 +30,40 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
-/// The file in sled's folder that it locks.
+/// Name of sled's data file, which sled locks.
 const FILE: &str = "db";
-/// The name of the tree. The unnamed one is that of releases that stored each entry by itself:
-/// each layout finds the other one's index empty, and rebuilds it.
+/// Name of the sled tree. Older releases store each entry separately in the default tree, so each
+/// layout sees the other's index as empty and rebuilds it.
 const TREE: &str = "pages";
-/// How many pages fit in a segment of sled's. A node of its tree has up to 17 values, and becomes
-/// a file of its own beyond a quarter of a segment.
+/// Number of pages that fit in one sled segment. A sled tree node has up to 17 values, and is moved
+/// to a separate file if it exceeds a quarter of a segment.
 const PAGES_PER_SEGMENT: usize = 256;
-/// The most pages that a step of the sweep rewrites: about a millisecond, for which a write waits.
+/// Maximum pages rewritten per sweep step. A step delays a write by about a millisecond.
 const STEP_PAGES_MAX: usize = 48;
-/// The most changes that it moves.
+/// Maximum changes moved from the memtable into pages per sweep step.
 const STEP_CHANGES_MAX: usize = 2_048;
-/// The memtable grows until it has so many entries for each page that a round of the sweep writes.
+/// Target number of memtable entries for each page written in a sweep round. The memtable grows to
+/// reach it.
 const ENTRIES_PER_PAGE: usize = 16;
-/// It grows to at most so many times its first size.
+/// Maximum size of the memtable, as a multiple of its initial size.
 const MEMTABLE_GROWTH_MAX: usize = 4;
-/// For how many entries of a full memtable the journal may have a record. Changes to the same keys
-/// make it grow without filling the memtable.
+/// Limits the journal to one record per this many entries of memtable capacity. Repeated changes to
+/// the same keys grow the journal without filling the memtable.
 const ENTRIES_PER_RECORD: u64 = 4;
-/// How many entries a scan visits before it lets a write go ahead.
+/// Number of entries that a scan visits before it releases the lock for writers.
 const VISITS_PER_LOCK: usize = 256;
 
-/// An index in a folder of sled's. When it has been dropped nothing writes there any more, and it
-/// can be opened again.
+/// An index stored in a sled database. Once it is dropped, nothing writes to the folder, which can
+/// then be reopened.
 #[derive(Debug)]
 pub(super) struct SledIndex {
-    /// Dropped first, as are `tree` and `_database`.
+    /// Declared first: this, `tree` and `_database` must be dropped before `_quiet`.
     flusher: Option<DelayedFlusher>,
     tree: ::sled::Tree,
     _database: ::sled::Db,
     page_bytes_max: usize,
     memtable_entries_max: usize,
-    /// The changes that the pages may lack. A reader holds it while it reads a page.
+    /// Changes that may not be in the pages yet. A reader holds this lock while it reads a page.
     memtable: RwLock<IndexBatch>,
     writer: Mutex<SledWriter>,
     _quiet: QuietWhenDropped,
@@ -71,16 +72,16 @@ pub(super) struct SledIndex {
 #[derive(Debug)]
 struct SledWriter {
     journal: IndexJournal,
-    /// The key at which the sweep goes on.
+    /// The key at which the sweep resumes.
     sweep_from: Vec<u8>,
-    /// How many pages it has written in this round.
+    /// Number of pages that the sweep has written in this round.
     swept_pages: usize,
-    /// With more entries the memtable is full. It never shrinks: a write would wait for that.
+    /// Number of entries above which the memtable is swept. It never shrinks, because that would
+    /// stall a write.
     memtable_capacity: usize,
 }
 
-/// Dropping this waits for the jobs that sled has under way when it is dropped: each keeps the file
-/// locked, and may write.
+/// Waits on drop for sled's background jobs, which keep the file locked and may still write to it.
 #[derive(Debug)]
 struct QuietWhenDropped(PathBuf);
 
@@ -157,7 +158,8 @@ impl SledIndex {
         Ok(())
     }
 
-    /// Adds to `writes` the pages of the next changes of the sweep. Returns the last one's key.
+    /// Merges the sweep's next changes into their pages, and adds the pages to `writes`. Returns
+    /// the last merged key, or `None` at the end of a round.
     fn rewrite_pages(
         &self,
         writer: &mut SledWriter,
@@ -182,7 +184,8 @@ impl SledIndex {
         Ok(last.map(<[u8]>::to_vec))
     }
 
-    /// Visits some entries of one page. Returns where the scan goes on, if it does.
+    /// Visits some entries of one page. Returns the key at which to resume, or `None` if the scan
+    /// is done.
     fn scan_page(
         &self,
         prefix: &[u8],
@@ -273,7 +276,8 @@ fn after(key: &[u8]) -> Vec<u8> {
     [key, &[0]].concat()
 }
 
-/// sled's errors do not name their source, so an error of the disk is taken out of them.
+/// Converts a sled error to an `io::Error`. I/O errors are unwrapped, because sled does not expose
+/// them through `source`.
 fn plain(error: ::sled::Error) -> io::Error {
     if let ::sled::Error::Io(error) = error {
         error

@@ -12,12 +12,12 @@ use std::cmp::Ordering;
 use std::io;
 use std::ops::ControlFlow;
 
-/// What stands before a page's bound in its key.
+/// Prefix of a page's sled key, followed by the page's upper bound.
 const BOUNDED: &[u8] = b"P";
 /// The key of the last page, and the last key in sled.
 const LAST: &[u8] = b"Q";
 
-/// A page as it was read.
+/// A page read from sled.
 #[derive(Debug)]
 pub(super) struct IndexPage {
     sled_key: IVec,
@@ -25,7 +25,7 @@ pub(super) struct IndexPage {
 }
 
 impl IndexPage {
-    /// The page whose range has `key`.
+    /// Reads the page whose range contains `key`.
     pub(super) fn of(tree: &Tree, key: &[u8]) -> io::Result<Self> {
         let found = tree.range([BOUNDED, key].concat()..).next();
         let found = found.transpose().map_err(plain)?;
@@ -33,12 +33,12 @@ impl IndexPage {
         Ok(Self { sled_key, block })
     }
 
-    /// The greatest key of its range; `None` for the last page.
+    /// The greatest key that the page may hold; `None` for the last page.
     pub(super) fn bound(&self) -> Option<&[u8]> {
         self.sled_key.strip_prefix(BOUNDED)
     }
 
-    /// Whether its range reaches as far as `key`.
+    /// Whether `key` is at or below the page's upper bound.
     pub(super) fn reaches(&self, key: &[u8]) -> bool {
         self.bound().is_none_or(|bound| key <= bound)
     }
@@ -49,7 +49,7 @@ impl IndexPage {
         Ok(entry.and_then(|(_, value)| value).map(<[u8]>::to_vec))
     }
 
-    /// Visits its entries from a key on, as `changes` leave them, until `visit` breaks.
+    /// Visits the page's entries from `from` on, with `changes` overlaid, until `visit` breaks.
     pub(super) fn scan<'a>(
         &self,
         from: &[u8],

@@ -1,4 +1,4 @@
-//! Compaction: positions keep working, and a crash at any step leaves one whole generation.
+//! Compaction keeps positions valid, and a crash at any step leaves one intact generation.
 
 use super::*;
 use crate::disk::DiskFault;

@@ -3,14 +3,14 @@
 use super::*;
 use proptest::prelude::*;
 
-/// What happens to the log.
+/// An operation or a fault in a crash test.
 #[derive(Clone, Debug)]
 enum CrashStep {
     Append(u64),
     CleanStop,
     Reopen,
     Crash(DiskCrash),
-    /// The call that many calls later fails, and then the power does.
+    /// Fails a disk call after the given number of calls, and then simulates a power failure.
     FailThenCrash(u64, u64),
     Spare,
     Compact,

@@ -1,8 +1,8 @@
-//! Every byte of a log flipped in turn: reported or harmless, and never served.
+//! Flips every byte of a log in turn. Each flip must be reported or harmless, and never served.
 
 use super::*;
 
-/// A small log: a compacted segment, a sealed one and an open one, stopped in order or not.
+/// A small log with a compacted, a sealed and an open segment. `clean` selects a clean shutdown.
 fn small(clean: bool) -> (MemoryDisk, BTreeMap<u64, LogPosition>) {
     let disk = MemoryDisk::new();
     let settings = LogSettings {
@@ -34,7 +34,7 @@ fn small(clean: bool) -> (MemoryDisk, BTreeMap<u64, LogPosition>) {
     (disk, expected)
 }
 
-/// What opening and verifying a log reported.
+/// The damage reported by opening and verifying a log.
 fn reported(log: &LogWriter, recovery: &LogRecovery) -> Vec<LogDamage> {
     let mut damages = recovery.damages.clone();
     log.reader()
@@ -47,7 +47,7 @@ fn reported(log: &LogWriter, recovery: &LogRecovery) -> Vec<LogDamage> {
     damages
 }
 
-/// Flips a byte of every file in turn and checks `rules` on the log that opens.
+/// Flips each byte of each file in turn, and checks the log after opening it.
 fn flip_every_byte(clean: bool) {
     let (original, expected) = small(clean);
     for name in original.list(Path::new(DIR)).unwrap() {
@@ -80,8 +80,7 @@ fn check_flipped(
         }
     };
     assert!(damages.iter().any(covers), "{place}: {damages:?}");
-    // A scan serves no wrong record; of the others at most the one that was hit is missing,
-    // wherever it is now.
+    // A scan serves no wrong record, and misses at most the one that the flip hit.
     let (found, _) = scan(&log);
     let missing: Vec<_> = expected.keys().filter(|n| !found.contains_key(n)).collect();
     assert!(missing.len() <= 1, "{place}: {missing:?} are missing");

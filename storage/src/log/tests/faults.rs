@@ -3,7 +3,7 @@
 use super::*;
 use crate::disk::DiskFault;
 
-/// Does a bit of everything; every record that was acknowledged goes into `expected`.
+/// Runs a mixed workload, and adds every acknowledged record to `expected`.
 fn work(disk: &MemoryDisk, expected: &mut BTreeMap<u64, LogPosition>) -> Result<(), LogError> {
     let (mut log, _) = open(disk)?;
     for n in 0..36 {
@@ -93,7 +93,7 @@ fn a_bit_that_flips_on_the_way_never_becomes_a_wrong_record() {
         let disk = MemoryDisk::new();
         disk.fail_at(call, DiskFault::FlipRead);
         let mut expected = BTreeMap::new();
-        // Wrong records fail inside; an unreadable frame is an error.
+        // `work` panics on a wrong record. An unreadable frame is only an error, which is allowed.
         drop(work(&disk, &mut expected));
         disk.crash(DiskCrash::DropUnsynced);
         let (log, _) = open(&disk).unwrap();

@@ -88,7 +88,7 @@ fn write_example(disk: Arc<dyn Disk>, dir: &Path) {
     log.seal(now).unwrap();
 }
 
-/// The whole log in words.
+/// Describes every frame and damaged range of the log as text.
 fn describe(log: &LogWriter) -> String {
     let mut text = String::new();
     let visit = &mut |item: ScanItem<'_>| {

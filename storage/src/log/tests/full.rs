@@ -1,4 +1,4 @@
-//! A full disk: nothing is acknowledged, nothing is lost, and the log goes on by itself.
+//! On a full disk, nothing is acknowledged or lost, and the log resumes automatically.
 
 use super::*;
 
@@ -65,7 +65,7 @@ fn a_spare_that_does_not_fit_takes_no_room_and_is_offered_again() {
 
 #[test]
 fn a_batch_that_met_a_full_disk_leaves_no_trace() {
-    // A file shorter than its segment, as a sparse copy leaves it: the write itself meets the full
+    // Truncate the segment's file to mimic a sparse copy, so that the append itself hits the full
     // disk.
     let disk = MemoryDisk::new();
     let (mut log, _) = open(&disk).unwrap();
@@ -76,8 +76,7 @@ fn a_batch_that_met_a_full_disk_leaves_no_trace() {
         .set_length(u64::from(log.end().at) + 100)
         .unwrap();
     disk.set_capacity(Some(disk.used()));
-    // Zeros cannot be written back either where there is no room, so the log stops rather than
-    // guess.
+    // On a full disk the partial write cannot be zeroed either, so the log stops.
     assert!(matches!(append(&mut log, 1..4), Err(LogError::Stopped(_))));
     disk.crash(DiskCrash::KeepAll);
     disk.set_capacity(None);

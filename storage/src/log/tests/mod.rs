@@ -1,4 +1,4 @@
-//! Tests the rules of the log on a disk that does the worst that a real one may do.
+//! Tests the log's invariants on a simulated disk with worst-case faults.
 
 mod compaction;
 mod crash;
@@ -18,7 +18,7 @@ use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Where the log is.
+/// The log's folder.
 const DIR: &str = "/wal";
 const STORE: [u8; 16] = [7; 16];
 /// Segments so short that a few appends fill one.

@@ -1,4 +1,5 @@
-//! Segments are as long as they were made, and a damaged end without room behind it loses nothing.
+//! Segments keep their allocated length, and recovering a damaged tail in a full segment loses
+//! nothing.
 
 use super::*;
 use crate::disk::DiskFault;
@@ -32,9 +33,9 @@ fn no_batch_is_longer_than_its_segment() {
     }
 }
 
-/// A log whose only segment is full of acknowledged batches; the middle frame of the last one, of
-/// three, is damaged, and the two others do not fit behind it. Returns where each record was, and
-/// which one was hit.
+/// A log with one full segment. The middle frame of its last three-frame batch is damaged, and
+/// there is no space to re-append the other two. Returns the records' positions and the damaged
+/// record's number.
 fn damaged_without_room() -> (MemoryDisk, BTreeMap<u64, LogPosition>, u64) {
     let no_room = |disk: &MemoryDisk| open(&disk.fork()).unwrap().1.end.segment == 2;
     (0..200)

@@ -1,8 +1,8 @@
-//! Reading on: whatever happens to the log meanwhile, each frame comes once and in order.
+//! Following the log yields each frame once and in order, whatever happens to the log meanwhile.
 
 use super::*;
 
-/// The records that come until `until`, by their numbers, with the damage among them.
+/// Reads up to `until`. Returns the record numbers and the count of damaged ranges.
 fn read_on(tail: &mut LogTail, until: LogPosition) -> (Vec<u64>, usize) {
     let mut seen = Vec::new();
     let mut damages = 0;

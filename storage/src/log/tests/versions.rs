@@ -1,5 +1,5 @@
-//! A log that was raised to a later version opens only in releases that speak it; other releases
-//! leave it untouched.
+//! A log with a newer format version opens only in releases that support it; others leave it
+//! untouched.
 
 use super::*;
 

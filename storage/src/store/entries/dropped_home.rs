@@ -1,4 +1,5 @@
-//! The entry `m` `dropped`: that a partition moved away, and how far its records are removed.
+//! The `m` `dropped` index entry, which tracks the removal of a partition that moved to other
+//! nodes.
 
 use super::summary::meta_key;
 use crate::index::entry::IdEntry;
@@ -9,55 +10,56 @@ use model::{Home, RecordId, Stamp};
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
-/// How many elements of a dropped home one step goes over: a few milliseconds, during which no
-/// record is appended.
+/// Number of elements of a dropped partition processed per step. A step blocks appends for a few
+/// milliseconds.
 pub(crate) const STEP: usize = if cfg!(test) { 3 } else { 64 };
 
-/// What the log says of a home that moved away, and how far the index reflects it: the entry `m`
-/// `dropped` home, 56 bytes.
+/// The progress of removing a dropped partition from the index: the 56-byte value of its `m`
+/// `dropped` entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct DroppedHome {
-    /// Of what lies before it, only erased ids are in the index.
+    /// The partition's records before this position have been removed from the index, except erased
+    /// ids.
     pub(crate) out: LogPosition,
-    /// The last `home dropped` frame: the home's records before it are to go. Equal to `out` once
-    /// they are gone.
+    /// The position of the last `HomeDropped` frame. The partition's earlier records must be
+    /// removed; `out` equals this once they are.
     pub(crate) before: LogPosition,
-    /// The last element that the steps went over, if `before` lies after `out`.
+    /// The last element processed by a removal in progress.
     pub(crate) after: (Stamp, RecordId),
 }
 
 impl DroppedHome {
-    /// No frame says that the home moved away.
+    /// The state of a partition that was never dropped.
     pub(crate) const NONE: Self = Self {
         out: LogPosition::START,
         before: LogPosition::START,
         after: (Stamp::ZERO, RecordId([0; RecordId::LENGTH])),
     };
 
-    /// Whether there is still something to be taken out.
+    /// Whether the removal of the partition's records is still in progress.
     pub(crate) fn is_going(&self) -> bool {
         self.before > self.out
     }
 
-    /// Whether what an `i` entry names is no record of this store any more.
+    /// Whether the drop covers this entry's record, so that it no longer belongs to the store.
     pub(crate) fn takes(&self, entry: &IdEntry) -> bool {
         !entry.erased && entry.position < self.before
     }
 
-    /// The prefix of their keys.
+    /// The key prefix of all `m` `dropped` entries.
     fn prefix() -> Vec<u8> {
         meta_key(b"dropped")
     }
 
-    /// The key for a home.
+    /// The key of a partition's `m` `dropped` entry.
     pub(crate) fn key(home: Home) -> Vec<u8> {
         let mut key = Self::prefix();
         key.extend(home.number().to_be_bytes());
         key
     }
 
-    /// The value: `out` (8), `before` (8), the stamp (8) and the id (32) of the last element gone
-    /// over.
+    /// Encodes the value: `out` (8 bytes), `before` (8), and the stamp (8) and id (32) of the last
+    /// element processed.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut value = self.out.to_bits().to_le_bytes().to_vec();
         value.extend(self.before.to_bits().to_le_bytes());
@@ -84,7 +86,7 @@ impl DroppedHome {
         })
     }
 
-    /// What an index says of all homes.
+    /// Loads the state of every dropped partition from `index`.
     pub(crate) fn all(index: &dyn Index) -> Result<DroppedHomes, IndexError> {
         let mut all = BTreeMap::new();
         let mut broken = None;
@@ -109,10 +111,10 @@ impl DroppedHome {
     }
 }
 
-/// What an index says of all homes that ever moved away.
+/// The removal state of every partition that was ever dropped.
 pub(crate) type DroppedHomes = BTreeMap<Home, DroppedHome>;
 
-/// What an index says of a home.
+/// Loads a partition's removal state from `index`; `DroppedHome::NONE` if it was never dropped.
 pub(crate) fn dropped_in(index: &dyn Index, home: Home) -> Result<DroppedHome, ReadError> {
     let Some(value) = index.get(&DroppedHome::key(home))? else {
         return Ok(DroppedHome::NONE);

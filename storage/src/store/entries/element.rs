@@ -8,28 +8,28 @@ use model::set::SetLeaf;
 use model::{Home, RecordId, Stamp};
 use std::ops::ControlFlow;
 
-/// One element of a home's set.
+/// One element of a partition's record set, as anti-entropy compares it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct HomeElement {
-    /// The record.
+    /// The record's id.
     pub id: RecordId,
-    /// Its stamp.
+    /// The record's stamp.
     pub stamp: Stamp,
-    /// What stands for id, stamp and signatures.
+    /// A hash of the record's id, stamp and signatures.
     pub leaf: SetLeaf,
-    /// Whether the record was erased: it has no body to send, and takes none.
+    /// Whether the record was erased, so that its body is neither sent nor accepted.
     pub erased: bool,
 }
 
-/// The digest of signatures that cannot be read.
+/// The placeholder digest for a record whose signatures cannot be read.
 pub(crate) const UNREADABLE: [u8; 32] = [0; 32];
 
-/// The BLAKE3 of the signatures of a record, if it can be read.
+/// The BLAKE3 of a record's signatures, or `UNREADABLE` for `None`.
 pub(crate) fn digest_of(record: Option<&StoredRecord>) -> [u8; 32] {
     record.map_or(UNREADABLE, StoredRecord::signatures_digest)
 }
 
-/// The entry of an element.
+/// The value of an element's `s` index entry.
 pub(crate) fn element_of(element: &HomeElement) -> ElementEntry {
     ElementEntry {
         leaf: element.leaf,
@@ -37,12 +37,13 @@ pub(crate) fn element_of(element: &HomeElement) -> ElementEntry {
     }
 }
 
-/// Before the key of every element of a home with this stamp or a later one.
+/// The start key for scanning a partition's elements from `stamp` on.
 pub(crate) fn from_stamp(home: Home, stamp: Stamp) -> Vec<u8> {
     ElementEntry::key(home, stamp, &RecordId([0; RecordId::LENGTH]))
 }
 
-/// Just behind the key of an element of a home; before that of every one for `None`.
+/// The start key for scanning a partition's elements after `after`, or from the beginning for
+/// `None`.
 pub(crate) fn behind(home: Home, after: Option<(Stamp, RecordId)>) -> Vec<u8> {
     let Some((stamp, id)) = after else {
         return Vec::new();
@@ -52,8 +53,8 @@ pub(crate) fn behind(home: Home, after: Option<(Stamp, RecordId)>) -> Vec<u8> {
     key
 }
 
-/// The elements of a home from the key `from` on up to `until`, as the index has them: at most
-/// `limit`.
+/// Reads up to `limit` elements of a partition, from the key `from` to the stamp `until`. Includes
+/// dropped elements still in the index.
 pub(crate) fn page(
     index: &dyn Index,
     home: Home,

@@ -34,8 +34,7 @@ pub(crate) fn hint_in(
         .transpose()
 }
 
-/// How many hints an index has for the owners of each home that has any. Cost: a look at the key of
-/// each.
+/// Counts the hints of each partition that has any, by scanning all hint keys.
 pub(crate) fn hints_by_home(index: &dyn Index) -> Result<BTreeMap<Home, u64>, IndexError> {
     let mut counts = BTreeMap::new();
     let mut broken = None;

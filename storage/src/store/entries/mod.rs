@@ -1,4 +1,4 @@
-//! The entries of the index as the store understands them: their types, keys and scans.
+//! Types, keys and scans for the store's index entries.
 //!
 //! Nothing here takes a lock or changes the index. [`crate::index::entry`] has the bytes of the
 //! tables; the `m` entries are defined here.

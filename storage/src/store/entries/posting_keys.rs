@@ -8,18 +8,18 @@ use crate::stored::StoredRecord;
 use model::record::{Predicate, Subject};
 use model::{AgentId, Question, Timestamp};
 
-/// What a record is filed under.
+/// The keys under which a record is indexed.
 pub(crate) struct RecordFiling {
-    /// Of an assertion: its question and the anchors of its authors and its source.
+    /// A claim's question, and the anchors of its authors and its source; `None` for other records.
     pub(crate) claim: Option<(Question, Vec<ReferenceAnchor>)>,
-    /// The same claim as a part of what each author states.
+    /// A claim's statement keys, one per author.
     statements: Vec<StatementKey>,
-    /// What it refers to.
+    /// The references under which the record is indexed.
     references: Vec<RecordReference>,
 }
 
 impl RecordFiling {
-    /// What `record` is filed under.
+    /// Derives the index keys of `record`.
     pub(crate) fn of(record: &StoredRecord) -> Self {
         let claim = record.assertion().and_then(|signed| {
             let assertion = &signed.body;
@@ -58,7 +58,7 @@ impl RecordFiling {
         }
     }
 
-    /// The keys of its postings.
+    /// The keys of the record's `q` and `r` entries, for a frame at `position`.
     pub(crate) fn posting_keys(&self, position: LogPosition) -> impl Iterator<Item = Vec<u8>> {
         let on_question = self.claim.iter().flat_map(move |(question, _)| {
             self.statements
@@ -79,7 +79,7 @@ impl RecordFiling {
 ///
 /// # Errors
 ///
-/// [`crate::index::IndexError::Disagrees`] if something else is there.
+/// Returns [`crate::index::IndexError::Disagrees`] if the position holds no record.
 pub(crate) fn read_posting(log: &LogReader, posting: &Posting) -> Result<StoredRecord, ReadError> {
     let Posting {
         position,

@@ -1,7 +1,6 @@
 //! The metadata of the index: its store, its format, how far it reflects the log, and counts.
 //!
-//! These are the `m` entries. They are written in the batch of the entries they speak of, never
-//! apart from them.
+//! These are the `m` entries. Each is written in the same batch as the entries that it describes.
 
 use crate::index::IndexEngine;
 use crate::index::entry::{FORMAT, IndexTable, position_bytes};
@@ -9,20 +8,20 @@ use crate::log::{ArchiveKind, LogPosition};
 use model::set::SetKey;
 use model::{Home, RecordId, Stamp};
 
-/// How many records the store holds, erased ones left out unless named.
+/// The numbers of records, erased ids and hints in a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct RecordCounts {
-    /// By kind, in the order of [`ArchiveKind::ALL`].
+    /// Number of unerased records of each kind, in the order of [`ArchiveKind::ALL`].
     by_kind: [u64; ArchiveKind::ALL.len()],
-    /// Ids whose body was erased.
+    /// Number of erased ids.
     pub erased: u64,
-    /// Records kept for owners of their home that have not confirmed them; they are no part of this
-    /// store's own.
+    /// Number of hints: records kept until their partition's owners confirm them. They are not
+    /// counted as this store's records.
     pub hints: u64,
 }
 
 impl RecordCounts {
-    /// Records that can be read.
+    /// Total number of records, excluding erased ids and hints.
     pub fn records(&self) -> u64 {
         self.by_kind.iter().sum()
     }
@@ -36,7 +35,7 @@ impl RecordCounts {
             .sum()
     }
 
-    /// The count of one kind.
+    /// The mutable counter for one kind of record.
     pub(crate) fn count(&mut self, kind: ArchiveKind) -> &mut u64 {
         let [
             assertion,
@@ -63,20 +62,20 @@ impl RecordCounts {
     }
 }
 
-/// How far the index reflects the log, and what it counted on the way: the entry `m` `state`, 104
-/// bytes.
+/// The index's position in the log, and its record counts: the 104-byte value of the `m` `state`
+/// entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct IndexSummary {
-    /// Every frame before it is reflected in the `i` entries.
+    /// The `i` entries reflect every frame before this position.
     pub(crate) ids: LogPosition,
-    /// Every frame before it is reflected in the others; never after `ids`.
+    /// All other entries reflect every frame before this position. It is never after `ids`.
     pub(crate) postings: LogPosition,
-    /// The counts, of what `ids` reflects.
+    /// The record counts as of `ids`.
     pub(crate) counts: RecordCounts,
 }
 
 impl IndexSummary {
-    /// Of an index without entries.
+    /// The summary of an empty index.
     pub(crate) const EMPTY: Self = Self {
         ids: LogPosition::START,
         postings: LogPosition::START,
@@ -87,13 +86,13 @@ impl IndexSummary {
         },
     };
 
-    /// The key it stands at.
+    /// The key of the `m` `state` entry.
     pub(crate) fn key() -> Vec<u8> {
         meta_key(b"state")
     }
 
-    /// The value: two positions of 4 + 4 bytes, then the counts of 8 (one a kind, erased, hints),
-    /// all little-endian.
+    /// Encodes the value, little-endian: two positions of 4 + 4 bytes, then 8-byte counts for each
+    /// kind, erased ids and hints.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut value = Vec::with_capacity(104);
         for position in [self.ids, self.postings] {
@@ -145,8 +144,8 @@ impl IndexSummary {
     }
 }
 
-/// Key and value of the entry `m` `about`: version of the entries (2), engine (1), store id (16),
-/// fingerprint of the key of the sets (8).
+/// The key and value of the `m` `about` entry: format version (2 bytes), engine (1), store id (16)
+/// and set key fingerprint (8).
 pub(crate) fn about(engine: IndexEngine, store: [u8; 16], set_key: &SetKey) -> (Vec<u8>, Vec<u8>) {
     let mut value = FORMAT.to_le_bytes().to_vec();
     value.push(engine.number());
@@ -155,23 +154,24 @@ pub(crate) fn about(engine: IndexEngine, store: [u8; 16], set_key: &SetKey) -> (
     (meta_key(b"about"), value)
 }
 
-/// Whether two values of that entry differ in nothing but the fingerprint.
+/// Whether two `m` `about` values differ only in the set key fingerprint.
 pub(crate) fn only_the_key_differs(found: &[u8], wanted: &[u8]) -> bool {
     let split = |value: &'_ [u8]| value.split_last_chunk::<8>().map(|(rest, _)| rest.to_vec());
     found != wanted && split(found).is_some() && split(found) == split(wanted)
 }
 
-/// What compaction would gain in one segment: the entry `m` `garbage` segment, 12 bytes.
+/// The garbage that compaction would remove from one segment: the 12-byte value of its `m`
+/// `garbage` entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct SegmentGarbage {
     /// Bytes of frames that are not needed any more.
     pub(crate) bytes: u64,
-    /// How many of them are erased bodies, which have to go.
+    /// Number of erased bodies among these frames. Any erased body forces a compaction.
     pub(crate) erased: u32,
 }
 
 impl SegmentGarbage {
-    /// The prefix of their keys.
+    /// The key prefix of all `m` `garbage` entries.
     pub(crate) fn prefix() -> Vec<u8> {
         meta_key(b"garbage")
     }
@@ -207,7 +207,7 @@ impl SegmentGarbage {
         })
     }
 
-    /// What is left when `other` is gone.
+    /// Subtracts `other`, saturating at zero.
     pub(crate) fn without(self, other: Self) -> Self {
         Self {
             bytes: self.bytes.saturating_sub(other.bytes),
@@ -221,36 +221,37 @@ pub(crate) fn all_superseded() -> Vec<u8> {
     meta_key(b"superseded")
 }
 
-/// The prefix of the entries `m` `superseded` id: frames with its body that are not needed any
-/// more, because a later one took their place or the hint was delivered.
+/// The key prefix of the `m` `superseded` entries of `id`. They list obsolete frames that still
+/// hold its body, such as replaced frames and delivered hints.
 pub(crate) fn superseded(id: &RecordId) -> Vec<u8> {
     let mut key = all_superseded();
     key.extend_from_slice(id.as_ref());
     key
 }
 
-/// The key of the entry `m` `superseded` id segment 4 `at` 4. It stays until the id is erased, or
-/// until no file holds bytes of the frame any more. Its value is empty, or, of a frame that was a
-/// hint, what [`RetiredHint::encode`] makes.
+/// The key of the `m` `superseded` entry for the frame of `id` at `position`. The entry stays until
+/// the id is erased or no file holds the frame's bytes. Its value is empty, or
+/// [`RetiredHint::encode`] for a hint or a dropped record.
 pub(crate) fn superseded_key(id: &RecordId, position: LogPosition) -> Vec<u8> {
     let mut key = superseded(id);
     key.extend(position_bytes(position));
     key
 }
 
-/// What is known of a hint that is not needed any more, whose id may have no other entry: 14 bytes.
+/// Metadata (14 bytes) of an obsolete hint or a dropped record, whose id may have no other index
+/// entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct RetiredHint {
-    /// For whose owners it was.
+    /// The record's partition.
     pub(crate) home: Home,
-    /// Its stamp.
+    /// The record's stamp.
     pub(crate) stamp: Stamp,
-    /// The length of its frame.
+    /// The frame's length in bytes.
     pub(crate) length: u32,
 }
 
 impl RetiredHint {
-    /// Home (2), stamp (8), length (4), little-endian.
+    /// Encodes the partition (2 bytes), stamp (8) and length (4), little-endian.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut value = self.home.number().to_le_bytes().to_vec();
         value.extend(self.stamp.to_bits().to_le_bytes());
@@ -270,7 +271,7 @@ impl RetiredHint {
     }
 }
 
-/// The position in the key of such an entry.
+/// Parses the log position from the key of an `m` `superseded` entry.
 pub(crate) fn superseded_position(key: &[u8]) -> Option<LogPosition> {
     let (segment, at) = key.last_chunk::<8>()?.split_first_chunk::<4>()?;
     Some(LogPosition {
@@ -279,7 +280,7 @@ pub(crate) fn superseded_position(key: &[u8]) -> Option<LogPosition> {
     })
 }
 
-/// The key, or the beginning of keys, of that name.
+/// The key, or key prefix, of the `m` entry called `name`.
 pub(crate) fn meta_key(name: &[u8]) -> Vec<u8> {
     [[IndexTable::Meta.byte()].as_slice(), name].concat()
 }

@@ -1,14 +1,15 @@
-//! Derives the changes to the index from the frames of one stretch of the log.
+//! Derives index changes from a sequence of log frames.
 //!
-//! Only this module decides them: appending, erasing, replay after a crash and rebuild all come
-//! through here, so that they end in the same index. Nothing here writes: it reads the index below
-//! and collects a batch on top of it. Postings, elements of sets and hints have a file each:
-//! [`super::postings`], [`super::elements`], [`super::hint_entries`].
+//! Appends, erasures, crash replay and rebuilds all use this module, so they produce the same
+//! index. It writes nothing: it reads the index and collects a batch on top of it. Postings, set
+//! elements and hints are handled in [`super::postings`], [`super::elements`] and
+//! [`super::hint_entries`].
 //!
-//! A rebuild goes twice over the log. [`IndexChanges::note`] settles where each id is and which ids
-//! were erased; then [`IndexChanges::post`] files the remaining records. [`IndexChanges::take`]
-//! does both for one frame, and removes the entries of an earlier frame. Invariant: a record is
-//! filed under its position exactly if its `i` entry names that position.
+//! A rebuild makes two passes over the log. [`IndexChanges::note`] determines each id's position
+//! and which ids are erased; [`IndexChanges::post`] then adds the postings of the remaining
+//! records. [`IndexChanges::take`] does both for one frame, and removes the entries of the frame
+//! that it replaces. Invariant: a record has postings for a position if and only if its `i` entry
+//! points there.
 
 use crate::index::entry::{IdEntry, Posting};
 use crate::index::{Index, IndexBatch};
@@ -32,22 +33,22 @@ pub(crate) struct IndexChanges<'a> {
     index: &'a dyn Index,
     pub(crate) log: &'a LogReader,
     pub(crate) batch: IndexBatch,
-    /// The counts, with these changes.
+    /// The record counts after these changes.
     pub(crate) counts: RecordCounts,
-    /// Under which the sums of the sets are made.
+    /// The secret key for computing set sums.
     pub(crate) set_key: SetKey,
-    /// What changes in the sets of the homes.
+    /// The changes to the partitions' record sets.
     pub(crate) set: SetChange,
-    /// What has become garbage by these changes, by segment.
+    /// The garbage that these changes create, by segment.
     garbage: BTreeMap<u32, SegmentGarbage>,
-    /// Whether these changes make a record superfluous that is in the log.
+    /// Whether these changes make a record frame in the log obsolete.
     pub(crate) rewrote: bool,
-    /// Whether they take a hint back.
+    /// Whether these changes remove a hint.
     pub(crate) discharged: bool,
 }
 
 impl<'a> IndexChanges<'a> {
-    /// No changes yet.
+    /// Starts an empty set of changes on top of `index`.
     pub(crate) fn new(
         index: &'a dyn Index,
         log: &'a LogReader,
@@ -72,8 +73,7 @@ impl<'a> IndexChanges<'a> {
         }
     }
 
-    /// The batch of all changes, and what they change in `sums`, which is to take it up once the
-    /// batch is applied.
+    /// Returns the index batch, and the set changes to publish to `sums` once the batch is applied.
     pub(crate) fn into_batch(
         mut self,
         sums: &mut SetSums,
@@ -98,7 +98,7 @@ impl<'a> IndexChanges<'a> {
         Ok((self.batch, self.set))
     }
 
-    /// The `i` entry of `id`, as these changes leave it.
+    /// The `i` entry of `id`, including pending changes.
     pub(crate) fn id_entry(&self, id: &RecordId) -> Result<Option<IdEntry>, ReadError> {
         let value = self.get(&IdEntry::key(id))?;
         value
@@ -106,7 +106,7 @@ impl<'a> IndexChanges<'a> {
             .transpose()
     }
 
-    /// Takes a frame that is new to the whole index.
+    /// Indexes a new frame completely: its `i` entry, postings and set element.
     pub(crate) fn take(
         &mut self,
         position: LogPosition,
@@ -116,8 +116,8 @@ impl<'a> IndexChanges<'a> {
         self.post(position, frame)
     }
 
-    /// Takes the frame of a record whose id the caller has looked up: neither the index nor these
-    /// changes know it.
+    /// Indexes a new record without a lookup. The caller has checked that neither the index nor
+    /// these changes contain its id.
     pub(crate) fn take_unknown(
         &mut self,
         position: LogPosition,
@@ -130,7 +130,8 @@ impl<'a> IndexChanges<'a> {
         Ok(())
     }
 
-    /// Takes a frame that is new to the `i` entries, while nothing from before it is filed yet.
+    /// First pass of a rebuild: applies a frame to the `i` entries, assuming that no postings exist
+    /// yet.
     pub(crate) fn note(
         &mut self,
         position: LogPosition,
@@ -139,7 +140,8 @@ impl<'a> IndexChanges<'a> {
         self.note_and(position, frame, false)
     }
 
-    /// Files what the frame at `position` says of an id, if its `i` entry goes by this frame.
+    /// Second pass of a rebuild: adds the frame's postings and set element, if it is the current
+    /// frame of its id.
     pub(crate) fn post(
         &mut self,
         position: LogPosition,
@@ -153,7 +155,7 @@ impl<'a> IndexChanges<'a> {
                 }
                 _ => Ok(()),
             },
-            // Either copy tells of the signatures.
+            // Both copies of an erasure hold the signatures digest.
             Frame::Erased { id, signatures, .. } => match self.id_entry(id)? {
                 Some(entry) if entry.erased => self.set_element(id, &entry, signatures),
                 _ => Ok(()),
@@ -201,7 +203,7 @@ impl<'a> IndexChanges<'a> {
         }
     }
 
-    /// A damaged frame of which only this is known. A readable frame of the same id takes
+    /// Indexes the id of a lost record from its `lost` frame. A readable frame of the same id takes
     /// precedence.
     fn note_lost(&mut self, lost: &LostRecord) -> Result<(), ReadError> {
         let LostRecord {
@@ -232,7 +234,7 @@ impl<'a> IndexChanges<'a> {
         Ok(())
     }
 
-    /// A record that is new, or the same one again: the later frame is the one that counts.
+    /// Updates the `i` entry for a record frame. If the id is already stored, the later frame wins.
     fn note_record(
         &mut self,
         position: LogPosition,
@@ -266,7 +268,7 @@ impl<'a> IndexChanges<'a> {
         Ok(())
     }
 
-    /// Names `position` as the place of the record.
+    /// Writes an `i` entry that points the record's id to `position`.
     fn put_entry(
         &mut self,
         position: LogPosition,
@@ -288,7 +290,7 @@ impl<'a> IndexChanges<'a> {
         entry
     }
 
-    /// A stamp only falls; that of an erased record stays.
+    /// Applies a `Stamp` frame. A stamp is only ever lowered, and an erased record keeps its stamp.
     fn note_stamp(&mut self, id: &RecordId, stamp: Stamp, filed: bool) -> Result<(), ReadError> {
         let Some(old) = self
             .id_entry(id)?
@@ -363,8 +365,8 @@ impl<'a> IndexChanges<'a> {
         Ok(())
     }
 
-    /// Every other frame of an erased id is an erased body too; its bytes were counted when it was
-    /// superseded.
+    /// Counts the superseded frames of an erased id as erased bodies too. Their bytes already count
+    /// as garbage.
     fn erase_superseded(&mut self, id: &RecordId) -> Result<(), ReadError> {
         for key in self.entries(&superseded(id), &|_| true)?.into_keys() {
             if let Some(position) = superseded_position(&key) {
@@ -376,7 +378,7 @@ impl<'a> IndexChanges<'a> {
         Ok(())
     }
 
-    /// The entries under `prefix` whose keys are `wanted`, as these changes leave them.
+    /// The entries under `prefix` whose keys match `wanted`, including pending changes.
     pub(super) fn entries(
         &self,
         prefix: &[u8],
@@ -402,7 +404,7 @@ impl<'a> IndexChanges<'a> {
         Ok(found)
     }
 
-    /// The index below these changes.
+    /// The underlying index, without the pending changes.
     pub(crate) fn index(&self) -> &dyn Index {
         self.index
     }
@@ -414,7 +416,7 @@ impl<'a> IndexChanges<'a> {
         }
     }
 
-    /// Counts the frame of a record, or of an id that was erased, as garbage.
+    /// Counts a record's frame as garbage, and sets `rewrote`.
     pub(super) fn garbage_at(&mut self, position: LogPosition, length: u32, erased: u32) {
         self.rewrote = true;
         self.count_garbage(position, length, erased);

@@ -1,7 +1,7 @@
 //! Notes that a partition moved away, and removes the entries of its records: a part of
 //! [`IndexChanges`].
 //!
-//! [`crate::store::maintenance::dropped_homes`] has the rules, and takes the steps.
+//! [`crate::store::maintenance::dropped_homes`] documents the rules and runs the steps.
 
 use super::change::{IndexChanges, frame_length};
 use crate::index::entry::{IdEntry, Posting, claims_on, origin_key, predicate_key};
@@ -18,7 +18,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 impl IndexChanges<'_> {
-    /// The home moved away.
+    /// Applies a `HomeDropped` frame, which schedules the removal of the partition's earlier
+    /// records.
     pub(super) fn note_home_dropped(
         &mut self,
         position: LogPosition,
@@ -35,7 +36,7 @@ impl IndexChanges<'_> {
             return Ok(());
         }
         if old.before != LogPosition::START {
-            // The later frame says all that the earlier one said.
+            // The new `HomeDropped` frame supersedes the earlier one.
             self.count_garbage(old.before, frame_length(frame), 0);
         }
         self.put_dropped(
@@ -55,7 +56,8 @@ impl IndexChanges<'_> {
         self.set.drop_home(home, dropped);
     }
 
-    /// Takes those of the elements out that lie before `before`, and all that is filed of them.
+    /// Removes the index entries of those `elements` whose records are stored before `before`.
+    /// Erased ids stay.
     pub(crate) fn take_out(
         &mut self,
         home: Home,
@@ -89,8 +91,8 @@ impl IndexChanges<'_> {
             let count = self.counts.count(kind);
             *count = count.saturating_sub(1);
             self.garbage_at(position, length, 0);
-            // Its body is in the log until that segment is compacted, and an erasure has to reach
-            // it.
+            // The body stays in the log until its segment is compacted, so an erasure must still
+            // find it.
             self.batch.put(
                 superseded_key(&element.id, position),
                 RetiredHint {
@@ -108,9 +110,9 @@ impl IndexChanges<'_> {
         }
     }
 
-    /// Takes back what a record is filed under. A question and its speakers go with the first claim
-    /// on it: no other claim from before the drop needs them, and `later` knows those of which
-    /// there are claims behind it.
+    /// Removes the postings of a dropped record. Also removes its question's `p` and `a` entries,
+    /// unless a claim stored after the drop needs them. `later` caches the authors and sources of
+    /// such claims, by question.
     fn unfile(
         &mut self,
         filing: &RecordFiling,
@@ -138,7 +140,8 @@ impl IndexChanges<'_> {
         Ok(())
     }
 
-    /// Who made the claims on `question` that lie at or behind `from`; `None` if there are none.
+    /// The authors and sources of the claims on `question` stored at or after `from`; `None` if
+    /// there are no such claims.
     fn speakers_from(
         &self,
         question: &Question,
@@ -176,7 +179,7 @@ impl IndexChanges<'_> {
 /// well-formed.
 fn read_before(log: &LogReader, entry: &IdEntry) -> Result<Option<StoredRecord>, ReadError> {
     let owned = match log.read(entry.position, entry.length) {
-        // A `lost` frame may tell of a body that compaction dropped since.
+        // A `lost` frame may refer to a body that compaction has since dropped.
         Err(log::FrameReadError::Damaged(_) | log::FrameReadError::Gone(_)) => return Ok(None),
         read => read?,
     };

@@ -1,13 +1,13 @@
-//! From frames to the elements of the homes' sets: a part of [`IndexChanges`].
+//! Derives the elements of the partitions' record sets from frames: a part of [`IndexChanges`].
 //!
-//! Nothing here decides which frame of a record counts. Invariant: every `i` entry has exactly one
-//! `s` entry, of its home and stamp, erased or not, unless its segment is missing
-//! ([`crate::store::maintenance::missing`]); the leaf is that of the signatures in the frame that
-//! the `i` entry names.
+//! This module does not decide which frame of a record is current. Invariant: every `i` entry,
+//! erased or not, has exactly one `s` entry with the same partition and stamp, unless its segment
+//! is missing ([`crate::store::maintenance::missing`]). The leaf uses the signatures in the frame
+//! that the `i` entry points to.
 //!
-//! Of a record whose frame is damaged, and which this index never read, the signatures are unknown.
-//! Its leaf is made with [`UNREADABLE`] then, which no sound record has: the set differs from that
-//! of a replica, which then sends it.
+//! If a frame was damaged before this index read it, the record's signatures are unknown. Its leaf
+//! then uses [`UNREADABLE`], which no intact record has, so the set differs from a replica's and
+//! the replica resends the record.
 
 use super::change::IndexChanges;
 use crate::index::IndexError;
@@ -20,7 +20,7 @@ use model::set::SetLeaf;
 use model::{Home, RecordId, Stamp};
 
 impl IndexChanges<'_> {
-    /// Adds the element of a record that has none. Reads nothing.
+    /// Adds the set element of a record that has none yet, without reading the index.
     pub(super) fn add_element(&mut self, id: &RecordId, entry: &IdEntry, signatures: &[u8; 32]) {
         let element = ElementEntry {
             leaf: SetLeaf::of(id, entry.stamp, signatures),
@@ -29,7 +29,7 @@ impl IndexChanges<'_> {
         self.put_element(id, (entry.home, entry.stamp), element);
     }
 
-    /// Sees to it that the element of a record is this one.
+    /// Adds or replaces the set element of a record.
     pub(super) fn set_element(
         &mut self,
         id: &RecordId,
@@ -52,7 +52,7 @@ impl IndexChanges<'_> {
         Ok(())
     }
 
-    /// Adds the element of a record of which nothing can be read, unless it has one.
+    /// Adds a placeholder set element for an unreadable record, unless it already has an element.
     pub(super) fn add_unread_element(
         &mut self,
         id: &RecordId,
@@ -64,7 +64,7 @@ impl IndexChanges<'_> {
         Ok(())
     }
 
-    /// Takes the element of a record out of its place, from which it is about to go.
+    /// Removes the record's set element at the partition and stamp of `entry`, if it exists.
     pub(crate) fn take_element(&mut self, id: &RecordId, entry: &IdEntry) -> Result<(), ReadError> {
         let place = (entry.home, entry.stamp);
         if let Some(there) = self.element(id, place)? {
@@ -73,7 +73,7 @@ impl IndexChanges<'_> {
         Ok(())
     }
 
-    /// The element of `id` in a home, under a stamp, as these changes leave it.
+    /// The set element of `id` at a partition and stamp, including pending changes.
     fn element(
         &self,
         id: &RecordId,
@@ -100,7 +100,7 @@ impl IndexChanges<'_> {
             .put(ElementEntry::key(home, stamp, id), element.encode());
     }
 
-    /// Takes an element out of its place.
+    /// Removes a known set element, and subtracts it from the sums.
     pub(super) fn drop_element(
         &mut self,
         id: &RecordId,

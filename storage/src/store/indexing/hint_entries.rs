@@ -1,9 +1,11 @@
-//! From frames to the entries of hints: a part of [`IndexChanges`].
+//! Derives the index entries of hints from frames: a part of [`IndexChanges`].
 //!
-//! A hint is no record of this store: nothing here touches an `i` entry, a posting or a set.
-//! Invariants: of each id there is at most one hint, and its `h` entry names its last frame; of
-//! every earlier or delivered one that is still in the log there is a `superseded` entry, so that
-//! erasing the id reaches its body; no hint outlives an erasure of its id.
+//! A hint is not one of the store's own records, so nothing here changes an `i` entry, a posting or
+//! a set.
+//!
+//! Invariants: each id has at most one hint, whose `h` entry points to its latest frame. Every
+//! replaced or delivered hint still in the log has a `superseded` entry, so that an erasure finds
+//! its body. No hint outlives the erasure of its id.
 
 use super::change::IndexChanges;
 use crate::index::entry::hint::{HintEntry, hint_home_key, hint_home_value};
@@ -14,7 +16,7 @@ use crate::store::error::{ReadError, unreadable};
 use model::{Home, RecordId};
 
 impl IndexChanges<'_> {
-    /// A hint that is new, or another one in the place of an earlier.
+    /// Indexes a hint, replacing any earlier hint with the same id.
     pub(super) fn note_hint(
         &mut self,
         position: LogPosition,
@@ -41,7 +43,7 @@ impl IndexChanges<'_> {
         Ok(())
     }
 
-    /// Every owner has it.
+    /// Applies a `HintDone` frame: removes a hint that every owner has confirmed.
     pub(super) fn note_hint_done(
         &mut self,
         position: LogPosition,
@@ -56,7 +58,7 @@ impl IndexChanges<'_> {
         Ok(())
     }
 
-    /// The id was erased, and with it its hint.
+    /// Removes the hint of an erased id, and counts its frame as an erased body.
     pub(super) fn erase_hint(&mut self, home: Home, id: &RecordId) -> Result<(), ReadError> {
         if let Some(old) = self.hint(home, id)? {
             self.count_garbage(old.position, old.length, 1);
@@ -65,7 +67,7 @@ impl IndexChanges<'_> {
         Ok(())
     }
 
-    /// A frame of a hint is not needed any more, until its id is erased: then it has to go.
+    /// Marks a hint's frame as garbage, and records its position in case the id is erased later.
     fn retire(&mut self, home: Home, id: &RecordId, old: &HintEntry) {
         let HintEntry {
             position,

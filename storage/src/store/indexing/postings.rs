@@ -1,7 +1,7 @@
-//! Derives the postings under which a record is filed: a part of [`IndexChanges`].
+//! Derives the postings under which a record is indexed: a part of [`IndexChanges`].
 //!
-//! Nothing here decides which frame of a record counts; it files the one that does, and takes back
-//! the one that did.
+//! The caller decides which frame of a record is current. This module adds that frame's postings,
+//! and removes those of the frame that it replaces.
 
 use super::change::IndexChanges;
 use crate::index::entry::{
@@ -18,8 +18,8 @@ use model::Question;
 use std::collections::BTreeSet;
 
 impl IndexChanges<'_> {
-    /// Files a record under its question and what it refers to, its predicate and its authors.
-    /// Returns the digest of its signatures.
+    /// Indexes a record by question, references, predicate, authors and source. Returns the digest
+    /// of its signatures.
     pub(super) fn file(
         &mut self,
         position: LogPosition,
@@ -44,7 +44,7 @@ impl IndexChanges<'_> {
             .posting_keys(position)
             .for_each(|key| self.batch.put(key, posting.value()));
         if let Some((question, origins)) = filing.claim {
-            // To put an entry again costs less than to look whether it is there.
+            // Rewriting an entry is cheaper than checking whether it exists.
             self.batch.put(predicate_key(&question), Vec::new());
             for origin in &origins {
                 self.batch.put(origin_key(origin, &question), Vec::new());
@@ -53,8 +53,8 @@ impl IndexChanges<'_> {
         Ok(digest_of(Some(&stored)))
     }
 
-    /// Takes back what [`IndexChanges::file`] filed, also under predicate and authors if no other
-    /// claim needs it there.
+    /// Removes the entries that [`IndexChanges::file`] added, except `p` and `a` entries that other
+    /// claims still need.
     pub(super) fn take_back(&mut self, old: &IdEntry) -> Result<(), ReadError> {
         let IdEntry {
             position,
@@ -62,7 +62,7 @@ impl IndexChanges<'_> {
             stamp,
             ..
         } = *old;
-        // A `lost` frame may tell of a body that compaction dropped since.
+        // A `lost` frame may refer to a body that compaction has since dropped.
         if matches!(
             self.log.read(position, length),
             Err(log::FrameReadError::Damaged(_) | log::FrameReadError::Gone(_))
@@ -90,8 +90,8 @@ impl IndexChanges<'_> {
         Ok(())
     }
 
-    /// Takes back what frames that cannot be read are filed under. Cost: a look at every posting,
-    /// and one at every `a` key for each question among them.
+    /// Removes the postings of unreadable frames. Scans all postings, and all `a` keys once per
+    /// affected question.
     pub(super) fn take_back_unread(
         &mut self,
         positions: &BTreeSet<LogPosition>,
@@ -129,7 +129,8 @@ impl IndexChanges<'_> {
         Ok(())
     }
 
-    /// Who made the claims on `question` that are filed. If there is none, the question goes.
+    /// Returns the authors and sources of the indexed claims on `question`. If no claims remain,
+    /// removes its `p` entry.
     fn speakers(&mut self, question: &Question) -> Result<Vec<ReferenceAnchor>, ReadError> {
         let others = self.postings(&claims_on(question))?;
         if others.is_empty() {
@@ -138,7 +139,8 @@ impl IndexChanges<'_> {
         self.speakers_of(&others)
     }
 
-    /// Who made the claims that these postings point to, as far as they can be read.
+    /// Returns the authors and sources of the claims that `postings` point to, skipping damaged
+    /// claims.
     pub(super) fn speakers_of(
         &self,
         postings: &[Posting],
@@ -156,8 +158,7 @@ impl IndexChanges<'_> {
         Ok(still)
     }
 
-    /// Gives the posting of a frame that cannot be read its new stamp. Cost: a look at every
-    /// posting.
+    /// Updates the stamp in the postings of an unreadable frame. Scans all postings.
     pub(super) fn restamp_unread(&mut self, posting: &Posting) -> Result<(), ReadError> {
         let here = |key: &[u8]| key.ends_with(&position_bytes(posting.position));
         for table in [IndexTable::Reference, IndexTable::Question] {
@@ -168,7 +169,7 @@ impl IndexChanges<'_> {
         Ok(())
     }
 
-    /// The postings under `prefix`, as these changes leave them.
+    /// The claim postings under `prefix`, including pending changes.
     fn postings(&self, prefix: &[u8]) -> Result<Vec<Posting>, ReadError> {
         let found = self.entries(prefix, &|_| true)?;
         let posting = |(key, value): (&Vec<u8>, &Vec<u8>)| {

@@ -24,11 +24,11 @@ use model::set::{SetKey, SetLeaf};
 use model::{Home, RecordId};
 use std::ops::ControlFlow;
 
-/// How many frames or entries one step compares: a millisecond or two, which writes wait for.
+/// Number of frames or entries checked per step. A step blocks writes for a millisecond or two.
 pub(super) const STEP: usize = 64;
 
 impl CheckProgress {
-    /// From the beginning.
+    /// Starts a check at the beginning of the log.
     pub(crate) fn new(writer: &IndexWriter) -> Self {
         let IndexWriter {
             rewrites,
@@ -47,8 +47,8 @@ impl CheckProgress {
 }
 
 impl SharedStore {
-    /// Takes one step of the check, if one is due. Returns how much it compared, 0 when none is due
-    /// any more.
+    /// Runs one step of the index check. Returns the number of items compared, or 0 if no check is
+    /// in progress.
     pub(super) fn check_on(&self, writer: &mut IndexWriter) -> Result<u64, ReadError> {
         let Some(check) = writer.check.take() else {
             return Ok(0);
@@ -64,7 +64,8 @@ impl SharedStore {
         Ok(compared.max(1))
     }
 
-    /// Compares everything; for `verify`. `progress` is told how much was compared so far.
+    /// Runs a complete index check, for `verify`. Calls `progress` with the number of items
+    /// compared so far.
     pub(crate) fn check_all(&self, progress: &mut dyn FnMut(u64)) -> Result<(), ReadError> {
         let mut check = Some(CheckProgress::new(&self.writer()));
         let mut compared = 0;
@@ -77,7 +78,7 @@ impl SharedStore {
         Ok(())
     }
 
-    /// One step; the writer is held, so nothing changes meanwhile.
+    /// Compares the next items. The caller holds the writer lock, so the index cannot change.
     fn compare(
         &self,
         writer: &IndexWriter,
@@ -119,7 +120,7 @@ impl IndexCheck<'_> {
         let mut in_doubt = LogPosition::START;
         let next = self.log.scan(from, &mut |item| {
             match item {
-                // Whole as it is, it may be one that belongs elsewhere.
+                // Skip frames in a damaged range: even one with a valid CRC may be misplaced.
                 ScanItem::Frame(position, _) if position < in_doubt => compared += 1,
                 ScanItem::Frame(position, frame) => {
                     compared += 1;
@@ -127,7 +128,7 @@ impl IndexCheck<'_> {
                 }
                 ScanItem::Damage(damage) => {
                     seen.is_damaged = true;
-                    // Offsets in a compacted segment are no positions.
+                    // File offsets in a compacted segment are not log positions.
                     let at = if damage.generation == 0 { damage.to } else { 0 };
                     in_doubt = LogPosition {
                         segment: damage.segment,
@@ -146,8 +147,9 @@ impl IndexCheck<'_> {
             Some(error) => Err(error),
             None if compared == STEP => Ok((compared_in_all, Some(CheckProgress::Log(next, seen)))),
             None if seen.rewrites != writer.rewrites => {
-                // The counts cannot be verified any more. Where nothing is in doubt the entries
-                // alone will do, or it might never end.
+                // Records were superseded meanwhile, so the counts cannot be verified. Restart only
+                // after an unclean stop; otherwise check just the entries, or the check might never
+                // end.
                 let next = if writer.is_doubted {
                     CheckProgress::new(writer)
                 } else {
@@ -166,7 +168,8 @@ impl IndexCheck<'_> {
         }
     }
 
-    /// Whether the index counted as the log counts, and knows which segments have to be compacted.
+    /// Checks that the index's counts match the log, and that it knows every segment with erased
+    /// bodies.
     fn counts_fit(&self, seen: &FrameCounts, counts: RecordCounts) -> Result<(), ReadError> {
         if !seen.is_damaged && seen.counts != counts {
             let found = seen.counts;
@@ -192,7 +195,7 @@ impl IndexCheck<'_> {
         Ok(())
     }
 
-    /// Whether the entries of one frame are there.
+    /// Checks that the index has the entries for one frame.
     fn frame(
         &self,
         position: LogPosition,
@@ -214,7 +217,7 @@ impl IndexCheck<'_> {
                 None => Err(missing("i", lost.position).into()),
             },
             Frame::Stamp { id, stamp, .. } => match self.id_entry(id)? {
-                // A record that came later knows nothing of a frame before it.
+                // A `Stamp` frame does not apply to a record stored after it.
                 Some(entry) if entry.position < position && entry.stamp > *stamp => {
                     Err(missing("lower i", position).into())
                 }
@@ -241,7 +244,7 @@ impl IndexCheck<'_> {
         }
     }
 
-    /// Whether the entries of a hint are there, or it is known that it is not needed any more.
+    /// Checks that a hint has its index entries, or is marked as superseded or erased.
     fn hint(
         &self,
         position: LogPosition,
@@ -270,7 +273,7 @@ impl IndexCheck<'_> {
         }
     }
 
-    /// Whether the entries of a record are there.
+    /// Checks that the index has the entries for a record frame.
     fn record(
         &self,
         position: LogPosition,
@@ -296,7 +299,7 @@ impl IndexCheck<'_> {
             }
             Some(entry) => {
                 *seen.counts.count(record.kind) += 1;
-                // A record whose archive is not well-formed has no other entries but its element.
+                // A record with a malformed archive has a set element but no postings.
                 let stored = StoredRecord::new(record, entry.stamp);
                 self.has_element(&record.id, &entry, Some(&digest_of(stored.as_ref())))?;
                 stored.map_or(Ok(()), |stored| self.filed(&stored, &entry))
@@ -304,7 +307,7 @@ impl IndexCheck<'_> {
         }
     }
 
-    /// Whether the element of an id is there, with these signatures if they are known.
+    /// Checks that an id has its set element, and that the leaf matches `signatures` if given.
     fn has_element(
         &self,
         id: &RecordId,
@@ -334,7 +337,7 @@ impl IndexCheck<'_> {
         }
     }
 
-    /// Whether a record is filed under everything it should be.
+    /// Checks that a record has all its postings, and its `p` and `a` entries.
     fn filed(&self, record: &StoredRecord, entry: &IdEntry) -> Result<(), ReadError> {
         let filing = RecordFiling::of(record);
         let posting = Posting {
@@ -347,7 +350,7 @@ impl IndexCheck<'_> {
                 return Err(missing("posting", entry.position).into());
             }
         }
-        // Of what is being dropped, the question and its speakers go first.
+        // While a partition is being dropped, its `p` and `a` entries may already be gone.
         let is_leaving = self.dropped(entry.home)?.takes(entry);
         if let Some((question, origins)) = &filing.claim
             && !is_leaving

@@ -1,7 +1,7 @@
 //! Checks that each entry of the index agrees with the log: the reverse direction of
 //! [`super::check`].
 //!
-//! It looks at one entry at a time and knows nothing of those that are missing.
+//! It examines one entry at a time, and does not detect missing entries.
 
 use super::check::{IndexCheck, STEP};
 use crate::index::IndexError;
@@ -49,8 +49,8 @@ impl IndexCheck<'_> {
         ))
     }
 
-    /// Whether the sums of a home and its hours are those of its elements, in the index and in
-    /// memory; appends wait meanwhile.
+    /// Checks that a partition's total and hourly sums, in the index and in memory, match its
+    /// elements. Blocks appends meanwhile.
     pub(super) fn sum_step(
         &self,
         number: u16,
@@ -86,7 +86,7 @@ impl IndexCheck<'_> {
         Ok((total.count.max(1), Some(CheckProgress::Sums(number + 1))))
     }
 
-    /// Whether one entry says what the log says.
+    /// Checks that one index entry agrees with the log.
     fn entry(&self, key: &[u8], value: &[u8]) -> Result<(), ReadError> {
         let broken =
             || IndexError::Disagrees(format!("the entry {} cannot be read", key.escape_ascii()));
@@ -144,8 +144,8 @@ impl IndexCheck<'_> {
         }
     }
 
-    /// Whether the frame that an `i` entry names is there. A damaged one is the log's business, not
-    /// the index's.
+    /// Whether an `i` entry points to the right frame. A damaged frame passes, since it is not the
+    /// index's fault.
     fn id_entry_is_true(&self, id: &RecordId, entry: &IdEntry) -> Result<bool, ReadError> {
         if !entry.erased && entry.position < self.dropped(entry.home)?.out {
             return Ok(false);
@@ -166,8 +166,8 @@ impl IndexCheck<'_> {
         Ok(is_there || !self.log.vouches_for(entry.position)?)
     }
 
-    /// Whether the frame that an `h` entry names is there. A damaged one is the log's business, not
-    /// the index's.
+    /// Whether an `h` entry points to the right frame. A damaged frame passes, since it is not the
+    /// index's fault.
     fn hint_is_true(
         &self,
         home: Home,
@@ -184,7 +184,8 @@ impl IndexCheck<'_> {
         Ok(is_hint || !self.log.vouches_for(entry.position)?)
     }
 
-    /// Whether a posting is where the record it points to is filed, and the record counts.
+    /// Whether a posting's key matches the record that it points to, and that frame is the record's
+    /// current one.
     fn posting_is_true(&self, key: &[u8], posting: &Posting) -> Result<bool, ReadError> {
         let record = match read_posting(self.log, posting) {
             Err(ReadError::Log(log::FrameReadError::Damaged(_))) => return Ok(true),
@@ -203,7 +204,7 @@ impl IndexCheck<'_> {
         Ok((filed_here && is_named) || !self.log.vouches_for(posting.position)?)
     }
 
-    /// What the claim that a posting on `question` leads to is filed under; `None` if it is
+    /// The index keys of the claim that a posting on `question` points to; `None` if the claim is
     /// damaged.
     fn filing_of_claim(
         &self,
@@ -223,7 +224,7 @@ impl IndexCheck<'_> {
         }
     }
 
-    /// Whether a claim on `question` is as wanted. A damaged one might be.
+    /// Whether any claim on `question` matches `wanted`. A damaged claim counts as a match.
     fn any_claim(
         &self,
         question: &Question,

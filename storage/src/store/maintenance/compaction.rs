@@ -13,20 +13,21 @@ use std::collections::BTreeMap;
 use std::io;
 use std::ops::ControlFlow;
 
-/// How many entries are taken out in one batch.
+/// Number of obsolete index entries deleted per batch.
 const FORGOTTEN_AT_ONCE: usize = 64;
-/// How many frames of a segment are looked at between two rests: a millisecond or two.
+/// Number of frames that compaction examines between pauses: a millisecond or two of work.
 const FRAMES_A_REST: usize = 64;
 
-/// What the store tells the log about a segment that is compacted.
+/// Uses the index to tell compaction which frames of a segment to keep.
 pub(super) struct CompactionKnowledge<'s> {
     pub(super) shared: &'s SharedStore,
-    /// By home, before which position nothing is left of it; the index has it on disk.
+    /// For each dropped partition, the position before which its records are durably removed from
+    /// the index.
     pub(super) dropped: &'s BTreeMap<Home, LogPosition>,
     pub(super) erases: bool,
-    /// Of some frame it could not be told whether it is needed.
+    /// Whether a frame was kept only because its index lookup failed.
     pub(super) in_doubt: bool,
-    /// Frames since the last rest.
+    /// Number of frames examined since the last pause.
     pub(super) looked_at: usize,
     pub(crate) rest: &'s mut dyn FnMut(),
 }
@@ -46,7 +47,7 @@ impl FrameKnowledge for CompactionKnowledge<'_> {
             })
     }
 
-    /// Cost: a look at every `i` entry; only where something is damaged.
+    /// Scans all `i` entries. Called only if the segment is damaged.
     fn lost(&mut self, from: LogPosition, to: LogPosition) -> io::Result<Vec<LostRecord>> {
         let mut lost = Vec::new();
         let asked = self.shared.with_index(|index| {
@@ -85,13 +86,13 @@ impl FrameKnowledge for CompactionKnowledge<'_> {
 }
 
 impl SharedStore {
-    /// Whether something in a segment is not needed any more.
+    /// Whether a segment holds frames that are no longer needed.
     pub(crate) fn has_garbage(&self, segment: u32) -> Result<bool, ReadError> {
         self.with_index(|index| Ok(index.get(&SegmentGarbage::key(segment))?.is_some()))
     }
 
-    /// By home, the position before which nothing is left of it but what was erased; `None` while
-    /// one is being dropped.
+    /// For each dropped partition, the position before which only its erased ids remain. Returns
+    /// `None` while any drop is in progress.
     pub(super) fn dropped_for_good(&self) -> Option<BTreeMap<Home, LogPosition>> {
         let sums = self.sums();
         sums.going().is_none().then(|| {
@@ -101,7 +102,8 @@ impl SharedStore {
         })
     }
 
-    /// Whether the log still needs a frame; `dropped` says what went with its home.
+    /// Whether compaction must keep a frame. `dropped` gives the position before which each
+    /// partition was dropped.
     fn is_needed(
         &self,
         position: LogPosition,
@@ -119,10 +121,10 @@ impl SharedStore {
             Frame::Record(record) => unless(&record.home, &record.id, &|entry| {
                 entry.erased || entry.position > position
             }),
-            // Both copies of an erasure are.
+            // Keep both copies of an erasure.
             Frame::Erased { .. } => Ok(true),
-            // A `lost` frame that stands elsewhere than the frame it describes tells a rebuild of
-            // an erased body.
+            // A `lost` frame that describes another position tells a rebuild where an erased body
+            // is.
             Frame::Lost(lost) if lost.position != position => Ok(true),
             Frame::Lost(lost) => unless(&lost.home, &lost.id, &|entry| entry.position != position),
             #[cfg(feature = "planted")]
@@ -136,9 +138,9 @@ impl SharedStore {
                 let entry = self.hint_entry(record.home, &record.id)?;
                 Ok(entry.is_some_and(|entry| entry.position == position))
             }
-            // As long as the log holds a hint that it takes back.
+            // Keep `HintDone` while the log still holds the hint that it cancels.
             Frame::HintDone { id, .. } => self.has_superseded_before(position, id),
-            // The last of a home says all that the others said.
+            // A partition's last `HomeDropped` frame supersedes the earlier ones.
             Frame::HomeDropped { home, .. } => {
                 Ok(dropped.get(home).is_none_or(|before| position >= *before))
             }
@@ -170,8 +172,7 @@ impl SharedStore {
         })
     }
 
-    /// The keys of the `superseded` entries of frames in a segment. Cost: a look at all such
-    /// entries.
+    /// The keys of the `superseded` entries for a segment's frames. Scans all `superseded` entries.
     pub(super) fn superseded_in(&self, segment: u32) -> Result<Vec<Vec<u8>>, ReadError> {
         self.with_index(|index| {
             let mut keys = Vec::new();
@@ -185,9 +186,9 @@ impl SharedStore {
         })
     }
 
-    /// Takes out entries that no reader looks for any more, some at a time: readers and the writer
-    /// wait while a batch is applied. The writer's lock is not needed: no other thread changes or
-    /// reads entries of frames that are gone.
+    /// Deletes the index entries of compacted frames in small batches, because each batch blocks
+    /// readers and the writer. The writer lock is not needed, since no other thread uses these
+    /// entries.
     pub(crate) fn forget(
         &self,
         keys: Vec<Vec<u8>>,

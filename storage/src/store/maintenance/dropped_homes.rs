@@ -1,10 +1,10 @@
-//! Removes the records of homes that moved away from the index, a bounded step at a time.
+//! Removes the records of dropped partitions from the index, in bounded steps.
 //!
-//! Once the `home dropped` frame is written, the home's earlier records no longer belong to this
-//! store, even before a step removes them. Reads by id, sets and writes go by
-//! [`DroppedHome::before`]. A record that is appended later is new, has its own frame, and stays.
-//! Hints stay, since they must still be delivered. Erased ids are final and keep their `i` entry
-//! and their element, so that no sum changes when the home comes back.
+//! Once the `HomeDropped` frame is written, the partition's earlier records no longer belong to
+//! this store, even before a step removes them. Reads by id, sets and writes therefore check
+//! [`DroppedHome::before`]. A record appended later is new and stays. Hints stay, since they must
+//! still be delivered. Erased ids keep their `i` entry and their element, so that no sum changes if
+//! the partition returns.
 //!
 //! Only the index records the progress of the steps. A rebuild starts them again and ends with the
 //! same entries.
@@ -19,8 +19,8 @@ use crate::store::shared::state::{IndexWriter, SharedStore};
 use model::Stamp;
 
 impl SharedStore {
-    /// Takes one step of the drops that are under way. Returns how much it went over, 0 when none
-    /// is.
+    /// Runs one step of removing dropped partitions. Returns the step size, or 0 if no drop is in
+    /// progress.
     pub(super) fn drop_on(&self, writer: &mut IndexWriter) -> Result<u64, ReadError> {
         let Some((home, dropped)) = self.sums().going() else {
             return Ok(0);

@@ -1,4 +1,4 @@
-//! Loads what an index says of itself, and records how its folder is left for the next start.
+//! Loads the index's metadata, and records the state of its folder for the next start.
 
 use crate::disk::is_full;
 use crate::index::{Index, IndexEngine, IndexError, folder};
@@ -12,31 +12,32 @@ use crate::store::sums::hourly_sums::all_sums;
 use model::Stamp;
 use std::fmt;
 
-/// Why the index could not be used as it was.
+/// The reason why the index had to be rebuilt.
 #[derive(Debug)]
 pub enum RebuildReason {
-    /// There was none: the first start, a deleted folder, or an engine that keeps none.
+    /// No index exists: this is the first start, the folder was deleted, or the engine is in
+    /// memory.
     NoIndex,
-    /// Another engine wrote it.
+    /// A different engine wrote the index.
     OtherEngine {
-        /// Which.
+        /// The engine that wrote the index.
         was: IndexEngine,
     },
-    /// It is of another store.
+    /// The index belongs to another store.
     OtherStore,
-    /// Another release wrote it.
+    /// The index has the format of another release.
     OtherFormat,
-    /// Its sums were made under another key.
+    /// The index's sums were computed with a different set key.
     OtherSetKey,
-    /// Its files are not those of the last clean stop.
+    /// The index files have changed since the last clean stop.
     Changed,
-    /// It reflects more than the log holds.
+    /// The index covers frames that the log no longer holds.
     AheadOfLog,
-    /// It did not open, or failed while it was read.
+    /// Opening or reading the index failed.
     Failed(IndexError),
-    /// It does not say what the log says.
+    /// The index contradicts the log.
     Disagrees,
-    /// The process ended while an engine opened what a crash had left.
+    /// The process died the last time it tried to open the index after a crash.
     EndedTheProcess,
 }
 
@@ -58,7 +59,7 @@ impl fmt::Display for RebuildReason {
 }
 
 impl SharedStore {
-    /// What the index says of itself; or why it is not one for this store.
+    /// Reads the index's summary, or returns the reason why the index does not match this store.
     pub(crate) fn summary_of(
         &self,
         index: &dyn Index,
@@ -78,9 +79,8 @@ impl SharedStore {
         Ok(summary.ok_or(RebuildReason::OtherFormat))
     }
 
-    /// Reads the sums of the homes' sets, how many hints there are for each, and which homes were
-    /// dropped, from an index without a stamp after `newest` or after those that went through
-    /// memory.
+    /// Loads the partitions' set sums, hint counts and drop states into memory. No stamp in the
+    /// index may exceed both `newest` and the newest stamp already seen in memory.
     pub(crate) fn load_sums(&self, index: &dyn Index, newest: Stamp) -> Result<(), IndexError> {
         let sums = all_sums(index)?;
         let hints = hints_by_home(index)?;
@@ -114,9 +114,9 @@ impl SharedStore {
         self.mark(writer.number, IndexCondition::Clean(contents))
     }
 
-    /// Notes, durably, how the index folder with this number is left. On a full disk it stays as it
-    /// was noted before, and reads go on: an index that was closed in order has other contents by
-    /// the next start, and is made anew then.
+    /// Durably records the state of index folder `number`. A full disk is ignored, so that reads
+    /// continue. A stale `Clean` state is safe: the files will differ at the next start, which
+    /// causes a rebuild.
     pub(crate) fn mark(&self, number: u32, condition: IndexCondition) -> Result<(), StoreError> {
         let place = &self.place;
         match self

@@ -6,8 +6,8 @@ use crate::store::shared::state::{IndexWriter, SharedStore, StoreState};
 use model::Stamp;
 
 impl SharedStore {
-    /// One step of what is left to be done to the index, most urgent first; returns 0 when nothing
-    /// is.
+    /// Runs one step of the most urgent index work. Returns the amount of work done, or 0 if there
+    /// is none.
     pub(crate) fn step(&self, writer: &mut IndexWriter) -> Result<u64, StoreError> {
         if self.state() == StoreState::Closed {
             return Ok(0);
@@ -28,14 +28,14 @@ impl SharedStore {
         }
     }
 
-    /// After an engine found no room: goes on where it stopped if there is room now, or gives it up
-    /// if it does not take it. Returns `false` while there is none.
+    /// Recovers from a full index disk once space is free: resumes the index, or starts a rebuild
+    /// if the engine still refuses writes. Returns `false` while the disk is full.
     fn try_again(&self, writer: &mut IndexWriter) -> Result<bool, StoreError> {
         if self.place.engine.has_folder() && !folder::has_room(&self.place.db_dir) {
             return Ok(false);
         }
         self.room_found();
-        // Whether the batch that met the end of the disk was applied, only the index knows.
+        // Reload the summary, since only the index knows whether the failed batch was applied.
         let summary = self.with_index(|index| {
             index.flush()?;
             let lost = |reason| {

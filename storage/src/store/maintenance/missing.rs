@@ -1,4 +1,4 @@
-//! Handles the records of missing log segments: they leave the sets of their homes, but their ids
+//! Handles the records of missing log segments: they leave their partitions' sets, but their ids
 //! stay known.
 //!
 //! A set tells other nodes which records this store holds. If a lost record kept its element, no
@@ -14,22 +14,21 @@ use model::{RecordId, Stamp};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-/// How many elements are taken out in one batch.
+/// Number of set elements removed per batch.
 const TAKEN_AT_ONCE: usize = if cfg!(test) { 3 } else { 1_024 };
 
-/// What an index knows of the segments that are missing.
+/// A summary of the indexed records that were in missing segments.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct MissingSegments {
-    /// Records that were in them, and cannot be read.
+    /// Number of records lost with the segments.
     pub(crate) records: u64,
-    /// The greatest stamp of an erased id among what was in them: those stay in the sets.
+    /// The greatest stamp of an erased id in the missing segments. Erased ids stay in the sets.
     newest_erased: Stamp,
 }
 
 impl SharedStore {
-    /// Takes what was in the `missing` segments out of the sets; the writer is held, and the index
-    /// in use. `newest` is the greatest stamp that the log knows of. Cost: a look at every `i`
-    /// entry.
+    /// Removes the records of `missing` segments from the sets, by scanning all `i` entries.
+    /// Requires the writer lock and an open index. `newest` is the greatest stamp in the log.
     pub(crate) fn leave_out(
         &self,
         missing: &BTreeSet<u32>,
@@ -48,8 +47,8 @@ impl SharedStore {
                 index.apply(batch)?;
                 self.sums().publish(set);
                 if page.len() < TAKEN_AT_ONCE {
-                    // The sums of the last seconds were loaded as if nothing of this had been
-                    // there.
+                    // Reload the sums: the per-second sums were set up without the stamps of the
+                    // missing segments.
                     return Ok(self.load_sums(index, newest.max(known.newest_erased))?);
                 }
             }
@@ -58,7 +57,8 @@ impl SharedStore {
     }
 }
 
-/// The next records that were in missing segments, from the key `from` on, which moves behind them.
+/// Reads the next page of records that were in missing segments, and advances the key `from` past
+/// them.
 fn page(
     index: &dyn Index,
     missing: &BTreeSet<u32>,

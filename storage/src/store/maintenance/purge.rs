@@ -1,11 +1,11 @@
-//! Purging: what erasures leave outside the log goes from the disk.
+//! Purging removes the traces of erased records from files outside the log.
 //!
-//! An engine keeps removed keys in its files for as long as it likes, and keys hold subjects and
-//! predicates. So the index is [copied](crate::index::mirror) into a new folder while it is in use,
-//! and every other folder is removed. Copies of damaged bytes that name an erased record go, too.
+//! An engine may keep deleted keys in its files indefinitely, and keys contain subjects and
+//! predicates. So the live index is [copied](crate::index::mirror) into a new folder, and all other
+//! index folders are removed. Copies of damaged bytes that contain an erased id are removed too.
 //!
-//! The entry `m` `purged` has the number of erased ids when the last purge began, and is written
-//! last. So a purge is due again after a crash, a rebuild, or an erasure that came meanwhile.
+//! The `m` `purged` entry holds the number of erased ids at the start of the last purge, and is
+//! written last. So a purge is due again after an interruption, a rebuild or another erasure.
 
 use crate::index::entry::{IdEntry, IndexTable, entry_id};
 use crate::index::{Index, IndexBatch, folder};
@@ -21,11 +21,12 @@ use std::ops::ControlFlow;
 use std::sync::PoisonError;
 
 impl StoreReader {
-    /// Whether no file of the store holds anything of an erased record but its remains.
+    /// Whether all traces of erased records, except their tombstones, are gone from the store's
+    /// files.
     ///
     /// # Errors
     ///
-    /// [`ReadError`] if the index cannot tell now.
+    /// Returns a [`ReadError`] if the index is unavailable.
     pub fn is_purged(&self) -> Result<bool, ReadError> {
         Ok(!self.has_erased_bodies()? && self.shared.due_purge()?.is_none())
     }
@@ -34,7 +35,7 @@ impl StoreReader {
     ///
     /// # Errors
     ///
-    /// [`ReadError`] if the index cannot tell now.
+    /// Returns a [`ReadError`] if the index is unavailable.
     pub fn has_erased_bodies(&self) -> Result<bool, ReadError> {
         self.shared.index_with(IndexNeeds::Postings, |index, _| {
             let mut found = false;
@@ -51,12 +52,12 @@ impl StoreReader {
     }
 }
 
-/// A purge that is to be done.
+/// The state of the store when a purge begins.
 #[derive(Clone, Copy, Debug)]
 struct DuePurge {
     /// How many ids are erased.
     erased: u64,
-    /// Of the index that counted them.
+    /// The generation of the index in which `erased` was counted.
     generation: u64,
 }
 
@@ -88,7 +89,7 @@ impl SharedStore {
         })
     }
 
-    /// Runs `work` on the index, unless that was rebuilt since the purge began.
+    /// Runs `work` on the index, or fails if the index was rebuilt since the purge began.
     fn with_same_index<T>(
         &self,
         due: DuePurge,
@@ -102,7 +103,7 @@ impl SharedStore {
         })
     }
 
-    /// Puts a copy of the index in its place, and returns the number of its folder.
+    /// Replaces the index with a fresh copy, and returns the new folder's number.
     fn rewrite_index(&self, due: DuePurge, rest: &mut dyn FnMut()) -> Result<u32, StoreError> {
         let db_dir = &self.place.db_dir;
         let writer = self.writer(); // a rebuild takes its number with it
@@ -121,7 +122,8 @@ impl SharedStore {
         rewritten.map(|()| number)
     }
 
-    /// A copy that filled the disk would stop all writes.
+    /// Fails unless twice the index's size is free, since a copy that filled the disk would stop
+    /// all writes.
     fn must_have_room(&self, current: u32) -> Result<(), StoreError> {
         let disk = &self.place.disk;
         let path = folder::folder(&self.place.db_dir, current);
@@ -153,7 +155,8 @@ impl SharedStore {
         }
         let mut writer = self.writer();
         self.with_same_index(due, |_| Ok(()))?;
-        // Compaction has dropped frames that an index from before the last flush would miss.
+        // Flush the copy first: after a crash, a stale index would point to frames that compaction
+        // dropped.
         self.mirror.flush();
         let original = self.exchange(|| {
             let copy = self.mirror.end().map_err(unusable)?;
@@ -169,8 +172,9 @@ impl SharedStore {
         Ok(())
     }
 
-    /// Compaction removes the copies from the segment of an erased body. This finds those of a
-    /// write that was cut off, and came again in another segment.
+    /// Deletes the files in `damaged/` that contain an erased id. Compaction only deletes copies
+    /// from the erased body's own segment, which misses a torn write that was repeated in another
+    /// segment.
     fn remove_damaged_copies(&self) -> Result<(), StoreError> {
         let unreadable = failed("read the copies of damaged bytes");
         let copies = self.compactor.all_copies().map_err(unreadable)?;

@@ -1,5 +1,5 @@
-//! Reading the index ahead after a start, so that writes and questions do not wait for its pages
-//! one by one.
+//! Warms the index cache after a start, so that writes and queries do not load its pages one by
+//! one.
 //!
 //! Opening does not wait for it, so a restarted node is back half a second sooner. The reading
 //! hardly slows other work.
@@ -8,23 +8,23 @@ use crate::store::error::ReadError;
 use crate::store::shared::state::{SharedStore, StoreState};
 use std::ops::ControlFlow;
 
-/// How many entries are read in one step: half a millisecond, since a thread that wakes up
-/// meanwhile may wait for it.
+/// Number of entries read per step. A step takes only half a millisecond, since another thread may
+/// have to wait for it.
 pub(crate) const STEP: usize = if cfg!(test) { 8 } else { 512 };
-/// How many entries are read ahead at most: half a second of work. Of a larger index the first are
-/// none better than any others.
+/// Maximum number of entries to read ahead: half a second of work. In a larger index, the first
+/// entries are no more useful than the rest.
 const ENTRIES_MAX: usize = 1 << 19;
 
-/// How far an index was read ahead.
+/// The progress of warming the index cache.
 #[derive(Debug, Default)]
 pub(crate) struct IndexReadAhead {
-    /// The key to go on from.
+    /// The key at which to resume.
     next: Vec<u8>,
     pub(crate) entries: usize,
 }
 
 impl SharedStore {
-    /// Reads on. Returns how far that is; `None` once there is no more to be read ahead.
+    /// Runs one step of warming the index cache. Returns the new progress, or `None` when done.
     pub(crate) fn read_ahead(
         &self,
         ahead: IndexReadAhead,

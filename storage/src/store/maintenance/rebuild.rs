@@ -1,8 +1,8 @@
-//! Bringing the index up to the end of the log: after a crash, and from nothing.
+//! Brings the index up to the end of the log, after a crash or from scratch.
 //!
-//! In steps, so that a rebuild may run while reads by id go on. It never writes to the log. A long
-//! rebuild reads the log twice: first every id gets its entry, and from then on reads by id are
-//! exact; then the rest is filed.
+//! The work is done in steps, so that reads by id can continue, and never writes to the log. A long
+//! rebuild reads the log twice. The first pass indexes every id, which enables reads by id; the
+//! second adds all other entries.
 
 use crate::index::{Index, folder};
 use crate::log::{Frame, LogPosition, ScanItem};
@@ -16,7 +16,8 @@ use std::ops::ControlFlow;
 
 /// How many frames one step reads: some 20 ms of work.
 pub(crate) const STEP_FRAMES: u64 = 512;
-/// Up to this many bytes of log are read once instead of twice: ids would not be known much sooner.
+/// A log of up to this many bytes is indexed in one pass, since two would barely speed up reads by
+/// id.
 const ONE_PASS_BYTES_MAX: u64 = if cfg!(test) { 4 << 10 } else { 8 << 20 };
 
 /// Which entries a pass over the log writes.
@@ -24,13 +25,13 @@ const ONE_PASS_BYTES_MAX: u64 = if cfg!(test) { 4 << 10 } else { 8 << 20 };
 enum RebuildPass {
     /// Only the `i` entries.
     Ids,
-    /// All others.
+    /// All entries except the `i` entries.
     Postings,
-    /// All.
+    /// All entries in one pass.
     All,
 }
 
-/// What one step did.
+/// The result of one rebuild step.
 struct RebuildStep {
     frames: u64,
     summary: IndexSummary,
@@ -75,7 +76,8 @@ impl SharedStore {
         Ok(())
     }
 
-    /// Takes one step towards the end of the log; returns how many frames it read, 0 at the end.
+    /// Indexes the next frames of the log. Returns how many it read, or 0 if the index is up to
+    /// date.
     pub(super) fn catch_up(&self, writer: &mut IndexWriter) -> Result<u64, StoreError> {
         let end = self.log.end();
         if writer.summary.postings >= end {
@@ -100,8 +102,8 @@ impl SharedStore {
         Ok(ran.frames)
     }
 
-    /// [`SharedStore::catch_up`] for the last frames before a stop; `false` when there is nothing
-    /// more to do.
+    /// Runs one step of [`SharedStore::catch_up`] before shutdown. Returns `false` if the index is
+    /// up to date or unavailable.
     pub(crate) fn step_to_the_end(&self) -> Result<bool, StoreError> {
         match self.catch_up(&mut self.writer()) {
             Ok(frames) => Ok(frames > 0),
@@ -112,8 +114,8 @@ impl SharedStore {
         }
     }
 
-    /// Takes up what an append left in the log although it failed. If that fails too, it is for
-    /// maintenance.
+    /// Indexes the frames that a failed append left in the log. If that fails too, maintenance
+    /// retries.
     pub(crate) fn catch_up_behind(&self, writer: &mut IndexWriter) {
         loop {
             match self.catch_up(writer) {
@@ -141,7 +143,7 @@ impl SharedStore {
         }
     }
 
-    /// Reads up to [`STEP_FRAMES`] frames and applies what they change, with how far it came, in
+    /// Reads up to [`STEP_FRAMES`] frames, and applies their changes and the new log position in
     /// one batch.
     fn run(
         &self,

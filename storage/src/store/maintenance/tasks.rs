@@ -20,26 +20,26 @@ use model::{Home, RecordId};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-/// Maintains a store. More than one does no harm.
+/// The handle for a store's background work. Several may be used at once.
 #[derive(Debug)]
 pub struct StoreMaintenance {
     shared: Arc<SharedStore>,
     scrubber: LogScrubber,
-    /// How far the index was read ahead; `None` once that is done.
+    /// The progress of warming the index cache; `None` once it is done.
     ahead: Option<IndexReadAhead>,
 }
 
-/// What a stretch of scrubbing found.
+/// The findings of one scrubbing step.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ScrubResult {
     /// Bytes that were read.
     pub bytes: u64,
-    /// Stretches of the log that are not what was written.
+    /// The damaged ranges found in the log.
     pub damages: Vec<LogDamage>,
-    /// Records whose frame is sound and whose content does not hash to their id. They are never
+    /// Records whose frame is intact but whose content does not hash to their id. They are never
     /// served.
     pub misnamed: Vec<(LogPosition, Home, RecordId)>,
-    /// Whether this stretch ended at the end of the log; the next one begins at its start.
+    /// Whether this step reached the end of the log. The next step then starts a new pass.
     pub finished: bool,
 }
 
@@ -53,15 +53,16 @@ impl StoreMaintenance {
         }
     }
 
-    /// Takes one step of what is due to the index: rebuilding it, making the sketches of the homes'
-    /// sets after a start, reading it ahead, comparing it with the log, or taking out what moved
-    /// away. Returns whether there is more to do. Some 20 ms of a rebuild and a few of the rest,
-    /// during which no record is appended unless it is read ahead.
+    /// Runs one step of pending index work: rebuilding, building sketches after a start, warming
+    /// the cache, checking against the log, or removing dropped partitions. Returns whether work
+    /// remains.
+    ///
+    /// A rebuild step takes about 20 ms, and the others a few. All but cache warming block appends.
     ///
     /// # Errors
     ///
-    /// [`StoreError`] if there is a reason that a rebuild does not remove, a full disk for one. Try
-    /// again later.
+    /// Returns a [`StoreError`] for a problem that a rebuild cannot fix, such as a full disk. Retry
+    /// later.
     pub fn step(&mut self) -> Result<bool, StoreError> {
         if let Some(ahead) = self.ahead.take_if(|_| self.shared.may_read_ahead()) {
             // The next step handles any error that this one met.
@@ -80,8 +81,8 @@ impl StoreMaintenance {
         }
     }
 
-    /// Has the index, the trees and the sums compared with the log again by the next steps, unless
-    /// they are being compared. Any mismatch causes a rebuild of the index.
+    /// Schedules a check of the index, trees and sums against the log, unless one is running. Any
+    /// mismatch causes a rebuild of the index.
     pub fn check_again(&mut self) {
         let mut writer = self.shared.writer();
         if writer.check.is_none() && self.shared.state() == StoreState::Ready {
@@ -89,12 +90,12 @@ impl StoreMaintenance {
         }
     }
 
-    /// How often the index was compared with the whole log since the start, and was right.
+    /// Number of complete index checks that have passed since the store was opened.
     pub fn checks(&self) -> u64 {
         self.shared.writer().checks
     }
 
-    /// How far the index reflects the log.
+    /// The progress of indexing the log.
     pub fn progress(&self) -> RebuildProgress {
         self.shared.progress()
     }
@@ -104,26 +105,29 @@ impl StoreMaintenance {
         self.shared.expect_rebuilt_in(seconds);
     }
 
-    /// Whether queries and appends wait for the steps that are left.
+    /// Whether the index is being rebuilt, so that queries and appends depend on the remaining
+    /// steps.
     pub fn is_urgent(&self) -> bool {
         matches!(self.shared.state(), StoreState::Rebuilding { .. })
     }
 
-    /// Has the segment of a damage rewritten by [`StoreMaintenance::compact`] in which no record
-    /// cannot be read any more, once it is sealed: until then exports and scans tell of the damage.
+    /// Schedules a damaged segment for [`StoreMaintenance::compact`] once it is sealed. Call this
+    /// after all its unreadable records are restored. Until the compaction, exports and scans still
+    /// report the damage.
     pub fn mend(&self, damage: &LogDamage) {
         if damage.kind != DamageKind::SegmentMissing {
             self.shared.mended().insert(damage.segment);
         }
     }
 
-    /// Has later starts know of missing segments no more, where no record that this store should
-    /// have was last in one: to be called once other nodes have brought all that they had. Returns
-    /// whether none is missing now.
+    /// Replaces each missing segment whose records are all restored with an empty one, so that
+    /// later starts stop reporting it. Call this once other nodes have sent everything they have.
+    /// Returns whether no segment is missing any more.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]; those that are left are missing as before.
+    /// Returns a [`StoreError`] if the index or the disk fails. The remaining segments stay
+    /// missing.
     pub fn close_gaps(&mut self) -> Result<bool, StoreError> {
         let mut all = true;
         for segment in self.shared.compactor.missing() {
@@ -139,23 +143,24 @@ impl StoreMaintenance {
         Ok(all)
     }
 
-    /// As [`StoreMaintenance::compact_gently`], without a rest.
+    /// Like [`StoreMaintenance::compact_gently`], but without pauses.
     ///
     /// # Errors
     ///
-    /// As there.
+    /// Fails in the same cases as `compact_gently`.
     pub fn compact(&mut self) -> Result<Option<SegmentCompaction>, StoreError> {
         self.compact_gently(&mut || {})
     }
 
-    /// Rewrites the sealed segment that gains most from it, if one holds an erased body or more
-    /// garbage than the setting allows, or was named to [`StoreMaintenance::mend`]. Reads and
-    /// appends go on; `rest` is called every few milliseconds, so that they get at processors and
-    /// disks. Returns what came of it; `None` if no segment is due.
+    /// Compacts the sealed segment that needs it most. Returns `None` if no segment is due.
+    ///
+    /// A segment is due if it holds an erased body, exceeds the garbage limit, or was passed to
+    /// [`StoreMaintenance::mend`]. Reads and appends continue; `rest` is called every few
+    /// milliseconds to yield CPU and disk time to them.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]; the segment is as it was.
+    /// Returns a [`StoreError`] if the index or the disk fails. The segment stays readable.
     pub fn compact_gently(
         &mut self,
         rest: &mut dyn FnMut(),
@@ -163,13 +168,13 @@ impl StoreMaintenance {
         let shared = &self.shared;
         shared.must_have_postings()?;
         let due = self.due()?;
-        // While a home is being dropped, the frames counted as its garbage may not go yet.
+        // While a partition is being dropped, its garbage frames cannot be removed yet.
         let Some(dropped) = shared.dropped_for_good() else {
             return Ok(None);
         };
         for (segment, before) in due {
-            // The frames that compaction drops must not be missed by an index that a crash takes
-            // back in time.
+            // Flush first: after a crash, a stale index would point to frames that compaction
+            // drops.
             shared.with_index(|index| Ok(index.flush()?))?;
             let superseded = shared.superseded_in(segment)?;
             let mut known = CompactionKnowledge {
@@ -190,7 +195,7 @@ impl StoreMaintenance {
                 };
             shared.mended().remove(&segment);
             let is_clean = !known.in_doubt && compacted.damages.is_empty();
-            // Damaged bytes that were copied aside may be of any frame.
+            // Damaged bytes that were copied aside may belong to any frame.
             let is_gone = is_clean && shared.compactor.has_copies(segment).is_ok_and(|has| !has);
             if is_gone {
                 shared.forget(superseded, rest)?;
@@ -218,25 +223,26 @@ impl StoreMaintenance {
         Ok(None)
     }
 
-    /// Removes what erasures have left outside the log, if anything: subjects and predicates in the
-    /// files of the index, and copies of damaged bytes. Reads and appends go on; `rest` is called
-    /// every few milliseconds. Returns whether there was something to do. Cost: a copy of the whole
-    /// index, for all erasures so far together.
+    /// Removes the traces of erased records outside the log: subjects and predicates in the index
+    /// files, and copies of damaged bytes. Returns whether a purge was due.
+    ///
+    /// One purge copies the whole index and covers all erasures so far. Reads and appends continue;
+    /// `rest` is called every few milliseconds.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]; the store works as before, and the purge is still due.
+    /// Returns a [`StoreError`] if the index or the disk fails. The purge then remains due.
     pub fn purge(&mut self, rest: &mut dyn FnMut()) -> Result<bool, StoreError> {
         self.shared.purge(rest)
     }
 
-    /// Reads on in the log for about `bytes_max` bytes, checking every checksum, and every id once
-    /// in the life of the store: a record with an unchanged checksum has the content that was
-    /// hashed then.
+    /// Scrubs about the next `bytes_max` bytes of the log, verifying every checksum. Each record's
+    /// id is verified only once while the store is open, since an unchanged checksum implies
+    /// unchanged content.
     ///
     /// # Errors
     ///
-    /// [`ReadError::Log`] if the disk refuses; damage is no error, it is reported.
+    /// Returns [`ReadError::Log`] if a read fails. Damage is reported in the result instead.
     pub fn scrub(&mut self, bytes_max: u64) -> Result<ScrubResult, ReadError> {
         let mut found = ScrubResult::default();
         let progress = self.scrubber.step(bytes_max, &mut |item| match item {
@@ -254,13 +260,14 @@ impl StoreMaintenance {
         Ok(found)
     }
 
-    /// The records that lie where there is damage and cannot be read; erased ones are none. Cost: a
-    /// look at every `i` entry, and the records there are read: of a compacted segment all, for its
-    /// positions are no offsets. Memory: 48 bytes for each of them.
+    /// Lists the unreadable records in a damaged range, excluding erased ones.
+    ///
+    /// Scans all `i` entries and reads the records in the range, using 48 bytes of memory for each.
+    /// In a compacted segment it reads all records, because positions there are not file offsets.
     ///
     /// # Errors
     ///
-    /// [`ReadError`] if the index or the disk refuses; damage is no error.
+    /// Returns a [`ReadError`] if the index or the disk fails. Damage is not an error.
     pub fn unreadable_in(&self, damage: &LogDamage) -> Result<Vec<(Home, RecordId)>, ReadError> {
         let mut places = Vec::new();
         let is_there = |entry: &IdEntry| {
@@ -297,7 +304,7 @@ impl StoreMaintenance {
         Ok(unreadable)
     }
 
-    /// The segments that are due, those with erased bodies first, then by garbage.
+    /// The segments due for compaction: those with erased bodies first, then by most garbage.
     fn due(&self) -> Result<Vec<(u32, SegmentGarbage)>, ReadError> {
         let mut due = Vec::new();
         self.shared.with_index(|index| {

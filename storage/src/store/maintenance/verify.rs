@@ -12,34 +12,34 @@ use model::{Envelope, RecordId, acceptance};
 /// How many envelopes are verified together.
 const BATCH: usize = 512;
 
-/// What [`StoreReader::verify`] found.
+/// The findings of [`StoreReader::verify`].
 #[derive(Debug, Default)]
 pub struct StoreVerification {
-    /// Records read; erased and superseded ones that are still in the log, and hints, included.
+    /// Number of records read, including hints, and erased or superseded bodies still in the log.
     pub records: u64,
-    /// What of the log is not what was written.
+    /// The damaged ranges found in the log.
     pub damages: Vec<LogDamage>,
-    /// Records with a sound checksum that are wrong all the same.
+    /// Records that have a valid checksum but fail verification.
     pub wrong: Vec<(LogPosition, RecordId, RecordFault)>,
-    /// Where the index does not say what the log says, if somewhere; it is being rebuilt then.
+    /// The first disagreement between the index and the log, if any. It triggers a rebuild.
     pub index: Option<IndexError>,
 }
 
-/// What is wrong with a record.
+/// The reason why a stored record fails verification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecordFault {
-    /// Its archive is not well-formed.
+    /// The record's archive is malformed.
     Archive,
-    /// Its content does not hash to its id.
+    /// The record's content does not hash to its id.
     Id,
-    /// The acceptance rule refuses it.
+    /// The record's signatures fail the acceptance rule.
     Signature,
-    /// It is in another home than its subject's.
+    /// The record is stored under the wrong partition.
     Home,
 }
 
 impl StoreVerification {
-    /// Whether everything is as it was written.
+    /// Whether verification found no problems.
     pub fn is_sound(&self) -> bool {
         self.damages.is_empty() && self.wrong.is_empty() && self.index.is_none()
     }
@@ -51,7 +51,8 @@ impl StoreReader {
     ///
     /// # Errors
     ///
-    /// [`ReadError`] if it could not go on; a finding is no error, it is reported.
+    /// Returns a [`ReadError`] if the log or the index cannot be read. Findings are reported in the
+    /// result instead.
     pub fn verify(&self, progress: &mut dyn FnMut(u64)) -> Result<StoreVerification, ReadError> {
         let mut verified = StoreVerification::default();
         let mut batch = Vec::with_capacity(BATCH);
@@ -103,7 +104,7 @@ impl StoreReader {
     }
 }
 
-/// Those of a batch that the acceptance rule refuses.
+/// Returns the records in `batch` whose signatures fail the acceptance rule.
 fn forged(
     batch: Vec<(LogPosition, RecordId, Envelope)>,
 ) -> Vec<(LogPosition, RecordId, RecordFault)> {

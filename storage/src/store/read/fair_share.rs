@@ -1,8 +1,8 @@
 //! Chooses the claims that count when a question has more than an answer can take: max-min fairness
 //! by author.
 //!
-//! The authors with the most bytes lose their oldest claims first. So no author pushes out one who
-//! says less. The choice never depends on positions in the log, so every owner makes the same.
+//! The authors with the most bytes lose their oldest claims first, so no author can crowd out one
+//! with less data. The choice never depends on log positions, so every owner makes the same choice.
 
 use crate::index::entry::{Posting, StatementKey};
 use model::Stamp;
@@ -12,18 +12,19 @@ use std::collections::BTreeMap;
 /// A posting with its key.
 pub(super) type KeyedPosting = (Vec<u8>, Posting);
 
-/// Chooses among postings that come author by author, as the index has them.
+/// Selects a fair share of each author's postings. They must be offered grouped by author, as in
+/// the index.
 pub(super) struct FairShare {
-    /// Those of the current author, the newest statement first.
+    /// The current author's postings, newest statement first.
     author: FirstPostings<(StatementKey, Reverse<Stamp>)>,
     current: Option<[u8; 8]>,
-    /// Those of the authors before, by the bytes that an author has used with each.
+    /// The postings selected from earlier authors, ranked by their author's cumulative bytes.
     chosen: FirstPostings<(u64, Reverse<Stamp>)>,
     offered: u64,
 }
 
 impl FairShare {
-    /// For at most so many claims, and so many bytes.
+    /// Creates a selector. `limits` holds the maximum number of claims and of bytes.
     pub(super) fn within(limits: (usize, u64)) -> Self {
         Self {
             author: FirstPostings::within(limits),
@@ -43,7 +44,7 @@ impl FairShare {
             .offer((statement, Reverse(keyed.1.stamp)), keyed);
     }
 
-    /// The chosen postings, and the number of the others.
+    /// Returns the selected postings, and the number left out.
     pub(super) fn finish(mut self) -> (Vec<KeyedPosting>, u64) {
         self.end_author();
         let left_out = self.offered - self.chosen.len as u64;
@@ -65,13 +66,14 @@ impl FairShare {
     }
 }
 
-/// The postings of the lowest ranks that keep within limits: those of one rank all, or none.
+/// Keeps the lowest-ranked postings that fit the limits. Postings of equal rank are kept or dropped
+/// together.
 struct FirstPostings<Rank> {
     limits: (usize, u64),
     by_rank: BTreeMap<Rank, Vec<KeyedPosting>>,
     len: usize,
     bytes: u64,
-    /// The lowest rank that has no room.
+    /// The lowest rank that did not fit.
     cut: Option<Rank>,
 }
 

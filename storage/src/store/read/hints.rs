@@ -1,6 +1,6 @@
-//! Reading hints: records kept for owners of their home, until each has confirmed them.
+//! Reads hints: records kept for their partition's owners until all of them confirm receipt.
 //!
-//! A hint is found here and nowhere else: no query, no read by id and no set knows it.
+//! Hints are visible only here, not to queries, reads by id or sets.
 
 use super::reader::StoreReader;
 use crate::index::entry::IndexTable;
@@ -14,39 +14,41 @@ use model::{Home, RecordId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-/// The most bytes of frames that one page of hints holds, unless its first is longer.
+/// Maximum bytes of frames in one page of hints. A single larger hint is still returned.
 pub const HINT_PAGE_BYTES_MAX: u64 = 4 << 20;
 
-/// A record that is kept for others.
+/// A record kept for delivery to the owners of its partition.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Hint {
-    /// For whose owners.
+    /// The partition whose owners should receive the record.
     pub home: Home,
     /// The record.
     pub record: StoredRecord,
 }
 
-/// A page of hints, in the order of home and id.
+/// A page of hints, ordered by partition and id.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HintPage {
-    /// Those that can be read.
+    /// The readable hints.
     pub hints: Vec<Hint>,
-    /// Those whose frames are damaged: once every owner has the id, they can be discharged like any
-    /// other.
+    /// The hints whose frames are damaged. They can be discharged as usual once every owner has the
+    /// id.
     pub damaged: Vec<(Home, RecordId)>,
-    /// Where the next page goes on; `None` if this is the last.
+    /// The cursor for the next page; `None` on the last page.
     pub next: Option<(Home, RecordId)>,
 }
 
 impl StoreReader {
-    /// The hints behind `after`, of all homes: at most `limit`, of at most [`HINT_PAGE_BYTES_MAX`]
-    /// bytes unless the first is longer. Hints discharged meanwhile may or may not be among them.
-    /// Goes on during most of a rebuild. Cost: a read of the log each.
+    /// Returns the page of hints that follows `after`, across all partitions. It has at most
+    /// `limit` hints and [`HINT_PAGE_BYTES_MAX`] bytes, unless the first hint is larger.
+    ///
+    /// Hints discharged concurrently may be included. Works during most of a rebuild. Costs one log
+    /// read per hint.
     ///
     /// # Errors
     ///
-    /// [`ReadError::Rebuilding`] and the others but [`ReadError::TooMany`] and
-    /// [`ReadError::TooLarge`].
+    /// Returns [`ReadError::Rebuilding`] early in a rebuild, or another error if the index or the
+    /// log is unavailable. Never returns [`ReadError::TooMany`] or [`ReadError::TooLarge`].
     pub fn hints(
         &self,
         after: Option<(Home, RecordId)>,
@@ -55,11 +57,11 @@ impl StoreReader {
         self.hints_under(&IndexTable::Hint.prefix(), after, limit)
     }
 
-    /// [`StoreReader::hints`] for the owners of one home.
+    /// Like [`StoreReader::hints`], but for one partition.
     ///
     /// # Errors
     ///
-    /// As there.
+    /// Fails in the same cases as `hints`.
     pub fn hinted(
         &self,
         home: Home,
@@ -69,13 +71,13 @@ impl StoreReader {
         self.hints_under(&hints_for(home), after.map(|id| (home, id)), limit)
     }
 
-    /// The homes and ids of the hints behind `after`, of all homes but some: at most `limit`, and
-    /// whether there are more. As [`StoreReader::hints`], but damaged hints are among them. Cost:
-    /// no read of the log, and none for the homes left out.
+    /// Returns the partitions and ids of up to `limit` hints after `after`, and whether more
+    /// follow. Skips the partitions in `but` at no cost. Unlike [`StoreReader::hints`], it does not
+    /// read the log, so damaged hints are listed with the others.
     ///
     /// # Errors
     ///
-    /// As there.
+    /// Fails if the index is unavailable.
     pub fn hint_places(
         &self,
         after: Option<(Home, RecordId)>,
@@ -107,16 +109,16 @@ impl StoreReader {
         Ok((places, more))
     }
 
-    /// How many hints there are for the owners of each home that has any. Cost: none to speak of.
+    /// The number of hints in each partition that has any. Served from memory.
     pub fn hints_by_home(&self) -> BTreeMap<Home, u64> {
         self.shared.sums().hints().clone()
     }
 
-    /// The record with this id that is kept for others, if there is one that can be read.
+    /// Reads the hinted record with this id; `None` if there is no such hint or it is damaged.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::hints`].
+    /// Fails in the same cases as [`StoreReader::hints`].
     pub fn hint(&self, id: &RecordId) -> Result<Option<StoredRecord>, ReadError> {
         match self.shared.hint_of(id)? {
             Some((_, entry)) => self.shared.read_hint(id, &entry),
@@ -152,7 +154,7 @@ impl StoreReader {
         for ((home, id), entry) in entries {
             match self.shared.read_hint(&id, &entry)? {
                 Some(record) => page.hints.push(Hint { home, record }),
-                // Delivered meanwhile, and compacted away.
+                // The hint was delivered and compacted away since the scan.
                 None if self.shared.hint_entry(home, &id)? != Some(entry) => {}
                 None => page.damaged.push((home, id)),
             }
@@ -171,7 +173,7 @@ impl SharedStore {
         self.index_with(IndexNeeds::Ids, |index, _| hint_in(index, home, id))
     }
 
-    /// The hint of `id`, whatever its home.
+    /// Looks up the hint for `id` in any partition.
     pub(crate) fn hint_of(&self, id: &RecordId) -> Result<Option<(Home, HintEntry)>, ReadError> {
         let home = self.index_with(IndexNeeds::Ids, |index, _| {
             let key = hint_home_key(id);
@@ -192,7 +194,7 @@ impl SharedStore {
     ///
     /// # Errors
     ///
-    /// [`ReadError::Log`] if the disk refuses.
+    /// Returns [`ReadError::Log`] if the read fails.
     pub(crate) fn read_hint(
         &self,
         id: &RecordId,
@@ -211,7 +213,7 @@ impl SharedStore {
         Ok(StoredRecord::new(&record, entry.stamp).filter(is_right))
     }
 
-    /// Visits hints in the order of home and id. `visit` must not come back here.
+    /// Visits hints ordered by partition and id. `visit` must not call the store.
     fn scan_hints(
         &self,
         prefix: &[u8],
@@ -234,7 +236,7 @@ impl SharedStore {
     }
 }
 
-/// The key to go on from behind a place; from the beginning if there is none.
+/// The start key for scanning hints after `after`, or from the beginning for `None`.
 fn behind(after: Option<(Home, RecordId)>) -> Vec<u8> {
     let Some((home, id)) = after else {
         return Vec::new();

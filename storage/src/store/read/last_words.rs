@@ -1,7 +1,7 @@
 //! Reads each author's latest statement on a question, and skips its earlier ones. So the cost of
 //! an answer grows with the number of authors, not of claims.
 //!
-//! The caller decides whether a statement stands; this module does not weigh claims.
+//! The caller decides whether a statement is in force; this module does not weigh claims.
 
 use super::lookup::ATTEMPTS;
 use super::postings::{FiledPosting, PostedRecords, answers};
@@ -14,22 +14,23 @@ use model::{AgentId, Question, RecordId, Stamp};
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-/// After so many claims of an author it is quicker to look for the next author than to pass them.
+/// After skipping this many claims of one author, seeking to the next author is faster than
+/// scanning on.
 const CLAIMS_PASSED_MAX: usize = 16;
 /// How many statements are looked up at a time.
 const STATEMENTS_AT_ONCE: usize = 4_096;
 
-/// The claims of one statement, where they are.
+/// The postings of one statement's claims.
 #[derive(Debug)]
 struct FiledStatement {
     key: StatementKey,
     postings: Vec<(Vec<u8>, Posting)>,
-    /// Whether its author may have said something before.
+    /// Whether the author may have older statements.
     has_older: bool,
 }
 
 impl FiledStatement {
-    /// The bytes of its claims with a stamp at or before `as_of`.
+    /// Total frame bytes of the statement's claims stamped at or before `as_of`.
     fn bytes(&self, as_of: Stamp) -> u64 {
         let postings = self.postings.iter().map(|(_, posting)| posting);
         let seen = postings.filter(|posting| posting.stamp <= as_of);
@@ -37,7 +38,7 @@ impl FiledStatement {
     }
 }
 
-/// At which of two moments something holds that is asked about a time between them.
+/// Says whether a statement is in force at the start and at the end of a queried time range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Coverage {
     first: bool,
@@ -45,57 +46,59 @@ pub struct Coverage {
 }
 
 impl Coverage {
-    /// At neither.
+    /// Covers neither end of the range.
     pub const NONE: Self = Self::of(false, false);
-    /// At both, so all the time.
+    /// Covers both ends, and therefore the whole range.
     pub const ALL: Self = Self::of(true, true);
 
-    /// At these.
+    /// Creates a coverage from whether the first and the last moment are covered.
     pub const fn of(first: bool, last: bool) -> Self {
         Self { first, last }
     }
 
-    /// At those of either.
+    /// Returns the union of two coverages.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         Self::of(self.first || other.first, self.last || other.last)
     }
 
-    /// Whether something holds at a moment at which `covered` does not.
+    /// Whether this covers an end of the range that `covered` does not.
     pub fn adds_to(self, covered: Self) -> bool {
         covered.and(self) != covered
     }
 }
 
-/// The last words on a question.
+/// Each author's latest statements on a question.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LastWords {
-    /// The claims, each once.
+    /// The claims of these statements, without duplicates.
     pub claims: PostedRecords,
-    /// Whether there is more than the limits allow: some authors are not heard then.
+    /// Whether the limits were reached, so that some authors may be missing.
     pub is_cut: bool,
-    /// The authors of whom older claims were left out, as the index tells them apart.
+    /// The 8-byte key prefixes of the authors whose older claims were skipped.
     abridged: BTreeSet<[u8; 8]>,
 }
 
 impl LastWords {
-    /// Whether an agent may have said something that is not among the claims.
+    /// Whether older claims by `agent` may have been skipped.
     pub fn leaves_out(&self, agent: &AgentId) -> bool {
         self.abridged.contains(&StatementKey::author(agent))
     }
 }
 
 impl StoreReader {
-    /// Of each author of claims on `question` with a stamp at or before `as_of`, the newest
-    /// statements: one after the other, until `cover` says that they count at all moments asked
-    /// about, whatever else is known. At most `max` claims of `bytes_max` bytes.
+    /// Reads each author's latest statements on `question`, among the claims stamped at or before
+    /// `as_of`. For each author it goes from newest to oldest, until `cover` reports that the
+    /// statements certainly cover the whole queried time. Stops at `max` claims or `bytes_max`
+    /// bytes.
     ///
-    /// Cost: a look into the index and a read of the log for each statement; an author's earlier
-    /// statements cost nothing.
+    /// Costs an index lookup and a log read per statement returned. Skipped older statements cost
+    /// nothing.
     ///
     /// # Errors
     ///
-    /// Those of [`StoreReader::claims`], but no number is too large; and those of `cover`.
+    /// Fails if `cover` fails, or like [`StoreReader::claims`], except that reaching a limit is not
+    /// an error.
     pub fn last_words<E: From<ReadError>>(
         &self,
         question: &Question,
@@ -127,13 +130,13 @@ impl StoreReader {
 }
 
 impl StoreReader {
-    /// What `agent` claims on `question` with a stamp at or before `as_of`, the newest statement
-    /// first: at most `max` claims, whose frames have at most `bytes_max` bytes. Other authors'
-    /// claims there cost nothing.
+    /// Reads the claims by `agent` on `question` stamped at or before `as_of`, newest statement
+    /// first. The limits are `max` claims and `bytes_max` bytes of frames. Other authors' claims
+    /// are not scanned.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::claims`].
+    /// Fails in the same cases as [`StoreReader::claims`].
     pub fn claims_by(
         &self,
         question: &Question,
@@ -174,13 +177,13 @@ impl StoreReader {
     }
 }
 
-/// Going over the authors on a question.
+/// The state of a search for each author's latest statements on a question.
 struct WordSearch<'r> {
     reader: &'r StoreReader,
     question: &'r Question,
     as_of: Stamp,
     prefix: Vec<u8>,
-    /// The claims so far: one of several authors is filed under each.
+    /// The ids collected so far. A claim with several authors is indexed under each of them.
     seen: BTreeSet<RecordId>,
     bytes: u64,
     /// Whether a claim was moved, restamped or erased meanwhile.
@@ -201,7 +204,7 @@ impl WordSearch<'_> {
                 let mut statement = Some(statement);
                 let mut covered = Coverage::NONE;
                 while let Some(said) = statement {
-                    // One statement may be more than memory holds.
+                    // Check before reading, since a single statement may not fit in memory.
                     if said.bytes(self.as_of) > bytes_max {
                         self.words.is_cut = true;
                         return Ok(());
@@ -233,7 +236,7 @@ impl WordSearch<'_> {
         }
     }
 
-    /// Adds claims, but for those that another of their authors brought.
+    /// Adds claims to the result, skipping those already added for a co-author.
     fn take(&mut self, claims: Vec<StoredRecord>) {
         for claim in claims {
             if self.seen.insert(claim.id()) {
@@ -243,7 +246,7 @@ impl WordSearch<'_> {
         }
     }
 
-    /// The claims of a statement; those that are damaged are noted.
+    /// Reads the claims of a statement, and records the positions of damaged ones.
     fn read(&mut self, statement: &FiledStatement) -> Result<Vec<StoredRecord>, ReadError> {
         let mut claims = Vec::new();
         for (key, posting) in &statement.postings {
@@ -261,18 +264,18 @@ impl WordSearch<'_> {
     }
 }
 
-/// Is shown the key of a claim, the statement that it belongs to, and where it is.
+/// A callback that receives a claim's index key, statement key and posting.
 type StatementVisitor<'v> = dyn FnMut(&[u8], StatementKey, Posting) -> ControlFlow<()> + 'v;
 
 /// The newest statements of some authors.
 struct StatementPage {
     found: Vec<FiledStatement>,
-    /// Where the next authors begin; none if there are no more.
+    /// The start key of the next page; `None` on the last page.
     next: Option<Vec<u8>>,
 }
 
 impl StoreReader {
-    /// The newest statement of each author from a key on.
+    /// Returns a page with each author's newest statement, starting at the key `from`.
     fn statements(&self, prefix: &[u8], from: &[u8]) -> Result<StatementPage, ReadError> {
         let mut page = StatementPage {
             found: Vec::new(),
@@ -309,7 +312,7 @@ impl StoreReader {
         Ok(page)
     }
 
-    /// What an author said before a statement.
+    /// Returns the same author's previous statement, if any.
     fn older(
         &self,
         prefix: &[u8],

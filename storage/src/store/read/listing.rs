@@ -1,8 +1,8 @@
 //! Reads the claims on many consecutive questions: one pass over the index lists them, and
 //! neighbours in the log are read together.
 //!
-//! Whatever is out of the ordinary (a large question, damage, a record that was moved meanwhile) is
-//! left to [`StoreReader::claims`]. No watch sees these reads.
+//! Unusual cases (a large question, damage, or a concurrently moved record) are left to
+//! [`StoreReader::claims`]. These reads are not tracked by watches.
 
 use super::postings::answers;
 use super::reader::StoreReader;
@@ -19,37 +19,39 @@ use model::search::SubjectPart;
 use model::{AgentId, Question, Stamp};
 use std::ops::ControlFlow;
 
-/// About so many bytes of claims are read at a time. A question with more is large.
+/// Approximate bytes of claims read per batch. A question with more counts as large, and is not
+/// preloaded.
 const BATCH_BYTES: u64 = 256 << 10;
 
-/// Which claims are listed.
+/// The filters and limits of a claim listing.
 #[derive(Clone, Copy, Debug)]
 pub struct ListingTerms<'a> {
-    /// On these subjects; on all if there is none.
+    /// The subjects to list; `None` for all subjects.
     pub part: Option<&'a SubjectPart>,
-    /// Only on questions after this one.
+    /// Lists only the questions that sort after this one.
     pub after: Option<&'a Question>,
-    /// Only claims with one of these authors, or one whose key begins alike. A large question has
-    /// all.
+    /// Lists only claims by these authors, matched by the first 8 bytes of their keys. Large
+    /// questions are not filtered.
     pub authors: Option<&'a [AgentId]>,
-    /// Only claims with a stamp at or before it.
+    /// Lists only claims stamped at or before this time.
     pub as_of: Stamp,
-    /// A question with more claims is large.
+    /// A question with more claims than this counts as large, and is not preloaded.
     pub claims_max: usize,
-    /// The list ends with the subject in which it has passed so many entries, wanted or not.
+    /// Once this many index entries are scanned, matching or not, the listing ends after the
+    /// current subject.
     pub entries: usize,
-    /// It ends at once with so many questions.
+    /// Maximum number of questions, even if the listing then ends within a subject.
     pub questions_max: usize,
 }
 
-/// Consecutive questions.
+/// A page of consecutive questions, with the locations of their claims.
 #[derive(Debug, Default)]
 pub struct ClaimListing {
-    /// In ascending order.
+    /// The listed questions, in ascending order.
     pub questions: Vec<ListedQuestion>,
-    /// The last question that was passed, wanted or not, if more follow.
+    /// The last question scanned, matching or not; `None` if no more questions follow.
     pub looked_to: Option<Question>,
-    /// How many entries of the index were passed.
+    /// Number of index entries scanned.
     pub entries: usize,
 }
 
@@ -58,28 +60,30 @@ pub struct ClaimListing {
 pub struct ListedQuestion {
     /// The subject and the predicate.
     pub question: Question,
-    /// None if it is large.
+    /// The postings of the claims; `None` if the question is too large to preload.
     postings: Option<Vec<Posting>>,
     bytes: u64,
 }
 
 impl ListedQuestion {
-    /// Whether it may have a listed claim that was accepted after a time.
+    /// Whether the question may have a listed claim that was accepted after `time`.
     pub fn may_have_claims_after(&self, time: Stamp) -> bool {
         let postings = self.postings.as_ref();
         postings.is_none_or(|all| all.iter().any(|it| it.stamp > time))
     }
 }
 
-/// A question with its claims in log order; without them if [`StoreReader::claims`] must be asked.
+/// A question with its claims in log order, or with `None` if they must be read through
+/// [`StoreReader::claims`].
 pub type PreloadedQuestion = (Question, Option<Vec<StoredRecord>>);
 
 impl StoreReader {
-    /// Lists the questions on the subjects that are wanted. No claim is read for it.
+    /// Lists the questions that match `terms` and whose subject passes `is_wanted`. Reads only the
+    /// index.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::questions`].
+    /// Fails in the same cases as [`StoreReader::questions`].
     pub fn list_claims(
         &self,
         terms: ListingTerms<'_>,
@@ -166,10 +170,10 @@ impl StoreReader {
     }
 }
 
-/// Where a pass over the index goes on.
+/// The next action of a listing's index scan.
 enum ListingStep {
     Next,
-    /// Behind this large question.
+    /// Seek past this large question.
     Skip(Question),
     End,
 }
@@ -178,17 +182,17 @@ struct ClaimLister<'a> {
     terms: ListingTerms<'a>,
     is_wanted: &'a dyn Fn(&Subject) -> bool,
     listing: ClaimListing,
-    /// What the keys on the present subject begin with, and those on the present question.
+    /// The key prefix of the current subject.
     subject_key: Vec<u8>,
     question_key: Vec<u8>,
     /// Whether the present subject is wanted.
     is_listing: bool,
-    /// The entries on the present question.
+    /// Number of entries scanned for the current question.
     passed: usize,
 }
 
 impl ClaimLister<'_> {
-    /// `None` if the entry cannot be read.
+    /// Processes one `q` entry. Returns `None` if it is malformed.
     fn take(&mut self, key: &[u8], value: &[u8]) -> Option<ListingStep> {
         let (question_key, tail) = split_claim_key(key)?;
         if question_key != self.question_key {

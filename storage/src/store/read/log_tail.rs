@@ -1,12 +1,12 @@
 //! Reads the records that a store accepts from some moment on, in the order of its log.
 //!
-//! The log is the buffer: a slow reader blocks no other task, and finds every record if it reads
-//! on. The tail returns only records that the index reflects, so every other read finds them too.
-//! It never waits: the writer wakes readers by other means.
+//! The log is the buffer: a slow reader blocks no other task and misses no record. The tail returns
+//! only indexed records, so every other read finds them too. It never blocks; the writer wakes
+//! readers by other means.
 //!
-//! Invariant: every record that comes to the store as its own after [`StoreReader::log_tail`], in
-//! whatever way, is handed out once it is behind [`StoreTail::end`], at least once, or
-//! [`TailError::Lost`] says that this cannot be told.
+//! Invariant: every owned record that the store accepts after [`StoreReader::log_tail`] is returned
+//! at least once, as soon as [`StoreTail::end`] has passed it. Otherwise the tail fails with
+//! [`TailError::Lost`].
 
 use super::lookup::IdLookup;
 use super::reader::StoreReader;
@@ -18,7 +18,7 @@ use crate::stored::StoredRecord;
 use model::{ErasedRecord, Home, RecordId};
 use std::sync::Arc;
 
-/// Reads what is new. See the module.
+/// A cursor over the records and erasures that a store accepts, in log order.
 #[derive(Debug)]
 pub struct StoreTail {
     shared: Arc<SharedStore>,
@@ -27,33 +27,34 @@ pub struct StoreTail {
     generation: u64,
 }
 
-/// One thing that is new.
+/// A change reported by a `StoreTail`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoreChange {
-    /// A record came, or has another stamp or other signatures than before.
+    /// A record was added, or its stamp or signatures changed.
     Record(StoredRecord),
     /// The body of a record was erased.
     Erased(ErasedRecord),
 }
 
-/// Why what is new cannot be told.
+/// An error from following a store's changes.
 #[derive(Debug, thiserror::Error)]
 pub enum TailError {
-    /// Something was passed over: a damaged frame, a home that was dropped, an index made anew.
-    /// Begin again from the sets.
+    /// Changes may have been skipped because of a damaged frame, a dropped partition or an index
+    /// rebuild. Resynchronise from the record sets.
     #[error("some records were skipped")]
     Lost,
-    /// The store did not answer.
+    /// Reading the store failed.
     #[error("the store does not answer")]
     Read(#[from] ReadError),
 }
 
 impl StoreReader {
-    /// What comes from now on.
+    /// Starts following the store's changes from now on.
     ///
     /// # Errors
     ///
-    /// [`ReadError::Rebuilding`] unless the index reflects the whole log; [`ReadError::Closed`].
+    /// Returns [`ReadError::Rebuilding`] if the index is behind the log, and [`ReadError::Closed`]
+    /// if the store is closed.
     pub fn log_tail(&self) -> Result<StoreTail, ReadError> {
         let shared = Arc::clone(&self.shared);
         let generation = shared.index_with(IndexNeeds::Postings, |_, generation| Ok(generation))?;
@@ -73,12 +74,12 @@ impl StoreReader {
         })
     }
 
-    /// Goes on where a tail of this store with this [span](StoreTail::span) ended, also after a
-    /// restart. Nothing if the log no longer reaches that far.
+    /// Resumes an earlier tail from its [span](StoreTail::span), even after a restart. Returns
+    /// `None` if the log no longer reaches that position.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::log_tail`].
+    /// Fails in the same cases as [`StoreReader::log_tail`].
     pub fn resumed_tail(
         &self,
         [began, position]: [LogPosition; 2],
@@ -93,16 +94,17 @@ impl StoreReader {
 }
 
 impl StoreTail {
-    /// Where it began, and the position before which it has handed out everything.
+    /// The tail's start position, and the position up to which it has returned all changes.
     pub fn span(&self) -> [LogPosition; 2] {
         [self.began, self.tail.position()]
     }
 
-    /// Where the news end at the moment, for [`StoreTail::next`]. Cost: none to speak of.
+    /// The current end of the available changes, to pass to [`StoreTail::next`]. Does no I/O.
     ///
     /// # Errors
     ///
-    /// [`TailError`].
+    /// Returns a [`TailError`] if the store is closed, or an index rebuild began since the tail
+    /// started.
     pub fn end(&self) -> Result<LogPosition, TailError> {
         match self.shared.standing() {
             (StoreState::Ready, applied) if self.shared.generation() == self.generation => {
@@ -116,13 +118,12 @@ impl StoreTail {
         }
     }
 
-    /// Whether what was read of these homes since this began, here or elsewhere, was all there was:
-    /// none of them was dropped meanwhile, though it may have come back, and the index is still the
-    /// same.
+    /// Checks that all reads of the `wanted` partitions since the tail started were complete: none
+    /// of them was dropped, even temporarily, and the index was not rebuilt.
     ///
     /// # Errors
     ///
-    /// [`TailError`] if not.
+    /// Returns a [`TailError`] if the reads may have missed records.
     pub fn vouch(&self, wanted: &dyn Fn(Home) -> bool) -> Result<(), TailError> {
         self.end()?;
         let is_dropped = self
@@ -137,12 +138,13 @@ impl StoreTail {
         }
     }
 
-    /// Reads the next batch of the log before `end`, and returns what is new in it in the homes
-    /// that are `wanted`; `None` if there is no more. Memory: what is new in one batch.
+    /// Reads the next log batch before `end`, and returns its changes in the `wanted` partitions.
+    /// Returns `None` at the end. Holds one batch's changes in memory.
     ///
     /// # Errors
     ///
-    /// [`TailError`]; nothing is to be read on after it.
+    /// Returns a [`TailError`] if a read fails or changes were lost. The tail must not be used
+    /// afterwards.
     pub fn next(
         &mut self,
         end: LogPosition,
@@ -166,7 +168,7 @@ impl StoreTail {
 }
 
 impl SharedStore {
-    /// What is new about a part of the log.
+    /// Converts a log item to the change to report, if any.
     fn change(
         &self,
         item: &ScanItem<'_>,
@@ -211,7 +213,7 @@ impl SharedStore {
         }
     }
 
-    /// The record in a frame as it counts now.
+    /// Returns the current version of a frame's record; `None` if it was erased or dropped.
     fn current_record(
         &self,
         position: LogPosition,
@@ -237,7 +239,7 @@ impl SharedStore {
                     Err(TailError::Lost)
                 }
             }
-            // A later frame took its place: its content may be looked up before it is reached.
+            // A later frame replaced this one. Look it up now, even if the tail has not reached it.
             Some(_) => self.known_now(&record.id),
             None => Ok(None),
         }

@@ -13,38 +13,40 @@ use crate::stored::StoredRecord;
 use model::{ErasedRecord, RecordId};
 use std::ops::ControlFlow;
 
-/// How often a read that met a change under its feet is begun again before it is an error.
+/// Maximum attempts of a read that races with concurrent changes.
 pub(super) const ATTEMPTS: usize = 8;
 
-/// Within how many frames and damages from the first copy the second is looked for.
+/// Number of log items to scan for the second copy of an erasure whose first copy is damaged.
 const COPY_WITHIN: usize = 64;
 
-/// What is known of an id.
+/// The result of looking up a record by id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum IdLookup {
-    /// The record.
+    /// The record was found.
     Found(StoredRecord),
-    /// It was erased.
+    /// The record was erased; this is its tombstone.
     Erased(ErasedRecord),
-    /// Nothing.
+    /// The store has no record with this id.
     Absent,
-    /// It is known, and its frame is damaged: fetch it from a replica, or append it again.
+    /// The id is known, but its frame is damaged. Fetch the record from a replica, or append it
+    /// again.
     Damaged(LogPosition),
 }
 
 impl SharedStore {
-    /// The `i` entry of `id`, unless it was dropped with its home.
+    /// The `i` entry of `id`, unless the record was dropped with its partition.
     ///
     /// # Errors
     ///
-    /// [`ReadError::Rebuilding`] unless it is known where every id is, and the others.
+    /// Returns [`ReadError::Rebuilding`] until a rebuild has indexed all ids, or another error if
+    /// the index is unavailable.
     pub(crate) fn id_entry(&self, id: &RecordId) -> Result<Option<IdEntry>, ReadError> {
         Ok(self
             .id_entry_left(id)?
             .filter(|entry| !self.dropped(entry.home).takes(entry)))
     }
 
-    /// The same, also of what was dropped and is still in the index.
+    /// The `i` entry of `id`, even if the record was dropped and is awaiting removal.
     pub(crate) fn id_entry_left(&self, id: &RecordId) -> Result<Option<IdEntry>, ReadError> {
         self.index_with(IndexNeeds::Ids, |index, _| id_entry_in(index, id))
     }
@@ -56,8 +58,8 @@ impl SharedStore {
         }
     }
 
-    /// What the log holds for an `i` entry. If the record was erased or written anew meanwhile, the
-    /// newer entry counts.
+    /// Reads the record or erasure that an `i` entry points to. If the record was erased or
+    /// rewritten meanwhile, follows the newer entry.
     pub(crate) fn lookup_at(&self, id: &RecordId, entry: &IdEntry) -> Result<IdLookup, ReadError> {
         let mut entry = *entry;
         for _ in 0..ATTEMPTS {
@@ -74,7 +76,8 @@ impl SharedStore {
         Err(error.into())
     }
 
-    /// `None` if the frame that the entry names is not there.
+    /// Reads the frame that `entry` points to. Returns `None` if it is gone or holds something
+    /// else.
     fn read_entry(&self, id: &RecordId, entry: &IdEntry) -> Result<Option<IdLookup>, ReadError> {
         let position = entry.position;
         let owned = match self.log.read(position, entry.length) {
@@ -114,7 +117,8 @@ impl SharedStore {
                 at,
             })));
         }
-        // A whole frame of something else: the index is wrong, unless the disk put it there.
+        // An intact but unexpected frame means that the index is wrong, unless the disk misplaced
+        // the frame.
         if self.log.vouches_for(position)? {
             Ok(None)
         } else {
@@ -122,7 +126,8 @@ impl SharedStore {
         }
     }
 
-    /// The record in a frame, if its `i` entry in the index of this generation names this frame.
+    /// Returns a frame's record, unless it is superseded, erased or dropped. Fails if the index was
+    /// rebuilt since `generation`.
     pub(super) fn live(
         &self,
         position: LogPosition,
@@ -154,11 +159,11 @@ impl SharedStore {
         self.must_have(IndexNeeds::Postings)
     }
 
-    /// What is known of an id whose frame, the one that `entry` names, is damaged.
+    /// Resolves an id whose frame is damaged. For an erasure, searches for its second copy.
     ///
     /// # Errors
     ///
-    /// [`ReadError::Log`] if the disk refuses.
+    /// Returns [`ReadError::Log`] if a read fails.
     fn lookup_damaged(&self, id: &RecordId, entry: &IdEntry) -> Result<IdLookup, ReadError> {
         let mut found = IdLookup::Damaged(entry.position);
         if !entry.erased {

@@ -23,75 +23,76 @@ use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-/// Some records.
+/// The records found through a set of postings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PostedRecords {
-    /// Those that can be read.
+    /// The readable records.
     pub records: Vec<StoredRecord>,
-    /// Where those are that cannot.
+    /// The log positions of the damaged records.
     pub damaged: Vec<LogPosition>,
 }
 
-/// What [`StoreReader::visit_referring`] went over.
+/// The result of [`StoreReader::visit_referring`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct VisitSummary {
-    /// Where those are that cannot be read.
+    /// The log positions of the damaged records.
     pub damaged: BTreeSet<LogPosition>,
-    /// From where in the log on more may be found later: nothing before that has a stamp after the
-    /// time asked for.
+    /// The position at which a later visit should resume. No matching record before it was skipped
+    /// for being stamped after `as_of`.
     pub next: LogPosition,
-    /// Whether the visit ended at its limit, so that more is there from `next` on.
+    /// Whether the visit stopped at its limit, so that more records follow from `next`.
     pub is_cut: bool,
 }
 
-/// Which of many records are wanted.
+/// Selects the oldest or the newest of the matching records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PostingsEnd {
-    /// Those that came first after a stamp.
+    /// The oldest records stamped after this time.
     OldestAfter(Stamp),
-    /// Those that came last.
+    /// The newest records.
     Newest,
 }
 
-/// How many postings are held in memory at a time where records are visited and not kept.
+/// Number of postings held in memory at a time while records are streamed to a visitor.
 const VISITED_AT_ONCE: usize = 4_096;
 
-/// Some postings under a prefix.
+/// A page of the postings under a key prefix.
 struct PostingScan {
     found: Vec<KeyedPosting>,
-    /// The first that was left out for its stamp.
+    /// The position of the first posting skipped for being stamped after `as_of`.
     left_out: Option<LogPosition>,
-    /// Just behind the last that was found, or where the next page begins.
+    /// The position at which the next page begins.
     next: LogPosition,
-    /// Which limit ended them, if one did.
+    /// The limit that ended the page, if any.
     full: Option<ReadError>,
 }
 
-/// In log order; claims are filed by their authors.
+/// Sorts postings by log position. The index orders claims by author.
 fn in_log_order(mut found: Vec<KeyedPosting>) -> Vec<KeyedPosting> {
     found.sort_unstable_by_key(|(_, posting)| posting.position);
     found
 }
 
-/// What a posting led to.
+/// The result of reading the record that a posting points to.
 pub(super) enum FiledPosting {
     Record(StoredRecord),
     Damaged(LogPosition),
-    /// Something that is filed elsewhere now, and needed there only.
+    /// The posting is stale: its record was rewritten and is now indexed elsewhere.
     Nothing,
-    /// It was moved or erased meanwhile.
+    /// The record was moved or erased concurrently.
     Changed,
 }
 
 impl StoreReader {
-    /// The claims on one question with a stamp at or before `as_of`, in log order. Claims after it
-    /// are not read. They are held in memory together: at most `max`, whose frames have at most
-    /// `bytes_max` bytes. Both are known from the index before the first claim is read.
+    /// Reads the claims on one question stamped at or before `as_of`, in log order. All are held in
+    /// memory, limited to `max` claims and `bytes_max` bytes of frames. Stamps and limits are
+    /// checked in the index before any claim is read.
     ///
     /// # Errors
     ///
-    /// [`ReadError::TooMany`] or [`ReadError::TooLarge`] beyond that; [`ReadError::Rebuilding`],
-    /// and the others.
+    /// Returns [`ReadError::TooMany`] or [`ReadError::TooLarge`] if a limit is exceeded,
+    /// [`ReadError::Rebuilding`] during a rebuild, or another error if the index or the log is
+    /// unavailable.
     pub fn claims(
         &self,
         subject: &Subject,
@@ -118,14 +119,15 @@ impl StoreReader {
         )
     }
 
-    /// As many of the claims that [`StoreReader::claims`] would find as keep within its limits, and
-    /// how many others there are. Authors share the room fairly, each with its newest claims. A
-    /// function of the claims alone, so every owner finds the same. Cost: a look at every posting,
-    /// and a read of the log for each claim returned.
+    /// Like [`StoreReader::claims`], but returns as many claims as fit the limits, and the number
+    /// left out. Each author gets a fair share, filled with its newest claims. The selection
+    /// depends only on the claims, so every owner makes the same one.
+    ///
+    /// Scans all postings of the question, and reads the log once per claim returned.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::claims`], but no number is too large.
+    /// Fails like [`StoreReader::claims`], except that exceeding a limit is not an error.
     pub fn newest_claims(
         &self,
         question: &Question,
@@ -145,12 +147,12 @@ impl StoreReader {
         Ok((claims, left_out.get()))
     }
 
-    /// The records that refer to something in this relation, with a stamp at or before `as_of`, in
-    /// log order: the votes on a claim, for one. Their target need not be known.
+    /// Reads the records that refer to `to` by `relation`, such as the votes on a claim. Returns
+    /// those stamped at or before `as_of`, in log order. The target need not be stored.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::claims`].
+    /// Fails in the same cases as [`StoreReader::claims`].
     pub fn referring(
         &self,
         to: ReferenceAnchor,
@@ -170,12 +172,12 @@ impl StoreReader {
         )
     }
 
-    /// Hands `visit` what [`StoreReader::referring`] would find from a position in the log on,
-    /// however much it is; some of it twice, if records are moved or erased meanwhile.
+    /// Like [`StoreReader::referring`], but streams the records from position `from` to `visit`,
+    /// without limits. Some may be visited twice if records are moved or erased concurrently.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::claims`], but no number is too large.
+    /// Fails like [`StoreReader::claims`], except that there are no limit errors.
     pub fn visit_referring(
         &self,
         to: ReferenceAnchor,
@@ -187,11 +189,11 @@ impl StoreReader {
         self.visit_first_referring((to, relation), from, as_of, usize::MAX, visit)
     }
 
-    /// As [`StoreReader::visit_referring`], but it ends after `max` records.
+    /// Like [`StoreReader::visit_referring`], but stops after `max` records.
     ///
     /// # Errors
     ///
-    /// The same.
+    /// Fails in the same cases as `visit_referring`.
     pub fn visit_first_referring(
         &self,
         (to, relation): (ReferenceAnchor, ReferenceKind),
@@ -240,13 +242,14 @@ impl StoreReader {
         }
     }
 
-    /// The first or the last of the records that refer to something in this relation, by their
-    /// stamps, up to `as_of`: `limit` of them, and those that share a stamp with the last of these.
-    /// Cost: a look at every posting, and a read of the log for each record returned.
+    /// Reads the `limit` oldest or newest records that refer to `to` by `relation` and are stamped
+    /// at or before `as_of`. Records tied with the last one's stamp are included too.
+    ///
+    /// Scans all postings of the target, and reads the log once per record returned.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::claims`], but no number is too large.
+    /// Fails like [`StoreReader::claims`], except that there are no limit errors.
     pub fn some_referring(
         &self,
         to: ReferenceAnchor,
@@ -266,13 +269,13 @@ impl StoreReader {
         )
     }
 
-    /// Whether it is worth while to ask what each of `signers` says of something in this relation,
-    /// of any time: if not, none of them says anything. Watches are over what they say, and not
-    /// over what others do.
+    /// Whether any of `signers` may have a record that refers to `to` by `relation`, at any time.
+    /// `false` is definite, so per-signer lookups can be skipped. Watches track only these signers'
+    /// references.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::claims`], but no number is too large.
+    /// Fails like [`StoreReader::claims`], except that there are no limit errors.
     pub fn may_be_referred_to<'a>(
         &self,
         to: ReferenceAnchor,
@@ -296,11 +299,12 @@ impl StoreReader {
         Ok(first.full.is_some())
     }
 
-    /// Whether anybody refers to something in this relation, at any time. Watches are over all.
+    /// Whether any record refers to `to` by `relation`, at any time. Watches track the references
+    /// of all signers.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::may_be_referred_to`].
+    /// Fails in the same cases as [`StoreReader::may_be_referred_to`].
     pub fn is_referred_to(
         &self,
         to: ReferenceAnchor,
@@ -312,23 +316,26 @@ impl StoreReader {
         self.may_be_referred_to(to, relation, [])
     }
 
-    /// Whether no record is of the kind that has this relation, so that no look is needed.
+    /// Whether the store has no record of the kind that uses `relation`, so that lookups can be
+    /// skipped.
     ///
     /// # Errors
     ///
-    /// [`ReadError::Rebuilding`] and [`ReadError::Closed`].
+    /// Returns [`ReadError::Rebuilding`] during a rebuild, and [`ReadError::Closed`] if the store
+    /// is closed.
     pub fn has_none(&self, relation: ReferenceKind) -> Result<bool, ReadError> {
         let counts_none = || self.counts().of(relation.kind()) == 0;
         if !counts_none() {
             return Ok(false);
         }
-        // A rebuild counts from zero, and may end just now.
+        // A rebuild counts from zero and may have just finished, so check the state and count
+        // again.
         self.shared.must_have_postings()?;
         Ok(counts_none())
     }
 
-    /// The postings under `prefix` from a position on and up to `as_of`, each with its key: no
-    /// more, and of no more bytes of log, than given.
+    /// Scans a page of postings under `prefix`, from position `from` and stamped at or before
+    /// `as_of`. Stops at `max` postings or `bytes_max` bytes of frames.
     fn postings(
         &self,
         prefix: &[u8],
@@ -366,7 +373,7 @@ impl StoreReader {
         Ok(page)
     }
 
-    /// All postings under `prefix` up to `as_of`, or the limit that they exceed.
+    /// Returns all postings under `prefix` up to `as_of`, or an error if they exceed `limits`.
     fn postings_within(
         &self,
         prefix: &[u8],
@@ -377,8 +384,8 @@ impl StoreReader {
         page.full.map_or(Ok(page.found), Err)
     }
 
-    /// The postings at one end of those under `prefix`, in the order of their stamps from there:
-    /// `limit`, and those that share a stamp with the last of them.
+    /// Returns the `limit` oldest or newest postings under `prefix`, sorted by stamp from that end,
+    /// plus any tied with the last one.
     fn postings_at(
         &self,
         prefix: &[u8],
@@ -386,7 +393,7 @@ impl StoreReader {
         as_of: Stamp,
         limit: usize,
     ) -> Result<Vec<KeyedPosting>, ReadError> {
-        // By how far they are from that end.
+        // Keyed by distance from the requested end.
         let mut nearest = BTreeMap::<u64, Vec<KeyedPosting>>::new();
         let mut len = 0;
         self.each_posting(prefix, &[], &mut |key, posting| {
@@ -463,9 +470,8 @@ impl StoreReader {
         })
     }
 
-    /// The records that the postings lead to which `find` finds, in their order; `fits` says
-    /// whether a record belongs there. If one is moved or erased meanwhile, they are looked for
-    /// again.
+    /// Reads the records of the postings that `find` returns, in order. `fits` checks that a record
+    /// matches its posting. Retries if a record is moved or erased concurrently.
     pub(crate) fn all(
         &self,
         find: impl Fn() -> Result<Vec<KeyedPosting>, ReadError>,
@@ -490,7 +496,8 @@ impl StoreReader {
         Ok(claims)
     }
 
-    /// What a posting leads to; `fits` says whether a record belongs there.
+    /// Reads the record that a posting points to. `fits` checks that the record matches the
+    /// posting.
     pub(super) fn filed(
         &self,
         key: &[u8],
@@ -498,8 +505,8 @@ impl StoreReader {
         fits: &impl Fn(&StoredRecord) -> bool,
     ) -> Result<FiledPosting, ReadError> {
         match read_posting(&self.shared.log, posting) {
-            // Once it was written anew, it is filed by what it says, and this posting belongs to no
-            // record.
+            // The content does not match its id. If the record has since been rewritten, it is
+            // indexed by its correct content, and this posting is stale.
             Ok(record) if !self.shared.is_named_right(posting.position, &record) => {
                 let entry = self.shared.id_entry(&record.id())?;
                 let is_needed = entry.is_some_and(|entry| entry.position == posting.position);
@@ -519,7 +526,7 @@ impl StoreReader {
     }
 }
 
-/// Whether a record is a claim on this question.
+/// Returns a filter that matches the claims on `question`.
 pub fn answers(question: &Question) -> impl Fn(&StoredRecord) -> bool {
     move |record| {
         record.assertion().is_some_and(|signed| {
@@ -529,7 +536,7 @@ pub fn answers(question: &Question) -> impl Fn(&StoredRecord) -> bool {
     }
 }
 
-/// Whether a record is filed as one that refers to something in this relation.
+/// Returns a filter that matches the records that refer to `to` by `relation`.
 fn refers(to: ReferenceAnchor, relation: ReferenceKind) -> impl Fn(&StoredRecord) -> bool {
     move |record| {
         record
@@ -539,8 +546,8 @@ fn refers(to: ReferenceAnchor, relation: ReferenceKind) -> impl Fn(&StoredRecord
 }
 
 impl SharedStore {
-    /// A posting led nowhere: fine if it was taken back meanwhile. Else the index is wrong, unless
-    /// the disk put another frame there.
+    /// Handles a posting that does not lead to its record. This is fine if the posting changed
+    /// concurrently. Otherwise the index is wrong, unless the disk misplaced a frame.
     fn gone(&self, key: &[u8], posting: &Posting) -> Result<FiledPosting, ReadError> {
         let found = self.with_index(|index| Ok(index.get(key)?))?;
         if found != Some(posting.value()) {

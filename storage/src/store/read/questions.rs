@@ -1,6 +1,6 @@
 //! Lists questions by subject, prefix, predicate or agent, in pages.
 //!
-//! No claim is read for it.
+//! Listing reads only the index, never a claim.
 
 use super::reader::StoreReader;
 use crate::index::entry::{
@@ -14,8 +14,8 @@ use model::record::Predicate;
 use model::{Question, QuestionSelector};
 use std::ops::ControlFlow;
 
-/// After so many claims on one question it is quicker to look for the next one than to go over the
-/// rest.
+/// After skipping this many claims on one question, seeking to the next question is faster than
+/// scanning on.
 const CLAIMS_PASSED_MAX: usize = 16;
 
 impl StoreReader {
@@ -24,8 +24,8 @@ impl StoreReader {
     ///
     /// # Errors
     ///
-    /// [`ReadError::Rebuilding`] and the others but [`ReadError::TooMany`] and
-    /// [`ReadError::TooLarge`].
+    /// Returns [`ReadError::Rebuilding`] during a rebuild, or another error if the index is
+    /// unavailable. Never returns [`ReadError::TooMany`] or [`ReadError::TooLarge`].
     pub fn questions(
         &self,
         selector: &QuestionSelector,
@@ -70,7 +70,8 @@ impl StoreReader {
         }
     }
 
-    /// With one predicate the order of subjects is the order of questions.
+    /// Lists the questions with one predicate. Their `p` keys sort by subject, which is also
+    /// question order.
     fn by_predicate(
         &self,
         predicate: &Predicate,
@@ -94,7 +95,7 @@ impl StoreReader {
         )
     }
 
-    /// One key a question.
+    /// Lists questions from an index table that has one key per question.
     fn by_key(
         &self,
         prefix: &[u8],
@@ -124,7 +125,8 @@ impl StoreReader {
         Ok(found)
     }
 
-    /// One key a claim: passes over the other claims on a question, or looks for the next one.
+    /// Lists questions from the `q` table, which has one key per claim, by scanning or seeking past
+    /// each question's other claims.
     fn by_claims(
         &self,
         prefix: &[u8],

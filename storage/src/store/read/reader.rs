@@ -1,4 +1,4 @@
-//! Reading: by id, by question, by target, and everything.
+//! The store's read handle, with lookups by id and the export of all records.
 //!
 //! A reader never changes anything and never waits for a sync. A record is served only from a frame
 //! whose checksum holds and which matches its index entry.
@@ -16,25 +16,25 @@ use model::{RecordId, Stamp};
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-/// What [`StoreReader::export`] went over.
+/// The result of [`StoreReader::export`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ExportSummary {
     /// How many records were visited.
     pub records: u64,
-    /// What of the log could not be read.
+    /// The damaged ranges found in the log.
     pub damages: Vec<LogDamage>,
-    /// Where records lie that were left out since they do not hash to their ids.
+    /// The positions of records that were skipped because they do not hash to their ids.
     pub misnamed: Vec<LogPosition>,
-    /// Where the next export may go on: just behind the last record visited, or at the end of the
-    /// log.
+    /// The position at which to resume the export: just after the last record visited, or the end
+    /// of the log.
     pub next: LogPosition,
 }
 
-/// Reads a store. Cheap to clone; any number of threads.
+/// A handle for reading a store. Cheap to clone, and usable from any number of threads.
 #[derive(Debug, Clone)]
 pub struct StoreReader {
     pub(crate) shared: Arc<SharedStore>,
-    /// Who wants to know whether what is read here still stands.
+    /// The watches that track this reader's reads, to detect when their results become stale.
     watches: Vec<Arc<ReadWatch>>,
 }
 
@@ -46,9 +46,9 @@ impl StoreReader {
         }
     }
 
-    /// The same reader, and a watch over all that is read with it from now on by
-    /// [`StoreReader::get`], [`StoreReader::claims`] and [`StoreReader::referring`]. The watches of
-    /// this reader cover the new one, too.
+    /// Returns a clone of this reader, and a watch that detects changes to everything the clone
+    /// reads through [`StoreReader::get`], [`StoreReader::claims`] and [`StoreReader::referring`].
+    /// The clone also keeps this reader's watches.
     pub fn watched(&self) -> (Self, Arc<ReadWatch>) {
         let mut reader = self.clone();
         let watch = Arc::new(ReadWatch::new(Arc::clone(&self.shared)));
@@ -56,12 +56,12 @@ impl StoreReader {
         (reader, watch)
     }
 
-    /// Has the watches of this reader see a change of a record, as if it had been read.
+    /// Adds a record to this reader's watches, as if it had been read.
     pub fn watch_record(&self, id: &RecordId) {
         self.note(&IdEntry::key(id));
     }
 
-    /// Whether a watch wants to know what is looked for, also in vain.
+    /// Whether this reader has a watch, so that even lookups with no result must be tracked.
     pub fn is_watched(&self) -> bool {
         !self.watches.is_empty()
     }
@@ -70,14 +70,16 @@ impl StoreReader {
         self.watches.iter().for_each(|watch| watch.note(prefix));
     }
 
-    /// What is known of `id`. Goes on during most of a rebuild. A record that does not hash to its
-    /// id counts as damaged. Cost: a read of the log, and the first time some 4 us for the hash of
-    /// 1 KB.
+    /// Looks up a record by id. Works during most of a rebuild. A record that does not hash to its
+    /// id counts as damaged.
+    ///
+    /// Costs one log read, plus about 4 us per KB of hashing on the first read.
     ///
     /// # Errors
     ///
-    /// [`ReadError::Rebuilding`] while a rebuild does not know all ids yet, and the others but
-    /// [`ReadError::TooMany`] and [`ReadError::TooLarge`].
+    /// Returns [`ReadError::Rebuilding`] until a rebuild has indexed all ids, or another error if
+    /// the index or the log is unavailable. Never returns [`ReadError::TooMany`] or
+    /// [`ReadError::TooLarge`].
     pub fn get(&self, id: &RecordId) -> Result<IdLookup, ReadError> {
         self.note(&IdEntry::key(id));
         self.shared.lookup(id)
@@ -93,7 +95,7 @@ impl StoreReader {
         self.shared.place.engine
     }
 
-    /// What the store can do now.
+    /// Whether the store is ready, rebuilding its index, or closed.
     pub fn state(&self) -> StoreState {
         self.shared.state()
     }
@@ -105,13 +107,13 @@ impl StoreReader {
         self.shared.checking()
     }
 
-    /// Up to where the index reflects the log.
+    /// The log position up to which the index is complete.
     pub fn applied(&self) -> LogPosition {
         self.shared.applied()
     }
 
-    /// Which index is in use, counted from the start. Another number: it was made anew from the
-    /// log, and records that the log cannot read any more are no longer in it.
+    /// A counter that increases whenever the index is rebuilt. A rebuilt index may lack records
+    /// whose frames are damaged.
     pub fn index_number(&self) -> u64 {
         self.shared.generation()
     }
@@ -126,23 +128,23 @@ impl StoreReader {
         self.shared.log.extents()
     }
 
-    /// The last stamp given.
+    /// The last stamp that the store issued.
     pub fn last_stamp(&self) -> Stamp {
         self.shared.stamp()
     }
 
-    /// The time of a query made at `wall_ms`, milliseconds since the Unix epoch: everything stamped
-    /// at or before it that this store has taken can be found now, and nothing that
-    /// [`crate::store::StoreWriter::append`] stores later, not even after a restart, will be
-    /// stamped so. Never before one returned earlier, nor before the stamp of an append that
-    /// returned, nor before one of a merge that returned and was not ahead of the wall clock then.
-    /// On an idle node it stands still about a second after the last stamp. An erasure takes from
-    /// what is found under it; healing a damaged record adds to it.
+    /// Returns the read timestamp for a query made at `wall_ms` (Unix milliseconds). Every accepted
+    /// record stamped at or before it is visible, and [`crate::store::StoreWriter::append`] will
+    /// only issue later stamps, even after a restart.
     ///
-    /// A record that [`crate::store::StoreWriter::merge`] stores later may be stamped at or before
-    /// it: a record from elsewhere comes under the stamp it was given there, and a known one may
-    /// get a smaller stamp. A [`crate::store::Stamper`] stamps above every moment handed out
-    /// before, but the records that it stamped are stored only later.
+    /// The timestamp never decreases. It is at least the stamp of every completed append, and of
+    /// every completed merge that was not ahead of the wall clock. On an idle node it stops
+    /// advancing about a second after the last stamp. Erasures and repairs of damaged records can
+    /// still change the results at this timestamp.
+    ///
+    /// So can a later [`crate::store::StoreWriter::merge`]: a record from another node keeps its
+    /// stamp, and a stored record may get a smaller one. A [`crate::store::Stamper`] issues stamps
+    /// above all earlier read timestamps, but its records are stored only later.
     pub fn now(&self, wall_ms: u64) -> Stamp {
         let mut clock = self.shared.clock();
         let now = self.shared.moment().now(wall_ms);
@@ -155,9 +157,9 @@ impl StoreReader {
     ///
     /// # Errors
     ///
-    /// [`ReadError::Rebuilding`] while a rebuild does not know all ids yet, also if it begins while
-    /// this runs: nothing is left out silently. The others too; damage to the log is no error, it
-    /// is reported in the answer.
+    /// Returns [`ReadError::Rebuilding`] until a rebuild has indexed all ids, even if it starts
+    /// during the export, so no record is silently omitted. Also fails if the index or the disk
+    /// fails. Log damage is reported in the summary instead.
     pub fn export(
         &self,
         from: LogPosition,

@@ -15,19 +15,18 @@ use model::Stamp;
 use std::sync::atomic::Ordering;
 
 impl StoreReader {
-    /// Closes what lies at or below `until`, as far as the durable ceiling allows. Returns up to
-    /// where it is closed now.
+    /// Advances the closed time to `until`, but not beyond the durable ceiling. Returns the new
+    /// closed time.
     ///
-    /// Waits for an append or a merge that is under way, so their records at or below it are there:
-    /// a sum or a list that is read from now on has them. Cost: nothing else;
-    /// [`crate::store::StoreWriter::raise_ceiling`] is what writes.
+    /// Waits for any append or merge in progress, so that later reads include its records. Writes
+    /// nothing; only [`crate::store::StoreWriter::raise_ceiling`] does.
     pub fn close(&self, until: Stamp) -> Stamp {
         let shared = &self.shared;
         let _writer = shared.writer();
         let before = shared.closed();
         let mut clock = shared.clock();
-        // The contents of a stopped log show at the next start only: until then nothing more can be
-        // said of it.
+        // The contents of a stopped log are unknown until the next start, so the closed time cannot
+        // advance.
         if shared.moment().is_poisoned() {
             return before;
         }
@@ -37,21 +36,21 @@ impl StoreReader {
         closed
     }
 
-    /// Up to where it is closed. Cost: none.
+    /// The current closed time. Does no I/O.
     pub fn closed(&self) -> Stamp {
         self.shared.closed()
     }
 }
 
 impl SharedStore {
-    /// The log lost something, perhaps the last ceilings: this store may have closed more than it
-    /// finds. It closes everything up to the time of the first write, which is later than that.
+    /// Notes that the log lost data, possibly its last ceilings, so the real closed time may be
+    /// later than the recovered one. The first write then closes all time up to its own.
     pub(crate) fn forget_what_was_closed(&self) {
         self.closed_is_lost.store(true, Ordering::Relaxed);
     }
 
-    /// Sees to that before something is written at `wall_ms`; the writer is held. While the clock
-    /// is in doubt, the next call reads it again.
+    /// If the closed time was lost, closes all time up to `wall_ms`. Called before a write, with
+    /// the writer lock held. While the wall clock is suspect, the next call repeats this.
     pub(crate) fn close_what_was(&self, wall_ms: u64) {
         if !self.closed_is_lost.load(Ordering::Relaxed) {
             return;
@@ -65,7 +64,7 @@ impl SharedStore {
             .store(undoubted_ms < wall_ms, Ordering::Relaxed);
     }
 
-    /// Up to where it is closed.
+    /// The current closed time.
     pub(crate) fn closed(&self) -> Stamp {
         Stamp::from_bits(self.closed.load(Ordering::Acquire))
     }

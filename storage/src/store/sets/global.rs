@@ -1,6 +1,7 @@
-//! Lists the records of the global home by kind, and tells a cache which are new.
+//! Lists the records of the global partition with their kinds, and lets a cache fetch only the new
+//! ones.
 //!
-//! It serves kinds that have no list in the index, such as aliases. No record is read for it.
+//! It serves kinds that have no list in the index, such as aliases, and reads only the index.
 
 use crate::log::ArchiveKind;
 use crate::store::entries::element::HomeElement;
@@ -12,7 +13,8 @@ use model::{Home, RecordId, Stamp};
 /// How many elements are held in memory at a time.
 const ELEMENTS_AT_ONCE: usize = 1_024;
 
-/// How much of the global home a reader has seen. By default nothing.
+/// A checkpoint of how much of the global partition a reader has seen. The default has seen
+/// nothing.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct GlobalMark {
     /// The number of the index, and how many ids were erased.
@@ -22,12 +24,12 @@ pub struct GlobalMark {
 }
 
 impl StoreReader {
-    /// Visits the elements of the global home after one and up to a stamp, in their order, each
-    /// with its kind. Cost: two looks at the index for each.
+    /// Visits the global partition's elements after `after` and up to the stamp `until`, in order,
+    /// each with its record's kind. Costs two index reads per element.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::root`].
+    /// Fails in the same cases as [`StoreReader::root`].
     pub fn visit_global(
         &self,
         mut after: Option<(Stamp, RecordId)>,
@@ -50,12 +52,12 @@ impl StoreReader {
         }
     }
 
-    /// Visits the elements that came since `mark`, and returns the mark behind them. If anything
-    /// else has changed, it visits all elements. The second value says whether it did.
+    /// Visits the global partition's elements added since `mark`, or all of them if anything else
+    /// has changed. Returns the new mark, and whether all elements were visited.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::root`].
+    /// Fails in the same cases as [`StoreReader::root`].
     pub fn follow_global(
         &self,
         mark: GlobalMark,

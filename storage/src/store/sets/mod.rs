@@ -1,7 +1,7 @@
 //! Reads the partitions' sets for anti-entropy: sums, trees, sketches and elements, and the closed
 //! time up to which they are final.
 //!
-//! It compares nothing and knows no other node.
+//! Comparing sets with other nodes is left to the caller.
 
 mod closed_time;
 pub(crate) mod global;

@@ -1,6 +1,6 @@
-//! Reading a home's set: its sum at a cutoff, its elements in order.
+//! Reads a partition's record set: its sum at a cutoff, and its elements in order.
 //!
-//! It compares nothing and knows no other node; no record is read for it.
+//! Sums and elements come from memory and the index, without reading records.
 
 use crate::index::Index;
 use crate::store::entries::dropped_home::STEP;
@@ -18,18 +18,18 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 impl StoreReader {
-    /// The sum of the elements of `home` with stamps at or before `until`. What a home's owners at
-    /// rest agree on.
+    /// The sum of the partition's elements stamped at or before `until`. Owners that are in sync
+    /// have equal sums.
     ///
-    /// Cost: none to speak of where `until` is the last stamp of one of the last 64 seconds
-    /// ([`Stamp::end_of_ms`] of its last millisecond), counted back from the newest stamp. Else the
-    /// elements after it are gone over, up to the end of its second or, where it lies further back
-    /// or before the last start, of its hour at most; appends wait meanwhile.
+    /// It is served from memory if `until` is the last stamp of a second ([`Stamp::end_of_ms`] of
+    /// its last millisecond) within 64 seconds of the newest stamp. Otherwise the elements after
+    /// `until` are scanned, which blocks appends: to the end of its second, or at most to the end
+    /// of its hour if it is older or precedes the last start.
     ///
     /// # Errors
     ///
-    /// [`ReadError::Rebuilding`] and the others but [`ReadError::TooMany`] and
-    /// [`ReadError::TooLarge`].
+    /// Returns [`ReadError::Rebuilding`] during a rebuild, or another error if the index is
+    /// unavailable. Never returns [`ReadError::TooMany`] or [`ReadError::TooLarge`].
     pub fn root(&self, home: Home, until: Stamp) -> Result<SetSum, ReadError> {
         let at_once = self.shared.index_with(IndexNeeds::Postings, |_, _| {
             let is_going = self.shared.dropped(home).is_going();
@@ -48,13 +48,13 @@ impl StoreReader {
         }
     }
 
-    /// The elements of `home` behind `after` with stamps at or before `until`, in the order of
-    /// stamp and id, at most `limit`. A page shorter than `limit` is the last. Elements that change
-    /// while pages are read may be missed or seen twice.
+    /// Returns up to `limit` elements of `home` that follow `after` and are stamped at or before
+    /// `until`, ordered by stamp and id. A shorter page is the last. Elements that change between
+    /// pages may be missed or seen twice.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::root`].
+    /// Fails in the same cases as [`StoreReader::root`].
     pub fn elements(
         &self,
         home: Home,
@@ -66,12 +66,12 @@ impl StoreReader {
             .elements_held(home, behind(home, after), until, limit)
     }
 
-    /// The homes in which this store has elements, each with the sum of all of them; but for those
-    /// that are [`StoreReader::going`]. Cost: none to speak of.
+    /// The non-empty partitions with their total sums, excluding those still being removed
+    /// ([`StoreReader::going`]). Served from memory.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::root`].
+    /// Fails in the same cases as [`StoreReader::root`].
     pub fn homes(&self) -> Result<Vec<(Home, SetSum)>, ReadError> {
         let totals = self
             .shared
@@ -83,9 +83,10 @@ impl StoreReader {
             .collect())
     }
 
-    /// The homes that were dropped and are not out of the index yet. Records that came since, and
-    /// erased ids, are found among their elements at the cost of a look at each. So a caller should
-    /// wait until they are out, if it can. Cost: none to speak of.
+    /// The dropped partitions that are still being removed from the index. Served from memory.
+    ///
+    /// Reading such a partition's set costs an index lookup per element, so callers should wait for
+    /// the removal if they can.
     pub fn going(&self) -> BTreeSet<Home> {
         let sums = self.shared.sums();
         sums.all_dropped()
@@ -94,21 +95,21 @@ impl StoreReader {
             .collect()
     }
 
-    /// Whether this store holds a record of a home as its own, one that was not erased. Cost: one
-    /// look, and one more for every erased id before the first other.
+    /// Whether the store owns any unerased record in a partition. Scans elements until it finds one
+    /// that is not erased.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::root`].
+    /// Fails in the same cases as [`StoreReader::root`].
     pub fn holds_records(&self, home: Home) -> Result<bool, ReadError> {
         self.shared.holds_records(home)
     }
 
-    /// The remains of the erased records of a home. Cost: a look at each of its elements.
+    /// The tombstones of a partition's erased records. Scans all its elements.
     ///
     /// # Errors
     ///
-    /// [`ReadError`] if the index cannot tell now.
+    /// Returns a [`ReadError`] if the index or the log is unavailable.
     pub fn erased_in(&self, home: Home) -> Result<Vec<ErasedRecord>, ReadError> {
         const PAGE: usize = 1_024;
         let mut erased = Vec::new();
@@ -129,7 +130,8 @@ impl StoreReader {
 }
 
 impl SharedStore {
-    /// The sum at a cutoff as the index has it; the writer is held, so that memory and index agree.
+    /// The sum of a partition's indexed elements up to `until`. The caller holds the writer lock,
+    /// so memory and index agree.
     fn root_in(&self, index: &dyn Index, home: Home, until: Stamp) -> Result<SetSum, ReadError> {
         let at_cutoff = self.sums().at_cutoff(home, until);
         let (mut sum, last) = match at_cutoff {
@@ -159,7 +161,7 @@ impl SharedStore {
         Ok(sum)
     }
 
-    /// Whether there is a record of a home that was neither dropped nor erased.
+    /// Whether a partition has a record that was neither dropped nor erased.
     pub(crate) fn holds_records(&self, home: Home) -> Result<bool, ReadError> {
         let mut after = None;
         let mut limit = 1;
@@ -175,8 +177,8 @@ impl SharedStore {
         }
     }
 
-    /// The elements of a home from the key `from` on up to `until`, those left out that were
-    /// dropped: at most `limit`.
+    /// Reads up to `limit` elements of a partition, from the key `from` to the stamp `until`,
+    /// skipping dropped records.
     pub(super) fn elements_held(
         &self,
         home: Home,
@@ -215,9 +217,8 @@ impl SharedStore {
         })
     }
 
-    /// The sum of the elements of a home up to `until`, those left out that were dropped. The
-    /// writer is held, so that memory and index agree. Cost: while a drop is under way, a look at
-    /// every element.
+    /// The sum of a partition's elements up to `until`, excluding dropped records. The caller holds
+    /// the writer lock, so memory and index agree. Scans all elements while a drop is in progress.
     pub(crate) fn root_held(&self, home: Home, until: Stamp) -> Result<SetSum, ReadError> {
         if !self.dropped(home).is_going() {
             return self.index_with(IndexNeeds::Postings, |index, _| {

@@ -12,14 +12,12 @@ use model::sketch::{SetSketch, SketchItem, SketchKey};
 use model::{Home, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many elements one step adds to a sketch that is being made: some 2 ms, during which no
-/// record is appended.
+/// Number of elements added per step while a sketch is built. A step blocks appends for about 2 ms.
 const STEP: usize = if cfg!(test) { 3 } else { 1_024 };
 
 impl SharedStore {
-    /// Takes one step of making sketches, if one is left to be made and the index is whole. Returns
-    /// how many elements it went over, at least 1; 0 when nothing is left. The writer is held, so
-    /// nothing changes meanwhile.
+    /// Runs one step of building the sketches, under the writer lock. Returns the number of
+    /// elements added (at least 1), or 0 if all sketches are built or the index is not ready.
     pub(crate) fn sketch_on(&self, _writer: &IndexWriter) -> Result<u64, ReadError> {
         let unmade = self
             .sums()
@@ -48,14 +46,15 @@ impl StoreReader {
     /// The sketch of all elements of `homes` stamped at or before `until`, under
     /// [`StoreReader::sketch_key`].
     ///
-    /// `None` as long as one of them is being made after a start, or is [`StoreReader::going`], or
-    /// if `until` lies further back than what is remembered: 64 seconds or 262,144 elements, and
-    /// never before the last start. Cost: 2 us a home, and 1 us for each element stamped later; the
-    /// index is not read.
+    /// Returns `None` while a partition's sketch is still being built after a start, or the
+    /// partition is being removed ([`StoreReader::going`]). Also returns `None` if `until` precedes
+    /// the retained history: 64 seconds or 262,144 elements, and nothing before the last start.
+    ///
+    /// Costs 2 us per partition and 1 us per element stamped after `until`. The index is not read.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::root`].
+    /// Fails in the same cases as [`StoreReader::root`].
     pub fn sketch(
         &self,
         homes: &BTreeSet<Home>,
@@ -72,7 +71,7 @@ impl StoreReader {
         Ok(Some(sketch))
     }
 
-    /// Under which the sketches are made.
+    /// The secret key for computing sketches, derived from the set key.
     pub fn sketch_key(&self) -> SketchKey {
         sketch_key_of(&self.set_key())
     }
@@ -83,17 +82,17 @@ impl StoreReader {
         self.shared.place.held_until
     }
 
-    /// Under which the sums are made.
+    /// The secret key for computing set sums.
     pub fn set_key(&self) -> SetKey {
         self.shared.place.set_key
     }
 
-    /// The elements that these items stand for, in their order; `None` where there is none. Cost:
-    /// the elements of the millisecond of each item are gone over.
+    /// Finds the set element for each sketch item, in order; `None` for an item that the store
+    /// lacks. Scans the elements in each item's millisecond.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::root`].
+    /// Fails in the same cases as [`StoreReader::root`].
     pub fn find(&self, items: &[SketchItem]) -> Result<Vec<Option<HomeElement>>, ReadError> {
         let key = self.sketch_key();
         let wanted = items.iter().copied().collect::<BTreeSet<_>>();

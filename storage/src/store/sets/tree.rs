@@ -1,9 +1,8 @@
-//! Reading the trees of the homes' sets: sums of stretches of time, and the elements in one.
+//! Reads the partitions' Merkle trees: the sums of time spans, and the elements in a span.
 //!
-//! It compares nothing and knows no other node; no record is read for it. [`model::tree`] defines
-//! the stretches. Stretches longer than an hour are added up from the hours, those down to 16 s
-//! from the cached sums of an hour that was asked about ([`crate::store::sums::stretches`]),
-//! shorter ones from the elements in them.
+//! [`model::tree`] defines the spans. Spans longer than an hour are summed from the hourly sums,
+//! spans down to 16 s from a cache ([`crate::store::sums::stretches`]), and shorter spans from
+//! their elements. No records are read.
 
 use crate::index::Index;
 use crate::store::entries::element::{HomeElement, behind, from_stamp, scan};
@@ -20,21 +19,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{ControlFlow, RangeBounds};
 
 impl StoreReader {
-    /// The sums of the sixteen stretches in each of `spans`, over all of `homes` together, of what
-    /// is stamped at or before `until`; in the order of `spans`. Nothing is in a leaf. As long as
-    /// nothing is written they add up to [`StoreReader::root`]; concurrent changes may be counted
-    /// or not.
+    /// Returns the sums of the sixteen children of each span, in the order of `spans`. They cover
+    /// the elements of all `homes` stamped at or before `until`; a leaf span's children are empty.
+    /// Without concurrent writes they add up to [`StoreReader::root`]; concurrent changes may or
+    /// may not be counted.
     ///
-    /// Cost: one pass over the hours of each home in those of the spans that are longer than an
-    /// hour; one over the elements of an hour when it is first asked about spans in it that are
-    /// longer than 16 s, and one over the elements in the others. Where `until` is not the last
-    /// stamp of one of the last 64 seconds or lies before the last start, also one over the
-    /// elements of its hour. Appends go on; but a home that is [`StoreReader::going`] costs a look
-    /// at each element.
+    /// Spans longer than an hour cost a scan of each partition's hourly sums. Spans longer than 16
+    /// s cost a scan of their hour's elements, which is then cached. Shorter spans cost a scan of
+    /// their own elements. The hour of `until` is scanned too, unless `until` ends one of the last
+    /// 64 seconds and follows the last start. Appends are not blocked. A partition being removed
+    /// ([`StoreReader::going`]) costs a lookup per element.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::root`].
+    /// Fails in the same cases as [`StoreReader::root`].
     pub fn children(
         &self,
         homes: &BTreeSet<Home>,
@@ -67,13 +65,13 @@ impl StoreReader {
         Ok(spans.iter().map(|span| sums.children_of(span)).collect())
     }
 
-    /// The elements of `home` in `span` behind `after`, stamped at or before `until`, in the order
-    /// of stamp and id, at most `limit`. A page shorter than `limit` is the last. Elements that
-    /// change while pages are read may be missed or seen twice.
+    /// Returns up to `limit` elements of `home` in `span` that follow `after` and are stamped at or
+    /// before `until`, ordered by stamp and id. A shorter page is the last. Elements that change
+    /// between pages may be missed or seen twice.
     ///
     /// # Errors
     ///
-    /// As [`StoreReader::root`].
+    /// Fails in the same cases as [`StoreReader::root`].
     pub fn elements_in(
         &self,
         home: Home,
@@ -89,7 +87,8 @@ impl StoreReader {
 }
 
 impl SharedStore {
-    /// The sums of the stretches in an hour of a home.
+    /// Returns the sums of the 16-second spans in one hour of a partition, computing and caching
+    /// them if needed.
     fn stretches(
         &self,
         index: &dyn Index,
@@ -119,16 +118,16 @@ impl SharedStore {
     }
 }
 
-/// Adds up what is in the children of some spans.
+/// Accumulates the sums of the children of the requested spans.
 struct SpanSums {
     key: SetKey,
     spans: BTreeMap<TimeSpan, [SetSum; TimeSpan::CHILDREN]>,
     depths: BTreeSet<u8>,
-    /// Those of the spans longer than an hour that lie in no other one.
+    /// The outermost requested spans that are longer than an hour.
     long: BTreeSet<TimeSpan>,
-    /// The hours in which those lie that are as long, or longer than 16 s.
+    /// The hours that contain a requested span longer than 16 s and at most an hour long.
     hours: BTreeSet<TimeSpan>,
-    /// Those of the others that lie in no other one of them.
+    /// The outermost requested spans of 16 s or less.
     short: BTreeSet<TimeSpan>,
 }
 
@@ -153,8 +152,8 @@ impl SpanSums {
         }
     }
 
-    /// Adds what a home has up to `until`, of which this is known in memory: it was looked up
-    /// before the index is, so that an hour that ends meanwhile is not counted twice.
+    /// Adds a partition's elements up to `until`. `hours` holds its in-memory sums, which were read
+    /// before the index so that an hour that ends meanwhile is not counted twice.
     fn add_home(
         &mut self,
         (shared, index): (&SharedStore, &dyn Index),
@@ -239,7 +238,7 @@ impl SpanSums {
         self.add_sum(stamp, sum, depths);
     }
 
-    /// Adds an hour to the spans that are longer.
+    /// Adds an hour's sum to the requested spans that are longer than an hour.
     fn add_hour(&mut self, hour: TimeSpan, sum: SetSum) {
         self.add_sum(hour.first(), sum, ..TimeSpan::HOUR_DEPTH);
     }
@@ -262,12 +261,12 @@ impl SpanSums {
     }
 }
 
-/// Whether a span is in `other`, which is at `depth`, or is that one.
+/// Whether `span` equals or lies within `other`, which is at `depth`.
 fn is_in(span: TimeSpan, depth: u8, other: TimeSpan) -> bool {
     span.depth() >= depth && TimeSpan::of(span.first(), depth) == other
 }
 
-/// Those of the spans that lie in no other one of them.
+/// Returns the spans that are not contained in another of `spans`.
 fn outermost(spans: BTreeSet<TimeSpan>) -> BTreeSet<TimeSpan> {
     let is_within = |span: &TimeSpan| {
         (0..span.depth()).any(|depth| spans.contains(&TimeSpan::of(span.first(), depth)))

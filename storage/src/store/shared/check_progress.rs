@@ -1,4 +1,4 @@
-//! How far the comparison of the index with the log is.
+//! The progress of checking the index against the log.
 //!
 //! It only holds the position and the counts; [`crate::store::maintenance::check`] compares.
 
@@ -6,30 +6,29 @@ use crate::log::LogPosition;
 use crate::store::entries::summary::RecordCounts;
 use std::collections::BTreeSet;
 
-/// How far the comparison is.
+/// The phase and position of an index check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum CheckProgress {
-    /// Every frame before it has its entries.
+    /// Phase 1: every frame before this position has its index entries.
     Log(LogPosition, FrameCounts),
-    /// And every entry before this key points to what it says.
+    /// Phase 2: every index entry before this key matches the log.
     Index(Vec<u8>),
-    /// And the sums of all homes before the one with this number, and of their hours, are those of
-    /// their elements.
+    /// Phase 3: the total and hourly sums of all lower-numbered partitions match their elements.
     Sums(u16),
 }
 
-/// What the frames seen so far come to.
+/// The totals that an index check collects from the log's frames.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct FrameCounts {
     pub(crate) counts: RecordCounts,
     /// The segments with bodies of erased records.
     pub(crate) erased_in: BTreeSet<u32>,
-    /// Some frames cannot be read, so that the counts cannot be told.
+    /// Whether some frames are damaged, so that the counts cannot be verified.
     pub(crate) is_damaged: bool,
-    /// `IndexWriter::rewrites` at the beginning: frames seen before such a change may have been
-    /// counted otherwise.
+    /// `IndexWriter::rewrites` at the start of the check. If it has changed, the counts may be
+    /// stale.
     pub(crate) rewrites: u64,
-    /// `IndexWriter::discharges` at the beginning; hints come and go too often to begin again for
-    /// each.
+    /// `IndexWriter::discharges` at the start of the check. If it has changed, the hint count is
+    /// ignored, since hints change too often to restart the check.
     pub(crate) discharges: u64,
 }

@@ -1,53 +1,53 @@
-//! The note on the index folder: the file `INDEX` beside the log's manifest.
+//! The index's state file, `INDEX`, which lies beside the log's manifest.
 //!
-//! It says which folder holds the index and, after a clean stop, the contents of every file in it,
-//! so that a flipped byte is found before an engine sees it. The list of contents is gone, durably,
-//! before the index is opened for writing. The note is only ever a reason to rebuild, never a
-//! source of anything.
+//! It names the folder that holds the index. After a clean stop it also lists the hash of every
+//! file there, so that corruption is found before an engine reads it. That list is durably removed
+//! before the index is opened for writing. The state file can trigger a rebuild, but holds no
+//! record data.
 //!
-//! A folder that was not closed in order is marked `trying` before an engine sees it: bytes that
-//! changed may make an engine end the process, and then the next start rebuilds instead of trying
-//! again.
+//! After an unclean stop, the folder is marked `trying` before an engine opens it. Corrupt files
+//! may make the engine abort the process, and the next start then rebuilds instead of retrying.
 //!
-//! Lines of text: `stemedb-index 1`, `engine sled`, `store <32 hex>`, `number N`, then `open`, or
-//! `trying`, or `clean` and one line a file as [`crate::index::folder::contents`] prints them; at
-//! last `end <64 hex>`, the BLAKE3 of all lines before it.
+//! The lines are `stemedb-index 1`, `engine sled`, `store <32 hex>`, `number N`, and then `open`,
+//! `trying` or `clean`. After `clean` comes one line per file, from
+//! [`crate::index::folder::contents`]. The last line is `end <64 hex>`, the BLAKE3 of all earlier
+//! lines.
 
 use crate::disk::Disk;
 use crate::index::IndexEngine;
 use std::path::Path;
 use std::{fmt, io};
 
-/// The first line, with the version of the form.
+/// The state file's first line, with its format version.
 const TITLE: &str = "stemedb-index 1";
 /// The name of the file.
 const NAME: &str = "INDEX";
-/// The name under which it is written.
+/// The temporary name of a new state file.
 const TEMPORARY: &str = "INDEX.new";
-/// A longer note is no note: room for about 200,000 files.
+/// Maximum size of a valid state file, enough to list about 200,000 files.
 const BYTES_MAX: u64 = 32 << 20;
 
-/// What is known of the index folder.
+/// The contents of the index's state file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct IndexNote {
-    /// The engine that wrote it.
+    /// The engine that wrote the index.
     pub(crate) engine: IndexEngine,
-    /// The store whose log it reflects.
+    /// The id of the store that the index belongs to.
     pub(crate) store: [u8; 16],
-    /// The number of the folder.
+    /// The number of the index folder.
     pub(crate) number: u32,
-    /// How it was left.
+    /// The last recorded state of the index folder.
     pub(crate) condition: IndexCondition,
 }
 
-/// How an index folder was left.
+/// The last recorded state of an index folder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum IndexCondition {
-    /// In use, or after a crash.
+    /// The index is in use, or was when the process crashed.
     Open,
     /// Being opened after a crash; the outcome was not recorded.
     Trying,
-    /// Closed in order, with these contents.
+    /// The index was closed cleanly, with this listing of its files.
     Clean(String),
 }
 
@@ -68,11 +68,11 @@ impl fmt::Display for IndexNote {
 }
 
 impl IndexNote {
-    /// Reads the note in `dir`; `None` if there is none or it is not as it was written.
+    /// Reads the state file in `dir`; `None` if it is missing or damaged.
     ///
     /// # Errors
     ///
-    /// What the disk says.
+    /// Fails on an I/O error.
     pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> io::Result<Option<Self>> {
         let file = match disk.open(&dir.join(NAME)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -117,11 +117,11 @@ impl IndexNote {
         })
     }
 
-    /// Writes the note, durably, in place of the one before.
+    /// Durably replaces the state file in `dir`.
     ///
     /// # Errors
     ///
-    /// What the disk says; then the note of before may still stand.
+    /// Fails on an I/O error. The previous state file may then remain.
     pub(crate) fn write(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
         let body = self.to_string();
         let text = format!("{body}{}", ending(&body));
@@ -131,8 +131,8 @@ impl IndexNote {
             file.sync_all()
         });
         if written.is_err() {
-            // It takes room on a disk that may be full. If this fails too, the next note is written
-            // over it.
+            // Remove the partial file, since the disk may be full. If this fails too, the next
+            // write overwrites it.
             drop(disk.remove(&temporary));
         }
         written?;

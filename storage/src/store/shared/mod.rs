@@ -1,6 +1,6 @@
 //! The state that the writer, the readers and maintenance share, and the locks around it.
 //!
-//! [`state::SharedStore`] holds it. Each folder above adds the methods that its job needs.
+//! [`state::SharedStore`] holds this state. The store's other modules add their own methods to it.
 
 pub(super) mod check_progress;
 pub(super) mod index_state_file;

@@ -1,61 +1,61 @@
-//! Chooses the time of a query, a *moment*: every record stamped at or before it is visible, and no
+//! Chooses the read timestamp of a query: every record stamped at or before it is visible, and no
 //! later write gets such a stamp.
 //!
-//! A stamp is given before its record is encoded, synced and indexed. So a time taken from the wall
-//! clock, or from the last stamp, may lie above a record that cannot be seen yet; the next page of
-//! the same query would show it. [`ReadTimestamp`] hands out times below the stamps in flight, and
-//! the appender stamps above those times. It reads no clock.
+//! A record is stamped before it is encoded, synced and indexed. So a timestamp taken from the wall
+//! clock or the last stamp may cover a record that is not visible yet, which would then appear on
+//! the query's next page. [`ReadTimestamp`] returns timestamps below the stamps in flight, and the
+//! writer stamps above those timestamps. This module reads no clock.
 //!
-//! Invariants: while stamps are in flight, no time above [`PendingStamps::base`] is handed out that
-//! was not already, and all of them lie above it; no time is handed out above the durable ceiling,
-//! or the last stamp in the log, since only those are known to lie below every stamp given after a
-//! restart. An idle node's time would therefore stand still a little after its last write; the
-//! appender's `keep_time` lets it go on, at most [`BEHIND_MS_MAX`] behind.
+//! Invariants: all stamps in flight lie above [`PendingStamps::base`], and no new read timestamp
+//! exceeds it meanwhile. No read timestamp exceeds the durable ceiling or the log's last stamp,
+//! since only these are known to precede all stamps issued after a restart. An idle node's read
+//! timestamp would therefore stall soon after its last write; the writer's `keep_time` keeps it
+//! within [`BEHIND_MS_MAX`] of the wall clock.
 //!
-//! There are exceptions. An erasure takes a record out of the past, and sending a damaged record
-//! again brings it back there, under its old stamp. And records that were stamped elsewhere, or by
-//! a [`crate::store::Stamper`], arrive at any time: a merge may add at or below a time that was
-//! handed out, and may move a record there. Once a merge has returned, its stamps that were not
-//! ahead of the wall clock lie at or below every time handed out after it; those ahead of it come
-//! to lie there as the wall clock passes them, and never push the time ahead of the wall clock.
+//! There are exceptions. An erasure removes a past record, and resending a damaged record restores
+//! it with its old stamp. Records stamped by another node or by a [`crate::store::Stamper`] arrive
+//! at any time, so a merge may add or move a record at or below an earlier read timestamp. After a
+//! merge returns, read timestamps cover its stamps, except those ahead of the wall clock. These are
+//! covered once the wall clock passes them, and never push the read timestamp ahead of it.
 
 use model::Stamp;
 
-/// How far the time of an idle node may fall behind the wall clock before a new ceiling is logged,
-/// in milliseconds.
+/// Maximum lag of an idle node's read timestamp behind the wall clock before a new ceiling is
+/// logged, in milliseconds.
 pub(super) const BEHIND_MS_MAX: u64 = 60_000;
 
-/// Which times are moments. A plain value: callers that share it must lock it.
+/// Tracks the latest timestamp at which reads are repeatable. It has no internal locking.
 #[derive(Debug)]
 pub(crate) struct ReadTimestamp {
-    /// The last stamp given in a batch that is visible now.
+    /// The last stamp of the batches that are visible to readers.
     published: Stamp,
-    /// No stamp after a restart lies at or below it.
+    /// The durable ceiling. All stamps issued after a restart lie above it.
     ceiling: Stamp,
-    /// The latest time handed out.
+    /// The latest read timestamp returned.
     promised: Stamp,
-    /// What is being written.
+    /// The stamps of the batch being written, if any.
     pending: Option<PendingStamps>,
-    /// The pending batch may be found after a restart, and never before.
+    /// Whether the log has stopped. The pending batch may then appear after a restart, but not
+    /// before.
     poisoned: bool,
 }
 
-/// Stamps that are given and not visible yet.
+/// Stamps that are issued but not yet visible to readers.
 #[derive(Debug)]
 struct PendingStamps {
-    /// All of them lie above it.
+    /// An exclusive lower bound of the pending stamps.
     base: Stamp,
-    /// The last of them that is to be seen as soon as they are.
+    /// The highest stamp that read timestamps must cover once the batch is published.
     last: Stamp,
-    /// The ceiling above them, which goes to the log with them.
+    /// The ceiling that covers the pending stamps, and is logged with them.
     ceiling: Stamp,
-    /// Whether they are in the log.
+    /// Whether the batch is in the log.
     written: bool,
 }
 
 impl ReadTimestamp {
-    /// When the log was opened: every stamp in it lies at or below `ceiling`, every stamp to be
-    /// given above.
+    /// Creates the state for a newly opened log. All its stamps are at or below `ceiling`, and all
+    /// future stamps above.
     pub(crate) fn new(ceiling: Stamp) -> Self {
         Self {
             published: ceiling,
@@ -66,8 +66,7 @@ impl ReadTimestamp {
         }
     }
 
-    /// The latest moment there is at `wall_ms`, milliseconds since the Unix epoch. Never before one
-    /// handed out earlier.
+    /// Returns the latest safe read timestamp at `wall_ms` (Unix milliseconds). It never decreases.
     pub(crate) fn now(&mut self, wall_ms: u64) -> Stamp {
         let bound = self
             .pending
@@ -83,8 +82,8 @@ impl ReadTimestamp {
         wall_ms.saturating_sub(self.ceiling.ms()) > BEHIND_MS_MAX
     }
 
-    /// Stamps are about to be given. `last` is the last one given before; the answer takes its
-    /// place: every pending stamp must lie above it, and at or above `wall_ms`.
+    /// Begins a batch of stamps. Takes the last stamp issued, and returns it raised to the latest
+    /// read timestamp. The new stamps must lie above the result, and at or above `wall_ms`.
     pub(crate) fn begin(&mut self, last: Stamp, wall_ms: u64) -> Stamp {
         let last = last.max(self.promised);
         if !self.poisoned {
@@ -99,8 +98,8 @@ impl ReadTimestamp {
         last
     }
 
-    /// They are given: the last of them that is to be seen at once, and the ceiling that is in the
-    /// log or goes there before them.
+    /// Records that the batch is stamped. `last` is the highest stamp that must be readable once it
+    /// is published, and `ceiling` is logged before its records.
     pub(crate) fn stamped(&mut self, last: Stamp, ceiling: Stamp) {
         if !self.poisoned
             && let Some(pending) = &mut self.pending
@@ -109,7 +108,7 @@ impl ReadTimestamp {
         }
     }
 
-    /// They are in the log, the ceiling at least and as many of them as will ever be.
+    /// Records that the batch's write has ended, with at least its ceiling in the log.
     pub(crate) fn written(&mut self) {
         if !self.poisoned
             && let Some(pending) = &mut self.pending
@@ -119,7 +118,8 @@ impl ReadTimestamp {
         }
     }
 
-    /// Whether they are in the log is not known before a restart: the log stopped.
+    /// Records that the log has stopped, so the fate of the pending batch is unknown until a
+    /// restart.
     pub(crate) fn poison(&mut self) {
         self.poisoned = true;
     }
@@ -129,20 +129,19 @@ impl ReadTimestamp {
         self.poisoned
     }
 
-    /// The records in the log are visible, and nothing else will be.
+    /// Ends the pending batch: its logged records are now visible, and the others never will be.
     pub(crate) fn publish(&mut self) {
         if !self.poisoned
             && let Some(pending) = self.pending.take()
             && pending.written
         {
-            // The clock may stand above the ceiling: on stamps of a batch that the log did not
-            // take.
+            // The clock may be above the ceiling after stamping a batch that the log rejected.
             self.published = self.published.max(pending.last.min(self.ceiling));
         }
     }
 }
 
-/// The last stamp before a millisecond; [`Stamp::ZERO`] where the clock has no stamp for it.
+/// The last stamp before `wall_ms`; [`Stamp::ZERO`] if that time is out of range.
 fn just_before(wall_ms: u64) -> Stamp {
     Stamp::new(wall_ms, 0).map_or(Stamp::ZERO, |stamp| {
         Stamp::from_bits(stamp.to_bits().saturating_sub(1))
@@ -161,19 +160,20 @@ mod tests {
     enum StampEvent {
         Wall(i64),
         Ask,
-        /// Give so many stamps.
+        /// Issue this many stamps.
         Begin(u8),
-        /// The log took them.
+        /// The batch is written to the log.
         Write,
-        /// The index took them.
+        /// The batch is indexed and becomes visible.
         Show,
-        /// The log did not take them and goes on.
+        /// The log rejects the batch, but stays usable.
         Refuse,
-        /// A sync failed: they may be in the log.
+        /// A sync fails, so the batch may or may not be in the log.
         Stop {
             kept: bool,
         },
-        /// Killed; unlogged writes may be lost, and on a torn end logged ones too.
+        /// The process is killed. Unlogged writes may be lost, and with a torn tail logged ones
+        /// too.
         Restart {
             kept: bool,
         },
@@ -192,16 +192,16 @@ mod tests {
         ]
     }
 
-    /// A store without records: only their stamps.
+    /// A model of a store that keeps only the stamps of its records.
     struct StampWorld {
         wall_ms: u64,
         clock: HybridClock,
         moment: ReadTimestamp,
         durable_ceiling: Stamp,
         visible: Vec<Stamp>,
-        /// Given, and the clock that gave them; then whether they are in the log.
+        /// The pending stamps, the clock that issued them, and whether they are logged.
         in_flight: Option<(Vec<Stamp>, HybridClock, bool)>,
-        /// Found by the next start.
+        /// Stamps that become visible only after the next restart.
         poisoned: Vec<Stamp>,
         stopped: bool,
         asked: Vec<(Stamp, usize)>,
@@ -325,7 +325,7 @@ mod tests {
             "the ceiling above them was not written either"
         );
         moment.begin(stamp(START_MS + 5), START_MS + 6);
-        // A batch without new stamps: a record that is healed.
+        // A batch without new stamps, as when a damaged record is repaired.
         moment.stamped(stamp(START_MS + 5), stamp(START_MS));
         moment.written();
         moment.publish();

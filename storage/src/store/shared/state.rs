@@ -1,9 +1,9 @@
 //! The state that appender, readers and maintenance share: the log's reader, the index in use, and
 //! its progress.
 //!
-//! Locks are taken in one order: the writer's, then the index's, then the sums', then the published
-//! state's, then the clock's, then the moment's; none of them is held while a caller's code runs.
-//! An index that fails is given up here, at once, and is never called again.
+//! The lock order is: writer, index, sums, published state, clock, read timestamp. No lock is held
+//! while a caller's code runs. An index that fails is abandoned immediately, and is never called
+//! again.
 
 use super::check_progress::CheckProgress;
 use super::index_state_file::{IndexCondition, IndexNote};
@@ -28,62 +28,63 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
-/// Where the store is, and its settings.
+/// The store's location and configuration.
 #[derive(Debug)]
 pub(crate) struct StorePlace {
     /// The disk of the log.
     pub(crate) disk: Arc<dyn Disk>,
-    /// The log's folder, which also holds the note.
+    /// The log's folder, which also holds the index's state file.
     pub(crate) wal_dir: PathBuf,
-    /// The folder below which the index is.
+    /// The parent folder of the index.
     pub(crate) db_dir: PathBuf,
     /// The engine of the index.
     pub(crate) engine: IndexEngine,
-    /// The settings.
+    /// The store's tuning settings.
     pub(crate) settings: StoreSettings,
-    /// Under which the sums of the homes' sets are made.
+    /// The secret key for computing set sums.
     pub(crate) set_key: SetKey,
     /// The newest stamp of a record that the log held when it was opened.
     pub(crate) held_until: Stamp,
 }
 
-/// What only one thread at a time may do: change the index.
+/// The state guarded by the writer lock, which a thread holds to change the index.
 #[derive(Debug)]
 pub(crate) struct IndexWriter {
-    /// What the index says of itself.
+    /// The index's log position and record counts.
     pub(crate) summary: IndexSummary,
-    /// The number of its folder.
+    /// The number of the index folder.
     pub(crate) number: u32,
-    /// What is still to be compared with the log.
+    /// The progress of the running index check, if any.
     pub(crate) check: Option<CheckProgress>,
-    /// Whether the index may miss something until that is done, since it was left by an unclean
-    /// stop.
+    /// Whether the index was left by an unclean stop, and may lack entries until its check
+    /// completes.
     pub(crate) is_doubted: bool,
-    /// How often it was compared with the whole log, and was right.
+    /// Number of complete index checks that have passed.
     pub(crate) checks: u64,
-    /// How often a record in the log was made superfluous by what was written after it.
+    /// Number of index batches that made a record frame obsolete.
     pub(crate) rewrites: u64,
-    /// How often a hint was.
+    /// Number of index batches that removed a hint.
     pub(crate) discharges: u64,
 }
 
-/// What the store can do now.
+/// The availability of a store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StoreState {
-    /// Everything.
+    /// The store serves all reads and writes.
     Ready,
-    /// The index is being rebuilt. Writes and queries wait; reads by id do not once `ids_known`.
+    /// The index is being rebuilt. Writes and queries are refused; reads by id work once
+    /// `ids_known` is set.
     Rebuilding {
-        /// Whether it is known again where every id is.
+        /// Whether all ids are indexed, so that reads by id work.
         ids_known: bool,
-        /// How far it is.
+        /// The progress of the rebuild.
         progress: RebuildProgress,
     },
-    /// Nothing any more.
+    /// The store is closed and serves no requests.
     Closed,
 }
 
-/// What a call needs of the index.
+/// The part of the index that must be complete for an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IndexNeeds {
     /// Nothing: the caller sees for itself how far it is.
