@@ -134,7 +134,7 @@ impl ChangedAnswers {
         } = self.counts;
         let line = match (new + changed + gone, self.is_partial) {
             (0, false) => return "no answer changed".to_owned(),
-            (0, true) => "the changed answers were not counted to the end".to_owned(),
+            (0, true) => "could not finish counting the changed answers".to_owned(),
             (all, is_partial) => format!(
                 "{}{} changed: {} new, {} with another value, {} gone",
                 if is_partial { "at least " } else { "" },

@@ -39,7 +39,7 @@ impl DownloadStream {
             failed(host::chain(&error.without_url()) + hint)
         })?;
         if !response.status().is_success() {
-            return Err(failed(format!("the answer is {}", response.status())));
+            return Err(failed(format!("the response is {}", response.status())));
         }
         Ok(Self {
             response,

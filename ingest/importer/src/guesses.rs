@@ -83,7 +83,7 @@ impl<'a> TableGuesses<'a> {
         if stored.is_some() {
             self.notes.push(format!(
                 "the subject is '{now}', as in an earlier import; --subject '{best}' stores the \
-                 rows anew, and --undo retracts that import"
+                 rows under new subjects, and --undo retracts the earlier import"
             ));
         }
         if let Some(RepeatedSubjects {

@@ -63,7 +63,7 @@ impl LedgerIndex {
         if self.is_current()? {
             return Ok(());
         }
-        self.ledger.sync_data()?; // no slot names a line that a crash may take
+        self.ledger.sync_data()?; // slots must not point to lines that a crash could lose
         let length = self.ledger.metadata()?.len();
         let lines_max = self.header.lines + (length - self.header.covered) / LINE_BYTES_MIN;
         if lines_max * 3 >= self.header.slots * 2 {
@@ -101,7 +101,7 @@ impl LedgerIndex {
             ..IndexHeader::default()
         };
         self.table.set_len(0)?;
-        self.table.sync_data()?; // no old header above new slots
+        self.table.sync_data()?; // a crash must not leave the old header with new slots
         self.table.set_len(HEADER_BYTES + slots * SLOT_BYTES)
     }
 

@@ -193,7 +193,7 @@ impl ImportCommand {
         let ledger = ImportLedger::open(keys, self.dry_run)?;
         if !ledger.is_kept() && !self.dry_run {
             terminal::console::warn(&format!(
-                "{} is read-only: this import cannot be undone or resumed, and can make no key \
+                "{} is read-only: this import cannot be undone or resumed, and cannot create a key \
                  for a new source. --key-dir names another folder",
                 keys.display()
             ));

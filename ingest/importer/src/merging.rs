@@ -52,7 +52,8 @@ impl TableDraft {
         let found = ImportFiles::of(path, &Arc::default())?;
         let no_table = || {
             CommandFailure::Refused(format!(
-                "{} is no file with a table: `stemedb import` reads streams, claims and graphs",
+                "{} is not a file with a table: use `stemedb import` for streams, claims and \
+                 graphs",
                 path.display()
             ))
         };

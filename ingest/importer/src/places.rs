@@ -94,7 +94,7 @@ impl ImportFiles {
         found.skip_metadata();
         if found.files.is_empty() {
             return Err(CommandFailure::Refused(format!(
-                "there is nothing to import in {}: names end in {}",
+                "there is nothing to import in {}: file names must end in one of {}",
                 argument.display(),
                 [&ENDINGS[..], &LAST_ENDINGS].concat().join(", ")
             )));
@@ -123,7 +123,7 @@ impl ImportFiles {
             |error| CommandFailure::of(format!("cannot read {}", file.name.display()), &error);
         if depth > DEPTH_MAX {
             return Err(CommandFailure::Refused(format!(
-                "{} lies more than {DEPTH_MAX} folders or archives deep; import it by itself",
+                "{} is nested more than {DEPTH_MAX} folders or archives deep; import it by itself",
                 file.name.display()
             )));
         }

@@ -185,7 +185,7 @@ impl ImportRun<'_, '_> {
             self.signer.ledger.look_up(sought)?;
         }
         self.progress.begin(Some(count));
-        self.file = None; // they may be of any
+        self.file = None; // held claims may come from any file
         let keys = self.signer.keys.by_agent();
         let claims = held.read(fate).map_err(no_temporary_file)?;
         self.send_batches(|run, queue| {
@@ -348,7 +348,7 @@ impl ImportRun<'_, '_> {
             .collect();
         let unread = (!unread.is_empty()).then(|| {
             format!(
-                "kept as notes in `meta`, and not read: {}",
+                "unknown fields, kept as notes in `meta`: {}",
                 unread.join(", ")
             )
         });

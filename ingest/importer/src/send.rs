@@ -224,7 +224,7 @@ impl BatchSender<'_> {
         pending: &mut Vec<SignedLine>,
         taken: &mut TakenLines,
     ) -> CommandFailure {
-        let mut why = "the node stopped in the middle of its answer".to_owned();
+        let mut why = "the node stopped in the middle of its response".to_owned();
         let mut answers = reply
             .body
             .split(|byte| *byte == b'\n')

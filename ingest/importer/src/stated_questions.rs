@@ -87,7 +87,7 @@ impl SortedQuestions {
 pub(super) fn no_temporary_file(error: io::Error) -> CommandFailure {
     let folder = std::env::temp_dir();
     let what = format!(
-        "cannot keep a file in {} (TMPDIR names another folder)",
+        "cannot use a temporary file in {} (set TMPDIR to use another folder)",
         folder.display()
     );
     CommandFailure::of(what, &error)

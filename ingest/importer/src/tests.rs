@@ -97,7 +97,7 @@ impl FakeNode {
         lines
             .iter()
             .map(read)
-            .filter(|line| line.contains_key("subject")) // and not a source
+            .filter(|line| line.contains_key("subject")) // skip source records
             .map(|line| line["timestamp"].as_u64().unwrap())
             .collect()
     }

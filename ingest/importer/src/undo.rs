@@ -197,8 +197,8 @@ fn must_see_confirmations(
     }
     if has_unreadable {
         warn(
-            "the access key cannot see what is confirmed: if a later edition was imported with \
-             another key folder, import it again",
+            "the access key cannot see which claims are confirmed: if a later edition was \
+             imported with another key folder, import it again",
         );
     }
     Ok(())
@@ -333,7 +333,7 @@ impl Undoing<'_> {
         let OwnRecord { agent, id, subject } = record;
         let Some(key) = self.keys.get(agent) else {
             return Err(CommandFailure::Refused(format!(
-                "the key of {agent}, which signed the import, is no longer in the folder of keys"
+                "the key of {agent}, which signed the import, is no longer in the key folder"
             )));
         };
         let signed = || {

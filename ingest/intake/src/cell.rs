@@ -84,7 +84,7 @@ impl CellContext<'_> {
             return Ok(reading);
         }
         let number = lenient_number(&text, self.style).ok_or_else(|| AmbiguousCell {
-            expected: "a number, as --type says (--missing names a mark for none)",
+            expected: "a number, as --type says (--missing adds a missing-value marker)",
             found: format!("{text:?}"),
         })?;
         Ok(CellReading::Value(number.into(), None))

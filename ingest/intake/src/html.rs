@@ -82,7 +82,7 @@ struct HtmlTable {
     rows: Vec<Vec<String>>,
     /// The open cell: its text, and how many columns and rows it spans.
     cell: Option<(String, usize, usize)>,
-    /// By column: the text of a cell further up, and how many more rows it spans.
+    /// For each column, the text of a `rowspan` cell above and the number of rows it still covers.
     spanning: Vec<(String, usize)>,
 }
 

@@ -177,8 +177,8 @@ impl Mapping {
             .find(|name| !planned.uses(name) && has_cells(name));
         new.map_or(Ok(()), |name| {
             Err(MappingFault::Unusable(format!(
-                "`{name}` has units, and the plan has others: put unit = \"{{{name}}}\" in their \
-                 place, or give that column a line with skip = true"
+                "`{name}` has units, but the plan sets fixed ones: put unit = \"{{{name}}}\" in \
+                 their place, or give that column a line with skip = true"
             )))
         })
     }

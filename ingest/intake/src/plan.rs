@@ -227,7 +227,7 @@ fn check_period(mapping: &Mapping, columns: &[Arc<str>]) -> Result<(), MappingFa
         .filter(|one| one.columns().next().is_none());
     match constant.map(Template::as_str) {
         Some(text) if period(text, style).is_none() => Err(MappingFault::Unusable(format!(
-            "--period {text:?} is no period; expected one like 2019, 2019-Q1, 2019-03 or \
+            "--period {text:?} is not a period; expected one like 2019, 2019-Q1, 2019-03 or \
              2015-2020, a column like '{{Year}}', `columns` or `none`"
         ))),
         Some(_) | None => Ok(()),
@@ -260,7 +260,7 @@ fn measure(
         [] => Ok(None),
         [one] => Ok(Some((*one).to_owned())),
         several => Err(MappingFault::Unusable(format!(
-            "--predicate names one property, but the columns have several: {}; choose one with \
+            "--predicate names one predicate, but the columns have several: {}; choose one with \
              --value or --only, or rename them with --column",
             some_of(several)
         ))),

@@ -160,7 +160,7 @@ pub enum TableError {
 impl std::fmt::Display for TableError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Empty => f.write_str("there is nothing in it"),
+            Self::Empty => f.write_str("the file has no data"),
             Self::NoRows(line) => write!(f, "line {line} names the columns, and no row follows"),
             Self::Unreadable(error) => write!(f, "{error}"),
             Self::Malformed(why) => f.write_str(why),

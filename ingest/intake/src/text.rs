@@ -58,7 +58,7 @@ impl<R: Read> TextReader<R> {
         self.is_over = count == 0;
         if matches!(self.encoding, TextEncoding::Unknown) {
             if self.raw.len() < 4 && !self.is_over {
-                return Ok(()); // a mark may be on its way
+                return Ok(()); // a byte order mark may still be incomplete
             }
             self.encoding = self.begin();
         }

@@ -16,7 +16,7 @@ const DIGITS_MAX: usize = 15;
 /// The number and date conventions for parsing a cell.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CellStyle {
-    /// Whether a comma parts the whole of a number from the rest, if that is known.
+    /// Whether the decimal mark is a comma; `None` if unknown.
     pub(crate) decimal_comma: Option<bool>,
     pub(crate) order: Option<DateOrder>,
     /// Whether a text that looks like a number may be a name, like the version 1.10.
@@ -24,7 +24,7 @@ pub(crate) struct CellStyle {
 }
 
 impl CellStyle {
-    /// The decimal mark, and what parts groups of digits.
+    /// Returns the decimal mark and the thousands separator.
     fn marks(self) -> (char, char) {
         match self.decimal_comma {
             Some(true) => (',', '.'),
@@ -33,18 +33,18 @@ impl CellStyle {
     }
 }
 
-/// Words in the names of columns that hold names, also where these look like numbers.
+/// Words in column names that indicate identifiers, even if the values look like numbers.
 const NAMES: [&str; 6] = [
     "version", "release", "edition", "section", "chapter", "isbn",
 ];
-/// Endings of such words, as in `postcode`.
+/// Word endings in column names that indicate identifiers, as in `postcode`.
 const NAME_ENDINGS: [&str; 2] = ["code", "phone"];
-/// Words that make something else of them, as in `Release date`.
+/// Words that cancel a match in `NAMES` or `NAME_ENDINGS`, as in `Release date`.
 const NO_NAMES: [&str; 2] = ["date", "cross"];
 
-/// Whether a column, or a property, has names for values.
+/// Whether the name of a column or predicate indicates identifiers, such as versions or postcodes.
 pub(crate) fn holds_names(column: &str) -> bool {
-    // Most columns have none of these, and this is asked for every cell.
+    // Fast path: this runs for every cell, and most column names have none of these words.
     let lower = column.to_lowercase();
     if !NAMES
         .iter()
@@ -66,10 +66,10 @@ pub(crate) fn holds_names(column: &str) -> bool {
     words().any(is_name) && !words().any(|word| NO_NAMES.contains(&word))
 }
 
-/// A cell with two readings.
+/// A cell that can be parsed in two ways, such as 1,250 or 3/4/2026.
 #[derive(Debug)]
 pub(crate) struct AmbiguousCell {
-    /// What would settle it.
+    /// The expected form, with the flag that resolves the ambiguity.
     pub(crate) expected: &'static str,
     /// The cell, with both readings.
     pub(crate) found: String,
@@ -91,7 +91,7 @@ impl AmbiguousCell {
     }
 }
 
-/// What a text stands for: a Boolean, a number, a day in one form, or itself.
+/// Parses a text as a boolean, a number or an ISO date; otherwise keeps it as text.
 pub(crate) fn typed(text: &str, style: CellStyle) -> Result<Value, AmbiguousCell> {
     match text {
         "true" | "True" | "TRUE" => return Ok(true.into()),
@@ -101,7 +101,7 @@ pub(crate) fn typed(text: &str, style: CellStyle) -> Result<Value, AmbiguousCell
     if let Some(number) = sole_number(text, style)? {
         return Ok(number.into());
     }
-    // One day is one value, however it is written.
+    // Normalise dates, so that different formats of one day give equal values.
     match day(text, style.order) {
         Some(ReadDay::Day(day)) => Ok(day.to_string().into()),
         Some(ReadDay::Either(one, other)) if !style.is_name => {
@@ -111,8 +111,8 @@ pub(crate) fn typed(text: &str, style: CellStyle) -> Result<Value, AmbiguousCell
     }
 }
 
-/// What a text would be in a file without types, unless it would stay as it is: a Boolean, a number
-/// or a day. Of two readings of a number, that with a decimal point.
+/// Parses a text as a boolean, number or date, as in an untyped file; `None` if it would stay
+/// unchanged. An ambiguous number is read with a decimal point.
 pub fn parsed_text(text: &str) -> Option<Value> {
     let style = CellStyle::default();
     let with_point = CellStyle {
@@ -123,7 +123,7 @@ pub fn parsed_text(text: &str) -> Option<Value> {
     value.ok().filter(|it| it != text)
 }
 
-/// The number that a text is, if it is one.
+/// Parses a text as a number; `None` if it is not one, and an error if it is ambiguous.
 pub(crate) fn sole_number(text: &str, style: CellStyle) -> Result<Option<Number>, AmbiguousCell> {
     if style.decimal_comma.is_some() {
         return Ok(number(text, style));
@@ -137,9 +137,9 @@ pub(crate) fn sole_number(text: &str, style: CellStyle) -> Result<Option<Number>
     }
 }
 
-/// A text as a number to compare with, which may have a flag or spaces between its digits.
+/// Parses a number for comparisons, allowing a trailing flag and spaces between digit groups.
 pub(crate) fn any_number(text: &str, style: CellStyle) -> Option<f64> {
-    // Most cells are told at a glance, and this is asked for all of them.
+    // Fast paths: this runs for every cell.
     if !text.contains(char::is_numeric) {
         return None;
     }
@@ -163,7 +163,7 @@ pub(crate) fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
-/// A number in a spelling that only a person's word makes one: `007`, `+5`, `.5`, `1e5`.
+/// Parses forms that count as numbers only with `--type COLUMN=number`: `007`, `+5`, `.5`, `1e5`.
 pub(crate) fn lenient_number(text: &str, style: CellStyle) -> Option<Number> {
     let (comma, group) = style.marks();
     let is_plain = !text.contains(group) && text.matches(char::is_numeric).count() <= DIGITS_MAX;
@@ -181,7 +181,7 @@ pub(crate) fn without_spaces(text: &str) -> Option<String> {
     is_grouped.then(|| text.replace(SPACES, ""))
 }
 
-/// A text as a number with a decimal point, and as one with a decimal comma.
+/// Parses a number twice: with a decimal point, and with a decimal comma.
 pub(crate) fn readings(text: &str) -> [Option<Number>; 2] {
     [false, true].map(|is_comma| {
         let style = CellStyle {
@@ -192,8 +192,8 @@ pub(crate) fn readings(text: &str) -> [Option<Number>; 2] {
     })
 }
 
-/// A number that means what was typed: `007` is a name. Among names `1.10` is a version; elsewhere
-/// programs write 3 as `3.0` and 0.00001 as `1e-05`.
+/// Parses a number unless that would lose meaning: `007` is a code, and among identifiers `1.10` is
+/// a version. Elsewhere, program output like `3.0` and `1e-05` is accepted.
 fn number(text: &str, style: CellStyle) -> Option<Number> {
     // The minus sign of typeset tables.
     if let Some(rest) = text.strip_prefix('\u{2212}') {
@@ -224,7 +224,8 @@ fn number(text: &str, style: CellStyle) -> Option<Number> {
     if !(is_grouped && is_whole && is_rest) {
         return None;
     }
-    // With groups or a decimal comma nothing else than a number looks like this; `1.10` does.
+    // With digit groups or a decimal comma, this can only be a number. A plain `1.10` may be a
+    // version.
     let rest = if has_groups || comma == ',' {
         rest.trim_end_matches('0')
     } else {
@@ -238,15 +239,15 @@ fn number(text: &str, style: CellStyle) -> Option<Number> {
         "" => format!("{sign}{whole}"),
         rest => format!("{sign}{whole}.{rest}"),
     };
-    // Beyond that a number is not what was typed.
+    // More digits would be rounded, so keep such a value as text.
     literal
         .parse()
         .ok()
         .filter(|_| whole.len() + rest.len() <= DIGITS_MAX)
 }
 
-/// The text with ordinary digits, in groups that are parted as others are. A text with groups of
-/// both kinds stays as it is.
+/// Normalises full-width digits, and apostrophes or spaces between digit groups. A text that
+/// already has the usual thousands separator is left unchanged.
 fn plain(text: &str, style: CellStyle) -> Cow<'_, str> {
     let (comma, group) = style.marks();
     let has_spaces = text.contains(comma);
@@ -264,10 +265,10 @@ fn plain(text: &str, style: CellStyle) -> Cow<'_, str> {
     Cow::Owned(text.chars().map(plain).collect())
 }
 
-/// How far the wide forms of letters stand behind the ordinary ones.
+/// The code point offset from ASCII characters to their full-width forms.
 const WIDER: u32 = 0xFEE0;
 
-/// Below it every whole number has a double of its own.
+/// 2^53: below it, `f64` represents every integer exactly.
 pub(crate) const WHOLE_MAX: f64 = 9_007_199_254_740_992.0;
 
 /// Whether a text has the form of a number with a point or an exponent: `-12.50`, `1.2e+06`.

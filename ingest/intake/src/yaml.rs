@@ -1,4 +1,4 @@
-//! YAML 1.2 with merge keys, read as the JSON that it stands for.
+//! Reads YAML 1.2 with merge keys, by converting it to JSON values.
 
 use crate::document;
 use crate::table::{Table, TableError, TableLayout};
@@ -17,7 +17,7 @@ pub(crate) fn is_named(layout: &TableLayout) -> bool {
     layout.has_ending(&ENDINGS)
 }
 
-/// Whether a text is a YAML mapping or a list of such, as far as `head` goes.
+/// Whether `head` parses as the start of a YAML mapping, or of a list of mappings.
 pub(crate) fn is_yaml(head: &[u8]) -> bool {
     let text = String::from_utf8_lossy(head);
     let is_cut = head.len() as u64 >= HEAD_BYTES;
@@ -46,7 +46,8 @@ pub(crate) fn is_yaml(head: &[u8]) -> bool {
     }
 }
 
-/// Reads the records of a document. Of several documents each is a record, or a list of records.
+/// Reads the records of a YAML file. If it has several documents, each is a record or a list of
+/// records.
 pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, TableError> {
     let text = whole_text(text)?;
     let mut reader = YamlReader {
@@ -162,7 +163,7 @@ impl<'a> YamlReader<'a> {
             if event == Event::MappingEnd {
                 break;
             }
-            // A key is a name as it is written: 1.10 is not 1.1.
+            // Keep keys as written: 1.10 must not become 1.1.
             let written = if let Event::Scalar(text, ..) = &event {
                 Some(text.to_string())
             } else {
@@ -231,8 +232,8 @@ fn measure(value: &Value) -> (usize, usize) {
     }
 }
 
-/// What a scalar without quotation marks is in the core schema, unless it is text. `007` stays
-/// text, since the versions of YAML read it differently.
+/// Parses an unquoted scalar by the YAML core schema; `None` for text. `007` stays text, since YAML
+/// versions read it differently.
 fn scalar(text: &str) -> Option<Value> {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => return Some(Value::Null),

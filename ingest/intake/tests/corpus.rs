@@ -1,4 +1,4 @@
-//! The kept corpus of the fuzz target `table_reader`, replayed.
+//! Replays the saved corpus of the fuzz target `table_reader`.
 
 #[path = "../../../tests/fuzz/checks/corpus.rs"]
 mod corpus;

@@ -1,4 +1,5 @@
-//! The chance of each pair, given that a row has at most one twin in each other source.
+//! Computes each pair's match probability, given that a row matches at most one row in each other
+//! source.
 //!
 //! Belief propagation over the candidates: Williams and Lau, IEEE Transactions on Aerospace and
 //! Electronic Systems 50(4), 2014.
@@ -10,22 +11,24 @@ use crate::table::FinishedTable;
 use std::collections::BTreeMap;
 
 const ROUNDS: usize = 20;
-/// Beyond these log-odds, rounding errors would decide between rivals.
+/// Log-odds above this are compressed, or rounding errors would decide between competing pairs.
 const LOG_ODDS_PLAIN: f32 = 15.0;
-/// By so much similarity a sure pair is ahead of its rivals, and at least so much it has.
+/// Minimum lead in similarity over all competing pairs for a match to count as sure.
 const SURE_LEAD: f32 = 0.1;
 const SURE_SIMILARITY: f32 = 0.35;
-/// What a pair must make up for where a row may have any number of twins: there no better pair
-/// takes its chance away.
+/// Log-odds penalty if a row may have any number of matches, since no competing pair then lowers a
+/// weak pair's probability.
 const UNRIVALLED_LOG_ODDS: f32 = 4.0;
-/// A rival with this share of a pair's chance is named.
+/// A competing pair is mentioned in the reason if it has at least this share of the pair's
+/// probability.
 const NAMED_RIVAL_SHARE: f32 = 0.2;
 
-/// For each pair, the two places at which it has rivals: one for each of its rows.
+/// Tracks which candidate pairs compete. Each pair takes two slots, one per (row, other row's
+/// source); pairs that share a slot are rivals.
 pub(crate) struct RivalPlaces {
     of_pairs: Vec<[u32; 2]>,
     count: usize,
-    /// Whether a row has one twin at most in each source.
+    /// Whether a row can match at most one row in each source.
     are_exclusive: bool,
 }
 
@@ -46,7 +49,8 @@ impl RivalPlaces {
         }
     }
 
-    /// Of pairs with these log-odds by themselves.
+    /// Converts each pair's independent log-odds to a match probability that accounts for competing
+    /// pairs.
     pub(crate) fn chances(&self, log_odds: impl Iterator<Item = f32>) -> Vec<f32> {
         let handicap = if self.are_exclusive {
             0.0
@@ -55,7 +59,7 @@ impl RivalPlaces {
         };
         let odds = log_odds.map(|it| f64::from(flattened(it - handicap)).exp());
         let odds = Vec::from_iter(odds);
-        // For each row of a pair: how free it is of its other pairs.
+        // For each row of a pair: the probability that none of its other pairs takes it.
         let mut free = vec![[1.0_f64; 2]; odds.len()];
         for _ in (0..ROUNDS).filter(|_| self.are_exclusive) {
             let mut claims = vec![0.0; self.count];
@@ -72,7 +76,7 @@ impl RivalPlaces {
         odds.map(|odds| (odds / (1.0 + odds)) as f32).collect()
     }
 
-    /// The pairs that match by their whole texts, whatever their columns are called.
+    /// Returns the pairs that clearly match on their whole text, regardless of column names.
     pub(crate) fn sure_pairs(&self, pairs: &[CandidatePair]) -> Vec<[u32; 2]> {
         let similarity = Vec::from_iter(pairs.iter().map(|it| it.similarity));
         let sure = (pairs.iter().zip(self.best_rivals(&similarity))).filter(|(pair, rival)| {
@@ -98,7 +102,7 @@ impl RivalPlaces {
         scored.collect()
     }
 
-    /// For each pair, the place of its rival with the greatest score.
+    /// Yields, for each pair, the index of the competing pair with the highest score.
     fn best_rivals(&self, scores: &[f32]) -> impl Iterator<Item = Option<usize>> {
         let score = |pair: Option<usize>| pair.map(|it| scores[it]);
         let mut two_best = vec![[None; 2]; self.count];
@@ -122,7 +126,8 @@ impl RivalPlaces {
     }
 }
 
-/// High log-odds, which keep their order and stay within what `f64` can subtract.
+/// Compresses high log-odds, preserving their order, so that the odds can be subtracted accurately
+/// in `f64`.
 fn flattened(log_odds: f32) -> f32 {
     match log_odds - LOG_ODDS_PLAIN {
         beyond @ 0.0.. => LOG_ODDS_PLAIN + 3.0 * (beyond / 3.0).ln_1p(),

@@ -10,42 +10,43 @@ use crate::table::{SourceSet, TableRow};
 use crate::texts::{TRIPLE_NUMBERS, hash};
 use std::collections::BTreeSet;
 
-/// How many entries of the index a row goes over,
+/// Maximum inverted-index entries scanned per row.
 const POSTINGS_MAX: usize = 2_000;
-/// how many of the rows that it meets there are compared as texts,
+/// Maximum rows from the index that are compared with a row by text similarity.
 const SHORTLIST_ROWS: usize = 30;
-/// and how many of them stay, for each other source.
+/// Maximum candidates kept per row from each other source.
 const CANDIDATES_PER_SOURCE: usize = 5;
-/// What the most keys in common add to the similarity of two rows.
+/// Similarity bonus for the candidate with the most shared key weight. Others get proportionally
+/// less.
 const KEYS_SIMILARITY: f32 = 0.05;
-/// Words and values are hashed to so many keys, beside those of triples.
+/// Number of hash buckets for words and values, in addition to those for trigrams.
 const WORD_KEYS: usize = 1 << 22;
 
 /// Two rows that may be the same.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CandidatePair {
-    /// The lesser first.
+    /// The two row indexes, in ascending order.
     pub(crate) rows: [u32; 2],
-    /// About [`RowComparer::text_similarity`].
+    /// [`RowComparer::text_similarity`], plus a small bonus for shared keys.
     pub(crate) similarity: f32,
 }
 
-/// The rows of each key.
+/// An inverted index from each key to the rows that have it.
 struct KeyIndex {
-    /// Where those of a key begin, and then the end.
+    /// Each key's start offset in `rows`, followed by the total length.
     starts: Vec<u32>,
     rows: Vec<u32>,
 }
 
-/// The sources of each row. They are asked for thousands of times a row, so rows with the same
-/// sources share a number, and little memory is touched.
+/// The source set of each row. It is looked up thousands of times per row, so equal sets are
+/// interned to keep memory access low.
 struct RowSources<'t> {
-    /// By row.
+    /// Each row's index into `sets`.
     numbers: Vec<u32>,
     sets: Vec<&'t SourceSet>,
 }
 
-/// All candidates, each once and in the order of their rows.
+/// Finds all candidate pairs, deduplicated and sorted by row.
 pub(crate) fn find(comparer: &RowComparer, terms: &MatchTerms) -> Vec<CandidatePair> {
     let rows = &comparer.table.rows;
     let index = KeyIndex::of(comparer);
@@ -104,7 +105,7 @@ fn keep_best(weighed: &mut Vec<(f32, u32)>, count: usize) {
     }
 }
 
-/// The keys of a row: its triples, its words, each two words in a row, and its numbers rounded.
+/// Computes a row's index keys: its trigrams, words, pairs of adjacent words and rounded numbers.
 fn keys(comparer: &RowComparer, row: u32) -> Vec<u32> {
     let mut keys = Vec::from_iter(comparer.triples(row));
     let mut add = |texts: &[&str]| {
@@ -148,7 +149,8 @@ impl<'t> RowSources<'t> {
 }
 
 impl KeyIndex {
-    /// Counts the keys, and then places them: they are made twice, and never held all at once.
+    /// Builds the index in two passes, counting and then filling. Keys are computed twice to avoid
+    /// holding them all.
     fn of(comparer: &RowComparer) -> Self {
         let all = || (0..).take(comparer.table.rows.len());
         let mut starts = vec![0_u32; TRIPLE_NUMBERS + WORD_KEYS + 1];

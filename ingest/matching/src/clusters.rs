@@ -8,19 +8,19 @@ use crate::{MatchTerms, ProposedAlias, hundredths};
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
-/// The most rows that are proposed as one thing.
+/// Maximum rows that are proposed as one entity.
 const GROUP_ROWS_MAX: usize = 64;
-/// Two rows that a third one links may look unlike by so much, in log-odds, and be as likely one
-/// thing as two.
+/// Log-odds bonus for two rows that are linked through a third.
 const LINK_LOG_ODDS: f32 = 2.0;
-/// What a pair keeps of its chance however unlike those are, so that a person is still asked.
+/// Minimum share of its probability that a pair keeps, however dissimilar the rows it would link,
+/// so that a person still reviews it.
 const LINKED_SHARE_MIN: f32 = 0.25;
 
-/// A candidate beside its rivals.
+/// A candidate pair with its match probability and its closest competitor.
 pub(crate) struct ScoredPair {
     pub(crate) rows: [u32; 2],
     pub(crate) chance: f32,
-    /// A row that is nearly as likely a twin of one of them.
+    /// Another row that is nearly as likely to match one of the pair's rows.
     pub(crate) rival: Option<u32>,
 }
 
@@ -37,7 +37,7 @@ pub(crate) fn join(
     for known in comparer.table.joined_rows(&terms.rows.same) {
         groups.absorb(known);
     }
-    // The bits of positive numbers sort as the numbers do.
+    // Positive floats sort in the same order as their bit patterns.
     let queued = |chance: f32, place: usize| (chance.to_bits(), Reverse(place));
     let mut queue = BinaryHeap::from_iter((0..pairs.len()).map(|at| queued(pairs[at].chance, at)));
     let mut proposals = Vec::new();
@@ -59,7 +59,8 @@ pub(crate) fn join(
             .fold(pair.chance, f32::min)
             .max(LINKED_SHARE_MIN * pair.chance);
         let score = hundredths(chance);
-        // It waits for its turn, so that no proposal rests on one with a lower score.
+        // Requeue the pair at its lower probability, so that no proposal depends on one with a
+        // lower score.
         if chance.to_bits() < bits {
             queue.extend((score >= terms.score_min).then(|| queued(chance, place)));
             continue;
@@ -76,7 +77,8 @@ pub(crate) fn join(
     proposals
 }
 
-/// Of two rows that others link; `None` if they have no name and no column in common.
+/// The match probability of two indirectly linked rows; `None` if they have no name or column to
+/// compare.
 fn linked_chance(comparer: &RowComparer, weights: &FeatureWeights, rows: [u32; 2]) -> Option<f32> {
     let similarities = comparer.compare(rows);
     let mut features = similarities.iter().map(|it| it.feature);

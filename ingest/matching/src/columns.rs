@@ -1,5 +1,5 @@
-//! Which columns of different sources hold the same: by their names, and by their values in rows
-//! that surely are one thing.
+//! Matches the columns of different sources, by their names and by their values in rows that surely
+//! match.
 
 use crate::comparison::RowComparer;
 use crate::groups::NameGroups;
@@ -10,55 +10,58 @@ use crate::weights::chance;
 use crate::{MatchTerms, ProposedAlias, hundredths};
 use std::collections::BTreeMap;
 
-/// The most pairs of rows, and about the most pairs of values, that are compared.
+/// Maximum pairs of rows sampled to compare columns.
 const SAMPLE_ROWS: usize = 1_000;
 const SAMPLE_VALUES: usize = 300_000;
-/// A part of a name that more columns share leads to no candidates.
+/// Maximum columns that share a blocking key. More common keys yield no candidates.
 const BLOCK_MAX: usize = 200;
-/// From this score on, rows are compared as if two columns were one.
+/// Minimum score at which two columns are treated as one when rows are compared.
 pub const JOINED_SCORE: f64 = 0.5;
-/// From this score on, columns of different names are grouped without anybody being asked.
+/// Minimum score at which columns with different names are grouped automatically.
 const RENAMED_SCORE: f64 = 0.8;
-/// From this mean similarity on, two columns have nearly the same values.
+/// Minimum mean similarity at which two columns count as having nearly the same values.
 const ALIKE_VALUES: f32 = 0.6;
-/// The log-odds between names that differ and equal ones. Many values halve them.
+/// Log-odds difference between unrelated and equal column names. It falls to half as more values
+/// are compared.
 const NAME_SLOPE: f32 = 10.0;
-/// The log-odds between values that are no more alike than by chance, and equal ones,
+/// Log-odds difference between values that agree only by chance and equal values.
 const VALUES_SLOPE: f32 = 12.0;
-/// and the place between them that speaks for neither.
+/// The level of agreement, from chance (0) to equal (1), that is no evidence either way.
 const VALUES_NEUTRAL: f32 = 0.25;
-/// Values are judged by the room that chance leaves them, as years have little. This is added.
+/// Agreement is scaled by the headroom above chance, which is small for columns like years. This is
+/// added to the headroom to limit that scaling.
 const ROOM_MIN: f32 = 0.15;
-/// With so many values compared, they have half their weight.
+/// Number of compared values at which their evidence gets half its full weight.
 const HALF_TRUSTED_VALUES: f32 = 3.0;
-/// So many values, with less than this lead over chance, keep even columns of one name apart.
+/// Minimum compared values for keeping columns apart as unrelated, even under the same name. Their
+/// lead over chance must be below `UNRELATED_LEAD`.
 const UNRELATED_COUNT_MIN: f32 = 8.0;
 const UNRELATED_LEAD: f32 = 0.05;
 
-/// The columns that hold the same.
+/// The result of matching columns across sources.
 pub(crate) struct ColumnAlignment {
     pub(crate) proposals: Vec<ProposedAlias>,
-    /// By column: the one that stands for it when rows are compared.
+    /// Maps each column to the one that represents it when rows are compared.
     pub(crate) same_as: Vec<u32>,
 }
 
-/// The column of one source, in a group of those that hold the same.
+/// One source's column in a group of equivalent columns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SourceColumn {
-    /// The source.
+    /// The name of the source.
     pub source: String,
-    /// The column.
+    /// The name of the column.
     pub name: String,
-    /// The sources whose columns in the group have nearly the same numbers as they are written, the
-    /// nearest first. 5,000 beside 5 thousand is not that.
+    /// The sources whose columns in the group have nearly the same numbers before unit conversion,
+    /// closest first. 5,000 and 5 thousand do not qualify.
     pub alike: Vec<String>,
 }
 
-/// Two columns, the lesser first.
+/// A pair of columns, lower index first, with the evidence that they match.
 struct ScoredColumns {
     pair: [u32; 2],
     log_odds: f32,
-    /// How their names compare.
+    /// A description of how the two column names compare.
     names: &'static str,
     evidence: ColumnEvidence,
 }
@@ -67,11 +70,12 @@ struct ScoredColumns {
 #[derive(Default)]
 struct ColumnEvidence {
     in_twins: RunningMean,
-    /// The numbers among those, without conversion.
+    /// Similarity of the numbers in matching rows, without unit conversion.
     as_written: RunningMean,
-    /// How much more alike conversion makes them, in sum.
+    /// Total similarity gained by unit conversion.
     conversion_gain: f32,
-    /// What is as alike in unrelated rows, such as two columns of yes and no, says nothing.
+    /// Baseline similarity in unrelated rows. Two yes/no columns, for example, often agree by
+    /// chance.
     by_chance: RunningMean,
 }
 
@@ -79,11 +83,11 @@ struct ColumnEvidence {
 struct RunningMean {
     count: f32,
     sum: f32,
-    /// How many of the similarities are those of equal values.
+    /// Number of comparisons in which the values were equal.
     equal: f32,
 }
 
-/// `twins` are pairs of rows that surely match.
+/// Proposes aliases between columns. `twins` are pairs of rows that surely match.
 pub(crate) fn align(
     comparer: &RowComparer,
     mut twins: Vec<[u32; 2]>,
@@ -126,12 +130,12 @@ pub(crate) fn align(
     }
 }
 
-/// Groups the columns of a table in which each has one source.
+/// Groups equivalent columns, in a table where each column belongs to one source.
 pub(crate) fn group(comparer: &RowComparer, twins: Vec<[u32; 2]>) -> Vec<Vec<SourceColumn>> {
     let table = &comparer.table;
     let source =
         |column: u32| &table.sources[table.columns[column as usize].sources.first() as usize];
-    // By column: how many more of its cells are the id of their row than are not.
+    // For each column: the number of cells that are their row's id, minus the number that are not.
     let mut id_leads = vec![0_i64; table.columns.len()];
     for (row, subject) in table.rows.iter().zip(subjects_of(table)) {
         for column in row.cells.iter().map(|cell| cell.column) {
@@ -157,7 +161,7 @@ pub(crate) fn group(comparer: &RowComparer, twins: Vec<[u32; 2]>) -> Vec<Vec<Sou
         } else {
             RENAMED_SCORE
         };
-        // Sources that number sorted rows have near ids, and still each its own.
+        // Sources that each number their sorted rows get similar ids, which are still unrelated.
         let has_own_ids = pair.iter().any(|it| id_leads[*it as usize] > 0)
             && evidence.in_twins.equal_share() < ALIKE_VALUES;
         let is_likely = hundredths(chance(*log_odds)) >= score_min || evidence.has_equal_values();
@@ -185,9 +189,9 @@ pub(crate) fn group(comparer: &RowComparer, twins: Vec<[u32; 2]>) -> Vec<Vec<Sou
     grouped.into_values().collect()
 }
 
-/// The pairs that may hold the same, the likeliest first.
+/// Scores the candidate pairs of columns, likeliest first.
 fn scored(comparer: &RowComparer, mut twins: Vec<[u32; 2]>) -> Vec<ScoredColumns> {
-    // A row that has several sources is its own twin.
+    // A row with several sources counts as a match with itself.
     twins.extend(comparer.table.rows_of_several_sources().map(|row| [row; 2]));
     let words = names::words_of(comparer.table.columns.iter().map(|it| it.name.as_str()));
     let mut candidates = evidence(comparer, &twins);
@@ -208,10 +212,11 @@ fn scored(comparer: &RowComparer, mut twins: Vec<[u32; 2]>) -> Vec<ScoredColumns
     scored
 }
 
-/// By pair of columns, the lesser first.
+/// Compares values in a sample of matching rows. The result is keyed by column pair, lower index
+/// first.
 fn evidence(comparer: &RowComparer, twins: &[[u32; 2]]) -> BTreeMap<[u32; 2], ColumnEvidence> {
     let table = &comparer.table;
-    // Wide rows use up the values early, so the sample must not be in the order of its sources.
+    // Wide rows exhaust `SAMPLE_VALUES` early, so shuffle the sample to cover all sources.
     let mut sample = Vec::from_iter(twins);
     sample.sort_by_cached_key(|rows| hash(**rows));
     sample.truncate(SAMPLE_ROWS);
@@ -252,7 +257,7 @@ fn evidence(comparer: &RowComparer, twins: &[[u32; 2]]) -> BTreeMap<[u32; 2], Co
     evidence
 }
 
-/// The pairs of columns whose names have a rare part in common, the lesser first.
+/// Finds the pairs of columns whose names share a rare part, lower index first.
 fn named_alike(names: &[Vec<NameWord>]) -> Vec<[u32; 2]> {
     let mut blocks = BTreeMap::<_, Vec<u32>>::new();
     for (words, column) in names.iter().zip(0..) {
@@ -273,19 +278,21 @@ impl ColumnEvidence {
     fn log_odds(&self, name_similarity: f32) -> f32 {
         let trust = self.in_twins.count / (self.in_twins.count + HALF_TRUSTED_VALUES);
         let (in_twins, by_chance) = (self.in_twins.mean(), self.by_chance.mean());
-        // Values that are alike in all rows speak neither for the columns nor against them.
+        // Values that are similar in all rows are no evidence for or against a match.
         let values = in_twins - by_chance - VALUES_NEUTRAL * (1.0 - by_chance);
         let values = values * (1.0 + ROOM_MIN) / (1.0 - by_chance + ROOM_MIN);
         NAME_SLOPE * (1.0 - trust / 2.0) * (name_similarity - 0.5) + VALUES_SLOPE * trust * values
     }
 
-    /// Whether twins have the very same values, and other rows do not. A few of those are enough.
+    /// Whether values are equal in matching rows much more often than in others. A few such rows
+    /// suffice.
     fn has_equal_values(&self) -> bool {
         let lead = self.in_twins.equal_share() - self.by_chance.equal_share();
         self.in_twins.equal >= HALF_TRUSTED_VALUES && lead >= ALIKE_VALUES
     }
 
-    /// Zeros are alike at any scale, so a column with many must also gain nothing by conversion.
+    /// Whether the numbers agree without unit conversion. Zeros agree at any scale, so conversion
+    /// must also not improve the match.
     fn are_written_alike(&self) -> bool {
         self.as_written.mean() >= ALIKE_VALUES && self.conversion_gain <= 0.0
     }
@@ -319,7 +326,7 @@ impl RunningMean {
         self.equal / self.count.max(1.0)
     }
 
-    /// 0 of none.
+    /// The mean, or 0 if nothing was added.
     fn mean(&self) -> f32 {
         self.sum / self.count.max(1.0)
     }

@@ -6,7 +6,7 @@ use crate::subjects::subjects_of;
 use crate::table::{FinishedTable, TableCell};
 use crate::texts::{self, TripleSet, TripleWeights};
 
-/// Values in so many periods are a series.
+/// Minimum number of periods for values to count as a time series.
 const SERIES_PERIODS_MIN: usize = 3;
 
 /// A table, ready for comparisons.
@@ -14,7 +14,7 @@ pub(crate) struct RowComparer {
     pub(crate) table: FinishedTable,
     triple_weights: TripleWeights,
     rows: Vec<RowTexts>,
-    /// By column.
+    /// The sorted numbers of each column.
     numbers: Vec<NumberColumn>,
     units: UnitConversions,
     /// [`FinishedTable::column_rarities`], once the columns are joined.
@@ -22,29 +22,29 @@ pub(crate) struct RowComparer {
 }
 
 struct RowTexts {
-    /// Of all its texts and whole numbers.
+    /// The trigrams of the row's texts and whole numbers.
     whole: TripleSet,
     has_text: bool,
-    /// Both are empty where the subject is an id.
+    /// The trigrams of the subject's name. Empty, like `name_words`, if the subject is an id.
     name: TripleSet,
     name_words: Vec<NameWord>,
     is_name_repeated: bool,
 }
 
-/// What is compared of two rows.
+/// One aspect in which two rows are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Feature {
-    /// The cosine of all their text.
+    /// The cosine similarity of all text in the two rows.
     WholeCosine,
-    /// How much of the shorter one the other has.
+    /// The share of the shorter row's text that the other row contains.
     WholeContainment,
-    /// Their subjects, if both are names.
+    /// The similarity of the subjects, if both are names.
     Subject,
-    /// Their values in a column.
+    /// The similarity of the values in this column.
     Column(u32),
-    /// The same once more, if they are those of several periods.
+    /// Counts this column's similarity a second time, if its values form a time series.
     Series(u32),
-    /// Whether those texts have the same numbers, if both have any.
+    /// Whether the texts in this column contain the same numbers, if both contain any.
     NumbersInColumn(u32),
 }
 
@@ -52,12 +52,12 @@ pub(crate) enum Feature {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FeatureSimilarity {
     pub(crate) feature: Feature,
-    /// From 0 to 1.
+    /// The similarity, from 0 to 1.
     pub(crate) similarity: f32,
 }
 
 impl Feature {
-    /// In the order of their places.
+    /// Iterates over all features, in the order of their `place` index.
     pub(crate) fn all(columns: usize) -> impl Iterator<Item = Self> {
         let of_column = |it| {
             [
@@ -91,7 +91,7 @@ impl RowComparer {
                 .cells
                 .iter()
                 .filter(|it| Some(it.column) != subject.id_column);
-            // The many numbers of a series would drown its name.
+            // Skip the many numbers of a time series, which would outweigh the row's name.
             let has_text = row.cells.iter().any(|cell| cell.number.is_none());
             let cells = cells.filter(|it| {
                 let is_of_series = has_text && Some(it.period) != table.all_time;
@@ -120,14 +120,14 @@ impl RowComparer {
         }
     }
 
-    /// Takes each column for the one at its place in `same_as`.
+    /// Merges each column `c` into column `same_as[c]`.
     pub(crate) fn join_columns(&mut self, same_as: &[u32]) {
         (self.table.rows.iter_mut()).for_each(|row| row.join_columns(same_as));
         self.numbers = sorted_numbers(&self.table);
         self.rarities = self.table.column_rarities();
     }
 
-    /// Those of its name and of its values.
+    /// Iterates over the trigrams of a row's name and values.
     pub(crate) fn triples(&self, row: u32) -> impl Iterator<Item = u32> {
         let RowTexts { whole, name, .. } = &self.rows[row as usize];
         whole.triples.iter().chain(&name.triples).copied()
@@ -137,14 +137,14 @@ impl RowComparer {
         &self.rows[row as usize].name_words
     }
 
-    /// The cosine of their names plus that of their values, whatever their columns are called.
+    /// The cosine similarity of two rows' names plus that of their values, ignoring column names.
     pub(crate) fn text_similarity(&self, rows: [u32; 2]) -> f32 {
         let [one, other] = rows.map(|row| &self.rows[row as usize]);
         let cosine = |one, other| self.triple_weights.overlap(one, other).cosine;
         cosine(&one.whole, &other.whole) + cosine(&one.name, &other.name)
     }
 
-    /// In each respect in which both have something.
+    /// Computes the similarity of two rows for each feature that both have.
     pub(crate) fn compare(&self, rows: [u32; 2]) -> Box<[FeatureSimilarity]> {
         let mut similarities = Vec::new();
         let mut add = |feature, similarity: Option<f32>| {
@@ -183,7 +183,8 @@ impl RowComparer {
         similarities.as_slice().into()
     }
 
-    /// With its reason; `None` unless both are names.
+    /// The similarity of two rows' subjects, with a reason. `None` unless both are names, or if
+    /// both only repeat a cell.
     pub(crate) fn subject_similarity(&self, rows: [u32; 2]) -> Option<(f32, &'static str)> {
         if rows
             .iter()
@@ -197,7 +198,7 @@ impl RowComparer {
         Some((similarity as f32, reason))
     }
 
-    /// Of two values, from 0 to 1.
+    /// The similarity of two cells, from 0 to 1.
     pub(crate) fn similarity(&self, one: &TableCell, other: &TableCell) -> f32 {
         if let (Some(a), Some(b)) = (one.number, other.number) {
             let b = self.units.convert(b, [other.unit, one.unit]);
@@ -211,7 +212,7 @@ impl RowComparer {
         weights.overlap(&one, &other).cosine
     }
 
-    /// Of two numbers as they are written, whatever their units.
+    /// The similarity of two numbers without unit conversion; `None` unless both cells are numbers.
     pub(crate) fn written_similarity(&self, one: &TableCell, other: &TableCell) -> Option<f32> {
         Some(self.number_similarity(one, other, [one.number?, other.number?]))
     }
@@ -225,7 +226,7 @@ impl RowComparer {
     }
 }
 
-/// By column.
+/// Collects and sorts the numbers of each column.
 fn sorted_numbers(table: &FinishedTable) -> Vec<NumberColumn> {
     let mut numbers = vec![Vec::new(); table.columns.len()];
     for cell in table.rows.iter().flat_map(|row| &row.cells) {
@@ -234,8 +235,8 @@ fn sorted_numbers(table: &FinishedTable) -> Vec<NumberColumn> {
     numbers.into_iter().map(NumberColumn::of).collect()
 }
 
-/// Of the words with digits in two texts, which are often a model or a version: the share of the
-/// fewer that the other text has too.
+/// Compares words with digits, such as model numbers or versions. Returns the share of one text's
+/// such words that the other contains, in whichever direction is higher.
 fn shared_numbers(one: &TableCell, other: &TableCell) -> Option<f32> {
     let share = |[own, other]: [&TableCell; 2]| {
         let words = own

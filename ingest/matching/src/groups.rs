@@ -5,9 +5,9 @@ use crate::table::SourceSet;
 /// Disjoint sets of the rows, or of the columns, of a table.
 pub(crate) struct NameGroups<'t> {
     names: Vec<&'t str>,
-    /// By name: the preferred name of its group.
+    /// Maps each name's index to the index of its group's preferred name.
     preferred: Vec<u32>,
-    /// By preferred name.
+    /// The groups, each at the index of its preferred name.
     groups: Vec<NameGroup>,
 }
 
@@ -18,7 +18,7 @@ pub(crate) struct NameGroup {
 }
 
 impl<'t> NameGroups<'t> {
-    /// Each name by itself.
+    /// Puts each name in a group of its own.
     pub(crate) fn new(named: impl Iterator<Item = (&'t str, &'t SourceSet)>) -> Self {
         let (names, groups): (Vec<_>, _) = (named.zip(0..))
             .map(|((name, sources), place)| {
@@ -45,14 +45,14 @@ impl<'t> NameGroups<'t> {
         !self.of(one).sources.is_disjoint(&self.of(other).sources)
     }
 
-    /// Each name of the one's group with each of the other's.
+    /// Pairs each member of `one`'s group with each member of `other`'s.
     pub(crate) fn pairs_across(&self, [one, other]: [u32; 2]) -> impl Iterator<Item = [u32; 2]> {
         let others = &self.of(other).members;
         (self.of(one).members.iter()).flat_map(|one| others.iter().map(|other| [*one, *other]))
     }
 
-    /// Joins the groups of two names. Returns their preferred names, that of the whole last: the
-    /// one that more sources use, then the one that is written out.
+    /// Joins the groups of two names. Returns their former preferred names, with the winner last:
+    /// the one that more sources use, or else the less abbreviated one.
     pub(crate) fn join(&mut self, names: [u32; 2]) -> [u32; 2] {
         let mut preferred = names.map(|name| self.preferred[name as usize]);
         preferred.sort_by_key(|place| {
@@ -75,7 +75,7 @@ impl<'t> NameGroups<'t> {
         group.sources.extend(&joining.sources);
     }
 
-    /// By name.
+    /// Returns, for each name, the index of its group's preferred name.
     pub(crate) fn preferred(&self) -> &[u32] {
         &self.preferred
     }

@@ -1,25 +1,25 @@
-//! What is known of names before they are matched: that they are the same, or different.
+//! Prior knowledge for matching: which names are known to be the same, or different.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Names that aliases connect, in whichever direction.
 #[derive(Clone, Debug, Default)]
 pub struct JoinedNames {
-    /// For each name the one that stands for its group, unless that is itself.
+    /// Maps each name to its group's representative. Representatives have no entry.
     roots: BTreeMap<String, String>,
 }
 
-/// The aliases and the refusals of subjects, or of columns.
+/// The accepted and the rejected aliases of subjects, or of columns.
 #[derive(Clone, Debug, Default)]
 pub struct KnownNames {
-    /// They are not proposed again.
+    /// Names that aliases already join. They are not proposed again.
     pub same: JoinedNames,
-    /// By their roots, the lesser first.
+    /// Pairs of group representatives known to differ, keyed by the one that sorts first.
     different: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl JoinedNames {
-    /// The name that stands for all that are connected with this one.
+    /// Returns the representative of the group that `name` belongs to.
     pub fn root<'n>(&'n self, name: &'n str) -> &'n str {
         self.roots.get(name).map_or(name, String::as_str)
     }
@@ -55,7 +55,7 @@ impl<'n> FromIterator<[&'n str; 2]> for JoinedNames {
 }
 
 impl KnownNames {
-    /// A refusal holds for all names that are joined to its two.
+    /// Combines aliases with rejected pairs. A rejection applies to all aliases of both names.
     pub fn new<'n>(same: JoinedNames, refused: impl IntoIterator<Item = [&'n str; 2]>) -> Self {
         let mut different = BTreeMap::<_, BTreeSet<_>>::new();
         for pair in refused {

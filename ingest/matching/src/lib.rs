@@ -1,4 +1,5 @@
-//! Finds the rows, and the columns, that different sources have for one thing. No I/O.
+//! Finds the rows, and the columns, that describe the same thing in different sources. The code
+//! calls matching rows twins, and letter trigrams triples. No I/O.
 //!
 //! | module | job |
 //! |---|---|
@@ -7,14 +8,14 @@
 //! | `subjects` | whether a subject is a name, an id, or made of cells |
 //! | `candidates` | the few rows that each row is compared with |
 //! | `comparison` | a similarity for each column of two rows |
-//! | `columns` | which columns hold the same, by the rows that surely match |
+//! | `columns` | which columns are equivalent, judged by the rows that surely match |
 //! | `weights` | what each similarity weighs, learned without labels |
-//! | `assignment` | the chance of each pair beside its rivals |
+//! | `assignment` | the probability of each pair, given competing pairs |
 //! | `clusters`, `groups` | joins the pairs, without chaining different things |
-//! | `reasons` | says why |
+//! | `reasons` | explains each proposal |
 //! | `namesakes` | subjects under which sources describe different things |
 //!
-//! The same cells in the same order give the same result. `docs/aliases.md` has the method.
+//! Results are deterministic for a given order of cells. `docs/aliases.md` has the method.
 
 #![expect(
     clippy::indexing_slicing,
@@ -51,32 +52,33 @@ use assignment::RivalPlaces;
 use comparison::RowComparer;
 use weights::FeatureWeights;
 
-/// What is to be matched.
+/// The options and prior knowledge for matching.
 #[derive(Clone, Debug, Default)]
 pub struct MatchTerms {
     /// The lowest score of a proposal.
     pub score_min: f64,
     /// Whether two rows of one source may be the same.
     pub within_sources: bool,
-    /// Of subjects. Different ones are never joined, not by way of others either.
+    /// Known aliases and rejections of subjects. Rejected pairs are never joined, even indirectly.
     pub rows: KnownNames,
-    /// Likewise of columns. Cells must come under the roots of their columns.
+    /// Known aliases and rejections of columns. Cells must be added under their column's `root`
+    /// name.
     pub columns: KnownNames,
-    /// Subjects that were one thing before. They are matched anew, but none keeps another out of
-    /// their group by being unlike it.
+    /// Subjects that were joined before. They are matched again, but their dissimilarity to each
+    /// other does not keep them out of a group.
     pub former_rows: JoinedNames,
 }
 
-/// Two names of one thing.
+/// A proposal that two names refer to the same thing.
 #[derive(Clone, Debug, PartialEq, serde::Serialize)]
 pub struct ProposedAlias {
-    /// The other name.
+    /// The name that would become an alias.
     pub from: String,
     /// The preferred name.
     pub to: String,
-    /// From 0 to 1, in hundredths.
+    /// The match probability, from 0 to 1, rounded to two decimals.
     pub score: f64,
-    /// What speaks for it and against it, for people.
+    /// A human-readable summary of the evidence for and against the match.
     pub reason: String,
 }
 
@@ -85,25 +87,25 @@ pub struct ProposedAlias {
 pub struct SuspectSubject {
     /// The subject.
     pub subject: String,
-    /// What speaks for that, for people.
+    /// A human-readable summary of how the sources differ.
     pub reason: String,
 }
 
-/// What is found in a table.
+/// The result of matching a table's rows and columns.
 #[derive(Debug)]
 pub struct TableMatches {
     /// The likely aliases of subjects, the best first.
     pub rows: Vec<ProposedAlias>,
-    /// Those of columns.
+    /// The likely aliases of columns.
     pub columns: Vec<ProposedAlias>,
-    /// In the order of their subjects.
+    /// Subjects that seem to name different things in different sources, sorted by subject.
     pub suspects: Vec<SuspectSubject>,
     /// How many subjects have several sources.
     pub shared_subjects: usize,
 }
 
 impl RowTable {
-    /// Matches its columns and its rows. Cost: in proportion to the number of cells.
+    /// Matches the table's columns and rows. The cost is linear in the number of cells.
     pub fn find_matches(self, terms: &MatchTerms) -> TableMatches {
         let mut comparer = RowComparer::new(self.finish());
         let pairs = candidates::find(&comparer, terms);
@@ -123,7 +125,7 @@ impl RowTable {
         }
     }
 
-    /// Its columns, in groups that hold the same. For a table [`RowTable::with_columns_apart`].
+    /// Groups equivalent columns. The table must come from [`RowTable::with_columns_apart`].
     pub fn group_columns(self) -> Vec<Vec<SourceColumn>> {
         let terms = &MatchTerms::default();
         let comparer = RowComparer::new(self.finish());
@@ -133,7 +135,7 @@ impl RowTable {
     }
 }
 
-/// A chance as it is shown, and compared with the lowest score.
+/// Rounds a probability to two decimals, for display and for comparison with `score_min`.
 fn hundredths(chance: f32) -> f64 {
     (f64::from(chance) * 100.0).round() / 100.0
 }

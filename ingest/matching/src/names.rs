@@ -7,21 +7,21 @@ use unicode_normalization::char::is_combining_mark;
 const STOP_WORDS: [&str; 12] = [
     "the", "of", "and", "in", "for", "de", "du", "la", "le", "da", "der", "und",
 ];
-/// The most words of a name that are compared.
+/// Maximum words of a name that are compared.
 const WORDS_MAX: usize = 24;
 
 /// A word in lower case and without accents.
 #[derive(Debug)]
 pub(crate) struct NameWord {
     text: String,
-    /// Whether a full stop follows it.
+    /// Whether a full stop follows the word, marking an abbreviation.
     is_shortened: bool,
     is_capitals: bool,
     /// Rare words weigh more.
     weight: f64,
 }
 
-/// The words of each name.
+/// Splits each name into words, weighted by their rarity across all names.
 pub(crate) fn words_of<'a>(names: impl Iterator<Item = &'a str>) -> Vec<Vec<NameWord>> {
     let mut names: Vec<_> = names.map(split).collect();
     let mut counts = BTreeMap::<String, f64>::new();
@@ -29,14 +29,14 @@ pub(crate) fn words_of<'a>(names: impl Iterator<Item = &'a str>) -> Vec<Vec<Name
         *counts.entry(word.text.clone()).or_default() += 1.0;
     }
     for word in names.iter_mut().flatten() {
-        // A word that twins share occurs twice, and is as rare as a word can be.
+        // A word shared by one matching pair occurs twice, so a count of 2 gets the maximum weight.
         let count = counts.get(&word.text).map_or(2.0, |count| count.max(2.0));
         word.weight = (2.0 / count).sqrt();
     }
     names
 }
 
-/// The keys under which a name meets the names that may be like it.
+/// Computes a name's blocking keys. Names that share a key are candidates for comparison.
 pub(crate) fn blocking_keys(words: &[NameWord]) -> Vec<String> {
     let mut sorted: Vec<_> = words.iter().map(|word| word.text.as_str()).collect();
     let mut keys = vec![sorted.concat()];
@@ -79,7 +79,8 @@ fn letters(words: &[NameWord]) -> impl Iterator<Item = char> {
     words.iter().flat_map(|word| word.text.chars())
 }
 
-/// Names with different numbers, such as two wards of a town, are different names.
+/// Returns the sorted numbers in a name. Names whose numbers differ, like two wards of a town,
+/// never match.
 fn numbers(words: &[NameWord]) -> Vec<&str> {
     let texts = words.iter().map(|word| word.text.as_str());
     let mut numbers: Vec<_> = texts
@@ -94,7 +95,7 @@ fn initials(words: &[NameWord]) -> String {
     firsts.collect()
 }
 
-/// The weight of the words of `one` that `other` has too, and that of all of them.
+/// Returns the weight of the words of `one` that `other` also has, and the total weight of `one`.
 fn covered(one: &[NameWord], other: &[NameWord]) -> (f64, f64) {
     let spelt_out = |short: &NameWord, long: &[NameWord]| {
         let is_acronym = short.is_capitals && short.text.len() > 1;
@@ -124,7 +125,8 @@ fn word_similarity(one: &NameWord, other: &NameWord) -> f64 {
     }
     match strsim::normalized_damerau_levenshtein(&one.text, &other.text) {
         alike @ 0.8.. => alike * alike,
-        // `Slovak` and `Slovakia`, but also `Niger` and `Nigeria`: too little without values.
+        // Matches `Slovak` and `Slovakia`, but also `Niger` and `Nigeria`, so this is only weak
+        // evidence.
         _ if is_derived(one, other) || is_derived(other, one) => 0.5,
         _ => 0.0,
     }
@@ -135,7 +137,8 @@ fn is_derived(stem: &NameWord, word: &NameWord) -> bool {
     stem.text.len() >= 5 && ending.is_some_and(|ending| ending.len() <= 3)
 }
 
-/// `Rep.` for `Republic`, `St` for `Saint`; never `Niger` for `Nigeria`.
+/// Whether `short` abbreviates `long`: `Rep.` for `Republic`, `St` for `Saint`, but not `Niger` for
+/// `Nigeria`.
 fn abbreviates(short: &NameWord, long: &NameWord) -> bool {
     let mut rest = long.text.chars();
     let is_within = short.text.chars().all(|own| rest.any(|it| it == own));

@@ -5,11 +5,12 @@ use crate::comparison::{RowComparer, mean};
 use crate::reasons::listed;
 use crate::table::{TableCell, TableRow};
 
-/// A column tells things apart if its values of one subject are so alike on average,
+/// Minimum mean similarity across sources for a column's disagreements to count as evidence.
 const USUAL_SIMILARITY: f32 = 0.7;
-/// and two of its values differ below this similarity.
+/// Two values count as different below this similarity.
 const DIFFERENT: f32 = 0.4;
-/// The fewest such columns that must differ. They must also be two thirds of those compared.
+/// Minimum differing columns for a subject to be suspect. They must also be two thirds of those
+/// compared.
 const COLUMNS_MIN: usize = 2;
 
 pub(crate) fn find(comparer: &RowComparer) -> Vec<SuspectSubject> {
@@ -34,7 +35,7 @@ pub(crate) fn find(comparer: &RowComparer) -> Vec<SuspectSubject> {
     (table.rows.iter().zip(similarities).filter_map(suspect)).collect()
 }
 
-/// For each column in which two sources speak of the row: how alike their values are.
+/// Returns the similarity between sources for each column in which the row has values from two.
 fn across_sources(comparer: &RowComparer, row: &TableRow) -> Vec<(u32, f32)> {
     let of_column = |seconds: &[TableCell]| {
         let similarity = |it: &TableCell| Some(comparer.similarity(row.cell(it.place())?, it));

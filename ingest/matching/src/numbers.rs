@@ -2,11 +2,11 @@
 
 use model::units::{UnitConversion, WrittenUnit};
 
-/// Of so many units of a table, each is converted to each.
+/// Maximum units for which pairwise conversions are precomputed.
 const UNITS_MAX: usize = 256;
-/// Numbers that agree in so many leading digits are as near as can be.
+/// Numbers that agree in this many leading digits get the full score for relative closeness.
 const NEAR_DIGITS: f64 = 3.0;
-/// From so many digits on, a whole number may be a code with a mistyped digit.
+/// Minimum digits for a whole number to be treated as a code that may have a typo.
 const CODE_DIGITS_MIN: usize = 5;
 const MISTYPED_SIMILARITY: f32 = 0.7;
 
@@ -14,7 +14,7 @@ const MISTYPED_SIMILARITY: f32 = 0.7;
 #[derive(Default)]
 pub(crate) struct NumberColumn(Vec<f64>);
 
-/// By the places of two units.
+/// A matrix of conversions, indexed by source unit and then target unit.
 pub(crate) struct UnitConversions(Vec<Vec<Option<UnitConversion>>>);
 
 impl UnitConversions {
@@ -25,7 +25,7 @@ impl UnitConversions {
         Self(units.iter().map(from).collect())
     }
 
-    /// The number as it is, where nothing converts it.
+    /// Converts a number between two units; returns it unchanged if there is no conversion.
     pub(crate) fn convert(&self, number: f64, [from, to]: [u32; 2]) -> f64 {
         let conversions = self.0.get(from as usize).filter(|_| from != to);
         let conversion = conversions.and_then(|it| *it.get(to as usize)?);
@@ -39,8 +39,8 @@ impl NumberColumn {
         Self(numbers)
     }
 
-    /// From 0 to 1: the mean of how near they are for their size, and of how few lie between them.
-    /// So two years are not near for sharing their first digits.
+    /// The similarity of two numbers, from 0 to 1: the mean of their relative closeness and their
+    /// closeness in rank. Rank keeps two years from matching just because their first digits agree.
     pub(crate) fn similarity(&self, one: f64, other: f64) -> f32 {
         if one == other {
             return 1.0;
@@ -59,7 +59,7 @@ impl NumberColumn {
     }
 }
 
-/// Of two whole numbers by their digits: above 0 if one is a mistyping of the other.
+/// Compares two whole numbers by their digits: above 0 if one could be a typo of the other.
 pub(crate) fn digit_similarity(one: &str, other: &str) -> f32 {
     let may_be = one.len() >= CODE_DIGITS_MIN && one.len() == other.len();
     match may_be && strsim::osa_distance(one, other) <= 1 {

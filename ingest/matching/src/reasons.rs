@@ -4,13 +4,14 @@ use crate::clusters::ScoredPair;
 use crate::comparison::{Feature, RowComparer};
 use crate::table::TableCell;
 
-/// From these similarities on, values are called the same, and alike.
+/// Minimum similarity at which a reason lists a column under "same".
 const SAME: f32 = 0.999;
 const ALIKE: f32 = 0.5;
-/// The most columns that are named in a row.
+/// Maximum column names in one list.
 const COLUMNS_NAMED_MAX: usize = 6;
 
-/// `shown` are the rows whose subjects the proposal has: those of the pair, or twins of theirs.
+/// Explains a proposed alias. `shown` are the rows that the proposal names: the pair's own, or rows
+/// already joined to them.
 pub(crate) fn pair_reason(comparer: &RowComparer, pair: &ScoredPair, shown: [u32; 2]) -> String {
     let row = |row: u32| &comparer.table.rows[row as usize];
     let mut rows = pair.rows;
@@ -39,8 +40,8 @@ pub(crate) fn pair_reason(comparer: &RowComparer, pair: &ScoredPair, shown: [u32
     parts.join("; ")
 }
 
-/// What a person would call two rows: their texts in a column of names, or else in the one whose
-/// values are rarest.
+/// Quotes a recognisable label for two rows: their texts in a name or title column, or else in the
+/// most distinctive column.
 fn quotes(comparer: &RowComparer, rows: [u32; 2]) -> Option<String> {
     let [one, other] = rows.map(|row| &comparer.table.rows[row as usize]);
     let pairs = (one.cells.iter()).filter_map(|it| Some([it, other.cell(it.place())?]));

@@ -1,26 +1,28 @@
-//! What a subject adds to the cells of its row.
+//! Classifies each row's subject as a name, an id, or a repeat of the row's cells.
 
 use crate::table::{FinishedTable, SourceSet, TableCell, TableRow};
 use crate::texts::folded;
 use std::collections::BTreeMap;
 
-/// A subject with so many letters in a row is a name, and otherwise an id.
+/// A subject is a name if it has a word of this many letters and no digits, and otherwise an id.
 const NAME_LETTERS_MIN: usize = 3;
-/// In this share of a source's rows a cell repeats the subject, if subjects are made of cells.
+/// Minimum share of a source's rows in which a cell repeats the subject, for its subjects to count
+/// as built from cells.
 const REPEATED_SHARE_MIN: f32 = 0.9;
 
 /// The role of a row's subject.
 #[derive(Clone, Copy)]
 pub(crate) struct RowSubject<'t> {
-    /// Empty if it is an id, or if no row would be compared with it.
+    /// The subject's last path segment; empty if that is an id or is not needed for comparisons.
     pub(crate) name: &'t str,
-    /// Whether a cell has it too. Two such rows are compared by their cells alone.
+    /// Whether a cell repeats the subject. Two such rows are compared by their cells alone.
     pub(crate) is_repeated: bool,
-    /// The column that repeats it, if it is an id. Sources may well number their rows alike.
+    /// The column that repeats the subject, if that is an id. Ids of different sources may agree by
+    /// coincidence.
     pub(crate) id_column: Option<u32>,
 }
 
-/// By row.
+/// Classifies the subject of each row.
 pub(crate) fn subjects_of(table: &FinishedTable) -> Vec<RowSubject<'_>> {
     let mut counts = BTreeMap::<&SourceSet, [f32; 2]>::new();
     let mut siblings = BTreeMap::<&str, f32>::new();
@@ -39,7 +41,8 @@ pub(crate) fn subjects_of(table: &FinishedTable) -> Vec<RowSubject<'_>> {
     let subjects = table.rows.iter().map(|row| {
         let [repeated, all] = counts.get(&row.sources).copied().unwrap_or_default();
         let name = last_segment(row);
-        // Otherwise subjects are made of several cells, of which the last may be any value.
+        // If few subjects share this parent path, they are built from several cells, and the last
+        // may be any value.
         let is_one_cell = siblings.get(parent(row)).is_some_and(|it| *it >= all / 2.0);
         let is_repeated = repeated >= REPEATED_SHARE_MIN * all;
         let is_id = is_repeated && is_one_cell && !is_name(name);
@@ -69,7 +72,7 @@ fn last_segment(row: &TableRow) -> &str {
     row.subject.rsplit('/').next().unwrap_or_default()
 }
 
-/// The cell in which the subject ends. It may have slashes of its own.
+/// Finds the cell whose text the subject ends with. That text may itself contain slashes.
 fn repeating_cell(row: &TableRow) -> Option<&TableCell> {
     let [whole, last] = [&row.subject, last_segment(row)].map(folded);
     let is_its_end = |cell: &&TableCell| cell.text.ends_with(&last) && whole.ends_with(&*cell.text);

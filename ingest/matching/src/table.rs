@@ -4,28 +4,28 @@ use crate::known::JoinedNames;
 use crate::texts::folded;
 use std::collections::BTreeMap;
 
-/// The most values of a row that are kept.
+/// Maximum values kept per row.
 const VALUES_MAX: usize = 1_024;
-/// The most characters of a text that a reason quotes.
+/// Maximum characters of a text that a reason quotes.
 const QUOTED_CHARS_MAX: usize = 60;
 
-/// The first moment of a period and the first after it, where it has them.
+/// The inclusive start and exclusive end of a period; `None` if unbounded.
 type PeriodEnds = [Option<i64>; 2];
 
-/// What a source says.
+/// One value from one source, as input for matching.
 #[derive(Clone, Copy, Debug)]
 pub struct StatedCell<'a> {
-    /// Who says it.
+    /// The source that states the value.
     pub source: &'a str,
-    /// Of which row.
+    /// The subject, which identifies the row.
     pub subject: &'a str,
-    /// In which column.
+    /// The name of the column.
     pub column: &'a str,
-    /// When it holds. Only values of the same period are compared.
+    /// When the value holds. Only values of the same period are compared.
     pub period: PeriodEnds,
     /// The value.
     pub value: StatedValue<'a>,
-    /// That of a number, if it has one.
+    /// The unit of a numeric value; empty if it has none.
     pub unit: &'a str,
 }
 
@@ -34,17 +34,17 @@ pub struct StatedCell<'a> {
 pub enum StatedValue<'a> {
     /// A finite number.
     Number(f64),
-    /// Anything else.
+    /// Any other value, as text.
     Text(&'a str),
 }
 
-/// A table while it is filled.
+/// Collects the cells of all sources for matching.
 #[derive(Debug, Default)]
 pub struct RowTable {
     rows: BTreeMap<String, TableRow>,
     sources: BTreeMap<String, u32>,
     columns: Vec<TableColumn>,
-    /// By name.
+    /// Maps a column name to its indexes in `columns`.
     column_places: BTreeMap<String, Vec<u32>>,
     has_columns_apart: bool,
     periods: BTreeMap<PeriodEnds, u32>,
@@ -52,7 +52,7 @@ pub struct RowTable {
     cells: usize,
 }
 
-/// A table that is complete. Rows and columns are named by their places.
+/// A fully loaded table. Rows and columns are identified by their indexes.
 pub(crate) struct FinishedTable {
     pub(crate) rows: Vec<TableRow>,
     pub(crate) columns: Vec<TableColumn>,
@@ -66,9 +66,10 @@ pub(crate) struct FinishedTable {
 pub(crate) struct TableRow {
     pub(crate) subject: String,
     pub(crate) sources: SourceSet,
-    /// By column and period, each once.
+    /// The row's cells, sorted and unique by column and period.
     pub(crate) cells: Vec<TableCell>,
-    /// Likewise: what another source says in the same place.
+    /// A second source's values for columns and periods that are already in `cells`, sorted
+    /// likewise.
     pub(crate) second_cells: Vec<TableCell>,
 }
 
@@ -84,14 +85,14 @@ pub(crate) struct TableCell {
     pub(crate) period: u32,
     source: u32,
     pub(crate) unit: u32,
-    /// Also of a number.
+    /// The value as normalised text, even if it is a number.
     pub(crate) text: Box<str>,
     pub(crate) number: Option<f64>,
     /// The beginning of a text as it is written; empty for a number.
     pub(crate) quoted: Box<str>,
 }
 
-/// The numbers of some sources, ascending.
+/// A sorted set of source indexes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SourceSet(Vec<u32>);
 
@@ -143,12 +144,12 @@ impl RowTable {
         self.cells += usize::from(row.insert(stored));
     }
 
-    /// How many subjects it has.
+    /// Number of distinct subjects in the table.
     pub fn subjects(&self) -> usize {
         self.rows.len()
     }
 
-    /// How many cells it has kept.
+    /// Number of cells that were kept.
     pub fn cells(&self) -> usize {
         self.cells
     }
@@ -195,8 +196,9 @@ impl FinishedTable {
         &self.columns[column as usize].name
     }
 
-    /// By column: 1 if only twins have the same value, down to 0 if all rows have. It is the
-    /// surprise that two rows agree, as a share of that of picking one row.
+    /// Rates how distinctive each column is: from 1 if no value occurs more than twice, down to 0
+    /// if all are equal. This is the information in two rows agreeing, relative to that of
+    /// identifying one row.
     pub(crate) fn column_rarities(&self) -> Vec<f32> {
         let mut columns = vec![Vec::new(); self.columns.len()];
         for cell in self.rows.iter().flat_map(|row| &row.cells) {
@@ -212,7 +214,7 @@ impl FinishedTable {
         columns.into_iter().map(rarity).collect()
     }
 
-    /// Each row that aliases join to others, with the one that stands for them.
+    /// Pairs each row that aliases join to others with its group's representative row.
     pub(crate) fn joined_rows(&self, names: &JoinedNames) -> Vec<[u32; 2]> {
         let rows = self.rows.iter().zip(0..);
         let mut rows = Vec::from_iter(rows.map(|(row, place)| {
@@ -238,7 +240,7 @@ impl TableRow {
         Some(&self.cells[found.ok()?])
     }
 
-    /// Moves each cell to the column that `same_as` has at the place of its own.
+    /// Moves each cell from its column `c` to column `same_as[c]`.
     pub(crate) fn join_columns(&mut self, same_as: &[u32]) {
         let cells = [&mut self.cells, &mut self.second_cells].map(std::mem::take);
         self.cells.reserve_exact(cells[0].len());
@@ -248,7 +250,8 @@ impl TableRow {
         }
     }
 
-    /// Whether it is kept.
+    /// Inserts a cell, and returns whether it was kept. A column and period holds at most two
+    /// sources' values.
     fn insert(&mut self, mut cell: TableCell) -> bool {
         let first = match (self.cells).binary_search_by_key(&cell.place(), TableCell::place) {
             Ok(place) => &mut self.cells[place],
@@ -260,7 +263,7 @@ impl TableRow {
         if first.source == cell.source {
             return false;
         }
-        // The order in which sources come decides nothing.
+        // Order the two values by text, so that the order of the sources does not matter.
         if cell.text < first.text {
             std::mem::swap(first, &mut cell);
         }

@@ -56,7 +56,7 @@ fn scrambled(thing: usize, salt: u32) -> u32 {
     (bits >> 32) as u32
 }
 
-/// The same word for the same numbers.
+/// Generates a deterministic pseudo-random word.
 fn word(thing: usize, salt: u32) -> String {
     let letter = |place: u32| scrambled(thing, 8 * salt + place) % 26;
     (0..7)
@@ -64,7 +64,8 @@ fn word(thing: usize, salt: u32) -> String {
         .collect()
 }
 
-/// A name, a town, a height and a yes or no of each thing. A sloppy row has one mistake.
+/// Generates a name, town, height and yes/no value for each thing. With `is_sloppy`, each row has
+/// one mistake.
 fn things(prefix: &str, things: Range<usize>, is_sloppy: bool) -> Vec<String> {
     let row = |thing: usize| {
         let mut name = format!("{} {}", word(thing, 0), word(thing % 9, 1));
@@ -157,7 +158,8 @@ fn rows_that_agree_only_in_common_values_are_rarely_taken_for_twins() {
         "name|town|height|open",
         &things("b", 1000..1300, false),
     );
-    // Most have a row with their town, second word and yes or no; a few with about their height.
+    // Most rows share town, second word and yes/no with an unrelated row; a few also have a similar
+    // height.
     let found = table.find_matches(&above(0.5)).rows;
     assert!(found.len() <= 6, "{}: {found:?}", found.len());
 }
@@ -184,7 +186,7 @@ fn a_vague_row_does_not_chain_two_different_ones() {
         );
     }
     let mut all = table(columns, &[&[illinois], &[vague], &[missouri]]);
-    // Other towns show that twins agree in all three columns.
+    // Other towns show that matching rows agree in all three columns.
     for source in ["0", "1", "2"] {
         let town = |it| {
             format!(

@@ -1,34 +1,34 @@
-//! How alike two texts are: the cosine of their letter triples, of which the rare weigh more.
+//! Text similarity: the cosine of letter trigrams ("triples"), weighted by rarity.
 
 use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::char::is_combining_mark;
 
-/// The most characters of a text that are compared.
+/// Maximum characters of a text that are compared.
 const CHARS_MAX: usize = 300;
 const ROMAN_NUMERALS: [&str; 9] = ["i", "ii", "iii", "iv", "v", "vi", "vii", "viii", "ix"];
-/// Triples are hashed to so many numbers.
+/// Number of hash buckets for trigrams.
 pub(crate) const TRIPLE_NUMBERS: usize = 1 << 20;
 
-/// The triples of some texts, ascending.
+/// The sorted trigram hashes of some texts.
 #[derive(Default)]
 pub(crate) struct TripleSet {
     pub(crate) triples: Box<[u32]>,
-    /// The sum of their weights.
+    /// The sum of the trigrams' weights.
     weight: f32,
 }
 
-/// The squared inverse document frequency of each triple.
+/// The squared inverse document frequency of each trigram.
 pub(crate) struct TripleWeights(Vec<f32>);
 
-/// What two sets share, each from 0 to 1.
+/// Two measures of the overlap between trigram sets, each from 0 to 1.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct TripleOverlap {
     pub(crate) cosine: f32,
-    /// As a part of the lighter set.
+    /// The shared weight divided by the weight of the lighter set.
     pub(crate) containment: f32,
 }
 
-/// Words in lower case, without accents and punctuation, and with one space between them.
+/// Normalises a text: lower case, no accents or punctuation, and single spaces between words.
 pub(crate) fn folded(text: &str) -> String {
     let letters = text.nfkd().filter(|it| !is_combining_mark(*it));
     let mut folded = String::new();
@@ -63,7 +63,7 @@ pub(crate) fn hash(items: impl IntoIterator<Item = u32>) -> u32 {
     hash ^ (hash >> 15)
 }
 
-/// The triples of the words of folded texts, each once and ascending.
+/// Returns the sorted, unique trigram hashes of the words in normalised texts.
 pub(crate) fn triples<'t>(texts: impl IntoIterator<Item = &'t str>) -> Vec<u32> {
     let mut triples = Vec::new();
     for word in texts.into_iter().flat_map(|text| text.split(' ')) {
@@ -81,13 +81,14 @@ pub(crate) fn triples<'t>(texts: impl IntoIterator<Item = &'t str>) -> Vec<u32> 
 }
 
 impl TripleWeights {
-    /// Of the triples that so many rows have.
+    /// Computes the weights from the trigrams of all rows. `rows` is the number of rows.
     pub(crate) fn of<'t>(rows: usize, triples: impl Iterator<Item = &'t Vec<u32>>) -> Self {
         let mut counts = vec![0_u32; TRIPLE_NUMBERS];
         for triple in triples.flatten() {
             counts[*triple as usize] += 1;
         }
-        // A triple that twins share occurs twice, and is as rare as a triple can be.
+        // A trigram shared by one matching pair occurs twice, so a count of 2 gets the maximum
+        // weight.
         let weight = |count: u32| (rows as f32 / count.max(2) as f32).ln_1p().powi(2);
         Self(counts.into_iter().map(weight).collect())
     }

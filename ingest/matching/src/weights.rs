@@ -1,35 +1,36 @@
-//! What each similarity weighs, learned without labels.
+//! Learns the weight of each similarity feature, without labels.
 //!
-//! Fellegi and Sunter's model, with a normal distribution of each similarity among twins and among
-//! the other candidates, fitted by expectation-maximisation. It starts from fixed weights, and a
-//! table with few twins stays near them.
+//! Fellegi and Sunter's model, with a normal distribution of each similarity among matches and
+//! among the other candidates, fitted by expectation-maximisation. It starts from fixed prior
+//! weights, and a table with few matches stays near them.
 //!
-//! Left alone, the fit finds twins in any table: rows that agree in what many rows have. So the
+//! Unconstrained, the fit finds matches in any table: rows that agree on common values. So the
 //! rarity of a column's values bounds its weight from both sides.
 
 use crate::assignment::RivalPlaces;
 use crate::comparison::{Feature, FeatureSimilarity};
 
 const ROUNDS: usize = 5;
-/// The fixed weights count as much as so many pairs.
+/// The prior weights count as much as this many observed pairs.
 const PRIOR_PAIRS: f32 = 20.0;
 /// Added to each variance, so that no single column decides alone.
 const VARIANCE_MIN: f32 = 0.03;
-/// Where between the other candidates (0) and the twins (1) a similarity speaks for neither.
+/// The point between the mean similarity of non-matches (0) and of matches (1) that is no evidence
+/// either way.
 const NEUTRAL_PLACE: f32 = 0.45;
-/// It stays above this share of the fixed one.
+/// A fitted neutral similarity is at least this share of its prior.
 const NEUTRAL_SHARE_MIN: f32 = 0.6;
 
-/// By [`Feature::place`].
+/// The weight of each feature, indexed by [`Feature::place`].
 pub(crate) struct FeatureWeights(Vec<FeatureWeight>);
 
 #[derive(Clone, Copy)]
 struct FeatureWeight {
-    /// The log-odds between a similarity of 0 and one of 1.
+    /// The difference in log-odds between a similarity of 0 and a similarity of 1.
     slope: f32,
-    /// The similarity that speaks neither for a pair nor against it.
+    /// The similarity that is evidence neither for nor against a match.
     neutral: f32,
-    /// How far it can tell one row from all others, from 0 to 1.
+    /// How well the feature distinguishes one row from all others, from 0 to 1.
     rarity: f32,
 }
 
@@ -41,7 +42,7 @@ struct SimilarityMoments {
 }
 
 impl FeatureWeights {
-    /// From the rarity of each column, and the similarities of all candidates.
+    /// Fits the weights to the similarities of all candidates, given the rarity of each column.
     pub(crate) fn learn(
         rarities: &[f32],
         candidates: &[Box<[FeatureSimilarity]>],
@@ -63,7 +64,7 @@ impl FeatureWeights {
         weights
     }
 
-    /// That the rows of each candidate are one thing.
+    /// Returns the match probability of each candidate pair.
     pub(crate) fn chances(
         &self,
         candidates: &[Box<[FeatureSimilarity]>],
@@ -72,12 +73,12 @@ impl FeatureWeights {
         rivals.chances(candidates.iter().map(|pair| self.log_odds(pair)))
     }
 
-    /// Of a pair by itself.
+    /// The log-odds that a pair matches, ignoring competing pairs.
     pub(crate) fn log_odds(&self, pair: &[FeatureSimilarity]) -> f32 {
         let part = |it: &FeatureSimilarity| {
             let weight = self.0[it.feature.place()];
             let log_odds = weight.slope * (it.similarity - weight.neutral);
-            // To differ in a common value says much, and to agree in it little.
+            // In a column of common values, disagreement is strong evidence, but agreement is weak.
             log_odds.min(log_odds * weight.rarity.powi(2))
         };
         pair.iter().map(part).sum()

@@ -113,7 +113,7 @@ pub fn parse(line: &[u8]) -> Result<ImportLine, InputRefusal> {
     let malformed = |error: serde_json::Error| {
         // The import numbers the lines: the JSON parser always reports line 1.
         let why = json_fault(line, &error).replace("at line 1 column ", "at column ");
-        let expected = format!("one JSON object a line: {why}");
+        let expected = format!("one JSON object per line: {why}");
         InputRefusal::new(RefusalCode::MalformedJson, "body", expected)
     };
     let mut fields: JsonFields<'_> = serde_json::from_slice(line).map_err(malformed)?;
@@ -494,7 +494,7 @@ impl<'a> JsonFields<'a> {
                 return Err(InputRefusal::new(
                     RefusalCode::UnknownField,
                     name.clone().into_owned(),
-                    format!("`{meant}`, or this one inside `meta` if it is something else"),
+                    format!("`{meant}`, or this field inside `meta` if it is not a typo"),
                 ));
             }
         }

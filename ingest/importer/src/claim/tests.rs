@@ -93,7 +93,7 @@ fn a_misspelt_field_is_refused_unless_the_right_one_is_there() {
         let refused = canonical_of(&line(&format!(r#","{name}":"x""#))).err();
         let refused = refused.map(|refusal| refusal.expected.to_string());
         let expected = meant
-            .map(|meant| format!("`{meant}`, or this one inside `meta` if it is something else"));
+            .map(|meant| format!("`{meant}`, or this field inside `meta` if it is not a typo"));
         assert_eq!(refused, expected, "{name}");
     }
     let both = line(r#","confidence":1,"Confidence":"high""#);

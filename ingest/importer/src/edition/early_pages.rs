@@ -44,7 +44,7 @@ impl EarlyPages {
 
     /// Lets the thread fetch one more page. Permits keep a short file from fetching a long list.
     pub(super) fn permit_page(&self) {
-        self.permits.try_send(()).ok(); // it is busy, or has all
+        self.permits.try_send(()).ok(); // the thread is busy or finished
     }
 
     /// Stops prefetching and returns the pages; `None` if it failed or used other `terms`.

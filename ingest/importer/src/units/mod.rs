@@ -1,6 +1,6 @@
 //! Converts the numbers of an import to the units of their predicates.
 //!
-//! It never guesses: a unit that is ambiguous, unknown or of another quantity is kept and reported.
+//! A unit that is ambiguous, unknown or of another quantity is kept and reported, never guessed.
 //! A converted claim keeps its value and unit as they were written in `meta`.
 
 mod notes;

@@ -35,7 +35,7 @@ impl UnitConverter {
         }
         if self.stored.was_refused {
             lines.push(
-                "the node refused to tell the units of the predicates, so numbers may not be \
+                "the node refused to list the units of the predicates, so numbers may not be \
                  converted to them; use an access key that may also read"
                     .to_owned(),
             );

@@ -93,7 +93,7 @@ fn table(
         table.left_out.extend((!layout.has_no_header).then(|| {
             format!(
                 "line {place} is read as a row{titles}, and the columns are numbered; --header \
-                 {place} takes it for their names"
+                 {place} uses it as the header"
             )
         }));
         return Ok(table);

@@ -353,7 +353,7 @@ fn a_mapping_that_cannot_be_followed_is_refused_before_any_row() {
         ("only = ['Sum*']", "no Sum*"),
         ("where = ['Typ=World']", "no Typ"),
         ("where = ['World']", "compares nothing"),
-        ("period = 'Year'", "is no period"),
+        ("period = 'Year'", "is not a period"),
         ("period = 'columns'", "no column is named for a period"),
         ("predicate = 'people'", "--value or --only"),
     ] {

@@ -1,6 +1,6 @@
-//! Wikidata: entities as its interfaces give them, and QuickStatements.
+//! Reads Wikidata entities in JSON, and QuickStatements.
 //!
-//! An entity is called by its address, as in its RDF; a property by its number.
+//! An entity is named by its URL, as in Wikidata's RDF, and a Wikidata property by its id.
 
 mod rank;
 
@@ -11,11 +11,11 @@ use serde_json::{Map, Value, json};
 use std::io::Read;
 
 const ENTITY: &str = "http://www.wikidata.org/entity/";
-/// The property of a reference that names the source.
+/// The Wikidata property "stated in", by which a reference names its source.
 const STATED_IN: &str = "P248";
 const REFERENCE_URL: &str = "P854";
 
-/// Whether this is the number of an item, a property or a lexeme: `Q750`.
+/// Whether `text` is the id of a Wikidata item, property or lexeme, like `Q750`.
 fn is_id(text: &str) -> bool {
     let digits = text.strip_prefix(['Q', 'P', 'L']).unwrap_or_default();
     !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit())
@@ -35,7 +35,7 @@ pub(crate) fn is_quick(head: &[u8]) -> bool {
     line.is_some_and(|line| statement(line).is_some())
 }
 
-/// Reads QuickStatements, a claim a line.
+/// Reads QuickStatements, one claim per line.
 pub(crate) fn quick(text: impl Read + 'static) -> Result<Table, TableError> {
     const EXPECTED: &str = "a QuickStatements line about an existing item: Q750, P36, Q1491";
     let lines = numbered(text);
@@ -85,7 +85,8 @@ fn statement(line: &str) -> Option<Value> {
     Some(claim(address(item), predicate, object, (source, meta)))
 }
 
-/// A property, or what `Len`, `Den` and `Aen` stand for, with its language.
+/// Parses a QuickStatements property into a predicate and a language. `Len`, `Den` and `Aen` are
+/// the English label, description and alias.
 fn property_of(text: &str) -> Option<(String, Option<String>)> {
     if text.starts_with('P') && is_id(text) {
         return Some((text.to_owned(), None));
@@ -103,7 +104,7 @@ fn property_of(text: &str) -> Option<(String, Option<String>)> {
     })
 }
 
-/// A value, and its unit.
+/// Parses a QuickStatements value, and returns it with its unit.
 fn quick_value(text: &str) -> Option<(Value, Option<String>)> {
     let quoted = |text: &str| Some(text.strip_prefix('"')?.strip_suffix('"')?.to_owned());
     if is_id(text) {
@@ -112,7 +113,7 @@ fn quick_value(text: &str) -> Option<(Value, Option<String>)> {
     if let Some(text) = quoted(text) {
         return Some((json!({"type": "Text", "value": text}), None));
     }
-    // In a language: en:"Bolivia"
+    // Monolingual text, like `en:"Bolivia"`.
     if let Some((_, said)) = text.split_once(':').filter(|(code, _)| code.len() < 12)
         && let Some(text) = quoted(said)
     {
@@ -146,7 +147,7 @@ fn reference(id: &str) -> Value {
     json!({"type": "Reference", "value": address(id)})
 }
 
-/// A time as far as it is known: 9 is a year, 10 a month, 11 a day.
+/// Truncates a Wikidata time to its precision: 9 is a year, 10 a month, 11 a day.
 fn day(time: &str, precision: u64) -> String {
     let time = time.trim_start_matches('+');
     let day = time.split('T').next().unwrap_or(time);
@@ -188,7 +189,7 @@ pub(crate) fn note_on_missing_values(count: usize) -> Option<String> {
     (count > 0).then(|| format!("statements left out for an unknown value or no value: {count}"))
 }
 
-/// The claims of an entity; nothing if this is none.
+/// Converts a Wikidata entity to claims; `None` if `record` is not an entity.
 pub(crate) fn entity(record: &Value) -> Option<EntityClaims> {
     let id = record.get("id")?.as_str().filter(|id| is_id(id))?;
     // Wikidata writes an empty object as `[]`.
@@ -255,7 +256,8 @@ fn of_statement(subject: &str, property: &str, statement: &Value) -> Option<Valu
     ))
 }
 
-/// The value of a part of a statement, and its unit; nothing if none is known.
+/// Returns the value and unit of a snak (Wikidata's property-value pair); `None` if it has no known
+/// value.
 fn snak(snak: &Value) -> Option<(Value, Option<String>)> {
     let value = snak.pointer("/datavalue/value")?;
     let text = |value: &Value| json!({"type": "Text", "value": value});

@@ -1,8 +1,8 @@
-//! Which of an entity's statements on one property hold now.
+//! Decides which of a Wikidata entity's statements on one property are current.
 //!
 //! A statement yields to a preferred one. Without a preferred one, a statement that has ended
-//! yields to one that has not, and a dated quantity to a later one. What yields is valid for its
-//! own period only, or is deprecated if it has no period that a claim can express.
+//! yields to one that has not, and a dated quantity to a later one. A statement that yields is
+//! valid for its own period only, or is deprecated if it has no period that a claim can express.
 
 use jiff::civil::Date;
 use jiff::{Span, ToSpan as _};
@@ -11,7 +11,7 @@ use serde_json::Value;
 const POINT_IN_TIME: &str = "P585";
 const START_TIME: &str = "P580";
 const END_TIME: &str = "P582";
-/// A claim's validity cannot end earlier.
+/// The earliest `valid_to` that is given to a claim.
 const FIRST_DAY: Date = Date::constant(1970, 1, 2);
 
 /// Gives claims the validity and the lifecycle that follow from the ranks of their statements.
@@ -37,7 +37,7 @@ pub(super) fn apply(statements: &mut [(&Value, Option<Value>)]) {
         false => statement.has_ended && has_lasting,
     };
     let has_history = standing.clone().any(yields);
-    // A period that outlasts the beginning of the preferred statement might hold now.
+    // A period that lasts as long as that of the preferred measurement might still hold now.
     let current = standing.filter(|statement| has_preferred && !yields(statement));
     let current_until = current.filter(|statement| statement.is_measurement);
     let current_until = current_until.filter_map(|statement| statement.end).max();
@@ -75,11 +75,11 @@ pub(super) fn apply(statements: &mut [(&Value, Option<Value>)]) {
 #[derive(Debug)]
 struct RankedStatement<'a> {
     rank: &'a str,
-    /// Its first day, and the day after its last.
+    /// The statement's first day. `end` is the day after its last.
     start: Option<Date>,
     end: Option<Date>,
     has_ended: bool,
-    /// Whether it is a quantity at a point in time.
+    /// Whether the statement is a quantity at a point in time.
     is_measurement: bool,
 }
 
@@ -102,7 +102,7 @@ impl<'a> RankedStatement<'a> {
     }
 }
 
-/// The first day of a time and the day after its last, by its precision.
+/// Returns the first day and the exclusive end of the year, month or day that a time value denotes.
 fn period(snak: &Value) -> Option<(Date, Date)> {
     let value = snak.pointer("/datavalue/value")?;
     let time = value.get("time")?.as_str()?;

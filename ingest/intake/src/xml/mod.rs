@@ -16,7 +16,8 @@ const SCHEMA_INSTANCE: &str = "http://www.w3.org/2001/XMLSchema-instance";
 const FIELDS: [&str; 5] = ["field", "column", "col", "cell", "property"];
 /// The longest path of an element, in bytes.
 const PATH_BYTES_MAX: usize = 4096;
-/// Among so many repeated elements, one that lacks a cell leaves a gap in that cell's list.
+/// Lists stay aligned for this many repeated elements: an element that lacks a cell leaves a null
+/// in that cell's list.
 const ALIGNED_ELEMENTS_MAX: usize = 32;
 
 /// Whether a text begins like XML.
@@ -83,11 +84,11 @@ pub(crate) fn table(text: impl Read, layout: &TableLayout) -> Result<Table, Tabl
     Ok(table)
 }
 
-/// What is known of the elements at one path.
+/// Statistics on the elements at one path.
 #[derive(Clone, Copy, Debug, Default)]
 struct PathCount {
     elements: usize,
-    /// How many other paths occur before it.
+    /// The path's position in order of first appearance.
     order: usize,
     is_repeated: bool,
     is_within_repeated: bool,
@@ -98,7 +99,7 @@ struct PathCount {
 #[derive(Debug, Default)]
 struct ElementPaths {
     counts: BTreeMap<String, PathCount>,
-    /// The paths, with cells or without, of the elements that stand alone in some parent.
+    /// The paths of elements that occur exactly once in at least one parent, with or without cells.
     single: BTreeSet<String>,
     budget: ReadBudget,
 }
@@ -143,8 +144,8 @@ impl ElementPaths {
         Ok(())
     }
 
-    /// The path that ends in `wanted`. Otherwise the most frequent of the outermost elements that
-    /// repeat, or if none does, the innermost element that contains all cells.
+    /// Chooses the path of the records: the one that ends in `wanted`, else the most frequent of
+    /// the outermost repeated elements, else the root.
     fn choose(&self, wanted: Option<&str>) -> Result<String, TableError> {
         let all = self.counts.iter();
         let rank = |(_, count): &(_, &PathCount)| (count.elements, std::cmp::Reverse(count.order));
@@ -164,14 +165,15 @@ impl ElementPaths {
         Ok(path.clone())
     }
 
-    /// The paths within a record of the elements with cells that repeat.
+    /// Lists the paths, relative to a record, of repeated elements that have cells.
     fn lists_within(&self, chosen: &str) -> impl Iterator<Item = &str> {
         let repeated = self.counts.iter().filter(|(_, count)| count.is_repeated);
         repeated.filter_map(move |(path, _)| path.strip_prefix(chosen)?.strip_prefix('.'))
     }
 
-    /// Those of them that stand alone elsewhere: they fill the same columns in every record. One
-    /// that a mapping names without any of its parts is wanted as a column.
+    /// Finds the elements that repeat in some records but not in others. They are spread into
+    /// columns, so that all records have the same ones, unless the mapping names only the element
+    /// as a whole.
     fn spread_within(&self, chosen: &str, layout: &TableLayout) -> BTreeSet<String> {
         let is_wanted_whole = |inner: &str| {
             let part = format!("{inner}.");
@@ -226,7 +228,7 @@ impl RecordCollector<'_> {
     ) -> Result<(), TableError> {
         let path = joined(parent, column(&element));
         if path == self.path {
-            // The root of a list that happens to have one record is no record itself.
+            // If a list happens to have one record, unwrap it: the root is not the record.
             while parent.is_empty() && is_wrapper(&element) {
                 element = element.children.remove(0);
             }
@@ -350,7 +352,7 @@ fn add_group(path: &str, group: &[&XmlElement], spread: &BTreeSet<String>, cells
     cells.push((path.into(), items.collect()));
 }
 
-/// Adds the columns that one such element would fill, each with a list in the elements' order.
+/// Adds the columns of a repeated element. Each cell is a list of the values in document order.
 fn add_lists(path: &str, group: &[&XmlElement], spread: &BTreeSet<String>, cells: &mut Cells) {
     let mut lists = BTreeMap::<_, Vec<_>>::new();
     for (place, element) in group.iter().enumerate() {

@@ -12,15 +12,15 @@ use std::ops::Range;
 use std::rc::Rc;
 
 pub(crate) const XML_NAMESPACE: &str = "http://www.w3.org/XML/1998/namespace";
-/// The longest replacement of an entity. They serve as abbreviations of namespaces.
+/// Maximum length of an entity's replacement text. Entities mostly abbreviate namespaces.
 const ENTITY_BYTES_MAX: usize = 1024;
 
 /// The name of an element or an attribute.
 #[derive(Debug)]
 pub(crate) struct XmlName {
-    /// With its prefix, if it has one.
+    /// The qualified name, including any prefix.
     pub(crate) written: String,
-    /// Empty if it has none.
+    /// The namespace URI; empty if there is none.
     pub(crate) namespace: Rc<str>,
 }
 
@@ -33,20 +33,20 @@ impl XmlName {
 #[derive(Debug)]
 pub(crate) struct XmlElement {
     pub(crate) name: XmlName,
-    /// All but the declarations of namespaces.
+    /// The attributes, excluding namespace declarations.
     pub(crate) attributes: Vec<(XmlName, String)>,
     pub(crate) children: Vec<Self>,
-    /// The text before its first child.
+    /// The text before the element's first child.
     pub(crate) text: String,
-    /// The text between its end and the next tag.
+    /// The text between the element's end tag and the next tag.
     tail: String,
-    /// Where the part between its tags is in the document.
+    /// The byte range in the document between the element's start and end tags.
     pub(crate) content: Range<usize>,
     pub(crate) line: u64,
 }
 
 impl XmlElement {
-    /// The root of a document.
+    /// Parses a document, and returns its root element.
     pub(crate) fn parse(text: &str) -> Result<Self, TableError> {
         let mut reader = Reader::from_str(text);
         reader.config_mut().expand_empty_elements = true;
@@ -88,7 +88,7 @@ impl XmlElement {
         found.map(|(_, value)| value.as_str())
     }
 
-    /// Whether it has more than white space outside of its children.
+    /// Whether the element directly contains text other than whitespace.
     pub(crate) fn has_own_text(&self) -> bool {
         let tails = self.children.iter().map(|child| &child.tail);
         tails
@@ -96,7 +96,7 @@ impl XmlElement {
             .any(|text| !text.trim().is_empty())
     }
 
-    /// Its text and that of its descendants, without the markup.
+    /// The text of the element and its descendants, without markup.
     pub(crate) fn all_text(&self) -> String {
         let parts = self
             .children
@@ -111,7 +111,7 @@ struct TreeBuilder {
     /// The elements that are not closed yet, each with the prefixes that it declares.
     open: Vec<(XmlElement, Vec<String>)>,
     root: Option<XmlElement>,
-    /// By prefix, the innermost declaration last.
+    /// A stack of namespace URIs for each prefix, with the innermost declaration last.
     namespaces: BTreeMap<String, Vec<Rc<str>>>,
     no_namespace: Rc<str>,
     entities: BTreeMap<String, String>,
@@ -197,7 +197,7 @@ impl TreeBuilder {
         Ok(())
     }
 
-    /// A name without a prefix has the namespace of `default_prefix`.
+    /// Resolves a name's namespace. A name without a prefix uses `default_prefix`.
     fn name(&self, written: String, default_prefix: Option<&str>) -> XmlName {
         let prefix = written
             .split_once(':')
@@ -208,7 +208,7 @@ impl TreeBuilder {
         XmlName { written, namespace }
     }
 
-    /// Notes the entities whose text a document type declaration gives.
+    /// Records the internal entities of a document type declaration.
     fn declare(&mut self, declarations: &str) -> Result<(), TableError> {
         for declaration in entity_declarations(declarations) {
             let parts = declaration.trim_start().split_once(char::is_whitespace);
@@ -218,7 +218,7 @@ impl TreeBuilder {
                 (matches!(quote, "\"" | "'") && !text.contains('<')).then_some((name, text))
             });
             let Some((name, text)) = entity else {
-                continue; // using it is an error
+                continue; // unsupported entity: a reference to it fails later
             };
             let text = self.expand(text)?;
             if text.len() > ENTITY_BYTES_MAX {
@@ -234,7 +234,7 @@ impl TreeBuilder {
         self.entities.get(name).map(String::as_str)
     }
 
-    /// Accounts for a text with its entities expanded, before that is done.
+    /// Charges the budget for a text's expanded size, before its entities are expanded.
     fn spend_on(&mut self, text: &str) -> Result<(), TableError> {
         let names = text
             .split('&')
@@ -259,7 +259,7 @@ impl TreeBuilder {
     }
 }
 
-/// The text behind each `<!ENTITY` that is not in a comment, an instruction or a quotation.
+/// Yields the text after each `<!ENTITY` outside comments, processing instructions and quotes.
 fn entity_declarations(mut rest: &str) -> impl Iterator<Item = &str> {
     const SKIPPED: [(&str, &str); 4] = [("<!--", "-->"), ("<?", "?>"), ("\"", "\""), ("'", "'")];
     std::iter::from_fn(move || {
