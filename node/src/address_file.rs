@@ -102,7 +102,7 @@ impl AddressFile {
 
 impl Drop for AddressFile {
     fn drop(&mut self) {
-        fs::remove_file(&self.path).ok(); // without its lock it means nothing
+        fs::remove_file(&self.path).ok(); // an unlocked leftover is ignored
     }
 }
 

@@ -22,7 +22,7 @@ const LOOK_UP_MAX: Duration = Duration::from_secs(5);
 
 /// The host to advertise cannot be resolved. Correct `advertise_host`, or the name service.
 #[derive(Debug, thiserror::Error)]
-#[error("advertise_host: {host} is not known")]
+#[error("advertise_host: cannot resolve {host}")]
 pub struct UnknownHost {
     host: String,
     #[source]
@@ -107,9 +107,9 @@ impl Advertiser {
             match timeout(LOOK_UP_MAX, self.find(Some(ip), &others)).await {
                 Ok(Ok(found)) => self.publish(found, &advertised),
                 Ok(Err(error)) => {
-                    tracing::warn!(%error, "cannot look up advertise_host; the last address stays")
+                    tracing::warn!(%error, "cannot resolve advertise_host; using the last address")
                 }
-                Err(_) => tracing::warn!("looking up advertise_host takes too long"),
+                Err(_) => tracing::warn!("resolving advertise_host timed out"),
             }
         }
     }
@@ -351,7 +351,7 @@ mod tests {
             .unwrap_err();
         assert_eq!(
             unknown.to_string(),
-            "advertise_host: no-such-host.invalid is not known"
+            "advertise_host: cannot resolve no-such-host.invalid"
         );
     }
 }

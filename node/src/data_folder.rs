@@ -56,7 +56,7 @@ pub(crate) fn delete_store(settings: &Settings) -> io::Result<()> {
     for folder in [settings.wal_folder(), settings.db_folder()] {
         (contents(&folder)?.iter()).try_for_each(|name| remove(&folder.join(name)))?;
         if folder.starts_with(&settings.data_dir) {
-            fs::remove_dir(folder).ok(); // it stays if it is a disk of its own
+            fs::remove_dir(folder).ok(); // fails if the folder is a mount point
         }
     }
     Ok(())

@@ -22,7 +22,7 @@ const ANSWER_BYTES_MAX: usize = 4 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum KubernetesError {
     /// The process is not in a pod with a service account.
-    #[error("this is no pod with a service account: {0}")]
+    #[error("not running in a pod with a service account: {0}")]
     NoPod(String),
     /// The API server was not reached.
     #[error("the Kubernetes API did not answer: {0}")]
@@ -31,7 +31,7 @@ pub enum KubernetesError {
     #[error("the Kubernetes API answered {0}: {1}")]
     Refused(StatusCode, String),
     /// The StatefulSet's pods do not form a valid roster.
-    #[error("the StatefulSet is no roster")]
+    #[error("the StatefulSet is not a valid roster")]
     Roster(#[from] RosterError),
 }
 
@@ -139,7 +139,7 @@ impl KubernetesApi {
             bytes.extend_from_slice(&chunk);
             if bytes.len() > ANSWER_BYTES_MAX {
                 return Err(KubernetesError::Unreached(
-                    "its answer is too long".to_owned(),
+                    "its response is too large".to_owned(),
                 ));
             }
         }

@@ -556,7 +556,7 @@ impl NodeMetrics {
                     .with_label_values(&[route])
                     .observe(seconds);
             }
-            HttpObservation::Stuck(_) => {} // a finding, which has a metric
+            HttpObservation::Stuck(_) => {} // exported as a finding
             HttpObservation::Query { lens, seconds } => self.query(lens, seconds),
         }
     }

@@ -54,7 +54,7 @@ fn restrict_folder(folder: &Path, shared: u32, ours: &dyn Fn(&str) -> bool) {
     };
     if let Err(error) = unless_gone(restrict_all()) {
         let folder = folder.display();
-        tracing::warn!(%folder, %error, "cannot make the files there private to this user");
+        tracing::warn!(%folder, %error, "cannot make the folder's files private to this user");
     }
 }
 

@@ -18,7 +18,7 @@ impl ZoneMetrics {
     pub(crate) fn new() -> Result<Self, prometheus::Error> {
         let bytes = Opts::new(
             "stemedb_zone_bytes_total",
-            "Bytes of this node's calls to another zone and of their answers, by zone.",
+            "Bytes of this node's requests to another zone and of their responses, by zone.",
         );
         let lag = Opts::new(
             "stemedb_zone_lag_seconds",

@@ -105,7 +105,7 @@ pub(crate) async fn add(this: Arc<ClientAccess>) {
             return;
         };
         if let Err(error) = this.add_from_file(key).await {
-            tracing::debug!(%error, "a key from a file is not added yet");
+            tracing::debug!(%error, "cannot add the key from a key file yet");
             tokio::time::sleep(RETRY_EVERY).await;
         }
     }

@@ -50,7 +50,7 @@ pub(crate) fn of_keys(keys: &[ClientKey], now_ms: u64) -> Vec<Finding> {
         let who = match (code == Code::LastRootKeyExpires, named.len()) {
             (true, _) => "the last root key expires".to_owned(),
             (false, 1) => "an access key expires".to_owned(),
-            (false, count) => format!("{count} access keys expire, the first"),
+            (false, count) => format!("{count} access keys expire, soonest first"),
         };
         named.truncate(NAMED_MAX);
         Finding::new(code, None, format!("{who}: {}", named.join(", ")))

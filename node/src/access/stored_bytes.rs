@@ -57,10 +57,10 @@ impl ClientAccess {
             return;
         };
         match self.consensus.set_entry(name, before, Some(value)).await {
-            Ok(EntryChange::Made) => {} // it is heard with the control state
+            Ok(EntryChange::Made) => {} // `learn_stored_bytes` clears the pending update
             Ok(EntryChange::Overtaken) => *lock(&self.state.pending_update) = None,
             Err(error) => {
-                tracing::debug!(?error, "the bytes that clients stored are not reported yet")
+                tracing::debug!(?error, "cannot publish the stored-bytes counts yet")
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Makes a node repair its copies from its own zone first.
 //!
 //! While a peer in its zone is supplying missing records, a node accepts none from remote peers.
-//! Those later send only the records that the whole zone lacks.
+//! Remote peers later send only the records that the whole zone lacks.
 
 use crate::anti_entropy::AntiEntropy;
 use ::cluster::NodeId;

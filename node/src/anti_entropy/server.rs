@@ -80,7 +80,7 @@ impl AntiEntropy {
                     .read(move |reader| items(reader, &homes, &spans, cutoff))
                     .await?;
                 let items = items.ok_or_else(|| {
-                    CallRefusal::Refused("too many elements for one answer".to_owned())
+                    CallRefusal::Refused("too many elements for one response".to_owned())
                 })?;
                 Ok(SyncReply::Items(items))
             }

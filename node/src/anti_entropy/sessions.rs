@@ -494,7 +494,7 @@ impl OpenSession<'_> {
                     .read(move |reader| items(reader, &homes, &own, cutoff))
                     .await?;
                 let own =
-                    own.ok_or_else(|| broken("more was stored meanwhile than one answer holds"))?;
+                    own.ok_or_else(|| broken("the elements no longer fit in one response"))?;
                 let reply = self.ask(SyncQuestion::Items(range, spans)).await?;
                 let SyncReply::Items(peer) = reply else {
                     return Err(no_answer());

@@ -330,7 +330,7 @@ impl AuditFiles {
         let unfinished = self.folder.join(UNFINISHED);
         let file = self.disk.create(&unfinished)?;
         file.write_all_at(&left, 0)?;
-        file.sync_data()?; // a power failure would take more than the last seconds
+        file.sync_data()?; // or a power failure could lose old entries
         self.disk.rename(&unfinished, &path)?;
         self.count(sheet, &left);
         Ok(Some(sheet))

@@ -66,7 +66,7 @@ impl AuditPrinter {
     /// Waits briefly for the queued lines to be printed.
     pub(super) fn finish(self) {
         drop(self.lines);
-        self.ended.recv_timeout(FLUSH_DEADLINE).ok(); // else they are lost
+        self.ended.recv_timeout(FLUSH_DEADLINE).ok(); // on timeout the lines are lost
     }
 }
 

@@ -267,7 +267,7 @@ fn must_match(root: &str, rest: &impl Serialize, key: Option<&BackupKey>) -> Res
     if key::hash(&json(rest), key).to_string() == root {
         Ok(())
     } else {
-        Err("its root does not match its content".to_owned())
+        Err("its root hash does not match its content".to_owned())
     }
 }
 

@@ -138,7 +138,7 @@ impl BackupWriter {
         if has_diverged && !newest.head.is_shared {
             tracing::warn!(
                 snapshot = newest.name,
-                "the log does not continue its last backup; that one is kept, and restored with it"
+                "the log has diverged from its last backup; keeping that backup for restores"
             );
             self.branches.push(LogBranch {
                 snapshot: newest.name.clone(),

@@ -97,7 +97,7 @@ impl ConsensusMember {
         if let Some(step) = step
             && let Err(error) = Box::pin(self.take_step(&state, step)).await
         {
-            waits.push(format!("a change of the members failed: {error}"));
+            waits.push(format!("a membership change failed: {error}"));
         }
         waits
     }
@@ -138,7 +138,7 @@ impl ConsensusMember {
                     old: NodeName(old.0),
                     new: NodeName(new.0),
                 };
-                (new, "replaces its former self", change)
+                (new, "replaces the member of the same name", change)
             }
             MembershipStep::Drain(node) => (
                 node,

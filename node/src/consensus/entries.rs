@@ -101,7 +101,7 @@ impl ConsensusMember {
         let known = newest.wait_for(|state| state.has_done(&command));
         tokio::time::timeout(DECISION_KNOWN_DEADLINE, known)
             .await
-            .ok(); // it is decided anyway
+            .ok(); // the change is committed even on timeout
         Ok(EntryChange::Made)
     }
 }

@@ -164,7 +164,7 @@ impl ConsensusMember {
         };
         tokio::time::timeout(DECISION_KNOWN_DEADLINE, counts)
             .await
-            .ok(); // it is decided anyway
+            .ok(); // the ruling is committed even on timeout
         Ok(())
     }
 

@@ -78,7 +78,7 @@ impl Erasures {
                 return Err(match known.silent.is_empty() {
                     true => EraseError::NotFound,
                     false => not_ready(format!(
-                        "erasure: no node that answers knows the record, and {} may",
+                        "erasure: no reachable node has the record, but it may be on {}",
                         names(&known.silent)
                     )),
                 });
@@ -210,8 +210,8 @@ impl Erasures {
                 Ok(EntryChange::Made) => return,
                 Ok(EntryChange::Overtaken) => tokio::time::sleep(PROGRESS_EVERY).await,
                 Err(error) => {
-                    tracing::debug!(%id, ?error, "the backups are rewritten, but not reported yet");
-                    return; // the next look does it again
+                    tracing::debug!(%id, ?error, "cannot report the rewritten backups yet");
+                    return; // the next round retries
                 }
             }
         }
@@ -233,7 +233,7 @@ impl Erasures {
                 .set_entry(entry(&id), Some(order.encode()), None)
                 .await;
             if let Err(error) = withdrawn {
-                tracing::debug!(%id, ?error, "the order for the backups is not withdrawn yet");
+                tracing::debug!(%id, ?error, "cannot delete a finished backup erasure order yet");
             }
         }
     }

@@ -57,7 +57,7 @@ impl Erasures {
             return Some(self.purge_here().await);
         }
         let request = FetchRequest {
-            ids: vec![RecordId([0; RecordId::LENGTH])], // it has to name one
+            ids: vec![RecordId([0; RecordId::LENGTH])], // a request needs at least one id
             hints: false,
             is_swept: false,
             purge: true,

@@ -108,7 +108,7 @@ impl Erasures {
             return match known.silent.is_empty() {
                 true => Err(EraseError::NotFound),
                 false => Err(not_ready(format!(
-                    "erasure: no node that answers has the record, and it may be on {silent}"
+                    "erasure: no reachable node has the record, but it may be on {silent}"
                 ))),
             };
         };
@@ -315,7 +315,7 @@ impl Erasures {
                 let name = entry(id);
                 let before = state.entry(&name).map(<[u8]>::to_vec);
                 if let Err(error) = self.consensus.set_entry(name, before, None).await {
-                    tracing::debug!(%id, ?error, "an erasure is not withdrawn yet");
+                    tracing::debug!(%id, ?error, "cannot delete a finished erasure order yet");
                 }
             }
         }
@@ -411,7 +411,7 @@ pub(crate) fn orders(state: &ControlState) -> impl Iterator<Item = ErasedRecord>
 /// Encodes an erasure order without its record id, which is in the entry's name:
 ///
 /// ```text
-/// version 1 | home 2 | stamp 8 | signatures 32 | eraser 32 | at 8, little-endian
+/// version 1 | partition 2 | stamp 8 | signatures 32 | eraser 32 | at 8, little-endian
 /// ```
 pub(super) fn encode(order: &ErasedRecord) -> Vec<u8> {
     let mut bytes = vec![ORDER_VERSION];

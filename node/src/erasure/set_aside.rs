@@ -18,10 +18,7 @@ impl Erasures {
     /// Reports the set-aside files as a finding, and deletes them when that is due.
     pub(crate) async fn expire_set_aside(self: Arc<Self>, data: SetAsideData) {
         *lock(&self.set_aside) = Some(data.clone());
-        let what = format!(
-            "the files of its former self are in {}",
-            data.folder.display()
-        );
+        let what = format!("the previous node's files are in {}", data.folder.display());
         self.node.store.notice(Code::DataSetAside, Some(what));
         while lock(&self.set_aside).is_some() {
             let erased_ms = last_gone(&self.node.control_state());

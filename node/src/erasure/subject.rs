@@ -159,7 +159,7 @@ impl SubjectListing {
                         self.report.unreadable.push(id.to_string());
                     }
                     FeedItem::Notice(FeedNotice::Waiting(1..)) => {
-                        return Err(incomplete("no owner of some of them answers"));
+                        return Err(incomplete("some partitions have no reachable owner"));
                     }
                     FeedItem::Missing(_)
                     | FeedItem::Notice(_)
@@ -171,7 +171,7 @@ impl SubjectListing {
         }
         match feed.is_complete() {
             true => Ok(()),
-            false => Err(incomplete("the feed broke off")),
+            false => Err(incomplete("the feed ended early")),
         }
     }
 

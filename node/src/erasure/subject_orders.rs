@@ -92,7 +92,7 @@ impl Erasures {
             }
         }
         Err(not_ready(
-            "erasure: other nodes keep changing the order".to_owned(),
+            "erasure: too many concurrent updates by other nodes".to_owned(),
         ))
     }
 
@@ -108,7 +108,7 @@ impl Erasures {
             return Ok(());
         }
         if !self.audit.scrub([digest].into()).await {
-            return Err("the audit cannot be scrubbed".to_owned());
+            return Err("the audit log cannot be scrubbed".to_owned());
         }
         let struck = self.change_order(digest, |mut standing| {
             if let Some(standing) = standing.as_mut().filter(|it| it.round == order.round) {
@@ -138,7 +138,7 @@ impl Erasures {
             let withdrawn =
                 self.change_order(digest, |standing| standing.filter(|it| *it != order));
             if let Err(error) = withdrawn.await {
-                tracing::debug!(%error, "the order for a subject is not withdrawn yet");
+                tracing::debug!(%error, "cannot delete a finished subject erasure order yet");
             }
         }
     }
@@ -172,7 +172,7 @@ pub(crate) async fn carry_out(this: Arc<Erasures>, backups: Option<mpsc::Sender<
 
 impl SubjectOrder {
     /// ```text
-    /// version 1 | backups 1 | home 2 | round 4 | nodes, 8 each; little-endian
+    /// version 1 | backups 1 | partition 2 | round 4 | nodes, 8 each; little-endian
     /// ```
     fn encode(&self) -> Vec<u8> {
         let mut bytes = vec![ORDER_VERSION, u8::from(self.backups)];

@@ -84,7 +84,7 @@ impl LocalNode {
             SalvageState::All => "all that it holds is safe with the others".to_owned(),
         };
         Some(format!(
-            "this node was removed from its cluster, and its id never comes back; {done}: then \
+            "this node was removed from its cluster, and its id cannot be reused; {done}: then \
              stop it, and start it with an empty data folder if it is to join again"
         ))
     }

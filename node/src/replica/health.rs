@@ -350,7 +350,7 @@ impl LocalReplica {
     /// sources and aliases. `None` once it has caught up.
     pub(crate) fn catching_up(&self) -> Option<String> {
         if !self.health.lock().read_eligibility.is_behind() {
-            return None; // as for all but the first queries
+            return None; // the usual case
         }
         let reachable: BTreeSet<_> = self.node.view.borrow().alive.keys().copied().collect();
         let state = self.node.control_state();

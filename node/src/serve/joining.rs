@@ -363,10 +363,10 @@ pub(super) async fn alone(
             _ = fatal.wait_for(Option::is_some) => {}
         }
     };
-    tokio::time::timeout(KNOWN_DEADLINE, is_known).await.ok(); // until then it is not ready
+    tokio::time::timeout(KNOWN_DEADLINE, is_known).await.ok(); // on timeout, start unready
     if node.table().is_some() && node.store.is_indexed() {
         let upgraded = node.until_newest_lenses();
-        tokio::time::timeout(UPGRADE_DEADLINE, upgraded).await.ok(); // else they follow later
+        tokio::time::timeout(UPGRADE_DEADLINE, upgraded).await.ok(); // on timeout, upgrade later
     }
     Ok(ClusterHandle {
         services,

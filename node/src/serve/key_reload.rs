@@ -33,7 +33,7 @@ pub enum KeepKeys {
     File(#[from] ClusterKeyError),
     /// The file's `sets` secret differs from the one that this node started with.
     #[error(
-        "cluster_key_file: {0} has another `sets` than this node started with, and the cluster \
+        "cluster_key_file: {0} has a different `sets` than this node started with, so the cluster \
          key was not changed: put the line `sets` of the other nodes there, or, if it was changed \
          with `--rotate --sets`, restart this node"
     )]

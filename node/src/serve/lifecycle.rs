@@ -51,7 +51,7 @@ impl ClusterLife {
         if !this.credentials.join(id) {
             return this.set_founding_trouble(Some((
                 Code::NotFounded,
-                format!("this node belongs to another cluster than {id}"),
+                format!("this node belongs to a cluster other than {id}"),
             )));
         }
         if let Some(founders) = belonging.founders() {

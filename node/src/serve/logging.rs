@@ -32,7 +32,7 @@ pub(super) fn start_logging(settings: &Settings) -> Result<Option<TraceExport>, 
             .try_init(),
         LogFormat::Json => lines.json().try_init(),
     };
-    started.map_err(|error| NodeFailure::Failed(format!("logging does not start: {error}")))?;
+    started.map_err(|error| NodeFailure::Failed(format!("cannot start logging: {error}")))?;
     let variables = OutsideVariables::of_process();
     let mut warnings = unknown_variables(&variables);
     let plan = TracePlan::of(settings, &variables, &mut warnings);

@@ -171,7 +171,7 @@ pub enum StartError {
     /// lost its disk while its cluster still exists.
     #[error(
         "seeds: this node has a cluster key and belongs to no cluster yet; name nodes of the \
-         cluster that it is to join, or of those that it is to found with (bootstrap_expect). To \
+         cluster that it is to join, or the other founders of a new one (bootstrap_expect). To \
          begin with one node, run `stemedb node init` first"
     )]
     NothingToJoin,
@@ -184,7 +184,7 @@ pub enum StartError {
     )]
     NoLog(PathBuf),
     /// Two metrics share a name: a fault in this program.
-    #[error("the metrics contradict each other")]
+    #[error("cannot register the metrics")]
     Metrics(#[from] prometheus::Error),
 }
 
@@ -497,11 +497,11 @@ impl RunningNode {
             roster,
             ..
         } = self;
-        drop(roster); // it has a sender of the writer
+        drop(roster); // it holds a sender that keeps the writer alive
         if let Some(access) = access {
             let published =
                 tokio::time::timeout(LAST_PUBLISH_DEADLINE, access.publish_stored_bytes());
-            published.await.ok(); // else the last seconds are forgotten, as after a crash
+            published.await.ok(); // on timeout the last counts are lost, as after a crash
         }
         tasks.shutdown().await;
         if let Some(control) = control {

@@ -33,7 +33,7 @@ pub(super) async fn run(services: NodeServices, relays: FeedRelays, every: Durat
                 let run = report.run.as_deref();
                 tracing::info!(status = ?report.status, run, claims = report.claims, "learned");
             }
-            Err(error) => tracing::warn!(?error, "nothing was learned; trying again later"),
+            Err(error) => tracing::warn!(?error, "learning failed; trying again later"),
         }
     }
 }

@@ -56,7 +56,7 @@ pub(super) fn carry_out(settings: &Settings, world: &World) -> Result<(), NodeFa
             data_folder::delete_node(settings).map_err(not_started)?;
             unattended::restore(settings)?;
         }
-        Some(node) => tracing::warn!(node, "{NEXT_START} is ignored: this node did not leave it"),
+        Some(node) => tracing::warn!(node, "{NEXT_START} is ignored: another node wrote it"),
         // A restore has failed. The others may have a cluster by now, so a new node decides again.
         None if data_dir.join(FETCHED_BACKUPS).exists() => {
             data_folder::delete_node(settings).map_err(not_started)?;

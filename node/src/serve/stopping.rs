@@ -15,7 +15,7 @@ const ASK_EVERY: Duration = Duration::from_millis(500);
 impl RunningNode {
     /// Returns once this node should [shut down](RunningNode::shutdown), and calls `on_progress`
     /// regularly until then. A drain has no deadline; any other wait ends after `shutdown_wait_ms`.
-    #[inline(never)] // and boxed, as the start is
+    #[inline(never)] // and boxed, for the same reason as `start_in`
     pub fn prepare_to_stop(&mut self, on_progress: fn()) -> LocalBoxFuture<'_, ()> {
         Box::pin(async move {
             self.leave_cluster(on_progress).await;

@@ -53,7 +53,7 @@ impl TraceExport {
 impl Drop for TraceExport {
     fn drop(&mut self) {
         if self.0.shutdown_with_timeout(FLUSH_DEADLINE).is_err() {
-            tracing::warn!("the collector did not take the last spans in time");
+            tracing::warn!("timed out sending the last spans to the collector");
         }
     }
 }
@@ -110,9 +110,9 @@ impl CollectorClient {
         match failure {
             Some(error) if !was_failing => tracing::warn!(
                 error,
-                "the collector takes no traces; check tracing.otlp_endpoint"
+                "cannot send traces to the collector; check tracing.otlp_endpoint"
             ),
-            None if was_failing => tracing::info!("the collector takes traces again"),
+            None if was_failing => tracing::info!("the collector accepts traces again"),
             Some(_) | None => {}
         }
     }

@@ -71,7 +71,7 @@ pub fn undo_init(settings: Settings) -> Result<String, NodeFailure> {
         .map_err(|error| failed(&error))?
         .state();
     let (appender, reader, _) = Store::open(setup).map_err(|error| failed(&error))?;
-    let refuse = |why| NodeFailure::Refused(format!("the founding stays: {why}"));
+    let refuse = |why| NodeFailure::Refused(format!("cannot undo the founding: {why}"));
     if let Some(lost) = what_would_be_lost(
         identity.node_key().node(),
         &kept,

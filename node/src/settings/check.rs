@@ -82,7 +82,7 @@ pub(super) fn contradictions(loaded: &LoadedSettings) -> Vec<SettingProblem> {
     if settings.bootstrap_expect.is_some() && !has_seeds {
         wrong(
             "bootstrap_expect",
-            "needs seeds: the nodes that found together must find each other".to_owned(),
+            "needs seeds, so that the founding nodes can find each other".to_owned(),
         );
     }
     for (key, reason) in unmet_by_membership(settings) {
@@ -109,7 +109,7 @@ fn unmet_by_membership(settings: &Settings) -> impl Iterator<Item = (&'static st
         (
             is_automatic && settings.automatic_name().is_none(),
             "cluster.membership",
-            "needs node_name, by which a node is known again after it lost its disk",
+            "needs node_name, which identifies a node after it loses its disk",
         ),
         (
             has_file && !is_automatic,
@@ -129,7 +129,7 @@ fn unmet_by_membership(settings: &Settings) -> impl Iterator<Item = (&'static st
         (
             (has_file || has_set) && settings.bootstrap_expect.is_some(),
             "bootstrap_expect",
-            "contradicts the roster, whose nodes found the cluster",
+            "contradicts the roster, which already lists the founding nodes",
         ),
         (
             !(settings.restore_from.is_empty() || has_file || has_set),

@@ -153,7 +153,8 @@ impl SettingSources {
 pub fn unknown_variables(variables: &OutsideVariables) -> Vec<String> {
     let names = for_the_node(variables).map(|(name, _)| name);
     let unknown = names.filter(|name| ALL.iter().all(|setting| setting.variable() != *name));
-    let warning = |name| format!("{name} is no setting, and is ignored; see `stemedb node config`");
+    let warning =
+        |name| format!("{name} is not a setting, and is ignored; see `stemedb node config`");
     unknown.map(warning).collect()
 }
 

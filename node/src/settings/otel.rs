@@ -55,7 +55,7 @@ pub(super) fn endpoint(name: &str, variables: &OutsideVariables) -> Result<Optio
     let url = Url::parse(text).ok();
     let why = match url.filter(|url| matches!(url.scheme(), "http" | "https")) {
         _ if word(&protocol, variables) == "grpc" => format!("{protocol} is grpc"),
-        None => "it is no http:// or https:// URL".to_owned(),
+        None => "it is not an http:// or https:// URL".to_owned(),
         url => return Ok(url),
     };
     Err(format!(
@@ -94,7 +94,7 @@ fn sampler(variables: &OutsideVariables) -> Result<Option<Sampler>, String> {
         "traceidratio" => {
             let text = variables.get("OTEL_TRACES_SAMPLER_ARG").unwrap_or("1");
             let share = text.parse().ok().filter(|it| (0.0..=1.0).contains(it));
-            let why = "OTEL_TRACES_SAMPLER is ignored, since its _ARG is no number from 0 to 1";
+            let why = "OTEL_TRACES_SAMPLER is ignored, since its _ARG is not a number from 0 to 1";
             Sampler::TraceIdRatioBased(share.ok_or(why)?)
         }
         _ => {
@@ -115,7 +115,7 @@ fn deadline(variables: &OutsideVariables) -> Result<Option<Duration>, String> {
         None => Ok(None),
         Some(Ok(ms @ 1..)) => Ok(Some(Duration::from_millis(ms.into()))),
         Some(_) => Err(format!(
-            "{name} is ignored, since it is no positive number of ms"
+            "{name} is ignored, since it is not a positive number of ms"
         )),
     }
 }

@@ -31,7 +31,7 @@ impl StatusReporter {
         let mut wait = lock(&self.copy_wait);
         *wait = wait.after(self.node.id, &state, &voters);
         (*wait != CopyWait::Over).then(|| match state.short_homes().count() {
-            0 => "it is taking its place in the control plane".to_owned(),
+            0 => "it is joining the control plane".to_owned(),
             homes => format!("it is fetching records: {homes} partitions still lack a copy"),
         })
     }

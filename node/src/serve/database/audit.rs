@@ -41,7 +41,7 @@ impl NodeDatabase {
         plan: &AuditPlan,
     ) -> Result<AuditPage<Entry>, ReadError> {
         search(self.audit.disk.as_ref(), folder, plan).map_err(|error| {
-            tracing::error!(%error, "the audit cannot be read");
+            tracing::error!(%error, "the audit log cannot be read");
             ReadError::Fault
         })
     }

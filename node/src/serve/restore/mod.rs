@@ -235,7 +235,8 @@ fn must_be_kin(copies: &[LogCopy], readers: &[StoreReader]) -> Result<(), NodeFa
     };
     Err(NodeFailure::Refused(format!(
         "which nodes are to be restored? These backups name no cluster, and judging by their \
-         records they come from {}. Add one of these, or name all nodes if they are one cluster:{}",
+         records they come from {} clusters. Add one of these, or name all nodes if they are one \
+         cluster:{}",
         families.len(),
         families.iter().map(option).collect::<String>()
     )))
