@@ -105,7 +105,7 @@ fn changes(what: &str, made: &[ChurnOutcome]) {
     let took = made.iter().map(|change| change.took).max().unwrap_or(0) as f64 / 1e6;
     println!(
         "{what}: {} times, {moved} copies moved ({least} at least), at most {tables} tables, \
-         {in_transit} homes in transit, {took:.1} s",
+         {in_transit} partitions in transit, {took:.1} s",
         made.len()
     );
 }
@@ -129,7 +129,7 @@ fn sizes() {
         let most = loads.iter().max().unwrap_or(&0);
         println!(
             "{machines} members: state {} bytes, command with a table {} bytes, {least} to {most} \
-             homes a node",
+             partitions per node",
             state.encode().len(),
             ControlCommand::SetTable(table.clone()).encode().len(),
         );

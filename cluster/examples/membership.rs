@@ -65,7 +65,7 @@ fn read_plan(mut arguments: impl Iterator<Item = String>) -> Result<Plan, String
             "--kills" => plan.kills = number(&name, &value)?,
             "--stalls" => plan.stalls = number(&name, &value)?,
             "--seed" => plan.seed = number(&name, &value)?,
-            _ => return Err("known are --node-hours --machines --kills --stalls --seed".to_owned()),
+            _ => return Err("options: --node-hours --machines --kills --stalls --seed".to_owned()),
         }
     }
     Ok(plan)
@@ -154,9 +154,9 @@ fn stalls(simulation: &mut GossipSimulation, plan: &Plan) {
             .count();
     }
     println!("stalls of 1-5 s  {:>8}", back.len());
-    println!("of these given up{given_up:>8}");
+    println!("declared down    {given_up:>8}");
     println!("others accused   {accused:>8}");
-    print_times("whole again", &mut back);
+    print_times("recovered", &mut back);
 }
 
 fn print_times(what: &str, times: &mut [u64]) {

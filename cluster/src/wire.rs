@@ -11,10 +11,10 @@ use serde::de::DeserializeOwned;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// A release that this node does not know wrote the bytes. Upgrade this node.
-    #[error("version {0:?} is not known here")]
+    #[error("version {0:?} is not supported by this release")]
     Version(Option<u8>),
     /// The encoding is truncated, has trailing bytes, or breaks a rule of its type.
-    #[error("damaged or not of this kind")]
+    #[error("the data is damaged or of another type")]
     Bytes,
 }
 

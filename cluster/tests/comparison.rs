@@ -24,7 +24,7 @@ fn at(ms: u64) -> Stamp {
     Stamp::new(START_MS + ms, 0).unwrap()
 }
 
-/// The record of this number, in one of all homes, with an id that is a hash.
+/// Derives a record's partition and id from a hash of `number`.
 fn record(number: u64) -> (Home, RecordId) {
     let id = RecordId(*blake3::hash(&number.to_le_bytes()).as_bytes());
     (Home::from_number(u16::from(id.0[0]) * 2 % 257).unwrap(), id)
@@ -44,7 +44,7 @@ fn all_arrive(_: &RecordId) -> bool {
     false
 }
 
-/// Repairs up to `cutoff`, both ways; what travelled in number of records.
+/// Runs and checks a two-way repair up to `cutoff`. Returns the numbers of records transferred.
 fn check_repair(me: &mut HeldRecords, peer: &mut HeldRecords, cutoff: Stamp) -> (u64, u64) {
     let mine = me.until(cutoff);
     let theirs = peer.until(cutoff);
@@ -224,7 +224,7 @@ fn a_record_that_does_not_arrive_is_missing_and_its_home_is_not_in_sync() {
     );
 }
 
-/// Terms of one home alone.
+/// Session terms that cover a single partition.
 fn alone(home: Home, purpose: SessionPurpose) -> SessionTerms {
     SessionTerms {
         shared: SharedHomes::only(home),
@@ -362,7 +362,8 @@ fn a_failure_or_an_impossible_answer_ends_a_session() {
     }
 }
 
-/// A peer that answers whatever it likes, by chance from `seed`. How much it was asked.
+/// Runs a session against a peer that sends random responses. Returns the numbers of requests and
+/// of records sent.
 fn ask_a_liar(me: &mut HeldRecords, seed: u64, kind: u8) -> (usize, u64) {
     let terms = repair(at(90_000));
     let mut out = Vec::new();
@@ -458,7 +459,8 @@ fn a_peer_that_lies_costs_a_bounded_number_of_questions() {
     for seed in 0..30 {
         for kind in 0..3 {
             let (asked, sent) = ask_a_liar(&mut me, seed, kind);
-            // All that there is may go once by the tree of all homes, and once by that of each.
+            // Each record may be sent twice: once via the tree of all partitions, and once via that
+            // of its own partition.
             assert!(
                 asked < 2_000 && sent <= 2 * 3_000,
                 "{asked} questions, {sent} records, seed {seed}, kind {kind}"
@@ -467,8 +469,8 @@ fn a_peer_that_lies_costs_a_bounded_number_of_questions() {
     }
 }
 
-/// A client that chooses ids cannot choose their places in the tree: stamps are the nodes' own, and
-/// all hashes have a secret.
+/// A client that chooses ids cannot choose their positions in the tree: nodes assign the stamps,
+/// and all hashes are keyed.
 #[test]
 fn chosen_ids_make_no_tree_deep_and_cancel_out_nowhere() {
     let alike = |number: u64| {

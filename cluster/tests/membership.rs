@@ -5,7 +5,7 @@
 
 use crate::simulation::{GossipSimulation, MS, SECOND, SimulationShape, node, percentile};
 
-/// A simulation in which everybody has met everybody.
+/// Starts a simulation and runs it until every machine sees all the others.
 fn whole(shape: SimulationShape) -> GossipSimulation {
     let mut simulation = GossipSimulation::start(shape);
     simulation

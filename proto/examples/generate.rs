@@ -1,4 +1,4 @@
-//! Generates the code of the `.proto` files anew, where it is committed.
+//! Regenerates the committed Rust code from the `.proto` files.
 
 #[path = "../generator/mod.rs"]
 mod generator;

@@ -1,4 +1,4 @@
-//! Makes Rust code of the `.proto` files, without protoc.
+//! Generates Rust code from the `.proto` files, without protoc.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ pub(crate) const COMMAND: &str = "cargo run -p proto --example generate";
 /// The file that is generated.
 pub(crate) const FILE: &str = "stemedb.node.v1.rs";
 
-/// Where the committed code is.
+/// The folder of the committed generated code.
 pub(crate) fn committed() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("src/generated")
 }

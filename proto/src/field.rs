@@ -1,10 +1,11 @@
-//! The rules that fields of several messages share. Each function names the field that broke one.
+//! Validation and encoding of fields that several messages share. Each error names the invalid
+//! field.
 
 use crate::limits::TEXT_BYTES_MAX;
 use crate::malformed::{FieldFault, MalformedMessage};
 use model::{Home, RecordId, Stamp};
 
-/// A stamp that may be unknown, as it travels: nothing is stamped zero.
+/// Encodes an optional stamp, with 0 for `None`. No record is stamped zero.
 pub(crate) fn optional_bits(stamp: Option<Stamp>) -> u64 {
     stamp.map_or(0, Stamp::to_bits)
 }
@@ -18,7 +19,7 @@ pub(crate) fn required<T>(value: Option<T>, name: &'static str) -> Result<T, Mal
     value.ok_or(FieldFault::Missing.of(name))
 }
 
-/// Bytes of fixed length.
+/// Converts `bytes` to an array, and fails unless there are exactly `N`.
 pub(crate) fn fixed<const N: usize>(
     bytes: &[u8],
     name: &'static str,
@@ -26,7 +27,7 @@ pub(crate) fn fixed<const N: usize>(
     <[u8; N]>::try_from(bytes).or(Err(FieldFault::Length(bytes.len()).of(name)))
 }
 
-/// A list, a text or bytes of some length.
+/// Checks that the length of a list, text or byte string is at most `max`.
 pub(crate) fn within(
     length: usize,
     max: usize,
@@ -45,7 +46,7 @@ pub(crate) fn texts(texts: &[String], name: &'static str) -> Result<(), Malforme
         .try_for_each(|text| within(text.len(), TEXT_BYTES_MAX, name))
 }
 
-/// A text for people, cut to what the format takes.
+/// Truncates a text to at most `max` bytes, at a character boundary.
 pub(crate) fn clipped(mut text: String, max: usize) -> String {
     text.truncate(text.floor_char_boundary(max));
     text
@@ -58,7 +59,7 @@ pub(crate) fn home(number: u32, name: &'static str) -> Result<Home, MalformedMes
         .ok_or(FieldFault::OutOfRange.of(name))
 }
 
-/// A node that must be named: 0 is no node.
+/// Checks that a required node id is not 0.
 pub(crate) fn node(node: u64, name: &'static str) -> Result<u64, MalformedMessage> {
     if node == 0 {
         Err(FieldFault::OutOfRange.of(name))
@@ -67,12 +68,12 @@ pub(crate) fn node(node: u64, name: &'static str) -> Result<u64, MalformedMessag
     }
 }
 
-/// A node that need not be named.
+/// Decodes an optional node id, with 0 for `None`.
 pub(crate) fn optional_node(node: u64) -> Option<u64> {
     (node != 0).then_some(node)
 }
 
-/// Ids one behind the other, at least one.
+/// Splits concatenated record ids. There must be 1 to `max` of them.
 pub(crate) fn ids(
     bytes: &[u8],
     max: usize,
@@ -90,7 +91,7 @@ pub(crate) fn put_ids(ids: &[RecordId]) -> Vec<u8> {
     ids.iter().flat_map(|id| id.0).collect()
 }
 
-/// Answers to so many questions, a bit each, the first in the lowest.
+/// Unpacks `count` booleans from a bitmap, lowest bit first.
 pub(crate) fn bits(
     bytes: &[u8],
     count: u32,
@@ -113,7 +114,7 @@ pub(crate) fn bits(
     }
 }
 
-/// How many answers there are, and their bits.
+/// Packs booleans into a bitmap. Returns their number and the bitmap.
 pub(crate) fn put_bits(answers: &[bool]) -> (u32, Vec<u8>) {
     let byte = |bits: &[bool]| {
         bits.iter()
@@ -126,7 +127,7 @@ pub(crate) fn put_bits(answers: &[bool]) -> (u32, Vec<u8>) {
     )
 }
 
-/// Whether `keys` rise strictly.
+/// Checks that `keys` are strictly ascending.
 pub(crate) fn ascending<K: PartialOrd>(
     mut keys: impl Iterator<Item = K>,
     name: &'static str,

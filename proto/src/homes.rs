@@ -1,4 +1,4 @@
-//! A set of homes, as messages carry it.
+//! A set of partitions, as messages carry it.
 
 use crate::field;
 use crate::malformed::{FieldFault, MalformedMessage};
@@ -7,15 +7,15 @@ use std::fmt;
 
 const BYTES: usize = (Home::COUNT as usize).div_ceil(8);
 
-/// A set of homes. In a message: a bit for each of 257, lowest first, in 33 bytes.
+/// A set of partitions, encoded as a bitmap of 257 bits, lowest first, in 33 bytes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct HomeSet([u8; BYTES]);
 
 impl HomeSet {
-    /// No home.
+    /// The empty set.
     pub const NONE: Self = Self([0; BYTES]);
 
-    /// Every home.
+    /// The set of all partitions.
     pub fn all() -> Self {
         let mut bytes = [u8::MAX; BYTES];
         let [.., last] = &mut bytes;
@@ -23,7 +23,7 @@ impl HomeSet {
         Self(bytes)
     }
 
-    /// Adds a home.
+    /// Adds a partition.
     pub fn insert(&mut self, home: Home) {
         let (byte, bit) = place(home);
         if let Some(byte) = self.0.get_mut(byte) {
@@ -31,13 +31,13 @@ impl HomeSet {
         }
     }
 
-    /// Whether a home is one of them.
+    /// Whether the set contains this partition.
     pub fn contains(&self, home: Home) -> bool {
         let (byte, bit) = place(home);
         self.0.get(byte).is_some_and(|byte| byte & bit != 0)
     }
 
-    /// The homes, ascending.
+    /// Iterates over the partitions in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = Home> + '_ {
         let bytes = (0..)
             .step_by(8)
@@ -49,7 +49,7 @@ impl HomeSet {
             .filter(|home| self.contains(*home))
     }
 
-    /// Whether there is none.
+    /// Whether the set is empty.
     pub fn is_empty(&self) -> bool {
         *self == Self::NONE
     }
@@ -60,7 +60,7 @@ impl HomeSet {
 
     pub(crate) fn from_wire(bytes: &[u8], name: &'static str) -> Result<Self, MalformedMessage> {
         let set = Self(field::fixed(bytes, name)?);
-        // Whether a bit is set that belongs to no home.
+        // Reject bits beyond the last partition.
         let strange = set.iter().collect::<Self>() != set;
         if strange {
             Err(FieldFault::OutOfRange.of(name))

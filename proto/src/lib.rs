@@ -1,7 +1,7 @@
 //! The gRPC messages and services between nodes.
 //!
-//! This crate decides nothing and knows no secret. Other crates choose the node to ask, build the
-//! answers and interpret them.
+//! This crate makes no decisions and holds no secrets. Other crates choose the node to call, build
+//! the responses and interpret them.
 //!
 //! Each message is a plain type here and a generated one in [`wire`]; one file in `convert/`
 //! translates between the two, and every message that it lets through is within the limits of
@@ -34,7 +34,7 @@ pub use homes::HomeSet;
 pub use malformed::{FieldFault, MalformedMessage};
 pub use prost::bytes::Bytes;
 
-/// How many bytes a message has on the wire, without what frames it.
+/// The encoded size of a message in bytes, excluding framing.
 pub fn length(message: &impl prost::Message) -> usize {
     message.encoded_len()
 }
@@ -42,26 +42,26 @@ pub fn length(message: &impl prost::Message) -> usize {
 /// The version of the archives that this release writes.
 pub const ARCHIVE_FORMAT: u32 = 1;
 
-/// A message without its header, and how it travels.
+/// A message without its header, convertible to and from its protobuf form.
 pub trait Message: Sized + Send + 'static {
-    /// The generated type.
+    /// The generated protobuf type.
     type Wire: prost::Message + Default + Send + 'static;
 
-    /// The message for the wire, under `header`. Texts for people that are longer than the format
-    /// takes are cut.
+    /// Converts the message to its protobuf form and adds `header`. Overlong human-readable texts
+    /// are truncated.
     fn seal(self, header: &MessageHeader) -> Self::Wire;
 
-    /// Takes the header of a message that arrived, before anything else of it is looked at.
+    /// Decodes the header of a received message. Call this before reading the rest.
     ///
     /// # Errors
     ///
-    /// [`MalformedMessage`] if there is none, or one of its fields is not what the format says.
+    /// [`MalformedMessage`] if the header is missing or has an invalid field.
     fn header(wire: &Self::Wire) -> Result<MessageHeader, MalformedMessage>;
 
-    /// Takes the rest of a message that arrived.
+    /// Validates and converts the body of a received message.
     ///
     /// # Errors
     ///
-    /// [`MalformedMessage`] if a field is not what the format says.
+    /// [`MalformedMessage`] if a field is missing, invalid or too long.
     fn open(wire: Self::Wire) -> Result<Self, MalformedMessage>;
 }

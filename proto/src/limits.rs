@@ -4,62 +4,62 @@
 
 use model::canonical::OPAQUE_BYTES_MAX;
 
-/// The longest message that is read, in bytes. Only a message with one very long record comes near.
+/// Maximum size of a received message, in bytes. Only a message with one very large record comes
+/// close.
 pub const MESSAGE_BYTES_MAX: usize = 2 << 20;
 /// A message takes no further record once its records have this many bytes.
 pub const MESSAGE_BYTES_FULL: usize = 256 << 10;
 /// A page of a stream takes nothing more once it has this many bytes.
 pub const PAGE_BYTES_FULL: usize = 64 << 10;
-/// The longest archive of a record, in bytes: the longest body, and what signatures and structure
-/// add.
+/// Maximum size of a record's archive, in bytes: the largest body, plus signatures and structure.
 pub const ARCHIVE_BYTES_MAX: usize = OPAQUE_BYTES_MAX + (256 << 10);
-/// The most records of one store.
+/// Maximum number of records in a store request.
 pub const STORE_RECORDS_MAX: usize = 1024;
-/// The most ids of one confirmation.
+/// Maximum number of ids in a confirm request.
 pub const CONFIRM_IDS_MAX: usize = 4096;
-/// The most records of one confirmation that a node signs for.
+/// Maximum number of ids in a confirm request that asks for signed proofs.
 pub const SIGNED_IDS_MAX: usize = 16;
-/// The most ids of one fetch.
+/// Maximum number of ids in a fetch request.
 pub const FETCH_IDS_MAX: usize = 256;
-/// The most ids whose bodies are asked for at once.
+/// Maximum number of ids in a request for record bodies.
 pub const BODIES_IDS_MAX: usize = 4096;
-/// The most records in one piece of a question, and ids found in one page.
+/// Maximum number of records in a scan piece, and of results in a page.
 pub const PAGE_RECORDS_MAX: usize = 1024;
-/// The longest answer that an owner gives as its clients are told it, in bytes.
+/// Maximum size of a relayed answer's JSON, in bytes.
 pub const ANSWER_BYTES_MAX: usize = 1 << 20;
-/// The most ids that are told beside one.
+/// Maximum number of claim ids that accompany a relayed answer.
 pub const ANSWER_IDS_MAX: usize = 64;
-/// The most questions in one request for answers.
+/// Maximum number of questions in one request for answers.
 pub const ANSWER_QUESTIONS_MAX: usize = 32;
-/// The most questions that one scan asks for.
+/// Maximum number of questions that one scan asks for.
 pub const SCAN_QUESTIONS_MAX: u32 = 100_000;
-/// The most subjects that one scan names.
+/// Maximum number of subjects that one scan names.
 pub const SCAN_SUBJECTS_MAX: usize = 1_024;
-/// The most predicates that it names.
+/// Maximum number of predicates that one scan names.
 pub const SCAN_PREDICATES_MAX: usize = 256;
-/// The most questions or names that one search asks for.
+/// Maximum number of questions or names that one search asks for.
 pub const FOUND_MAX: u32 = 4_096;
-/// The most stretches of time in one question of a comparison.
+/// Maximum number of time spans in one comparison request.
 pub const COMPARED_SPANS_MAX: usize = 256;
-/// The most items in one answer of a comparison.
+/// Maximum number of items in one comparison response.
 pub const COMPARED_ITEMS_MAX: usize = 65_536;
-/// The most items whose records are asked for at once.
+/// Maximum number of sketch items whose records are requested at once.
 pub const NAMED_ITEMS_MAX: usize = 256;
-/// The most marks in one message: one a home.
+/// Maximum number of feed marks in one message: one per partition.
 pub const MARKS_MAX: usize = 257;
-/// The longest message of Raft, in bytes.
+/// Maximum size of a Raft message, in bytes.
 pub const RAFT_BYTES_MAX: usize = 1 << 20;
-/// The longest control state, in bytes.
+/// Maximum size of the encoded control state, in bytes.
 pub const STATE_BYTES_MAX: usize = 1 << 20;
-/// The longest command to the control plane, or what comes of it, in bytes.
+/// Maximum size of a control command or its outcome, in bytes.
 pub const COMMAND_BYTES_MAX: usize = 64 << 10;
-/// The most nodes in any list.
+/// Maximum number of nodes in any list.
 pub const NODES_MAX: usize = 1024;
-/// The most keys of clients in any list.
+/// Maximum number of access keys in any list.
 pub const KEYS_MAX: usize = 4096;
-/// The longest text for people, in bytes.
+/// Maximum length of a human-readable text, in bytes.
 pub const TEXT_BYTES_MAX: usize = 1024;
-/// The most texts for people in any list.
+/// Maximum number of human-readable texts in any list.
 pub const TEXTS_MAX: usize = 64;
 /// The longest name of a zone or a release, in bytes.
 pub const NAME_BYTES_MAX: usize = 64;

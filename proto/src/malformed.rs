@@ -2,26 +2,26 @@
 
 use std::fmt;
 
-/// Why a message was not taken. Its sender has a fault, or is no node: refuse the message, do not
-/// retry it.
+/// A message has an invalid field. Its sender is faulty or is not a node, so refuse the message and
+/// do not retry it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MalformedMessage {
     /// The field, as it is called in the `.proto` file.
     pub field: &'static str,
-    /// What is wrong with it.
+    /// The rule that the field breaks.
     pub fault: FieldFault,
 }
 
-/// What is wrong with a field.
+/// The way in which a field is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldFault {
-    /// It must be there and is not, or has a value that this release does not know.
+    /// A required field is absent, or has a value that this release does not know.
     Missing,
-    /// It has another length than it must have.
+    /// The field has this length, which is not allowed.
     Length(usize),
-    /// It is longer than the limit, the first number.
+    /// The field is too long. Holds the limit, then the actual length.
     TooLong(usize, usize),
-    /// A number, or a value, that the field does not take.
+    /// The field's value is outside its allowed range.
     OutOfRange,
     /// A list is not in ascending order, or holds something twice.
     Unordered,
@@ -43,7 +43,7 @@ impl fmt::Display for MalformedMessage {
 }
 
 impl FieldFault {
-    /// This fault of `field`.
+    /// Builds the error that reports this fault in `field`.
     pub(crate) fn of(self, field: &'static str) -> MalformedMessage {
         MalformedMessage { field, fault: self }
     }

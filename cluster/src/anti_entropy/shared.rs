@@ -121,7 +121,7 @@ fn shared_homes_are_compared_as_one_unless_in_transit_or_a_global_copy() {
     assert_eq!(
         numbers(&shared.within(HomeRange::ALL)).len(),
         99,
-        "a home that is apart is named alone"
+        "a range of several excludes separately compared partitions"
     );
     assert_eq!(numbers(&shared.within(HomeRange::only(home(7)))), [7]);
     let parts = shared.split(HomeRange::ALL, 16);

@@ -159,7 +159,7 @@ pub enum CommandRefusal {
     #[error("it conflicts with a concurrent change")]
     Overtaken,
     /// The named entries would exceed their size limit. Remove those that are no longer needed.
-    #[error("the control plane has no room for it")]
+    #[error("the control plane has no room for this entry")]
     Room,
 }
 

@@ -82,7 +82,7 @@ pub enum StopObstacle {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StopDowntime {
     /// Reads fail, because the cluster keeps only one copy.
-    #[error("no other node has the records of this one")]
+    #[error("no other node has this node's records")]
     Reads,
     /// Writes fail, because too few nodes or zones remain.
     #[error("writes fail without this node")]

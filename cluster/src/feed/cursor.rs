@@ -1,8 +1,8 @@
 //! Writes feed marks as a short text, which any node of the cluster can read.
 //!
 //! ```text
-//! hex of: version 1 | beginning of the cluster's id 8 | stamp of the other homes 8, big-endian
-//!         | for each further stamp: stamp 8, its homes 33 (a bit each, the lowest first) | check 4
+//! hex of: version 1 | cluster id prefix 8 | stamp of the other partitions 8, big-endian
+//!         | for each further stamp: stamp 8, its partitions 33 (bitmap, lowest first) | check 4
 //! ```
 //!
 //! The check is the beginning of the BLAKE3 of everything before it, so that a truncated or

@@ -104,21 +104,21 @@ codes! {
 
     /// A sync failed, or the state of the log is unknown, so the node stops.
     LogFailed: "log_failed", Log, RefusesTraffic,
-        "the other nodes answer for it",
+        "the other nodes serve its partitions",
         "see the node's log for the cause; replace a failed disk: docs/runbooks/replace-node.md";
     /// A part of the log is lost, and no other node has it.
     LogIncomplete: "log_incomplete", Log, RefusesTraffic,
         "nothing on this node",
-        "`stemedb restore`, since only its backups have what is missing: \
+        "run `stemedb restore`, since only backups have the missing records: \
          docs/runbooks/restore-from-backup.md";
     /// Records were lost with a part of the log, and no other node has restored them.
     RecordsLost: "records_lost", Log, NeedsAttention,
         "reads and writes; answers that may lack these records say so",
-        "start the nodes that are down; else import a backup, and `stemedb node repair \
+        "start the nodes that are down; otherwise import a backup and run `stemedb node repair \
          --accept-loss`: docs/runbooks/restore-from-backup.md";
     /// Records are damaged here, and no other owner has sent an intact copy yet.
     RecordsDamaged: "records_damaged", Log, NeedsAttention,
-        "the other owners answer for these records, and send them",
+        "the other owners serve these records, and send intact copies",
         "if this persists, no node has an intact copy: docs/runbooks/restore-from-backup.md";
     /// The last attempt to make a backup failed.
     BackupFailed: "backup_failed", Disk, NeedsAttention,
@@ -127,17 +127,17 @@ codes! {
          docs/runbooks/disaster-recovery.md";
     /// Objects of the newest backup were deleted or changed, and are not copied again yet.
     BackupIncomplete: "backup_incomplete", Disk, NeedsAttention,
-        "reads and writes; the node copies them again",
+        "reads and writes; the node uploads the affected objects again",
         "stop whatever deletes the objects, such as a bucket's expiry rule: \
          docs/runbooks/disaster-recovery.md";
     /// The index is being rebuilt from the log.
     IndexRebuilding: "index_rebuilding", Index, RefusesTraffic,
-        "the other nodes answer for it",
-        "wait: the time left is measured while it runs";
+        "the other nodes serve its partitions",
+        "wait for the rebuild, which reports the time left";
     /// The index has not been compared with the log yet since an unclean stop.
     IndexUnchecked: "index_unchecked", Index, Note,
-        "everything; this comparison finds the records that the index lacks",
-        "wait until the comparison finishes";
+        "everything; the node is checking the log for records that the index lacks",
+        "wait until the check finishes";
     /// The node has more records than its index engine suits.
     IndexOutgrown: "index_outgrown", Index, Note,
         "everything, but writes slow down and the index takes more memory and disk",
@@ -145,11 +145,12 @@ codes! {
     /// The clock is wrong.
     ClockWrong: "clock_wrong", Clock, RefusesTraffic,
         "the other nodes take reads and writes",
-        "`chronyc tracking` on its machine; set the clock: docs/runbooks/server-wont-start.md";
+        "check `chronyc tracking` on the node's machine, and correct the clock: \
+         docs/runbooks/server-wont-start.md";
     /// No other node has confirmed the clock since the node started, or since the clock jumped.
     ClockUnconfirmed: "clock_unconfirmed", Clock, RefusesTraffic,
         "the other nodes take reads and writes",
-        "start the other nodes: one of them has to answer";
+        "start the other nodes: one of them must confirm this node's clock";
     /// The node has no cluster yet.
     NotFounded: "not_founded", Cluster, RefusesTraffic,
         "nothing on this node",
@@ -172,17 +173,18 @@ codes! {
          docs/runbooks/lost-quorum.md";
     /// Automatic membership does not make a change that is asked for. The leader reports it.
     MembershipWaits: "membership_waits", Cluster, NeedsAttention,
-        "as much as before; the change is made once it is safe",
-        "start the nodes that are down, correct the name or the roster, or decide with `stemedb \
-         node`: docs/membership.md";
+        "everything that worked before; the change is made once it is safe",
+        "start the nodes that are down, correct the name or the roster, or make the change with \
+         `stemedb node`: docs/membership.md";
     /// A node with automatic membership is being drained, and is removed at the end without notice.
     Draining: "draining", Cluster, RefusesTraffic,
         "the other nodes take its clients",
-        "wait until it is removed: docs/membership.md";
+        "wait until the node is removed: docs/membership.md";
     /// The roster cannot be read.
     RosterUnreadable: "roster_unreadable", Cluster, NeedsAttention,
         "reads and writes; no member is drained or removed automatically",
-        "correct the file, or the rights of the pod's service account: docs/membership.md";
+        "correct the roster file, or the permissions of the pod's service account: \
+         docs/membership.md";
     /// The node was removed from its cluster.
     Removed: "removed", Cluster, RefusesTraffic,
         "the other nodes serve its partitions",
@@ -203,7 +205,7 @@ codes! {
     /// Another process uses the id of this node.
     DuplicateId: "duplicate_id", Cluster, RefusesTraffic,
         "the other nodes take reads and writes",
-        "stop one of the two, and start it with an empty data folder: \
+        "stop one of the two nodes with this id, and restart it with an empty data folder: \
          docs/runbooks/replace-node.md";
     /// Other nodes cannot reach this one, or cannot use it as a member; the finding's sentence
     /// names the setting.
@@ -213,7 +215,7 @@ codes! {
          docs/runbooks/server-wont-start.md";
     /// The node was down, and must sync the global partition before it answers.
     CatchingUp: "catching_up", Cluster, RefusesTraffic,
-        "the other nodes answer for it",
+        "the other nodes serve its partitions",
         "wait a few seconds";
     /// A node with automatic membership is restoring the copies of a lost disk.
     FetchingCopies: "fetching_copies", Cluster, RefusesTraffic,
@@ -221,8 +223,8 @@ codes! {
         "wait, and stop no other node; `stemedb node repair` shows the progress: docs/stopping.md";
     /// The node was down, knows no access key, and has not yet confirmed that none was created.
     KeysUnknown: "keys_unknown", Cluster, RefusesTraffic,
-        "commands on its own machine; the other nodes answer for it",
-        "start the other nodes, or let it reach them: docs/runbooks/lost-quorum.md";
+        "commands on the node's own machine; the other nodes serve its partitions",
+        "start the other nodes, or let this node reach them: docs/runbooks/lost-quorum.md";
     /// A disk of the node is full.
     DiskFull: "disk_full", Disk, NeedsAttention,
         "reads, and writes to the other nodes",
@@ -230,7 +232,7 @@ codes! {
     /// The data folder still contains the files of a previous node.
     DataSetAside: "data_set_aside", Disk, Note,
         "everything",
-        "nothing: the node deletes them within a day: docs/membership.md";
+        "nothing: the node deletes the old files within a day: docs/membership.md";
     /// The node was asked to stop, and the cluster cannot spare it yet.
     StopWaits: "stop_waits", Process, NeedsAttention,
         "everything, until `shutdown_wait_ms` has passed",
@@ -241,11 +243,11 @@ codes! {
         "nothing, if the stop was intended";
     /// The node is stopping.
     Stopping: "stopping", Process, RefusesTraffic,
-        "the node answers briefly, then the other nodes take over",
+        "the node keeps serving for a short time, then the other nodes take over",
         "nothing, if the stop was intended";
     /// A task that should run as long as the node has ended.
     TaskEnded: "task_ended", Process, RefusesTraffic,
-        "the other nodes answer for it",
+        "the other nodes serve its partitions",
         "see the node's log for the cause, and restart the node: `systemctl restart stemedb`";
     /// A background task has ended that reads and writes do not need.
     JobEnded: "job_ended", Process, NeedsAttention,
@@ -266,7 +268,7 @@ codes! {
         "correct the file that is named: docs/runbooks/rotate-keys.md";
     /// The process ended several times without being stopped.
     Crashes: "crashes", Process, NeedsAttention,
-        "the other nodes answer while it is away",
+        "the other nodes serve its partitions while it is down",
         "`journalctl -u stemedb` and `dmesg` on its machine show what kills it: \
          docs/runbooks/server-wont-start.md";
     /// An operator paused repair.
@@ -290,17 +292,17 @@ codes! {
         "start the nodes that are down: docs/runbooks/lost-quorum.md";
     /// A member is down.
     NodeDown: "node_down", Cluster, NeedsAttention,
-        "the other nodes answer for it",
+        "the other nodes serve its partitions",
         "start it; if it is lost, `stemedb node replace` with a new one: \
          docs/runbooks/replace-node.md";
     /// A member was not heard of since the queried node started.
     NodeUnheard: "node_unheard", Cluster, NeedsAttention,
-        "the other nodes answer for it",
+        "the other nodes serve its partitions",
         "start it; if it is lost, `stemedb node replace` with a new one: \
          docs/runbooks/replace-node.md";
     /// Gossip hears a member, but calls do not reach it.
     NodeUnreached: "node_unreached", Cluster, NeedsAttention,
-        "the other nodes answer for it, and keep what it misses",
+        "the other nodes serve its partitions, and keep the writes that it misses",
         "open its port for other nodes (`rpc_addr`, 18182) to this one: \
          docs/runbooks/high-replication-lag.md";
     /// A member is alive, but responds late or stalls repeatedly.

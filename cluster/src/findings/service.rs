@@ -66,7 +66,8 @@ impl HomeAvailability {
         } = self;
         let reads_work = format!("reads work for {reads} of {homes} partitions");
         if writes == homes {
-            let what = format!("{reads_work}, writes for all: no owner of the others answers");
+            let what =
+                format!("{reads_work}, since the rest have no available owner; all writes work");
             return (reads < homes).then(|| Finding::new(Code::ReadsFail, None, what));
         }
         if able(facts, &[Code::ZoneCutOff]) != able(facts, &[]) {

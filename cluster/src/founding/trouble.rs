@@ -95,11 +95,13 @@ impl fmt::Display for FoundingTrouble {
             Self::LeftOut { expect, list } => {
                 write!(
                     f,
-                    "others promised a list that this node cannot promise (bootstrap_expect is \
-                     {expect}): {list}"
+                    "other nodes chose a list of founders that this node cannot accept \
+                     (bootstrap_expect is {expect}): {list}"
                 )
             }
-            Self::TwoLists(list) => write!(f, "another list was promised besides this one: {list}"),
+            Self::TwoLists(list) => {
+                write!(f, "nodes disagree on the founders; one list is: {list}")
+            }
             Self::Exists { cluster, me } => {
                 write!(
                     f,
@@ -113,12 +115,12 @@ impl fmt::Display for FoundingTrouble {
                  key and ports",
             ),
             Self::Missing { list, missing } => {
-                f.write_str("promised a list whose members were never seen again: ")?;
+                f.write_str("some nodes on the list of founders do not respond: ")?;
                 names(missing, f)?;
                 write!(f, "; the list is {list}")
             }
             Self::Unpromised { list, fresh } => {
-                f.write_str("promised a list that is not promised by ")?;
+                f.write_str("the list of founders has not been accepted by ")?;
                 names(fresh, f)?;
                 write!(f, "; the list is {list}")
             }

@@ -39,7 +39,7 @@ impl fmt::Display for DropReason {
             Self::OtherCluster => "of another cluster with the same key",
             Self::Malformed => "that are malformed",
             Self::Ourselves => "that this node sent itself",
-            Self::Full => "that name more nodes than are kept",
+            Self::Full => "that name more nodes than this node can track",
         })
     }
 }

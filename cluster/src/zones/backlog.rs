@@ -10,17 +10,17 @@ const BYTES_MAX: usize = 64 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BacklogEntry(u64);
 
-/// The writes that may be in one zone alone.
+/// Tracks the writes that may still exist in only one zone.
 #[derive(Debug, Default)]
 pub struct ZoneBacklog {
-    /// When each began, and its bytes; the oldest first.
+    /// The start time and size of each write, oldest first.
     writes: BTreeMap<BacklogEntry, (Millis, usize)>,
     added: u64,
     bytes: usize,
 }
 
 impl ZoneBacklog {
-    /// Adds a write that begins. `now` never goes back.
+    /// Registers a write as it starts. `now` must never decrease.
     pub fn add(&mut self, bytes: usize, now: Millis) -> BacklogEntry {
         self.added += 1;
         self.bytes += bytes;
@@ -28,7 +28,7 @@ impl ZoneBacklog {
         BacklogEntry(self.added)
     }
 
-    /// Removes a write that a second zone has.
+    /// Removes a write that has reached a second zone.
     pub fn remove(&mut self, entry: BacklogEntry) {
         self.bytes -= self.writes.remove(&entry).map_or(0, |(_, bytes)| bytes);
     }

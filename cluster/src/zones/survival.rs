@@ -6,10 +6,10 @@ use crate::id::NodeId;
 use crate::placement::{PlacementTable, homes};
 use std::collections::BTreeSet;
 
-/// What the survival of a cluster depends on.
+/// The inputs for computing which failures a cluster survives.
 #[derive(Clone, Copy, Debug)]
 pub struct Survival<'a> {
-    /// The zones of its members.
+    /// The zones of the members.
     pub topology: &'a Topology,
     /// The placement table in use.
     pub table: &'a PlacementTable,
@@ -21,19 +21,20 @@ pub struct Survival<'a> {
     pub policy: AckPolicy,
 }
 
-/// Why a cluster with several zones does not survive the loss of each.
+/// Why a cluster with several zones would not survive the loss of one of them.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ZoneRisk {
-    /// The cluster has [`Durability::Nodes`].
+    /// The cluster uses [`Durability::Nodes`], so an isolated zone keeps acknowledging writes.
     #[error("a zone that is cut off goes on acknowledging writes, which are lost with it")]
     AcknowledgesAlone,
-    /// The cluster has [`Durability::PreferZones`].
+    /// The cluster uses [`Durability::PreferZones`], so an acknowledged write may be in only one
+    /// zone.
     #[error("one of two zones has a single node, and the other acknowledges writes without it")]
     SingleNode,
-    /// A home has no live reader outside this zone.
+    /// A partition has no live reader outside this zone.
     #[error("some partitions can be read only in zone {0}")]
     ReadsNeed(String),
-    /// Too few nodes or zones are left without this one.
+    /// Without this zone, too few nodes or zones remain to acknowledge writes.
     #[error("without zone {0}, too few zones or nodes are left to acknowledge writes")]
     WritesNeed(String),
     /// No quorum is left without this zone.
@@ -42,7 +43,7 @@ pub enum ZoneRisk {
 }
 
 impl Survival<'_> {
-    /// How many more nodes may be lost, whichever they are.
+    /// Number of further node failures that the cluster survives, whichever nodes fail.
     pub fn nodes(&self) -> usize {
         let outside = |zone| self.alive_outside(zone).len();
         let second_zone = (self.zones().into_iter().map(outside).min())
@@ -59,12 +60,13 @@ impl Survival<'_> {
         spare.into_iter().min().unwrap_or(0)
     }
 
-    /// Whether any one zone may be lost.
+    /// Whether the cluster survives the loss of any one zone.
     pub fn zone(&self) -> bool {
         self.spans_zones() && self.zone_risk().is_none()
     }
 
-    /// The first reason why not. `None`, too, if there is only one zone.
+    /// The first reason why the cluster would not survive the loss of a zone. `None` if it would,
+    /// or if it has only one zone.
     pub fn zone_risk(&self) -> Option<ZoneRisk> {
         if !self.spans_zones() {
             return None;
@@ -89,7 +91,7 @@ impl Survival<'_> {
         })
     }
 
-    /// Both in words that follow "survives".
+    /// Describes the tolerated node and zone failures, as a phrase to follow "survives".
     pub fn summary(&self) -> String {
         let nodes = match self.nodes() {
             0 => return "no further failure".to_owned(),
@@ -131,7 +133,7 @@ impl Survival<'_> {
         self.voters.len() / 2 + 1
     }
 
-    /// The fewest readers that a home has among these nodes.
+    /// The smallest number of readers that any partition has among these nodes.
     fn readers_min(&self, nodes: &BTreeSet<NodeId>) -> usize {
         let readers = |home| (self.table.readers(home).filter(|it| nodes.contains(it))).count();
         homes().map(readers).min().unwrap_or(0)

@@ -4,16 +4,16 @@ use crate::id::{Millis, NodeId};
 use crate::timing::REMOTE_FROM;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Where a member is.
+/// A member's zone and network distance.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeSite {
-    /// Its zone; empty if it has none.
+    /// The member's zone; empty if it has none.
     pub zone: String,
-    /// Its [distance](crate::timing).
+    /// The member's [distance](crate::timing): its round-trip time, or zero on a LAN.
     pub distance: Millis,
 }
 
-/// Where all members are. A node that is not among them is near, and in no zone.
+/// The zones and distances of all members. An unknown node has no zone and a distance of zero.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Topology {
     me: NodeId,
@@ -36,8 +36,8 @@ impl Topology {
         (nodes.into_iter().filter_map(|node| self.zone(node))).collect()
     }
 
-    /// Whether these nodes are in two zones that have names. So a cluster whose nodes are given
-    /// their one zone by a rolling restart never counts zones.
+    /// Whether these nodes span at least two named zones. The empty name is ignored, so that naming
+    /// a cluster's only zone in a rolling restart does not look like two zones.
     pub fn spans_zones(&self, nodes: impl IntoIterator<Item = NodeId>) -> bool {
         let zones = self.zones(nodes).into_iter();
         zones.filter(|zone| !zone.is_empty()).count() >= 2
@@ -53,7 +53,7 @@ impl Topology {
         (self.sites.keys().copied()).filter(|node| self.is_in_other_zone(*node))
     }
 
-    /// The members in the zone of a member, which is one of them.
+    /// The members in the same zone as `node`, including `node`.
     pub fn in_zone_of(&self, node: NodeId) -> impl Iterator<Item = NodeId> {
         (self.sites.keys().copied()).filter(move |other| self.zone(*other) == self.zone(node))
     }

@@ -1,6 +1,6 @@
-//! Simulates many machines that come and go. Membership tracks the live ones; the control state,
-//! its planner and its steps assign the homes. There are no records: a joining node has received a
-//! home once a step's time is over and all nodes of the move are up.
+//! Simulates many machines that join and leave. Gossip tracks the live ones; the control state, its
+//! planner and its steps assign the partitions. There are no records: a joining node has received a
+//! partition once a step's time has passed and all nodes of the move are up.
 
 use super::{GossipSimulation, SECOND, SimulationShape, index, node};
 use cluster::control::{
@@ -11,44 +11,44 @@ use cluster::{NodeId, NodeKey, TableEpoch};
 use std::collections::BTreeSet;
 use std::num::NonZeroU8;
 
-/// What a step takes on idle nodes: a cutoff lies two seconds back, sessions and reports come once
-/// a second.
+/// The duration of a rebalancing step on idle nodes: a cutoff lies two seconds back, and sessions
+/// and reports run once a second.
 const STEP: u64 = 5 * SECOND;
-/// How long everything may take.
+/// The timeout of any wait.
 const TIMEOUT: u64 = 600 * SECOND;
-/// How finely time passes while something is waited for.
+/// The polling interval of a wait, in simulated time.
 const LOOK: u64 = 20 * super::MS;
 const COPIES: u8 = 2;
 
-/// What one change came to.
+/// The measured cost of one membership change.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ChurnOutcome {
-    /// Copies that are on a node which did not have them before, and how many the change could not
-    /// do without.
+    /// Number of copies that moved to a new node; `least` is the minimum that the change required.
     pub(crate) moved: usize,
     pub(crate) least: usize,
-    /// Tables that it took, and the most homes in transit at once.
+    /// Number of placement tables that the change took; `in_transit_max` is the peak number of
+    /// partitions in transit.
     pub(crate) tables: u64,
     pub(crate) in_transit_max: usize,
-    /// From the command to the last table, in microseconds.
+    /// The time from the command to the last table, in microseconds.
     pub(crate) took: u64,
 }
 
-/// A cluster that changes.
+/// A simulated cluster whose machines join and leave.
 pub(crate) struct ChurningCluster {
     pub(crate) simulation: GossipSimulation,
     pub(crate) state: ControlState,
-    /// From each crash to the verdict of each survivor, in microseconds.
+    /// The time that each survivor took to detect each crash, in microseconds.
     pub(crate) found: Vec<u64>,
-    /// From each crash until all survivors had told it.
+    /// The time from each crash until all survivors had detected it.
     pub(crate) found_by_all: Vec<u64>,
-    /// Machines that were called down while they ran.
+    /// Number of times that a running machine was declared down.
     pub(crate) false_verdicts: usize,
     next_step: u64,
 }
 
 impl ChurningCluster {
-    /// Machines that have met and founded a cluster.
+    /// Starts the machines, waits until they see each other, and founds a cluster.
     pub(crate) fn start(shape: SimulationShape) -> Self {
         let machines = shape.machines;
         let mut simulation = GossipSimulation::start(shape);
@@ -76,7 +76,7 @@ impl ChurningCluster {
         }
     }
 
-    /// A member that is up, drawn by chance.
+    /// Picks a random running member.
     pub(crate) fn anyone(&mut self) -> usize {
         let up: Vec<usize> = self
             .simulation
@@ -118,7 +118,7 @@ impl ChurningCluster {
         self.pass_until("it is back", |churn| churn.simulation.is_whole());
     }
 
-    /// A machine that was never there joins.
+    /// Adds a new machine to the cluster.
     pub(crate) fn add(&mut self) -> ChurnOutcome {
         let machine = self.new_machine();
         let copies = usize::from(COPIES) * homes().count();
@@ -132,7 +132,7 @@ impl ChurningCluster {
         )
     }
 
-    /// A machine that is dead is replaced by one that was never there.
+    /// Replaces a dead machine with a new one.
     pub(crate) fn replace(&mut self, dead: usize) -> ChurnOutcome {
         let machine = self.new_machine();
         let least = self.homes_of(dead);
@@ -148,7 +148,7 @@ impl ChurningCluster {
         )
     }
 
-    /// A machine gives all away and goes.
+    /// Drains a machine and removes it.
     pub(crate) fn drain(&mut self, machine: usize) -> ChurnOutcome {
         let least = self.homes_of(machine);
         let change = self.change(
@@ -172,7 +172,7 @@ impl ChurningCluster {
         machine
     }
 
-    /// Gives a machine seeds that are there: the first ones may be long gone.
+    /// Gives a machine running seeds, since the original ones may be gone.
     fn introduce(&mut self, machine: usize) {
         let seeds: Vec<usize> = self
             .simulation
@@ -226,7 +226,7 @@ impl ChurningCluster {
         }
     }
 
-    /// What the leader proposes in the time of one step: plans at once, and one table.
+    /// Applies the leader's proposals for one step: any new goals, and one table.
     fn step(&mut self) {
         loop {
             let table = self.table();
@@ -289,7 +289,7 @@ impl ChurningCluster {
         most - least <= 1
     }
 
-    /// Takes the verdicts so far into account.
+    /// Consumes the verdicts so far, and counts the false ones.
     pub(crate) fn judge(&mut self) {
         self.false_verdicts += self
             .simulation

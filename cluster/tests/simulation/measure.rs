@@ -1,9 +1,9 @@
 //! The measurements by which a simulated run is judged.
 
-/// A machine told that another is down.
+/// One machine's declaration that another is down.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DownVerdict {
-    /// When, in microseconds since the start.
+    /// The time of the verdict, in microseconds since the start.
     pub(crate) at: u64,
     /// The machine that gives the verdict.
     pub(crate) by: usize,
@@ -13,16 +13,16 @@ pub(crate) struct DownVerdict {
     pub(crate) running: bool,
 }
 
-/// Counts and moments of a run.
+/// The counters and verdicts of a run.
 #[derive(Debug, Default)]
 pub(crate) struct GossipMeasures {
     /// How long machines ran, summed, in microseconds.
     pub(crate) machine_us: u64,
     /// Packets sent.
     pub(crate) packets: u64,
-    /// Their bytes, seals included.
+    /// Bytes sent, including seals.
     pub(crate) bytes: u64,
-    /// How often a machine found that it had been given up.
+    /// Number of times that a machine moved to a new generation, as after being declared down.
     pub(crate) renewals: u64,
     /// All verdicts since they were last taken.
     pub(crate) verdicts: Vec<DownVerdict>,
@@ -44,7 +44,7 @@ impl GossipMeasures {
     }
 }
 
-/// The value below which so many of a thousand lie.
+/// Returns the quantile `per_mille / 1000` of `values`, sorting them in place.
 pub(crate) fn percentile(values: &mut [u64], per_mille: usize) -> u64 {
     values.sort_unstable();
     let rank = (values.len() * per_mille).div_ceil(1000).max(1);

@@ -1,9 +1,9 @@
 //! Machines that run membership, and nothing else, over a network that loses packets: a
 //! discrete-event simulation.
 //!
-//! It holds no rule of membership. Machines crash, start again and stand still; the network loses,
-//! cuts and goes deaf. Time is in microseconds and costs nothing to pass; a seed gives the same run
-//! again.
+//! It contains no membership logic. Machines crash, restart and stall; the network drops packets,
+//! splits, and blocks incoming traffic. Time is simulated, in microseconds; the same seed gives the
+//! same run.
 
 mod chance;
 pub(crate) mod churn;
@@ -22,18 +22,18 @@ pub(crate) const MS: u64 = 1_000;
 /// A second.
 pub(crate) const SECOND: u64 = 1_000 * MS;
 
-/// What a simulation is made of.
+/// The parameters of a simulation.
 #[derive(Clone, Debug)]
 pub(crate) struct SimulationShape {
-    /// How many machines.
+    /// Number of machines.
     pub(crate) machines: usize,
     /// How many packets of a thousand are lost.
     pub(crate) loss_per_mille: u64,
-    /// The shortest and the longest way of a packet, in microseconds.
+    /// The minimum and maximum packet latency, in microseconds.
     pub(crate) latency_us: (u64, u64),
     /// How membership is tuned.
     pub(crate) settings: Settings,
-    /// What all chance comes from.
+    /// The seed of all random choices.
     pub(crate) seed: u64,
 }
 
@@ -62,11 +62,11 @@ enum SimulatedEvent {
 }
 
 struct SimulatedMachine {
-    /// `None` while it is crashed.
+    /// `None` while the machine is down.
     membership: Option<Membership>,
     wake_at: Option<u64>,
     stalled_until: u64,
-    /// What came while it stood still.
+    /// Packets that arrived while the machine was stalled.
     waiting: Vec<(SocketAddr, Vec<u8>)>,
     deaf: bool,
     side: u64,
@@ -85,7 +85,7 @@ impl SimulatedMachine {
     }
 }
 
-/// A run.
+/// The state of one simulation run.
 pub(crate) struct GossipSimulation {
     shape: SimulationShape,
     now: u64,
@@ -93,7 +93,7 @@ pub(crate) struct GossipSimulation {
     scheduled: u64,
     machines: Vec<SimulatedMachine>,
     chance: ChanceStream,
-    /// What was measured so far.
+    /// The measurements so far.
     pub(crate) measures: GossipMeasures,
 }
 
@@ -124,12 +124,12 @@ impl GossipSimulation {
         simulation
     }
 
-    /// The chance of the scenario.
+    /// The scenario's random number generator.
     pub(crate) fn chance(&mut self) -> &mut ChanceStream {
         &mut self.chance
     }
 
-    /// Starts a machine that is down, in a new life.
+    /// Starts a machine that is down, with a new generation.
     pub(crate) fn boot(&mut self, machine: usize) {
         let at = address(machine);
         let generation = 1_000_000 + self.now / MS;
@@ -152,14 +152,14 @@ impl GossipSimulation {
         }
     }
 
-    /// Adds a machine that never was there, and starts it; returns which it is.
+    /// Adds and starts a new machine. Returns its index.
     pub(crate) fn add(&mut self) -> usize {
         self.machines.push(SimulatedMachine::new());
         self.boot(self.machines.len() - 1);
         self.machines.len() - 1
     }
 
-    /// A machine is told where another one is.
+    /// Gives `machine` the address of `other` as a seed.
     pub(crate) fn introduce(&mut self, machine: usize, other: usize) {
         self.feed(machine, Input::Announce(address(other)));
     }
@@ -174,14 +174,14 @@ impl GossipSimulation {
         self.machines[machine].membership.is_some()
     }
 
-    /// Ends a machine without a word.
+    /// Kills a machine without notifying the others.
     pub(crate) fn crash(&mut self, machine: usize) {
         let crashed = &mut self.machines[machine];
         (crashed.membership, crashed.wake_at) = (None, None);
         crashed.waiting.clear();
     }
 
-    /// Has a machine stand still. Packets sent to it wait, as in a socket's buffer.
+    /// Stalls a machine. Packets sent to it wait, as in a socket's buffer.
     pub(crate) fn stall(&mut self, machine: usize, for_us: u64) {
         self.machines[machine].stalled_until = self.now + for_us;
         self.schedule(self.now + for_us, SimulatedEvent::Wake { machine });
@@ -231,7 +231,7 @@ impl GossipSimulation {
         (0..self.machines.len()).filter(|machine| self.machines[*machine].membership.is_some())
     }
 
-    /// Goes on for so long.
+    /// Runs the simulation for `us` microseconds.
     pub(crate) fn run_for(&mut self, us: u64) {
         let end = self.now + us;
         while let Some(((at, _), event)) = self.events.pop_first() {
@@ -249,8 +249,8 @@ impl GossipSimulation {
         self.pass_to(end);
     }
 
-    /// Goes on until `done`, at most for `us`. Returns how long that took, or `None` if it did not
-    /// happen.
+    /// Runs until `done` holds, for at most `us` microseconds. Returns the time taken, or `None` on
+    /// timeout.
     pub(crate) fn run_until(&mut self, us: u64, done: impl Fn(&Self) -> bool) -> Option<u64> {
         let begin = self.now;
         while !done(self) {
@@ -285,7 +285,8 @@ impl GossipSimulation {
         }
     }
 
-    /// A timer first, then the packets in the socket: the worse order of the two.
+    /// Wakes a machine: fires its timer before delivering buffered packets, which is the worse
+    /// order.
     fn wake(&mut self, machine: usize) {
         let woken = &mut self.machines[machine];
         if woken.stalled_until > self.now {
@@ -365,7 +366,7 @@ impl GossipSimulation {
     }
 }
 
-/// The name of a machine's node.
+/// The node id of a machine.
 pub(crate) fn node(machine: usize) -> NodeId {
     NodeId(machine as u64 + 1)
 }

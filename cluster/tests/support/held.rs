@@ -1,7 +1,7 @@
-//! A set of elements in memory that answers a session's questions like a node, and a session
-//! between two such sets.
+//! An in-memory set that responds to a session's requests like a node, and a session between two
+//! such sets.
 //!
-//! No records: a body is its element.
+//! Records have no bodies here: a set element stands for each.
 
 use cluster::NodeId;
 use cluster::anti_entropy::MissingRecords;
@@ -17,21 +17,21 @@ use model::tree::{SpanDigest, TimeSpan};
 use model::{Home, RecordId, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Under which everything here is hashed.
+/// The key of all set hashes in these tests.
 pub(crate) const KEY: SetKey = SetKey::new([7; 32]);
 
-/// In which form a node holds a record: its stamp, and a number for its signatures. The smaller
-/// ones stay.
+/// A node's version of a record: its stamp, and a number for its signatures. A merge keeps the
+/// smaller of each.
 pub(crate) type HeldForm = (Stamp, u8);
 
-/// What one node holds.
+/// The records of one node.
 #[derive(Clone, Debug)]
 pub(crate) struct HeldRecords {
     forms: BTreeMap<(Home, RecordId), HeldForm>,
     elements: BTreeMap<(Home, Stamp, RecordId), SetLeaf>,
     sums: BTreeMap<Home, SetSum>,
     sketches: BTreeMap<Home, SetSketch>,
-    /// Whether it has its sketches at hand.
+    /// Whether the node's sketches are available.
     pub(crate) has_sketches: bool,
 }
 
@@ -49,7 +49,7 @@ impl Default for HeldRecords {
 }
 
 impl HeldRecords {
-    /// Takes a record, or another form of one. Whether that changed anything.
+    /// Merges a record into the set. Returns whether the set changed.
     pub(crate) fn merge(&mut self, home: Home, id: RecordId, form: HeldForm) -> bool {
         let held = self.forms.get(&(home, id)).copied();
         let merged = held.map_or(form, |held| (held.0.min(form.0), held.1.min(form.1)));
@@ -87,12 +87,12 @@ impl HeldRecords {
         }
     }
 
-    /// How many records it holds.
+    /// Number of records in the set.
     pub(crate) fn len(&self) -> usize {
         self.forms.len()
     }
 
-    /// All up to a cutoff.
+    /// All records stamped at or before `cutoff`.
     pub(crate) fn until(&self, cutoff: Stamp) -> BTreeMap<(Home, RecordId), HeldForm> {
         self.forms
             .iter()
@@ -126,7 +126,7 @@ impl HeldRecords {
             .flat_map(move |first| self.within(home, first, Stamp::MAX))
     }
 
-    /// The sums of homes up to a cutoff.
+    /// The sums of these partitions up to `cutoff`.
     pub(crate) fn roots(&self, homes: &BTreeSet<Home>, cutoff: Stamp) -> HomeRoots {
         let sum = |home: &Home| {
             let mut sum = self.sums.get(home).copied().unwrap_or_default();
@@ -140,7 +140,7 @@ impl HeldRecords {
         }
     }
 
-    /// The answer to a question about homes that are shared.
+    /// Responds to a request about the shared partitions.
     pub(crate) fn answer(
         &self,
         shared: &SharedHomes,
@@ -199,7 +199,7 @@ impl HeldRecords {
         digests
     }
 
-    /// The sketch of homes up to a cutoff, if it is at hand.
+    /// The sketch of these partitions up to `cutoff`; `None` if sketches are unavailable.
     pub(crate) fn sketch(&self, homes: &BTreeSet<Home>, cutoff: Stamp) -> Option<SetSketch> {
         let mut all = SetSketch::new();
         for home in homes {
@@ -215,7 +215,7 @@ impl HeldRecords {
         self.has_sketches.then_some(all)
     }
 
-    /// The records that are wanted, as far as there are any.
+    /// Returns the wanted records that this set has.
     pub(crate) fn select(
         &self,
         shared: &SharedHomes,
@@ -264,24 +264,24 @@ pub(crate) fn sketch_key() -> SketchKey {
     SketchKey::of(&KEY, 1)
 }
 
-/// What a session came to, and what travelled for it.
+/// The outcome of a session, and the records that it transferred.
 #[derive(Debug)]
 pub(crate) struct SessionResult {
-    /// The last output.
+    /// The summary from the session's final output.
     pub(crate) summary: SessionSummary,
-    /// What was said to be met.
+    /// The partitions reported as in sync.
     pub(crate) in_sync: BTreeSet<Home>,
-    /// What was said to be the same.
+    /// The partitions reported as equal.
     pub(crate) same: BTreeSet<Home>,
-    /// How many records were fetched, given, and of either known already.
+    /// Number of records fetched from the peer.
     pub(crate) fetched: u64,
-    /// See `fetched`.
+    /// Number of records sent to the peer.
     pub(crate) given: u64,
-    /// See `fetched`.
+    /// Number of transferred records that the receiver already had.
     pub(crate) needless: u64,
 }
 
-/// The terms of a repair of all homes at rest.
+/// Session terms that repair all partitions, none of them in transit.
 pub(crate) fn repair(cutoff: Stamp) -> SessionTerms {
     let homes = cluster::placement::homes();
     let shared = SharedHomes {
@@ -297,7 +297,7 @@ pub(crate) fn repair(cutoff: Stamp) -> SessionTerms {
 }
 
 /// Runs a session of `me` with `peer` to its end. Records for which `lost` holds do not arrive.
-/// `on_exchange` is called with each request to the peer and its answer.
+/// `on_exchange` is called with each request to the peer and its response.
 pub(crate) fn run(
     me: &mut HeldRecords,
     peer: &mut HeldRecords,

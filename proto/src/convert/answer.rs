@@ -1,4 +1,4 @@
-//! The answers to questions as an owner gives them to its clients.
+//! Messages that relay queries to an owner, which returns answers ready for clients.
 
 use super::headed;
 use crate::convert::scan::{question_from_wire, question_into_wire};
@@ -13,48 +13,48 @@ use model::{Question, RecordId, Stamp};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnswerRequest(pub Vec<RelayedQuestion>);
 
-/// A question, of all claims and as of now.
+/// A question to resolve over all its claims, as of now.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RelayedQuestion {
     /// The question.
     pub question: Question,
-    /// How it is resolved; none for its default, which earlier releases refuse.
+    /// The lens to resolve with; `None` for the default lens, which earlier releases refuse.
     pub lens: Option<Lens>,
-    /// Whether claims that did not win are to say little of themselves.
+    /// Whether to abbreviate the losing claims in the answer.
     pub brief: bool,
 }
 
-/// What became of each question, in their order. An earlier release tells only of the first.
+/// The outcome of each question, in request order. An earlier release returns only the first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnswerReply(pub Vec<RelayOutcome>);
 
-/// What became of one question.
+/// The outcome of one relayed question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RelayOutcome {
-    /// The receiver has answered it.
+    /// The owner resolved the question.
     Answered(WireAnswer),
-    /// The receiver does not answer it by itself: ask for the claims.
+    /// The owner cannot resolve the question by itself: fetch the claims instead.
     Declined,
-    /// It is too large to be answered with others: ask it alone.
+    /// The question is too large for a batch: send it alone.
     Deferred,
 }
 
-/// An answer as clients are told it.
+/// An answer in the form that clients receive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WireAnswer {
     /// JSON, 1 to [`ANSWER_BYTES_MAX`] bytes. Shares memory with the message it came in.
     pub text: crate::Bytes,
-    /// The first of the claims that were looked at, at most [`ANSWER_IDS_MAX`].
+    /// The ids of the first claims that were considered, at most [`ANSWER_IDS_MAX`].
     pub ids: Vec<RecordId>,
-    /// How many there were.
+    /// Total number of claims that were considered.
     pub claims: u64,
     /// The answer covers no record that was accepted after this stamp.
     pub as_of: Stamp,
-    /// As of a [`crate::ScanEnd`].
+    /// The time since the owner was last in sync; see [`crate::ScanEnd`].
     pub cutoff_age_ms: u64,
-    /// As of a [`crate::ScanEnd`].
+    /// The stable time of the answer, if known; see [`crate::ScanEnd`].
     pub stable_at: Option<Stamp>,
-    /// As it was asked for, unless the receiver does not know of that yet.
+    /// Whether losing claims are abbreviated. An earlier release ignores that request.
     pub brief: bool,
 }
 

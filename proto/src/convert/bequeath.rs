@@ -8,29 +8,29 @@ use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Message, MessageHeader, wire};
 use model::{Home, RecordId};
 
-/// What a node that was removed asks of a member, all of one home.
+/// A removed node's request to a member to check or take over records of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BequeathRequest {
-    /// The home.
+    /// The partition of all ids or records in this request.
     pub home: Home,
-    /// What it is about.
+    /// The ids to check, or the records to take over.
     pub what: SalvagedRecords,
 }
 
-/// What is handed over, or asked before that.
+/// The payload of a salvage request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SalvagedRecords {
-    /// Which of these has every owner synced? 1 to [`CONFIRM_IDS_MAX`].
+    /// Asks which of these ids every owner has synced. 1 to [`CONFIRM_IDS_MAX`] ids.
     Ids(Vec<RecordId>),
-    /// Keep these for the owners. 1 to [`STORE_RECORDS_MAX`].
+    /// Records to keep for their owners, 1 to [`STORE_RECORDS_MAX`].
     Records(Vec<WireRecord>),
 }
 
-/// What is safe.
+/// Tells a removed node which of its records are stored elsewhere.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BequeathReply {
-    /// For each id or record, in their order: every owner has synced the id, or the receiver has
-    /// synced the record.
+    /// For each id, whether every owner has synced it; or for each record, whether the responder
+    /// has. In request order.
     pub safe: Vec<bool>,
 }
 

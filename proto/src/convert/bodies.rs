@@ -1,4 +1,4 @@
-//! Records by id, for a repair.
+//! Messages that fetch records by id for a repair.
 
 use super::headed;
 use crate::convert::record::FoundRecord;
@@ -15,10 +15,10 @@ pub struct BodiesRequest {
     pub ids: Vec<RecordId>,
 }
 
-/// A page of what is known of them.
+/// One page of the response to a `BodiesRequest`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BodiesPage {
-    /// In the order asked for, at most [`PAGE_RECORDS_MAX`].
+    /// The lookup results in request order, at most [`PAGE_RECORDS_MAX`].
     pub found: Vec<FoundRecord>,
 }
 

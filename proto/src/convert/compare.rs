@@ -1,4 +1,4 @@
-//! Messages that two nodes exchange while they compare the homes that both keep.
+//! Messages that two nodes exchange while they compare their shared partitions.
 
 use super::headed;
 use crate::convert::record::{erasure_from_wire, erasure_into_wire};
@@ -17,132 +17,135 @@ use model::sketch::{SYMBOLS_KEPT, SketchItem, SketchSymbol};
 use model::tree::{SpanDigest, TimeSpan};
 use model::{ErasedRecord, Home, HomeRange, RecordId, Stamp};
 
-/// Begins a conversation; it asks nothing.
+/// Opens a comparison stream. It carries only a header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompareRequest;
 
-/// The answer to [`CompareRequest`].
+/// The response to [`CompareRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CompareReply;
 
-/// A question about what lies up to a cutoff. Without a header: the first message of the stream
-/// named the sender.
+/// An anti-entropy request about the records up to a cutoff. It has no header: the stream's first
+/// message identified the sender.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncRequest {
-    /// The last stamp that counts.
+    /// Only records stamped at or before this time are compared.
     pub cutoff: Stamp,
-    /// The question.
+    /// The requested operation.
     pub question: SyncQuestion,
 }
 
-/// What is asked.
+/// The operation of an anti-entropy request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SyncQuestion {
-    /// Whether the homes at rest have the same sum, and for the sums of others.
+    /// Compares the combined sum of the partitions that are not in transit, and asks for the
+    /// separate sums of others.
     Sums {
-        /// What the sender says of the homes at rest; its sum is left out if it asks about none of
-        /// them.
+        /// The caller's combined sum and times. The sum is `None` if no partitions are combined.
         whole: RestingSums,
-        /// The homes whose sums are wanted one by one, ascending.
+        /// The partitions whose sums are wanted separately, ascending.
         apart: Vec<Home>,
     },
-    /// What is in the sixteen stretches in each of these, 1 to [`COMPARED_SPANS_MAX`].
+    /// Asks for the digests of the sixteen children of each time span; 1 to [`COMPARED_SPANS_MAX`]
+    /// spans.
     Children(HomeRange, Vec<TimeSpan>),
-    /// Which elements are in each of these, as many at most.
+    /// Asks for the elements in each time span; at most `COMPARED_SPANS_MAX` spans.
     Items(HomeRange, Vec<TimeSpan>),
-    /// So many symbols of the sketch, from this one on.
+    /// Asks for sketch symbols, by the index of the first and their number.
     Symbols(HomeRange, u16, u16),
-    /// The records that these items stand for, 1 to [`NAMED_ITEMS_MAX`].
+    /// Asks for the records that these items identify; 1 to [`NAMED_ITEMS_MAX`] items.
     Records(Vec<SketchItem>),
-    /// The records of a stretch of time, behind a place.
+    /// Asks for a page of the records in a time span, optionally after a position.
     Run(HomeRange, TimeSpan, Option<WirePlace>),
-    /// None: these are for the receiver, 1 to [`STORE_RECORDS_MAX`], and what is left of erased
-    /// ones.
+    /// Sends the receiver records and tombstones to store: at least one in all, and at most
+    /// [`STORE_RECORDS_MAX`] of each.
     Give(Vec<UnnamedRecord>, Vec<ErasedRecord>),
 }
 
-/// A record without its name, which the receiver computes anyway when it verifies the record.
+/// A record without its id, which the receiver computes anyway when it verifies the record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnnamedRecord {
-    /// As of a [`crate::WireRecord`].
+    /// The version of the archive format, as in [`crate::WireRecord`].
     pub format: u32,
-    /// As of a [`crate::WireRecord`].
+    /// The record kind, as in [`crate::WireRecord`].
     pub kind: u8,
-    /// Where it lives.
+    /// The record's partition.
     pub home: Home,
-    /// When a node accepted it.
+    /// When a node accepted the record.
     pub stamp: Stamp,
     /// The rkyv archive of body and signatures, 1 to [`ARCHIVE_BYTES_MAX`] bytes. Shares memory
     /// with the message it came in.
     pub archive: Bytes,
 }
 
-/// Where an element stands among those of several homes.
+/// A record's position in the order of partition, stamp and id.
 pub type WirePlace = (Home, Stamp, RecordId);
 
-/// What a node says of the homes at rest, all together.
+/// A node's combined summary of the shared partitions that are not in transit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RestingSums {
-    /// Their sum; left out of an answer if it is the one that was asked with.
+    /// The combined set sum. `None` in a response if it equals the request's.
     pub sum: Option<SetSum>,
-    /// At or below it the sender took, before it summed, nothing more but from owners.
+    /// The sender's closed time before it computed the sum. At or below it, the sender accepts
+    /// records only from owners.
     pub closed: Stamp,
-    /// Up to when nothing changes any more at any owner of these homes, [`Home::GLOBAL`] apart, if
-    /// that is known.
+    /// The stable time of these partitions, excluding [`Home::GLOBAL`]; `None` if unknown.
     pub stable: Option<Stamp>,
-    /// The same of [`Home::GLOBAL`].
+    /// The stable time of [`Home::GLOBAL`]; `None` if unknown.
     pub global_stable: Option<Stamp>,
 }
 
-/// What a home holds up to a cutoff.
+/// A summary of one partition's records up to a cutoff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HomeSum {
-    /// The home.
+    /// The partition.
     pub home: Home,
-    /// The sum of its elements.
+    /// The partition's set sum.
     pub sum: SetSum,
-    /// In a home in transit: nothing that the receiver took by an earlier table is stamped after
-    /// it. The least stamp in any other home; the greatest as long as such records are still under
-    /// way.
+    /// For a partition in transit: no record that the responder accepted under an earlier table is
+    /// stamped after this. `Stamp::MAX` while such records may be in flight; `Stamp::ZERO` if the
+    /// partition is not in transit.
     pub since: Stamp,
-    /// Up to when nothing changes any more at any owner, if that is known.
+    /// The partition's stable time; `None` if unknown.
     pub stable: Option<Stamp>,
-    /// The stamp up to which a node joining the home must match the receiver exactly, if the
-    /// receiver holds all of the home.
+    /// The stamp up to which a node joining the partition must match the responder exactly; `None`
+    /// if the responder has no complete copy.
     pub settled: Option<Stamp>,
 }
 
-/// The answer to an [`SyncQuestion`] of the same kind.
+/// The response to a [`SyncQuestion`] of the same kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SyncReply {
-    /// See [`SyncQuestion::Sums`].
+    /// The set sums requested by [`SyncQuestion::Sums`].
     Sums {
-        /// Of the homes at rest.
+        /// The combined summary of the partitions that are not in transit.
         whole: RestingSums,
-        /// By ascending home. Homes that the sender cannot sum now are left out.
+        /// The separate sums, by ascending partition. Partitions that the responder cannot sum now
+        /// are left out.
         sums: Vec<HomeSum>,
     },
-    /// For each stretch in turn.
+    /// The child digests of each requested span, in request order.
     Children(Vec<[SpanDigest; TimeSpan::CHILDREN]>),
-    /// For each stretch in turn, ascending; [`COMPARED_ITEMS_MAX`] in all at most.
+    /// The ascending items of each requested span; at most [`COMPARED_ITEMS_MAX`] in total.
     Items(Vec<Vec<SketchItem>>),
-    /// In order; none if the sketch is not at hand.
+    /// The requested sketch symbols, in order; empty if the sketch is not available.
     Symbols(Vec<SketchSymbol>),
-    /// Of the items in turn, as many as fit, whether the record is there; the records; and what is
-    /// left of those that were erased.
+    /// Presence flags, records and tombstones for the requested items, in order, up to the message
+    /// limit.
     Records(Vec<bool>, Vec<UnnamedRecord>, Vec<ErasedRecord>),
-    /// In the order of home, stamp and id.
+    /// A page of records, sorted by partition, stamp and id.
     Run {
         /// The records.
         records: Vec<UnnamedRecord>,
-        /// Where to go on, if there is more.
+        /// The position at which to resume; `None` on the last page.
         next: Option<WirePlace>,
-        /// How many lie in between that cannot be read.
+        /// Number of unreadable records in this page's range.
         damaged: u64,
-        /// Those in between that were erased.
+        /// The tombstones in this page's range.
         erased: Vec<ErasedRecord>,
     },
-    /// Of each record that was given, whether it is synced now, and whether it was there before.
+    /// For each record that was sent: whether it is now synced, and whether the responder already
+    /// had it.
     Taken(Vec<(bool, bool)>),
 }
 
@@ -178,7 +181,7 @@ impl Message for CompareReply {
 }
 
 impl SyncRequest {
-    /// For the wire, without a header.
+    /// Converts the request to its protobuf form, without a header.
     pub fn into_wire(self) -> wire::Ask {
         let spans = |homes, spans: Vec<TimeSpan>| wire::SpansOf {
             homes: Some(range(homes)),
@@ -224,11 +227,11 @@ impl SyncRequest {
         }
     }
 
-    /// Takes what arrived.
+    /// Validates and converts a received request.
     ///
     /// # Errors
     ///
-    /// [`MalformedMessage`].
+    /// [`MalformedMessage`] if a field is missing, invalid or too long.
     pub fn from_wire(wire: wire::Ask) -> Result<Self, MalformedMessage> {
         let cutoff = Stamp::from_bits(wire.fence);
         let question = match required(wire.question, "question")? {
@@ -280,7 +283,8 @@ impl SyncRequest {
 }
 
 impl SyncReply {
-    /// For the wire, as the answer to a question about what lies up to `cutoff`, without a header.
+    /// Converts the response to its protobuf form, without a header. `cutoff` is that of the
+    /// request.
     pub fn into_wire(self, cutoff: Stamp) -> wire::Tell {
         let answer = match self {
             Self::Sums { whole, sums } => {
@@ -342,11 +346,11 @@ impl SyncReply {
         }
     }
 
-    /// Takes what arrived as the answer to a question about what lies up to `cutoff`.
+    /// Validates and converts a received response. `cutoff` is that of the request.
     ///
     /// # Errors
     ///
-    /// [`MalformedMessage`].
+    /// [`MalformedMessage`] if a field is missing, invalid or too long.
     pub fn from_wire(wire: wire::Tell, cutoff: Stamp) -> Result<Self, MalformedMessage> {
         Ok(match required(wire.answer, "answer")? {
             WireAnswer::Sums(reply) => {
@@ -432,7 +436,7 @@ fn erasures(erased: &[wire::Erasure]) -> Result<Vec<ErasedRecord>, MalformedMess
 }
 
 impl UnnamedRecord {
-    /// About how many bytes it takes in a message.
+    /// The record's approximate encoded size, in bytes.
     pub fn weight(&self) -> usize {
         const AROUND: usize = 32;
         self.archive.len() + AROUND

@@ -12,23 +12,22 @@ use model::{AgentId, RecordId, Signature, Stamp, StorageProof};
 pub struct ConfirmRequest {
     /// The ids, 1 to [`CONFIRM_IDS_MAX`], or [`SIGNED_IDS_MAX`] with signatures.
     pub ids: Vec<RecordId>,
-    /// The receiver also signs for each that it has on its disk, be it as a hint.
+    /// Also asks for a signed proof of each record that the receiver has on disk, even as a hint.
     pub is_signed: bool,
 }
 
-/// Which ids are synced.
+/// Reports which of the requested ids are synced.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfirmReply {
-    /// For each id, in their order: the receiver has synced it as an owner, or knows that it was
-    /// erased.
+    /// For each id, in request order: whether the responder has synced it as an owner, or knows
+    /// that it was erased.
     pub synced: Vec<bool>,
-    /// The word of the sender for records, if it was asked for. A node of an earlier release sends
-    /// none.
+    /// Signed storage proofs, if requested. Earlier releases send none.
     pub proofs: Vec<(RecordId, StorageProof)>,
 }
 
 impl ConfirmRequest {
-    /// Asks without signatures.
+    /// Builds a request that asks for no signed proofs.
     pub fn unsigned(ids: Vec<RecordId>) -> Self {
         Self {
             ids,

@@ -1,4 +1,4 @@
-//! Records by id, for a reader who waits.
+//! Messages that fetch records by id for a waiting read.
 
 use super::headed;
 use crate::convert::record::FoundRecord;
@@ -13,21 +13,22 @@ use model::RecordId;
 pub struct FetchRequest {
     /// The ids, 1 to [`FETCH_IDS_MAX`].
     pub ids: Vec<RecordId>,
-    /// Also what is held as a hint.
+    /// Whether to include records that are held as hints.
     pub hints: bool,
-    /// A record counts as erased only once the text index has nothing of it; until then it is
-    /// damaged.
+    /// If set, an erased record is reported as damaged until it is gone from the text index, too.
     pub is_swept: bool,
-    /// Has the receiver purge its files of all that was erased, and say whether it has.
+    /// Asks the receiver to purge erased records from its files, and to report whether it has.
     pub purge: bool,
 }
 
-/// What is known of the first of the ids.
+/// The lookup results for all requested ids, or for the first ones.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchReply {
-    /// In the order asked for: as many as fit in a message, at least one. Ask again for the rest.
+    /// The results in request order: as many as fit in a message, at least one. Request the rest
+    /// again.
     pub found: Vec<FoundRecord>,
-    /// Whether its files are purged; `None` unless that was asked for, and from earlier releases.
+    /// Whether the responder's files are purged; `None` if no purge was requested, and from earlier
+    /// releases.
     pub is_purged: Option<bool>,
 }
 

@@ -1,4 +1,4 @@
-//! Claims that are found by their words, or counted.
+//! Messages that search or count claims.
 
 use super::headed;
 use crate::convert::scan::{question_from_wire, question_into_wire};
@@ -15,50 +15,50 @@ use model::search::{
 };
 use model::{AgentId, RecordId, Stamp};
 
-/// Asks for claims.
+/// Asks a node to search its index for claims.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FindRequest {
-    /// Which.
+    /// The search words and filters.
     pub search: ClaimSearch,
-    /// Only in these homes.
+    /// The partitions to search.
     pub homes: HomeSet,
-    /// The most questions or names, 1 to [`FOUND_MAX`].
+    /// Maximum number of questions or names to return, 1 to [`FOUND_MAX`].
     pub limit: u32,
-    /// What is wanted of them.
+    /// The kind of result to return.
     pub task: FindTask,
-    /// Those of the whole cluster; without them the node takes its own.
+    /// Cluster-wide word weights; `None` to use those of the receiver's own index.
     pub weights: Option<SearchWeights>,
-    /// The node waits a moment unless its index had all claims at some time after this one, in
-    /// milliseconds since the Unix epoch. With 0 it never waits.
+    /// The receiver waits briefly for its search index unless that was up to date at some point
+    /// after this time, in milliseconds since the Unix epoch. With 0 it never waits.
     pub fresh_since_ms: u64,
 }
 
-/// What is wanted of the claims of a search.
+/// The kind of result that a search returns.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FindTask {
-    /// The best questions.
+    /// The best-matching questions.
     Rank,
-    /// The statistics of the words.
+    /// The statistics of the search words.
     Weigh,
-    /// Their numbers by this field, for the names behind this one.
+    /// Claim counts grouped by this field, for the names after the given one.
     Count(CountedField, String),
 }
 
-/// What was found; what the task does not ask for is empty.
+/// The results of a search. Fields that the task does not ask for are empty.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FindReply {
-    /// Questions, the best first.
+    /// The matching questions, best first.
     pub found: Vec<FoundClaim>,
-    /// Names with the number of their claims, in the order of their bytes.
+    /// Names with their claim counts, in byte order.
     pub counts: Vec<(String, u64)>,
-    /// Of the homes that were asked for.
+    /// Word statistics of the requested partitions.
     pub statistics: SearchStatistics,
-    /// No claim of the index has a later stamp. An earlier release leaves it out, and knows no
-    /// weights, ranks, vectors or waiting.
+    /// An upper bound on the stamps in the search index. `None` from an earlier release, which
+    /// ignores weights, ranks, vectors and `fresh_since_ms`.
     pub latest: Option<Stamp>,
     /// Whether the index lacks the latest claims.
     pub is_behind: bool,
-    /// For a search by a vector: how many elements the stored ones have.
+    /// In a vector search, the dimensions of the stored vectors.
     pub vector_lengths: Vec<u64>,
 }
 
@@ -94,7 +94,7 @@ impl Message for FindRequest {
             Some(SimilarityQuery::Vector { vector, similarity }) => {
                 (vector.as_slice().to_vec(), similarity)
             }
-            // Images are looked for by scans.
+            // Image searches use scans instead.
             Some(SimilarityQuery::Image { .. }) | None => (Vec::new(), 0),
         };
         wire::FindRequest {

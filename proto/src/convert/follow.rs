@@ -9,33 +9,33 @@ use crate::malformed::MalformedMessage;
 use crate::{Message, MessageHeader, wire};
 use model::Stamp;
 
-/// A stamp in some homes: their records at or below it are dealt with.
+/// A feed position in a set of partitions: their records at or below the stamp have been handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HomeMark {
-    /// The stamp.
+    /// The stamp up to which records have been handled.
     pub stamp: Stamp,
-    /// The homes.
+    /// The partitions that the mark applies to.
     pub homes: HomeSet,
 }
 
-/// Asks an owner to say what it has, and what it takes from now on.
+/// Asks an owner to stream its stored records, then new ones as it accepts them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FollowRequest {
-    /// Of these homes.
+    /// The partitions to follow.
     pub homes: HomeSet,
-    /// Only above these marks, at most [`MARKS_MAX`].
+    /// The marks above which to start, at most [`MARKS_MAX`].
     pub from: Vec<HomeMark>,
 }
 
-/// A page of what an owner says.
+/// One page of an owner's record stream.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FollowPage {
-    /// What it has or took, at most [`PAGE_RECORDS_MAX`]. A record may come again, and under
-    /// another stamp.
+    /// Stored or newly accepted records, at most [`PAGE_RECORDS_MAX`]. A record may be repeated,
+    /// possibly with another stamp.
     pub found: Vec<FoundRecord>,
-    /// Up to where everything was said by now, at most [`MARKS_MAX`].
+    /// The marks up to which all records have been sent, at most [`MARKS_MAX`].
     pub reached: Vec<HomeMark>,
-    /// Whether all that it had at the beginning was said by now.
+    /// Whether the stream has caught up: all records that existed when it began have been sent.
     pub level: bool,
 }
 

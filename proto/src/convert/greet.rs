@@ -7,96 +7,96 @@ use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Message, MessageHeader, wire};
 use std::net::{IpAddr, SocketAddr};
 
-/// How far a node is with belonging to a cluster.
+/// A node's progress in founding or joining a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NodeStanding {
-    /// It promised nothing and founds together with so many, itself among them; with 0 it only
-    /// joins.
+    /// The node has no cluster, and has not promised to found one.
     Fresh {
-        /// How many.
+        /// Number of founders that the node expects, including itself; 0 if it only joins.
         expect: u32,
     },
-    /// It promised to found with exactly these: ascending, distinct, itself among them.
+    /// The node has promised to found a cluster with exactly these nodes: ascending, distinct, and
+    /// including itself.
     Promised(Vec<u64>),
-    /// It is a member of this cluster.
+    /// The node is a member of this cluster.
     Founded([u8; 16]),
 }
 
-/// Who a node is.
+/// A node's identity, addresses and versions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeGreeting {
-    /// Its id, never 0.
+    /// The node's id, never 0.
     pub node: u64,
-    /// Which life of it: wall-clock milliseconds at the start of its process.
+    /// Identifies this run of the node: the wall-clock time of its start, in milliseconds.
     pub generation: u64,
-    /// How far it is with belonging to a cluster.
+    /// The node's progress in founding or joining a cluster.
     pub standing: NodeStanding,
-    /// The oldest protocol version that it reads.
+    /// The oldest protocol version that the node supports.
     pub protocol_min: u32,
-    /// The newest protocol version that it reads.
+    /// The newest protocol version that the node supports.
     pub protocol_max: u32,
-    /// Its wall clock, milliseconds since the Unix epoch.
+    /// The node's wall clock, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
-    /// The newest placement table that it knows; 0 before any.
+    /// The epoch of the node's newest placement table; 0 if it has none.
     pub epoch: u64,
-    /// Where other nodes call it.
+    /// The node's address for calls from other nodes.
     pub rpc: SocketAddr,
-    /// Where other nodes gossip with it.
+    /// The node's address for gossip.
     pub gossip: SocketAddr,
-    /// Where clients reach it.
+    /// The node's address for clients.
     pub clients: SocketAddr,
-    /// Its zone, at most 64 bytes; empty if it has none.
+    /// The node's zone, at most 64 bytes; empty if it has none.
     pub zone: String,
-    /// Its release, for people, at most 64 bytes.
+    /// The node's software release, for display; at most 64 bytes.
     pub release: String,
-    /// Its public key, of which its id is the beginning. Nothing of it is checked but its length.
+    /// The node's public key, of which its id is a prefix. Decoding checks only the length.
     pub key: [u8; 32],
-    /// The newest version of the lenses that it has; 0 from releases before version 5.
+    /// The newest lens version that the node supports; 0 from releases before lens version 5.
     pub lens_version: u32,
-    /// The name that it keeps across disks, at most 253 bytes; empty unless its membership is
-    /// automatic.
+    /// The node's name, which survives the replacement of its disk. At most 253 bytes; empty unless
+    /// its membership is automatic.
     pub name: String,
 }
 
 /// Asks a node for its identity, and gives that of the caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GreetRequest {
-    /// Who asks.
+    /// The caller's identity.
     pub greeting: NodeGreeting,
     /// Asks the receiver to call the sender at its `rpc` address and to say whether that worked.
     pub call_back: bool,
 }
 
-/// Whether the receiver of a greeting reached its sender.
+/// The result of calling back the sender of a greeting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallBack {
-    /// It was not asked to try.
+    /// No call back was requested.
     NotAsked,
-    /// It did.
+    /// The call back succeeded.
     Yes,
-    /// It did not; the reason is for people.
+    /// The call back failed, for this human-readable reason.
     No(String),
 }
 
-/// What the sender of a greeting is to the cluster of its receiver, as far as that knows.
+/// The caller's membership in the responder's cluster, as far as the responder knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GreetedMembership {
-    /// No member, or the receiver is in no cluster.
+    /// The caller is not a member, or the responder has no cluster.
     None,
-    /// A member.
+    /// The caller is a member.
     Member,
-    /// It was one and is never one again.
+    /// The caller was permanently removed from the cluster.
     Removed,
 }
 
-/// Who the receiver is.
+/// The response to a greeting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GreetReply {
-    /// Who answers.
+    /// The responder's identity.
     pub greeting: NodeGreeting,
-    /// Whether it reached the caller.
+    /// Whether the responder could call the caller back.
     pub reachable: CallBack,
-    /// What it takes the one that asked for.
+    /// The caller's membership, as the responder sees it.
     pub membership: GreetedMembership,
 }
 

@@ -5,7 +5,7 @@ use crate::field::{fixed, required};
 use crate::malformed::MalformedMessage;
 use crate::wire;
 
-/// The header of a message. Nothing in it is checked but its form.
+/// The header of a message. Decoding checks only that it is well-formed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageHeader {
     /// The cluster of the sender; all zero before it has one.
@@ -14,13 +14,15 @@ pub struct MessageHeader {
     pub from: u64,
     /// The receiver; 0 where the sender does not know which node listens at the address.
     pub to: u64,
-    /// The newest placement table that the sender knows; 0 before any.
+    /// The epoch of the sender's newest placement table; 0 if it has none.
     pub epoch: u64,
-    /// The version that earlier releases check: one after the oldest that the sender speaks.
+    /// The protocol version that earlier releases check: one above the oldest that the sender
+    /// supports.
     pub protocol: u32,
-    /// The newest version that the sender speaks; 0 from releases for which that is `protocol`.
+    /// The newest protocol version that the sender supports. 0 from earlier releases, which put it
+    /// in `protocol`.
     pub protocol_max: u32,
-    /// That the sender has the cluster key.
+    /// Proof that the sender has the cluster key.
     pub proof: [u8; 16],
 }
 

@@ -22,7 +22,8 @@ const HEADER: MessageHeader = MessageHeader {
     proof: [6; 16],
 };
 
-/// Every message reads back as it was written, within the limit; and no bytes make a reader panic.
+/// Checks that every message round-trips within the size limit, and that corrupted bytes never
+/// cause a panic.
 pub(super) fn holds<M: Message + Clone + Debug + PartialEq>(messages: impl Strategy<Value = M>) {
     let damage = vec((any::<prop::sample::Index>(), any::<u8>()), 1..4);
     proptest!(ProptestConfig::with_cases(64), |(message in messages, damage in damage)| {
@@ -40,12 +41,12 @@ pub(super) fn holds<M: Message + Clone + Debug + PartialEq>(messages: impl Strat
     });
 }
 
-/// How `wire` is refused.
+/// Returns the error with which `wire` is rejected.
 pub(super) fn refusal<M: Message + Debug>(wire: M::Wire) -> MalformedMessage {
     M::open(wire).unwrap_err()
 }
 
-/// `message` for the wire, to be spoilt.
+/// Converts `message` to its protobuf form, so that a test can corrupt it.
 pub(super) fn sealed<M: Message>(message: M) -> M::Wire {
     message.seal(&HEADER)
 }
@@ -109,7 +110,7 @@ pub(super) fn held() -> impl Strategy<Value = HeldRecord> {
     (records(), any::<bool>()).prop_map(|(record, hint)| HeldRecord { record, hint })
 }
 
-/// What is left of any record.
+/// Generates arbitrary tombstones.
 pub(super) fn any_erasures() -> impl Strategy<Value = ErasedRecord> {
     ids().prop_flat_map(erasures)
 }

@@ -57,7 +57,8 @@ pub use store::{StoreReply, StoreRequest, StoreVerdict};
 pub use supply::{SupplyReply, SupplyRequest};
 pub use table::{TableReply, TableRequest};
 
-/// The two methods of [`crate::Message`] that are the same for every message.
+/// Implements the two items of [`crate::Message`] that are the same for every message: `Wire` and
+/// `header`.
 macro_rules! headed {
     ($($wire:ident)::+) => {
         type Wire = crate::wire::$($wire)::+;

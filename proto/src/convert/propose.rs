@@ -1,4 +1,4 @@
-//! A command to the control plane, opaque.
+//! Messages that carry control commands as opaque bytes.
 
 use super::headed;
 use crate::field::{optional_node, required, within};
@@ -7,19 +7,20 @@ use crate::malformed::MalformedMessage;
 use crate::wire::propose_reply::Result as Outcome;
 use crate::{Message, MessageHeader, wire};
 
-/// Has a command written to the control plane.
+/// Proposes a command to the control plane.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProposeRequest {
     /// The command, at most [`COMMAND_BYTES_MAX`] bytes.
     pub command: Vec<u8>,
 }
 
-/// What came of a command.
+/// The result of proposing a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProposeReply {
-    /// It was written and applied; what came of it, at most [`COMMAND_BYTES_MAX`] bytes.
+    /// The command was committed and applied. Holds its encoded outcome, at most
+    /// [`COMMAND_BYTES_MAX`] bytes.
     Done(Vec<u8>),
-    /// The receiver does not lead and did nothing; this node leads as far as it knows.
+    /// The responder is not the leader, and did nothing. Holds the leader's id, if known.
     NotLeader(Option<u64>),
 }
 

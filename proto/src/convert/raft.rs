@@ -1,4 +1,4 @@
-//! Messages of Raft, opaque.
+//! Messages that carry Raft traffic as opaque bytes.
 
 use super::headed;
 use crate::field::within;
@@ -6,7 +6,7 @@ use crate::limits::RAFT_BYTES_MAX;
 use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Bytes, Message, MessageHeader, wire};
 
-/// Which message of Raft it is.
+/// The kind of a Raft request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RaftKind {
     /// Entries for the log, or a heartbeat.
@@ -15,17 +15,17 @@ pub enum RaftKind {
     Vote,
     /// A piece of a snapshot.
     Snapshot,
-    /// How far the caller's control log is. The answer is the furthest that the caller ever told.
-    /// Nodes that do not know it refuse.
+    /// Reports the position of the caller's control log. The response is the highest position that
+    /// the caller ever reported. Releases that do not know this kind refuse it.
     HighWater,
 }
 
-/// A message of Raft.
+/// A Raft request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RaftRequest {
-    /// Which.
+    /// The kind of request in `payload`.
     pub kind: RaftKind,
-    /// What it says, at most [`RAFT_BYTES_MAX`] bytes.
+    /// The encoded request, at most [`RAFT_BYTES_MAX`] bytes.
     pub payload: Bytes,
 }
 
@@ -62,10 +62,10 @@ impl Message for RaftRequest {
     }
 }
 
-/// What Raft answers.
+/// The response to a Raft request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RaftReply {
-    /// What it says, at most [`RAFT_BYTES_MAX`] bytes.
+    /// The encoded response, at most [`RAFT_BYTES_MAX`] bytes.
     pub payload: Bytes,
 }
 

@@ -6,20 +6,20 @@ use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Bytes, wire};
 use model::{AgentId, ErasedRecord, Home, RecordId, Stamp, Timestamp};
 
-/// A record as the log keeps it. The archive is not checked to be one, and that the id is its own
-/// is the sender's word.
+/// A record as the log stores it. Decoding checks neither that the archive is valid nor that the id
+/// matches it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WireRecord {
     /// The version of the archive format.
     pub format: u32,
-    /// What the archive holds, by the numbers of the log: 1 an assertion, 2 a vote, 255 a body that
-    /// its writer did not know.
+    /// The record kind, numbered as in the log: for example 1 for an assertion, 2 for a vote, and
+    /// 255 for a kind that the writer did not know.
     pub kind: u8,
-    /// Its name.
+    /// The record's id.
     pub id: RecordId,
-    /// Where it lives.
+    /// The record's partition.
     pub home: Home,
-    /// When a node accepted it.
+    /// When a node accepted the record.
     pub stamp: Stamp,
     /// The rkyv archive of body and signatures, 1 to [`ARCHIVE_BYTES_MAX`] bytes. Shares memory
     /// with the message it came in.
@@ -27,7 +27,7 @@ pub struct WireRecord {
 }
 
 impl WireRecord {
-    /// About how many bytes it takes in a message.
+    /// The record's approximate encoded size, in bytes.
     pub fn weight(&self) -> usize {
         const AROUND: usize = 64;
         self.archive.len() + AROUND
@@ -68,12 +68,12 @@ impl WireRecord {
     }
 }
 
-/// A record and in which role it is held.
+/// A record, and whether the node holds it as an owner or as a hint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeldRecord {
     /// The record.
     pub record: WireRecord,
-    /// As a hint: it waits for its owners.
+    /// True if the record is a hint that awaits delivery to its owners.
     pub hint: bool,
 }
 
@@ -116,30 +116,30 @@ pub(crate) fn erasure_from_wire(wire: &wire::Erasure) -> Result<ErasedRecord, Ma
     })
 }
 
-/// What a node knows of an id.
+/// The result of looking up a record id on a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoundRecord {
-    /// The id that was asked for. That of what was found is the same.
+    /// The requested id. A record or tombstone in `state` has the same id.
     pub id: RecordId,
-    /// What is known.
+    /// The record, or the reason why it is not returned.
     pub state: FoundState,
 }
 
-/// What a node knows of some id.
+/// The state of a record on a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FoundState {
-    /// The record.
+    /// The node has the record.
     Held(HeldRecord),
-    /// Its body was erased.
+    /// The record was erased; this is its tombstone.
     Erased(ErasedRecord),
-    /// Nothing.
+    /// The node has no record with this id.
     Absent,
-    /// It is known, and its bytes are damaged.
+    /// The node knows the record, but its bytes are damaged.
     Damaged,
 }
 
 impl FoundRecord {
-    /// About how many bytes it takes in a message.
+    /// The result's approximate encoded size, in bytes.
     pub fn weight(&self) -> usize {
         const WITHOUT_ARCHIVE: usize = 192;
         match &self.state {

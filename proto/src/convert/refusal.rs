@@ -8,11 +8,10 @@ use crate::wire::refusal::Why;
 use crate::{Bytes, Message, MessageHeader, wire};
 use prost::Message as _;
 
-/// Why a call was refused. Nothing of it was done.
+/// Why a call was refused. A refused call has no effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallRefusal {
-    /// The sender's table is older than the receiver's, which is of this epoch. Fetch it, then send
-    /// again.
+    /// The receiver has a newer placement table, with this epoch. Fetch it, then retry.
     StaleEpoch(u64),
     /// The receiver's table, of this epoch, is older than the sender's and it cannot fetch the
     /// newer one. Retry elsewhere.
@@ -23,27 +22,27 @@ pub enum CallRefusal {
     WrongKey,
     /// This other node listens at the address.
     WrongReceiver(u64),
-    /// The receiver speaks only these protocol versions, the first to the second.
+    /// The receiver supports only this inclusive range of protocol versions.
     WrongProtocol(u32, u32),
-    /// Too much is under way. Send again after so many milliseconds.
+    /// The receiver is overloaded. Retry after this many milliseconds.
     Overloaded(u64),
-    /// The receiver will not do it as things are; the reason is for people.
+    /// The receiver cannot serve the request in its current state, for this human-readable reason.
     Refused(String),
-    /// A field of the message breaks a rule of the format; which one is for people.
+    /// The message has an invalid field, which the text describes.
     Malformed(String),
 }
 
 impl CallRefusal {
-    /// The bytes that travel in the details of a status.
+    /// Encodes the refusal for the details of a gRPC status.
     pub fn encode(self, header: &MessageHeader) -> Bytes {
         self.seal(header).encode_to_vec().into()
     }
 
-    /// What the details of a status say, and under which header.
+    /// Decodes a header and a refusal from the details of a gRPC status.
     ///
     /// # Errors
     ///
-    /// [`MalformedMessage`] if they are no refusal that this release knows.
+    /// [`MalformedMessage`] if the bytes are not a refusal that this release knows.
     pub fn decode(details: &[u8]) -> Result<(MessageHeader, Self), MalformedMessage> {
         let wire = wire::Refusal::decode(details).or(Err(FieldFault::Missing.of("refusal")))?;
         Ok((Self::header(&wire)?, Self::open(wire)?))

@@ -10,128 +10,130 @@ use std::collections::BTreeSet;
 
 const HOMES_MAX: usize = Home::COUNT as usize;
 
-/// Asks how a node does.
+/// Asks for a node's status report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReportRequest;
 
-/// How a node does.
+/// A node's status report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeReport {
-    /// Who it is.
+    /// The reporting node's id.
     pub node: u64,
-    /// Which life of it.
+    /// The generation, which tells this run of the node from earlier ones.
     pub generation: u64,
-    /// Its release, at most 64 bytes.
+    /// The node's software release, at most 64 bytes.
     pub release: String,
-    /// Its wall clock, milliseconds since the Unix epoch.
+    /// The node's wall clock, in milliseconds since the Unix epoch.
     pub wall_ms: u64,
-    /// How long its process runs, in milliseconds.
+    /// The uptime of the node's process, in milliseconds.
     pub uptime_ms: u64,
-    /// The newest placement table that it knows; 0 before any.
+    /// The epoch of the node's newest placement table; 0 if it has none.
     pub epoch: u64,
-    /// The leader of the control plane, as far as it knows.
+    /// The leader of the control plane; `None` if the node knows of none.
     pub leader: Option<u64>,
-    /// The term of Raft.
+    /// The current Raft term.
     pub term: u64,
-    /// The last entry of Raft's log that it applied.
+    /// The index of the last Raft entry that the node applied.
     pub applied: u64,
-    /// What keeps it from being ready, for people: at most 64, more are cut; none if it is ready.
+    /// Human-readable reasons why the node is not ready; empty if it is ready. Truncated to 64
+    /// entries.
     pub problems: Vec<String>,
-    /// How many homes it owns.
+    /// Number of partitions that the node owns.
     pub homes_owned: u16,
-    /// How many of those it is fit to answer for.
+    /// Number of owned partitions that the node may serve reads for.
     pub homes_fit: u16,
-    /// How many records it holds, hints not counted.
+    /// Number of records that the node holds, excluding hints.
     pub records: u64,
-    /// Undischarged hints, by ascending home; homes without are left out.
+    /// Counts of undelivered hints, by ascending partition. Partitions without hints are left out.
     pub hints: Vec<HomeHints>,
-    /// Of the homes that it counts, those with records short of a copy, or whose count is not
-    /// exact; ascending.
+    /// Under-replicated records in the partitions that this node counts, by ascending partition.
+    /// Partitions with an exact count of zero are left out.
     pub shortfalls: Vec<HomeShortfall>,
-    /// How far it lags behind others, by ascending node.
+    /// How far each other owner lags behind this node, by ascending node id.
     pub lags: Vec<PeerLag>,
-    /// Homes in transit under the table of `epoch` that it owns and of which it has taken all that
-    /// each reader holds.
+    /// The partitions in transit, under the table of `epoch`, that the node owns and has received
+    /// in full from every reader.
     pub taken: BTreeSet<Home>,
-    /// How many homes that are not its own it holds records of.
+    /// Number of partitions that the node no longer owns but still holds records of.
     pub homes_stray: u16,
-    /// Whether it is to leave, holds nothing of others, and takes nothing for them any more.
+    /// Whether the node has finished draining: it holds no records for other nodes, and accepts no
+    /// more.
     pub can_leave: bool,
-    /// What is not well with it, the worst first, at most 64; none if its release does not tell.
+    /// The node's findings, the most severe first, at most 64. `None` if its release does not
+    /// report findings.
     pub findings: Option<Vec<WireFinding>>,
-    /// What clients used of their limits in its last second, by ascending key; at most
-    /// [`KEYS_MAX`], more are cut.
+    /// The quota usage of clients in the last second, by ascending key. Truncated to [`KEYS_MAX`]
+    /// entries.
     pub used: Vec<KeyUse>,
-    /// The records that it lost and has not got back, if there are any.
+    /// The records that the node has lost and not recovered, if any.
     pub loss: Option<RecordLoss>,
 }
 
-/// Records that a node once held, and that are gone with a part of its log.
+/// Records that a node lost with a part of its log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordLoss {
-    /// A stamp that none of them exceeds. A later loss has a greater one.
+    /// An upper bound on the stamps of the lost records. A later loss has a greater one.
     pub until: Stamp,
-    /// How many they are at least.
+    /// A lower bound on the number of lost records.
     pub records: u64,
-    /// Their homes.
+    /// The affected partitions.
     pub homes: BTreeSet<Home>,
 }
 
-/// What the holder of an access key used in a second.
+/// The quota usage of one access key in one second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyUse {
     /// The id of the key, as a big-endian number.
     pub key: u64,
-    /// Requests.
+    /// Number of requests.
     pub requests: u64,
     /// Bytes, sent and received.
     pub bytes: u64,
-    /// Microseconds until requests were answered.
+    /// The total time taken to respond to the requests, in microseconds.
     pub time_us: u64,
 }
 
-/// Something that is not well with a node. Its texts are cut after 1 KiB.
+/// A problem that a node reports. Each text is truncated to 1 KiB.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WireFinding {
-    /// Its stable name.
+    /// The finding's stable code.
     pub code: String,
-    /// 0 is a note, 1 needs attention, 2 keeps traffic away; more than that a later release may
-    /// say.
+    /// 0 is a note, 1 needs attention, 2 refuses traffic. A later release may send higher values.
     pub severity: u32,
-    /// What is wrong.
+    /// A description of the problem.
     pub what: String,
-    /// What works meanwhile.
+    /// Describes what still works while the problem lasts.
     pub meanwhile: String,
-    /// What helps.
+    /// The command or runbook that helps.
     pub remedy: String,
 }
 
-/// The hints for a home.
+/// The number of hints that a node holds for a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HomeHints {
-    /// The home.
+    /// The partition.
     pub home: Home,
-    /// How many.
+    /// Number of undelivered hints.
     pub hints: u64,
 }
 
-/// Records of a home that not every owner is known to have.
+/// The number of records in a partition that not every owner is known to have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HomeShortfall {
-    /// The home.
+    /// The partition.
     pub home: Home,
-    /// How many.
+    /// Number of under-replicated records.
     pub records: u64,
     /// Whether the count is exact; else it is a lower bound.
     pub exact: bool,
 }
 
-/// How far a node lags behind another.
+/// How far a peer lags behind the reporting node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerLag {
-    /// The other node.
+    /// The peer's node id.
     pub node: u64,
-    /// How far, in milliseconds.
+    /// The peer's replication lag, in milliseconds.
     pub lag_ms: u64,
 }
 

@@ -1,4 +1,4 @@
-//! Messages that have an owner resolve a stretch of the table.
+//! Messages that ask an owner for a range of rows of the resolved table.
 
 use super::headed;
 use crate::field::{optional_bits, optional_stamp, within};
@@ -16,29 +16,30 @@ pub struct RowsRequest {
     pub query: String,
     /// The subjects that the client may read. Only aliases between these count.
     pub readable: Vec<SubjectPrefix>,
-    /// Only subjects that begin so.
+    /// Only subjects with this prefix.
     pub prefix: Option<Subject>,
     /// Only subjects after this one.
     pub after: Option<Subject>,
-    /// Only subjects of these homes.
+    /// Only subjects in these partitions.
     pub homes: HomeSet,
-    /// Only what is stamped at or before it.
+    /// Only records stamped at or before this time.
     pub as_of: Stamp,
-    /// About how many claims the receiver passes, of any home: up to [`SCAN_QUESTIONS_MAX`].
+    /// The approximate number of claims to scan, including those in other partitions; at most
+    /// [`SCAN_QUESTIONS_MAX`].
     pub claims: u32,
-    /// The digest of the sender's aliases of subjects. The receiver leaves out the subjects that
-    /// have one, so it refuses the call if it knows others.
+    /// A digest of the caller's subject aliases. The receiver skips aliased subjects, so it refuses
+    /// the call if its own aliases differ.
     pub aliases: u64,
 }
 
-/// Some rows, from an owner that is in sync.
+/// A range of resolved rows, from an owner that is in sync.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RowsReply {
-    /// JSON of at most [`ANSWER_BYTES_MAX`] bytes.
+    /// The rows and their end position, as JSON of at most [`ANSWER_BYTES_MAX`] bytes.
     pub stretch: Vec<u8>,
-    /// As of a [`crate::ScanEnd`].
+    /// The time since the owner was last in sync; see [`crate::ScanEnd`].
     pub cutoff_age_ms: u64,
-    /// As of a [`crate::ScanEnd`].
+    /// The stable time of the rows, if known; see [`crate::ScanEnd`].
     pub stable_at: Option<Stamp>,
 }
 

@@ -18,105 +18,106 @@ use model::search::QuestionScope;
 use model::{AgentId, Question, QuestionSelector, RecordId, Stamp, Timestamp, ValidTime, legacy};
 use std::collections::BTreeSet;
 
-/// Which questions are asked for.
+/// Selects the questions that a scan returns.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ScanSelector {
-    /// Those that an index lists.
+    /// The questions found by an index lookup.
     Indexed(QuestionSelector),
-    /// Those with the claims that look most like this. An older node looks beyond the scope, too.
+    /// The questions whose claims are most similar to a vector or image. An earlier release ignores
+    /// the scope.
     Near(SimilarityQuery, QuestionScope),
-    /// Those on some subjects. Nodes understand it once format version 3 is active.
+    /// The questions on a list of subjects. Sent only once format version 3 is active.
     Named(NamedQuestions),
 }
 
-/// The questions on several subjects, wherever they stand in the order of all.
+/// The questions on a list of subjects, which need not be adjacent in sort order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamedQuestions {
-    /// At most [`SCAN_SUBJECTS_MAX`].
+    /// The subjects, at most [`SCAN_SUBJECTS_MAX`].
     pub subjects: BTreeSet<Subject>,
-    /// At most [`SCAN_PREDICATES_MAX`]; none for all.
+    /// The predicates, at most [`SCAN_PREDICATES_MAX`]; empty for all.
     pub predicates: BTreeSet<Predicate>,
 }
 
 impl NamedQuestions {
-    /// Whether the questions with a predicate are among them.
+    /// Whether questions with this predicate are selected.
     pub fn has_predicate(&self, predicate: &Predicate) -> bool {
         self.predicates.is_empty() || self.predicates.contains(predicate)
     }
 }
 
-/// Asks for questions.
+/// Asks for the matching questions, each with its records.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ScanRequest {
-    /// Which.
+    /// The questions to return.
     pub selector: ScanSelector,
-    /// Only those after this one, by the bytes of subject and predicate.
+    /// Only questions after this one, in the byte order of subject and predicate.
     pub after: Option<Question>,
-    /// The most questions, 1 to [`SCAN_QUESTIONS_MAX`].
+    /// Maximum number of questions to return, 1 to [`SCAN_QUESTIONS_MAX`].
     pub limit: u32,
-    /// Only questions of these homes.
+    /// Only questions in these partitions.
     pub homes: HomeSet,
-    /// Only what is stamped at or before it.
+    /// Only records stamped at or before this time.
     pub as_of: Stamp,
-    /// Scans the records held as hints instead of those held as an owner. Questions of an origin
-    /// are all questions then.
+    /// Scans the records held as hints instead of those held as an owner. An origin selector then
+    /// matches all questions.
     pub hints: bool,
-    /// In which form votes on the claims are wanted.
+    /// How to return the votes on the claims.
     pub votes: VoteForm,
-    /// Of a question on which more is said than a scan takes, the newest claims are wanted; else
-    /// the scan fails there.
+    /// If a question has too many claims for one scan, return the newest. If false, the scan fails
+    /// at such a question.
     pub abridge: bool,
-    /// Only one question is asked for, by itself: a scan takes more of it then.
+    /// The scan is for a single question, so a higher size limit applies to it.
     pub is_large: bool,
-    /// Questions whose claims all state the same value are not needed.
+    /// The receiver may omit questions whose claims all state the same value.
     pub only_differing: bool,
-    /// Claims of other agents than this one are not needed.
+    /// If set, the receiver may omit claims by other agents.
     pub agent: Option<AgentId>,
-    /// When claims must hold to count.
+    /// The times at which a claim must be valid to count.
     pub valid: ValidMoments,
 }
 
-/// When claims must hold to count.
+/// The times at which a claim must be valid to count in a query.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ValidMoments {
-    /// An earlier release does not say.
+    /// Unspecified, so claims of every validity period may be needed. Earlier releases always send
+    /// this.
     #[default]
     Unknown,
-    /// At any time, or at none.
+    /// Claims count regardless of their validity period.
     Any,
-    /// At a moment between these, both included.
+    /// Claims must be valid at a moment in this inclusive range.
     Between(ValidTime, ValidTime),
 }
 
-/// In which form votes are wanted.
+/// How a scan returns votes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum VoteForm {
-    /// Not at all.
+    /// No votes.
     #[default]
     None,
-    /// What they come to, by claim.
+    /// A tally for each claim.
     Counted,
-    /// As records, like claims.
+    /// Every vote as a full record.
     Whole,
-    /// What they come to, and the newest on this claim as records.
+    /// The tallies, plus the newest votes on this claim as full records.
     Newest(RecordId),
 }
 
-/// A question, or a part of one.
+/// A question with all or some of its records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScanPiece {
     /// The question.
     pub question: Question,
-    /// What is said on it, at most [`PAGE_RECORDS_MAX`].
+    /// The question's records, at most [`PAGE_RECORDS_MAX`].
     pub records: Vec<HeldRecord>,
-    /// Where the first damaged record lies, for people; none if none is damaged.
+    /// The human-readable location of the first damaged record; `None` if none is damaged.
     pub damaged: Option<String>,
-    /// More of the same question follows.
+    /// Whether the next piece continues this question.
     pub continued: bool,
-    /// What the votes on claims of this question come to, at most [`PAGE_RECORDS_MAX`].
+    /// The vote tallies of this question's claims, at most [`PAGE_RECORDS_MAX`].
     pub polls: Vec<(RecordId, VotePoll)>,
-    /// How many older claims on the question are left out, since more is said on it than a scan
-    /// takes.
+    /// Number of older claims that were omitted because the question has too many for one scan.
     pub left_out: u64,
 }
 
@@ -125,22 +126,23 @@ pub struct ScanPiece {
 pub struct ScanEnd {
     /// There may be more questions after the last one.
     pub more: bool,
-    /// Milliseconds since the receiver was last in sync with another owner: the longest among the
-    /// homes that it answered for. None if one of them was not in sync since the receiver started.
+    /// The longest time since any scanned partition was last in sync with another owner, in
+    /// milliseconds. `None` if one has not been in sync since the responder started.
     pub cutoff_age_ms: Option<u64>,
-    /// Up to when nothing changes any more of what the receiver answered for, if that is known.
+    /// The stable time of the scanned partitions, up to which their records are final; `None` if
+    /// unknown.
     pub stable_at: Option<Stamp>,
-    /// Of hints: retractions of claims, and votes on them, whose question the receiver does not
-    /// know; at most [`PAGE_RECORDS_MAX`].
+    /// In a scan of hints: retractions and votes whose claim's question the responder does not
+    /// know. At most [`PAGE_RECORDS_MAX`].
     pub loose: Vec<HeldRecord>,
 }
 
 /// A page of questions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScanPage {
-    /// In ascending order of the question, at most [`PAGE_RECORDS_MAX`].
+    /// The pieces, sorted by question; at most [`PAGE_RECORDS_MAX`].
     pub pieces: Vec<ScanPiece>,
-    /// Only in the last page.
+    /// How the scan ended; `None` except in the last page.
     pub end: Option<ScanEnd>,
 }
 
@@ -199,7 +201,8 @@ impl ValidMoments {
     fn ends(self) -> (u64, u64) {
         match self {
             Self::Unknown | Self::Any => (0, 0),
-            // A moment without a day code is not told: the receiver then only leaves out less.
+            // A time without a legacy encoding is sent as unspecified, which only makes the
+            // receiver omit fewer claims.
             Self::Between(first, last) => legacy::encode_time(first)
                 .zip(legacy::encode_time(last))
                 .map_or((0, 0), |(first, last)| (first.ms(), last.ms())),
@@ -437,7 +440,7 @@ fn poll_from_wire(wire: wire::Poll) -> Result<(RecordId, VotePoll), MalformedMes
 }
 
 impl ScanPiece {
-    /// A question of which nothing is said yet.
+    /// Creates an empty piece for `question`.
     pub fn about(question: Question) -> Self {
         Self {
             question,
@@ -449,7 +452,7 @@ impl ScanPiece {
         }
     }
 
-    /// About how many bytes it takes in a message.
+    /// The piece's approximate encoded size, in bytes.
     pub fn weight(&self) -> usize {
         let Question { subject, predicate } = &self.question;
         let texts = subject.as_str().len()

@@ -1,4 +1,4 @@
-//! Messages of a store: the records to sync, and the verdict on each.
+//! Messages that store records on another node, and report the result for each.
 
 use super::headed;
 use crate::convert::record::WireRecord;
@@ -9,31 +9,31 @@ use crate::wire::verdict::Verdict as Wire;
 use crate::{Message, MessageHeader, wire};
 use model::{Stamp, StoreRole};
 
-/// Has records synced.
+/// Asks the receiver to store records and sync them to disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreRequest {
-    /// As what.
+    /// Whether to store the records as an owner or as hints.
     pub role: StoreRole,
     /// The records, 1 to [`STORE_RECORDS_MAX`].
     pub records: Vec<WireRecord>,
 }
 
-/// What came of one record.
+/// The result of storing one record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoreVerdict {
-    /// It is new there and synced, under this stamp.
+    /// The record was new, and is now synced with this stamp.
     Created(Stamp),
-    /// It was there, and is synced; this stamp counts now.
+    /// The record already existed and is synced. It now has this stamp.
     Exists(Stamp),
-    /// Its body was erased; it never comes back.
+    /// The record was erased, and cannot be stored again.
     Erased,
-    /// It is longer than the receiver stores. The number is for the most bytes that it stores;
-    /// nodes send 0, which says nothing.
+    /// The record exceeds the receiver's size limit. The value is meant for the limit in bytes;
+    /// nodes send 0, for unspecified.
     TooLarge(u64),
-    /// Its stamp lies too far ahead of the receiver's clock. The number is for the milliseconds;
-    /// nodes send 0, which says nothing.
+    /// The record's stamp is too far ahead of the receiver's clock. The value is meant for the
+    /// offset in milliseconds; nodes send 0, for unspecified.
     Ahead(u64),
-    /// The receiver does not accept it; the reason is for people.
+    /// The receiver rejected the record, for this human-readable reason.
     Refused(String),
 }
 
@@ -47,12 +47,12 @@ impl StoreVerdict {
     }
 }
 
-/// What came of the records.
+/// The results of a store request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreReply {
-    /// One for each record, in their order; all that were stored are synced.
+    /// One verdict per record, in request order. All stored records are synced.
     pub verdicts: Vec<StoreVerdict>,
-    /// How many records the receiver takes next from this sender; with 0: wait, then send one.
+    /// Number of records that the caller may send next. 0 means: wait, then retry with one.
     pub takes_next: u32,
 }
 

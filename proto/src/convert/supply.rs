@@ -7,13 +7,13 @@ use crate::malformed::MalformedMessage;
 use crate::{Message, MessageHeader, wire};
 use model::Stamp;
 
-/// Has the receiver send a node what it lacks of some homes: of all hints, and of the other records
-/// in a span of time.
+/// Asks the receiver to send a node the records that it lacks in some partitions. This covers all
+/// hints, and the other records within a time span.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SupplyRequest {
-    /// The node that is to have the records. It may be the receiver.
+    /// The node that needs the records. It may be the receiver.
     pub target: u64,
-    /// Homes that the target keeps.
+    /// The partitions to supply, all of which the target stores.
     pub homes: HomeSet,
     /// The span begins after this stamp.
     pub after: Stamp,
@@ -21,10 +21,10 @@ pub struct SupplyRequest {
     pub until: Stamp,
 }
 
-/// The target has synced the records.
+/// Confirms that the target has synced the records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SupplyReply {
-    /// The stable time of the homes at the receiver, if it knows one.
+    /// The stable time of the requested partitions on the responder; `None` if unknown.
     pub stable_at: Option<Stamp>,
 }
 

@@ -6,7 +6,7 @@ use crate::limits::STATE_BYTES_MAX;
 use crate::malformed::{FieldFault, MalformedMessage};
 use crate::{Bytes, Message, MessageHeader, wire};
 
-/// Asks for the control state if its table is newer than this.
+/// Asks for the receiver's control state, if it has a newer placement table than the caller.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TableRequest {
     /// The epoch of the newest table that the sender has; 0 if it has none.

@@ -367,7 +367,7 @@ impl SyncSession {
                     .iter()
                     .all(|home| own.sums.contains_key(home));
                 if !is_whole {
-                    self.finish(false, out); // its index is being rebuilt
+                    self.finish(false, out); // the local index is being rebuilt
                     return Ok(());
                 }
                 out.push(Output::AskRoots(own.whole(&self.terms.shared.rest)));

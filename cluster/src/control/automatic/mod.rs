@@ -109,8 +109,8 @@ pub enum MembershipWait {
     NameTaken(String, NodeId),
     /// An absent member may have the last copy of a record.
     #[error(
-        "{name} (node {node}) is not given up, since it may have the last copy of some records: \
-         {because}"
+        "{name} (node {node}) is not replaced or removed, since it may have the last copy of some \
+         records: {because}"
     )]
     LastCopy {
         /// The name of the member.
@@ -328,7 +328,7 @@ impl MembershipFacts<'_> {
         let uncovered = homes().filter(is_uncovered).count();
         if uncovered > 0 {
             return Err(wait(format!(
-                "no intact node that is up has {uncovered} of its partitions"
+                "{uncovered} of its partitions have no copy on a running, intact node"
             )));
         }
         // Any node may hold hints for an owner, so the placement table alone is not enough.

@@ -11,13 +11,13 @@ pub struct Roster(Vec<String>);
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RosterError {
     /// The list has more names than a cluster can have nodes.
-    #[error("it has more than {NODES_MAX} names")]
+    #[error("the roster has more than {NODES_MAX} names")]
     TooLong,
     /// A line contains a character that is not allowed in a name.
-    #[error("the line {0:?} is not one name")]
+    #[error("the line {0:?} is not a valid node name")]
     NoName(String),
     /// A name is repeated, perhaps in the place of another one.
-    #[error("it has {0} twice")]
+    #[error("the roster lists {0} twice")]
     Twice(String),
 }
 
@@ -79,8 +79,11 @@ fn a_roster_is_read_as_editors_save_it_and_a_slip_is_refused() {
     assert!(roster.leaves_out("db-4") && !roster.leaves_out("db-2"));
     assert!(!Roster::parse("\n").unwrap().leaves_out("db-1"));
     let refusal = |text| Roster::parse(text).unwrap_err().to_string();
-    assert_eq!(refusal("a, b"), "the line \"a, b\" is not one name");
-    assert_eq!(refusal("a\nb\na"), "it has a twice");
+    assert_eq!(
+        refusal("a, b"),
+        "the line \"a, b\" is not a valid node name"
+    );
+    assert_eq!(refusal("a\nb\na"), "the roster lists a twice");
     let endless = (0..).map(|number: u64| number.to_string());
     assert_eq!(Roster::of(endless), Err(RosterError::TooLong));
 }

@@ -167,7 +167,7 @@ fn no_member_is_given_up_while_it_may_have_the_last_copy() {
         (also_missing.iter()).for_each(|node| assert!(scene.intact.remove(&NodeId(*node))));
         scene
     };
-    let by_table = "no intact node that is up has";
+    let by_table = "of its partitions have no copy on a running, intact node";
     assert!(lose_first("aaa", 1, &[]).wait().contains(by_table));
     assert!(lose_first("aaaaa", 2, &[2]).wait().contains(by_table));
     // Each partition has a third owner, which a write need not have reached.

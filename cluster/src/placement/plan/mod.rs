@@ -7,7 +7,7 @@
 //! moving one costs 1:
 //!
 //! ```text
-//! home --copies--> zone of that home --at most what the spread allows--> node --share--> end
+//! partition --copies--> (partition, zone) --at most what the spread allows--> node --share--> end
 //! ```
 
 use super::flow::{Edge, FlowNetwork, Vertex};
@@ -38,9 +38,9 @@ pub struct StorageNode {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlanError {
     /// There is no node that could own a partition.
-    #[error("no node to store anything on")]
+    #[error("there is no node to place partitions on")]
     NoNodes,
-    /// The same id was given twice.
+    /// A node id was given twice.
     #[error("node {0} is listed twice")]
     Twice(NodeId),
     /// More than [`NODES_MAX`] nodes.
@@ -281,7 +281,7 @@ impl<'a> PlanLayout<'a> {
             .collect();
         #[expect(
             clippy::expect_used,
-            reason = "the flow gives every home its copies, each on another node"
+            reason = "the flow gives every partition its copies, on distinct nodes"
         )]
         PlacementTable::new(epoch, owners).expect("a plan is a table")
     }

@@ -175,7 +175,7 @@ fn a_refused_plan_names_the_reason() {
         refused(&members("a"), COPIES_MAX + 1),
     ];
     expect![[r#"
-        no node to store anything on
+        there is no node to place partitions on
         node 0000000000000001 is listed twice
         1025 nodes, but one table holds at most 1024
         16 copies, but a partition has at most 15
