@@ -25,7 +25,7 @@ const DECODED: usize = 400_000;
 fn main() {
     let key = SketchKey::of(&SetKey::new([7; 32]), 1);
     println!(
-        "memory: {} B a home, {} B for {} homes",
+        "memory: {} B per partition, {} B for {} partitions",
         SYMBOLS_KEPT * size_of::<SketchSymbol>(),
         SYMBOLS_KEPT * size_of::<SketchSymbol>() * usize::from(Home::COUNT),
         Home::COUNT
@@ -42,7 +42,8 @@ fn main() {
 /// Builds a set element without the cost of hashing its leaf.
 fn element(number: u64) -> (Home, Stamp, SetLeaf) {
     let [low, high, ..] = number.wrapping_mul(0x9e37_79b9_7f4a_7c15).to_be_bytes();
-    let home = Home::from_number(u16::from_le_bytes([low, high]) % Home::COUNT).expect("a home");
+    let home =
+        Home::from_number(u16::from_le_bytes([low, high]) % Home::COUNT).expect("a partition");
     let leaf = SetLeaf((u128::from(number) << 64 | u128::from(number)).to_le_bytes());
     (
         home,
@@ -59,7 +60,10 @@ fn insert(key: &SketchKey) {
         black_box(SketchItem::of(key, home, stamp, leaf));
     }
     println!("item: {} ns", ns_each(started));
-    for (name, homes) in [("one home", 1), ("all homes in turn", Home::COUNT)] {
+    for (name, homes) in [
+        ("one partition", 1),
+        ("all partitions in turn", Home::COUNT),
+    ] {
         started = Instant::now();
         for (home, stamp, leaf) in (0..ADDED).map(element) {
             let item = SketchItem::of(key, home, stamp, leaf);
@@ -72,7 +76,10 @@ fn insert(key: &SketchKey) {
     let mut sum = SetSketch::new();
     started = Instant::now();
     sketches.iter().for_each(|sketch| sum += sketch);
-    println!("sum of all homes: {} us", started.elapsed().as_micros());
+    println!(
+        "sum of all partitions: {} us",
+        started.elapsed().as_micros()
+    );
     black_box(sum);
 }
 

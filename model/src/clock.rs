@@ -528,7 +528,7 @@ mod tests {
     fn a_wall_clock_that_is_set_right_once_an_hour_by_a_small_step_is_no_jump() {
         let mut clock = HybridClock::restore(Stamp::ZERO, Stamp::ZERO, OFFSET_MS_MAX);
         let hour_ms = 3_600_000;
-        let step_ms = 720; // a quartz that is off by 200 in a million
+        let step_ms = 720; // a clock drift of 200 ppm
         for ms in (0..7 * 24 * hour_ms).step_by(60_000) {
             assert_eq!(
                 clock.health(START + ms + ms / hour_ms * step_ms, ms),

@@ -7,19 +7,20 @@ use std::fmt;
 /// and never changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RefusalCode {
-    /// Not JSON, or JSON that no reading of the rules allows (a lone surrogate, say).
+    /// The input is not valid JSON, or has something that no record allows, such as a lone
+    /// surrogate.
     MalformedJson,
-    /// Nested deeper than any record is.
+    /// The input is nested deeper than any record can be.
     TooDeep,
-    /// Longer than its limit.
+    /// A value exceeds its size limit.
     TooLarge,
-    /// A key that the kind does not have; `null` counts as one.
+    /// A key that this kind of record does not have, or a `null` value.
     UnknownField,
-    /// A key that stands twice in one object.
+    /// A key appears twice in one object.
     DuplicateKey,
-    /// A field that must be there.
+    /// A required field is missing.
     MissingField,
-    /// A value of another JSON type.
+    /// A value has the wrong JSON type.
     WrongType,
     /// A number or a time outside its range, or one that its format cannot hold.
     OutOfRange,
@@ -29,13 +30,13 @@ pub enum RefusalCode {
     ControlCharacter,
     /// Not lower-case hex of the right length.
     BadHex,
-    /// A word that is not one of those listed.
+    /// A value that is not one of the allowed choices.
     UnknownValue,
-    /// A set that is not sorted, or not distinct.
+    /// A list that is unsorted or has duplicates.
     NotSorted,
     /// Two fields that must differ and do not.
     NotDistinct,
-    /// A record kind that this node does not take from clients.
+    /// A record kind that this node does not accept from clients.
     UnknownKind,
     /// An author without a signature.
     MissingSignature,
@@ -43,14 +44,14 @@ pub enum RefusalCode {
     ExtraSignature,
     /// Signatures not in ascending order of `agent_id`.
     UnsortedSignatures,
-    /// A public key that is no curve point, is not canonical, or has small order.
+    /// A public key that is not on the curve, is not canonical, or has small order.
     WeakKey,
     /// A signature that the acceptance rule refuses.
     BadSignature,
 }
 
 impl RefusalCode {
-    /// The stable spelling.
+    /// The stable error code, as the API returns it.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::MalformedJson => "malformed_json",
@@ -87,12 +88,12 @@ impl fmt::Display for RefusalCode {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {expected} ({code})")]
 pub struct InputRefusal {
-    /// The rule.
+    /// The rule that the input broke.
     pub code: RefusalCode,
     /// The field, as a path in the JSON that was sent: `object.value`, `signatures[1].agent_id`;
     /// `body` for the whole.
     pub field: Cow<'static, str>,
-    /// What would be accepted instead, as a phrase.
+    /// A phrase that describes the expected input.
     pub expected: Cow<'static, str>,
 }
 

@@ -1,29 +1,31 @@
-//! The state of a record at a replica, as both its store and other nodes name it.
+//! The state of a record on a replica, shared by the store and the protocol between nodes.
 
 use crate::{AgentId, Home, RecordId, Stamp, Timestamp};
 
 /// The role in which a node stores a record. It may hold one record in both roles.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StoreRole {
-    /// As an owner of its home: every read finds it, and it is an element of the home's set.
+    /// The node owns the record's partition. Every read finds the record, and it is in the
+    /// partition's set.
     Owned,
-    /// As a hint, until every owner has it. It is durable, but only reads of hints find it.
+    /// The node keeps the record as a hint until every owner has it. It is durable, but only reads
+    /// of hints find it.
     Hint,
 }
 
-/// What is left of an erased record.
+/// The tombstone of an erased record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ErasedRecord {
-    /// Its id.
+    /// The id of the erased record.
     pub id: RecordId,
-    /// Its home.
+    /// The record's partition.
     pub home: Home,
-    /// Its stamp.
+    /// When a node accepted the record.
     pub stamp: Stamp,
-    /// BLAKE3 of its signatures.
+    /// The BLAKE3 hash of the record's signatures.
     pub signatures: [u8; 32],
     /// The key that ordered the erasure.
     pub eraser: AgentId,
-    /// When.
+    /// When the record was erased.
     pub at: Timestamp,
 }

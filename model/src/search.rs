@@ -1,28 +1,27 @@
-//! The criteria of a search for claims: words, and other properties that claims share.
+//! Types for searching claims by words and other criteria.
 //!
-//! Owners score how well a claim fits, by weights that all of them share. No answer of a lens
-//! depends on it.
+//! Owners score claims with the same shared weights. No lens depends on these scores.
 
 use crate::near::SimilarityQuery;
 use crate::record::{Predicate, Subject};
 use crate::{AgentId, Question, RecordId, Stamp};
 
-/// Subjects that are selected together.
+/// A selection of subjects: a single one, or all with a prefix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SubjectPart {
-    /// A single one.
+    /// Exactly this subject.
     One(Subject),
-    /// All that begin so.
+    /// All subjects that start with this prefix.
     Beginning(Subject),
 }
 
 impl SubjectPart {
-    /// Whether some of it comes after a subject, or is that one.
+    /// Whether any selected subject sorts at or after `after`. Always true for `None`.
     pub fn ends_behind(&self, after: Option<&Subject>) -> bool {
         after.is_none_or(|after| self.text() >= after.as_str() || self.contains(after))
     }
 
-    /// Whether a subject is among them.
+    /// Whether this selection includes `subject`.
     pub fn contains(&self, subject: &Subject) -> bool {
         match self {
             Self::One(one) => one == subject,
@@ -30,7 +29,7 @@ impl SubjectPart {
         }
     }
 
-    /// The subject, or how those subjects begin.
+    /// The subject or the prefix, as text.
     pub fn text(&self) -> &str {
         match self {
             Self::One(subject) | Self::Beginning(subject) => subject.as_str(),
@@ -38,17 +37,17 @@ impl SubjectPart {
     }
 }
 
-/// The questions among which a search by likeness looks; by default all.
+/// The questions that a similarity search covers; by default all.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuestionScope {
-    /// About one of these subjects, at most [`ClaimSearch::SUBJECTS_MAX`]; empty for any.
+    /// The subjects to search, at most [`ClaimSearch::SUBJECTS_MAX`] entries; empty for all.
     pub subjects: Vec<SubjectPart>,
-    /// With this predicate.
+    /// Restricts the search to this predicate.
     pub predicate: Option<Predicate>,
 }
 
 impl QuestionScope {
-    /// Whether a question is among them.
+    /// Whether a question is in this scope.
     pub fn contains(&self, Question { subject, predicate }: &Question) -> bool {
         let is_about = self.subjects.iter().any(|part| part.contains(subject));
         (is_about || self.subjects.is_empty())
@@ -56,60 +55,59 @@ impl QuestionScope {
     }
 }
 
-/// Which claims are searched for: those to which all of this applies.
+/// The criteria of a search. A claim must pass all of the filters.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClaimSearch {
-    /// Words of subject, predicate, value, notes or source; empty for any claim. At most
-    /// [`ClaimSearch::WORDS_BYTES_MAX`].
+    /// Words to find in the subject, predicate, value, notes or source; empty matches any claim. At
+    /// most [`ClaimSearch::WORDS_BYTES_MAX`] bytes.
     pub words: String,
-    /// Or with a vector like this one. Beside words it adds to their score.
+    /// Also matches claims with a similar vector. Similarity adds to the score from `words`.
     pub near: Option<SimilarityQuery>,
-    /// With an id in one of these ranges, ends included: at most [`ClaimSearch::IDS_MAX`]; empty
-    /// for any.
+    /// Inclusive ranges of claim ids to search, at most [`ClaimSearch::IDS_MAX`]; empty for all.
     pub ids: Vec<[RecordId; 2]>,
-    /// About one of these subjects, at most [`ClaimSearch::SUBJECTS_MAX`]; empty for any.
+    /// The subjects to search, at most [`ClaimSearch::SUBJECTS_MAX`] entries; empty for all.
     pub subjects: Vec<SubjectPart>,
-    /// With this predicate.
+    /// Only claims with this predicate.
     pub predicate: Option<Predicate>,
-    /// One of its authors.
+    /// Only claims that this agent signed.
     pub agent: Option<AgentId>,
-    /// The source that it rests on.
+    /// Only claims that cite this source.
     pub source: Option<RecordId>,
-    /// Its value is a number from the first to the second of these.
+    /// Only claims whose value is a number in this inclusive range.
     pub numbers: Option<[f64; 2]>,
-    /// Its value is a day or a time that begins between these, in milliseconds since the Unix
-    /// epoch.
+    /// Only claims whose value is a date or time that starts in this range, in milliseconds since
+    /// the Unix epoch.
     pub dates: Option<[i64; 2]>,
-    /// Accepted later than this.
+    /// Only claims accepted after this stamp.
     pub after: Stamp,
-    /// Accepted no later than this.
+    /// Only claims accepted at or before this stamp.
     pub until: Option<Stamp>,
-    /// Whether the searcher may not read everything. Then nothing outside of `subjects` may change
-    /// what is found, or its score.
+    /// True if the client may read only some subjects. Then nothing outside `subjects` may affect
+    /// the results or their scores.
     pub is_confined: bool,
-    /// Ranked lower than this.
+    /// Only claims ranked below this rank, for paging.
     pub below: Option<SearchRank>,
 }
 
 impl ClaimSearch {
-    /// The most bytes of words.
+    /// Maximum length of `words`, in bytes.
     pub const WORDS_BYTES_MAX: usize = 1_024;
-    /// The most ranges of ids.
+    /// Maximum number of ranges in `ids`.
     pub const IDS_MAX: usize = 1_024;
-    /// The most parts of all subjects.
+    /// Maximum number of entries in `subjects`.
     pub const SUBJECTS_MAX: usize = 4_096;
 
-    /// Whether claims are ranked by how well they fit, and not by when they were accepted.
+    /// Whether results are ranked by relevance instead of by time of acceptance.
     pub fn is_scored(&self) -> bool {
         self.has_words() || self.near.is_some()
     }
 
-    /// Whether words are asked for, usable or not.
+    /// Whether `words` has any text, even if none of it is searchable.
     pub fn has_words(&self) -> bool {
         !self.words.trim().is_empty()
     }
 
-    /// How many elements its vector has, if it has one.
+    /// The dimension of the query vector, if there is one.
     pub fn vector_length(&self) -> Option<usize> {
         match self.near.as_ref()? {
             SimilarityQuery::Vector { vector, .. } => Some(vector.elements().len()),
@@ -118,32 +116,32 @@ impl ClaimSearch {
     }
 }
 
-/// The place of a claim in a search. The greater one comes first, and no two are equal.
+/// A claim's unique sort key in search results. Greater ranks come first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SearchRank {
-    /// Whether it has every word.
+    /// Whether the claim matches every search word.
     pub is_whole: bool,
-    /// The bits of [`SearchRank::score`], which sort as that does.
+    /// The bits of [`SearchRank::score`], which sort in the same order as the score.
     pub score_bits: u32,
-    /// Its own time in milliseconds or, if the search has no scores, the bits of its stamp.
+    /// The claim's timestamp in milliseconds or, in an unscored search, the bits of its stamp.
     pub time: u64,
     /// The claim.
     pub id: RecordId,
 }
 
 impl SearchRank {
-    /// How well it fits, next to others that are as whole: finite, and not below zero.
+    /// The relevance score, finite and non-negative. It orders claims with the same `is_whole`.
     pub fn score(&self) -> f32 {
         f32::from_bits(self.score_bits)
     }
 
-    /// For messages and cursors: its fields in their order, 45 bytes. Numbers are big-endian.
+    /// Encodes the rank for messages and cursors: its fields in order, big-endian, in 45 bytes.
     pub fn to_bytes(&self) -> Vec<u8> {
         let (score, time) = (self.score_bits.to_be_bytes(), self.time.to_be_bytes());
         [&[self.is_whole.into()][..], &score, &time, &self.id.0].concat()
     }
 
-    /// Reads what [`SearchRank::to_bytes`] wrote, and returns the bytes behind it too.
+    /// Decodes the output of [`SearchRank::to_bytes`], and also returns the remaining bytes.
     pub fn from_bytes(bytes: &[u8]) -> Option<(Self, &[u8])> {
         let (is_whole, bytes) = bytes.split_first()?;
         let (score, bytes) = bytes.split_first_chunk()?;
@@ -164,56 +162,56 @@ impl SearchRank {
 pub struct FoundClaim {
     /// The question.
     pub question: Question,
-    /// Its best claim.
+    /// The rank of the question's best-matching claim.
     pub rank: SearchRank,
-    /// When that was accepted.
+    /// When the best-matching claim was accepted.
     pub accepted: Stamp,
-    /// Whether it has a word only as the beginning of another, or misspelt.
+    /// True if a search word matched only as a prefix or with typos.
     pub is_guess: bool,
 }
 
-/// How freely a word is matched. A search takes the first way in which any claim has the word.
+/// How loosely a search word is matched. A search uses the first mode in which any claim matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum WordMatching {
-    /// As itself, or in another form.
+    /// The word itself, or an inflected form of it.
     Forms,
-    /// As the beginning of other words.
+    /// Words that start with the search word.
     Beginning,
-    /// As misspelt in one place.
+    /// Words that differ by one typo.
     OneTypo,
-    /// As misspelt in two.
+    /// Words that differ by two typos.
     TwoTypos,
 }
 
 impl WordMatching {
-    /// All of them, each at the place of its number in messages and cursors.
+    /// All modes, indexed by their number in messages and cursors.
     pub const ALL: [Self; 4] = [Self::Forms, Self::Beginning, Self::OneTypo, Self::TwoTypos];
 }
 
-/// What the claims of some homes have of the words of a search.
+/// Corpus statistics for a search's words, over some partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SearchStatistics {
-    /// How many claims there are.
+    /// Total number of claims.
     pub claims: u64,
-    /// How many words they have in all.
+    /// Total number of words in all claims.
     pub length: u64,
-    /// For each word; nothing if no claim has it in any way.
+    /// The counts for each search word; `None` if no claim matches it in any mode.
     pub words: Vec<Option<WordCount>>,
 }
 
 /// How many claims have a word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WordCount {
-    /// The first way in which any has it.
+    /// The strictest mode in which any claim matches the word.
     pub matching: WordMatching,
-    /// How many have it so in their own text.
+    /// Number of claims whose own text matches the word in that mode.
     pub claims: u64,
-    /// How many of these name their subject with it.
+    /// Number of those claims that give their subject a name containing the word.
     pub labels: u64,
 }
 
 impl SearchStatistics {
-    /// Adds those of other homes.
+    /// Merges in the statistics of other partitions.
     pub fn add(&mut self, other: Self) {
         self.claims = self.claims.saturating_add(other.claims);
         self.length = self.length.saturating_add(other.length);
@@ -232,32 +230,32 @@ impl SearchStatistics {
     }
 }
 
-/// All that a score depends on beside the claim. It is the same at every owner and on every page.
+/// The scoring parameters of a search. They are the same on every owner and for every page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SearchWeights {
     /// How many words a claim has on average.
     pub mean_length: u32,
-    /// For each word, at most [`SearchWeights::WORDS_MAX`].
+    /// The weight of each search word, for at most [`SearchWeights::WORDS_MAX`] words.
     pub words: Vec<WordWeight>,
 }
 
-/// How a word is matched, and what that counts.
+/// The matching mode and score weight of one search word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WordWeight {
-    /// The rarer the word, the greater.
+    /// The word's weight; rarer words weigh more.
     pub weight: u32,
-    /// How freely.
+    /// How loosely the word is matched.
     pub matching: WordMatching,
-    /// Whether it finds all claims on the subjects that have it in a name.
+    /// Whether the word also matches all claims on subjects whose name contains it.
     pub finds_subjects: bool,
 }
 
 impl SearchWeights {
-    /// The most words that are looked for.
+    /// Maximum number of words in a search.
     pub const WORDS_MAX: usize = 32;
 
-    /// For messages and cursors: the mean length in 4 bytes, then for each word its weight in 4,
-    /// its way of matching in 1, and in 1 whether it finds subjects. Numbers are big-endian.
+    /// Encodes the weights for messages and cursors, big-endian: `mean_length` (4 bytes), then each
+    /// word's `weight` (4), `matching` (1) and `finds_subjects` (1).
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = self.mean_length.to_be_bytes().to_vec();
         for word in &self.words {
@@ -285,23 +283,23 @@ impl SearchWeights {
     }
 }
 
-/// By what claims are counted.
+/// The field by which claims are grouped and counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CountedField {
-    /// What they are about.
+    /// The subject.
     Subject,
-    /// The next level of their subjects, behind so many bytes.
+    /// The subject's next path segment after a prefix of this many bytes.
     Prefix(u16),
     /// The predicate.
     Predicate,
-    /// Each of their authors.
+    /// The author. A claim with several authors counts for each.
     Agent,
-    /// What they rest on.
+    /// The cited source.
     Source,
 }
 
 impl CountedField {
-    /// All of them.
+    /// All fields by which claims can be counted.
     pub const ALL: [Self; 5] = [
         Self::Subject,
         Self::Prefix(0),
@@ -310,7 +308,7 @@ impl CountedField {
         Self::Source,
     ];
 
-    /// The word that stands for it.
+    /// The field's name in requests.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Subject => "subject",
@@ -321,7 +319,7 @@ impl CountedField {
         }
     }
 
-    /// The field that a word stands for.
+    /// Parses a field's name.
     pub fn from_word(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|field| field.as_str() == word)
     }

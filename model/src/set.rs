@@ -1,9 +1,8 @@
-//! A home's set of records as bytes: the leaf of one element, and the sums of leaves that two nodes
-//! compare.
+//! Checksums of a partition's record set: a leaf hash per record, and the sums of leaves that two
+//! nodes compare.
 //!
-//! It never sees a record and keeps no set; it only says what an element is and adds elements up.
-//! Equal sums under one secret key mean equal sets, whatever the order in which elements came and
-//! went.
+//! This module stores no records or sets. Equal sums under one secret key mean equal sets,
+//! regardless of the order in which elements were added and removed.
 //!
 //! The sum is taken modulo 2^128 over keyed hashes. Without the key, a client cannot choose
 //! elements whose hashes cancel out; so the key is made from a secret that clients never see.
@@ -15,7 +14,8 @@ use crate::id::RecordId;
 use crate::time::Stamp;
 use std::fmt;
 
-/// One element of a home's set: which record, under which stamp, with which signatures.
+/// The hash that represents a record in its partition's set. It covers the id, stamp and
+/// signatures.
 ///
 /// The first 16 bytes of BLAKE3 over the id (32), the stamp (8, little-endian) and the BLAKE3 of
 /// the signatures (32), as [`crate::canonical::signatures_digest`] gives it. An erased record keeps
@@ -24,7 +24,7 @@ use std::fmt;
 pub struct SetLeaf(pub [u8; 16]);
 
 impl SetLeaf {
-    /// Its length in bytes.
+    /// The length of a leaf in bytes.
     pub const LENGTH: usize = 16;
 
     /// The leaf of a record. Every node of every release must agree. Cost: one hash of 72 bytes,
@@ -51,20 +51,20 @@ impl fmt::Debug for SetLeaf {
     }
 }
 
-/// The secret under which leaves are hashed before they are summed: one a cluster, unknown to
-/// clients.
+/// The secret key with which leaves are hashed before they are summed. Each cluster has one,
+/// unknown to clients.
 ///
-/// Sums made under different keys cannot be compared. It is never printed.
+/// Sums made under different keys cannot be compared. The key is never printed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct SetKey([u8; 32]);
 
 impl SetKey {
-    /// The key of these bytes.
+    /// Creates a key from its secret bytes.
     pub const fn new(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
-    /// What tells two keys apart without telling either: 8 bytes of a hash under the key.
+    /// An 8-byte keyed hash that identifies the key without revealing it.
     pub fn fingerprint(&self) -> [u8; 8] {
         let [first, ..] = *blake3::keyed_hash(&self.0, b"stemedb-v1-set-key")
             .as_bytes()
@@ -76,16 +76,16 @@ impl SetKey {
         first
     }
 
-    /// The secret of this number for another purpose, from which nothing follows about the key or
-    /// about other secrets. `context` is a constant of the purpose's own.
+    /// Derives secret `number` for the purpose named by `context`, a unique constant. It reveals
+    /// nothing about the key or about other derived secrets.
     pub(crate) fn derived(&self, context: &str, number: u32) -> [u8; 32] {
         let mut hasher = blake3::Hasher::new_derive_key(context);
         hasher.update(&self.0).update(&number.to_le_bytes());
         hasher.finalize().into()
     }
 
-    /// The first 8 bytes of a hash of `bytes` under the key. Inputs for different purposes have
-    /// different lengths: a leaf 16, its own name 18, a node of the tree 34.
+    /// The first 8 bytes of the keyed hash of `bytes`. Input lengths separate the key's uses: 16
+    /// bytes for a leaf, 18 for the fingerprint and 34 for a tree node.
     pub(crate) fn tagged(&self, bytes: &[u8; 34]) -> u64 {
         let [first, ..] = *blake3::keyed_hash(&self.0, bytes)
             .as_bytes()
@@ -97,7 +97,7 @@ impl SetKey {
         u64::from_le_bytes(first)
     }
 
-    /// What a leaf adds to a sum. Cost: one hash of 16 bytes, about 80 ns.
+    /// The keyed hash that a leaf adds to a sum. Cost: one hash of 16 bytes, about 80 ns.
     fn weight(&self, leaf: SetLeaf) -> u128 {
         u128::from_le_bytes(first_16(&blake3::keyed_hash(&self.0, &leaf.0)))
     }
@@ -109,21 +109,21 @@ impl fmt::Debug for SetKey {
     }
 }
 
-/// The sum of a set of leaves and how many there are: what two owners of a home compare first.
+/// The checksum and size of a set of leaves. Two owners of a partition compare this first.
 ///
-/// All arithmetic wraps, so that a difference of two sums is one too and may be added to a third.
+/// All arithmetic wraps, so the difference of two sums can be added to a third.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub struct SetSum {
     /// The sum of the keyed hashes, modulo 2^128.
     pub sum: u128,
-    /// How many leaves, modulo 2^64.
+    /// Number of leaves, modulo 2^64.
     pub count: u64,
 }
 
 impl SetSum {
-    /// The sum of nothing.
+    /// The sum of the empty set.
     pub const ZERO: Self = Self { sum: 0, count: 0 };
-    /// Its length as bytes.
+    /// The encoded length in bytes.
     pub const LENGTH: usize = 24;
 
     /// Adds a leaf.
@@ -134,7 +134,7 @@ impl SetSum {
         });
     }
 
-    /// Takes a leaf out that was added before.
+    /// Removes a leaf that was added before.
     pub fn remove(&mut self, key: &SetKey, leaf: SetLeaf) {
         *self = self.minus(Self {
             sum: key.weight(leaf),
@@ -151,7 +151,7 @@ impl SetSum {
         }
     }
 
-    /// What is left without the leaves of `other`.
+    /// The sum of this set without the leaves of `other`.
     #[must_use]
     pub fn minus(self, other: Self) -> Self {
         Self {
@@ -160,7 +160,7 @@ impl SetSum {
         }
     }
 
-    /// As it is stored and sent: the sum (16) and the count (8), little-endian.
+    /// Encodes the sum (16 bytes) and the count (8), little-endian, for storage and messages.
     pub fn to_bytes(self) -> [u8; Self::LENGTH] {
         let mut bytes = [0; Self::LENGTH];
         let (sum, count) = bytes.split_at_mut(SetLeaf::LENGTH);

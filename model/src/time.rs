@@ -28,16 +28,16 @@ impl Timestamp {
         (ms < Self::LIMIT).then_some(Self(ms))
     }
 
-    /// The timestamp that somebody means by a number, who was asked for milliseconds since the Unix
-    /// epoch.
+    /// Validates user-supplied milliseconds since the Unix epoch, catching numbers in the wrong
+    /// unit.
     ///
     /// A time that is already signed is taken as it is, by [`Timestamp::from_ms`]. This function is
     /// for clients that sign or query.
     ///
     /// # Errors
     ///
-    /// [`OtherUnit`] if it is more likely in another unit: in January to April of 1970, or after
-    /// the year 9999.
+    /// [`OtherUnit`] if the number is probably in another unit, because as milliseconds it would be
+    /// in January to April 1970, or after the year 9999.
     pub fn meant_by(number: u64) -> Result<Self, OtherUnit> {
         let (unit, ms) = match number {
             SECONDS_FROM..SECONDS_TO => ("seconds", number * 1000),
@@ -64,7 +64,7 @@ impl ValidTime {
     pub const MIN: Self = Self(-62_167_219_200_000);
     /// The beginning of 1970.
     pub const EPOCH: Self = Self(0);
-    /// The last one.
+    /// The latest representable moment.
     pub const MAX: Self = Self(Timestamp::LIMIT.cast_signed() - 1);
 
     /// The moment `ms` milliseconds after the Unix epoch; `None` outside the range.
@@ -92,27 +92,27 @@ impl From<Stamp> for ValidTime {
     }
 }
 
-/// As seconds a day of 1973, as milliseconds the second day of 1970.
+/// The smallest number assumed to be in seconds: 1973 as seconds, 2 January 1970 as milliseconds.
 const SECONDS_FROM: u64 = 100_000_000;
-/// As seconds a day of 2286, as milliseconds one of April 1970.
+/// The end of the range assumed to be in seconds: 2286 as seconds, April 1970 as milliseconds.
 const SECONDS_TO: u64 = 10_000_000_000;
 /// The first millisecond of the year 10000.
 const YEAR_10000_MS: u64 = 253_402_300_800_000;
-/// As nanoseconds a day of 1973, as microseconds one of the year 5138.
+/// The smallest number assumed to be in nanoseconds: 1973 as nanoseconds, 5138 as microseconds.
 const NANOS_FROM: u64 = 100_000_000_000_000_000;
 
-/// A number that is hardly one of milliseconds since the Unix epoch.
+/// The error for a time that appears to be in a unit other than milliseconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("this looks like {unit}, and is {ms} in milliseconds")]
 pub struct OtherUnit {
-    /// What it looks like.
+    /// The probable unit, such as `seconds`.
     pub unit: &'static str,
-    /// The same in milliseconds.
+    /// The time converted to milliseconds.
     pub ms: u64,
 }
 
 impl ArchivedTimestamp {
-    /// Milliseconds since the Unix epoch, in place.
+    /// Milliseconds since the Unix epoch, read from the archive.
     pub fn ms(&self) -> u64 {
         self.0.to_native()
     }
@@ -133,9 +133,9 @@ impl From<&ArchivedTimestamp> for Timestamp {
 pub struct Stamp(u64);
 
 impl Stamp {
-    /// Before every stamp that a node gives.
+    /// A lower bound on every stamp that a node issues.
     pub const ZERO: Self = Self(0);
-    /// After every stamp that a node gives.
+    /// An upper bound on every stamp that a node issues.
     pub const MAX: Self = Self(u64::MAX);
     /// The first number of milliseconds that does not fit: 2^48, in the year 10889.
     pub const MS_LIMIT: u64 = 1 << 48;
@@ -167,13 +167,14 @@ impl Stamp {
         self.0.checked_add(1).map(Self)
     }
 
-    /// The stamp before it; that of [`Stamp::ZERO`] is itself.
+    /// The preceding stamp, saturating at [`Stamp::ZERO`].
     #[must_use]
     pub fn previous(self) -> Self {
         Self(self.0.saturating_sub(1))
     }
 
-    /// As one number: milliseconds in the upper 48 bits, the counter in the lower 16.
+    /// Packs the stamp into a `u64`: milliseconds in the upper 48 bits, the counter in the
+    /// lower 16.
     pub fn to_bits(self) -> u64 {
         self.0
     }
@@ -186,7 +187,7 @@ impl Stamp {
 
 impl fmt::Display for Stamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // In one piece, so that a string that takes it grows once.
+        // Format into a stack buffer first, so that a target `String` grows only once.
         let mut text = [0; "281474976710655.65535".len()];
         let mut rest = text.as_mut_slice();
         write!(rest, "{}.{}", self.ms(), self.counter()).or(Err(fmt::Error))?;
@@ -240,7 +241,7 @@ impl Duration {
         NonZeroU64::new(ms).map(Self)
     }
 
-    /// Its milliseconds, at least 1.
+    /// The duration in milliseconds, at least 1.
     pub fn ms(self) -> NonZeroU64 {
         self.0
     }

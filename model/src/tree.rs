@@ -1,25 +1,24 @@
-//! The tree of a home's set: stretches of time, sixteen in each, down to four milliseconds.
+//! The hash tree over a partition's set. Its nodes are time spans, each with sixteen children, down
+//! to four milliseconds.
 //!
-//! It holds no set. It says which stretch a stamp is in, and what two nodes send each other of one.
-//! The key of an element is its stamp and then its id, the order in which the elements lie in the
-//! index; a node of the tree is all that was stamped in one stretch of time, and its value is the
-//! [`SetSum`] of that. So trees add up: the tree of several homes is that of their sums, and equal
-//! sets have equal trees whatever the order in which elements came and went. Source: Merkle, "A
-//! Digital Signature Based on a Conventional Encryption Function", CRYPTO 1987, for comparing sets
-//! from the root down.
+//! This module stores no set. It maps stamps to spans, and defines the digests that nodes exchange.
+//! Elements are keyed by stamp and then id, as in the index, and a span's value is the [`SetSum`]
+//! of the elements stamped in it. So trees are additive: the tree of several partitions is the sum
+//! of their trees, and equal sets have equal trees regardless of the order of changes. Source:
+//! Merkle, "A Digital Signature Based on a Conventional Encryption Function", CRYPTO 1987, for
+//! comparing sets from the root down.
 //!
-//! No client can shape it: stamps are the nodes' own, and an id takes no part in where an element
-//! is. Nothing is deeper than [`TimeSpan::DEPTH_MAX`].
+//! Clients cannot influence the tree's shape, because nodes issue the stamps and ids do not affect
+//! placement. Its depth is at most [`TimeSpan::DEPTH_MAX`].
 
 use crate::set::{SetKey, SetSum};
 use crate::time::Stamp;
 use std::fmt;
 
-/// A stretch of time: a node of the tree.
+/// A span of time that is one node of the hash tree.
 ///
-/// At depth `d` there are stretches of 2^(50 - 4d) ms, numbered from the Unix epoch on: one at
-/// depth 0 for all stamps that there are, 70 minutes long at [`TimeSpan::HOUR_DEPTH`], 4 ms at
-/// [`TimeSpan::DEPTH_MAX`].
+/// Spans at depth `d` last 2^(50 - 4d) ms and are numbered from the Unix epoch. The root covers all
+/// stamps; spans last 70 minutes at [`TimeSpan::HOUR_DEPTH`] and 4 ms at [`TimeSpan::DEPTH_MAX`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TimeSpan {
     depth: u8,
@@ -27,23 +26,22 @@ pub struct TimeSpan {
 }
 
 impl TimeSpan {
-    /// All stamps.
+    /// The span that covers all stamps.
     pub const ROOT: Self = Self {
         depth: 0,
         number: 0,
     };
-    /// How many are in one.
+    /// Number of children of an inner span.
     pub const CHILDREN: usize = 16;
-    /// The depth of the stretches that come near an hour: 2^22 ms. Their sums are stored.
+    /// The depth at which spans last about an hour (2^22 ms). Their sums are stored.
     pub const HOUR_DEPTH: u8 = 7;
-    /// The depth of the shortest stretches, which have none in them.
+    /// The depth of the leaves, which are the shortest spans.
     pub const DEPTH_MAX: u8 = 12;
 
     const ROOT_BITS: u32 = 50;
     const BITS_A_LEVEL: u32 = 4;
 
-    /// The stretch at a depth that a stamp is in. Deeper than [`TimeSpan::DEPTH_MAX`] there is
-    /// none: that is returned.
+    /// The span at `depth` that contains `stamp`. The depth is capped at [`TimeSpan::DEPTH_MAX`].
     pub fn of(stamp: Stamp, depth: u8) -> Self {
         let depth = depth.min(Self::DEPTH_MAX);
         Self {
@@ -52,17 +50,17 @@ impl TimeSpan {
         }
     }
 
-    /// How many steps below [`TimeSpan::ROOT`] it is.
+    /// Number of levels between [`TimeSpan::ROOT`] and this span.
     pub fn depth(self) -> u8 {
         self.depth
     }
 
-    /// Whether there are none in it.
+    /// Whether this span has no children.
     pub fn is_leaf(self) -> bool {
         self.depth == Self::DEPTH_MAX
     }
 
-    /// The sixteen in it, in order; none in a leaf.
+    /// The sixteen child spans, in order; empty for a leaf.
     pub fn children(self) -> impl Iterator<Item = Self> + use<> {
         let first = self.number << Self::BITS_A_LEVEL;
         let numbers = if self.is_leaf() {
@@ -76,7 +74,8 @@ impl TimeSpan {
         })
     }
 
-    /// Which of the children of this one a stamp is in; `None` if it is in none.
+    /// The index of the child that contains `stamp`; `None` for a leaf or a stamp outside this
+    /// span.
     pub fn child_of(self, stamp: Stamp) -> Option<usize> {
         if self.is_leaf() || Self::of(stamp, self.depth) != self {
             return None;
@@ -85,22 +84,22 @@ impl TimeSpan {
         usize::try_from(child & (Self::CHILDREN as u64 - 1)).ok()
     }
 
-    /// The first stamp in it.
+    /// The first stamp in this span.
     pub fn first(self) -> Stamp {
         Stamp::new(self.number << Self::bits(self.depth), 0).unwrap_or(Stamp::MAX)
     }
 
-    /// The last stamp in it.
+    /// The last stamp in this span.
     pub fn last(self) -> Stamp {
         Stamp::end_of_ms(((self.number + 1) << Self::bits(self.depth)) - 1)
     }
 
-    /// As one number, as it is sent: the depth in the lower four bits.
+    /// Packs the span into a `u64` for sending, with the depth in the lowest four bits.
     pub fn to_bits(self) -> u64 {
         self.number << 4 | u64::from(self.depth)
     }
 
-    /// The inverse of [`TimeSpan::to_bits`]; `None` for a depth or a time that there is not.
+    /// The inverse of [`TimeSpan::to_bits`]; `None` if the depth or the time is out of range.
     pub fn from_bits(bits: u64) -> Option<Self> {
         let depth = u8::try_from(bits & 0xf)
             .ok()
@@ -110,10 +109,10 @@ impl TimeSpan {
         (number <= last).then_some(Self { depth, number })
     }
 
-    /// What stands for `sum` of this stretch on the wire.
+    /// Hashes this span's `sum` into the digest that is sent to peers.
     ///
-    /// A leaf and an inner node of the same sum have different hashes, and so have two stretches.
-    /// Cost: one hash of 34 bytes, about 100 ns; none for the sum of nothing.
+    /// The hash includes the span and whether it is a leaf, so equal sums in different spans hash
+    /// differently. Cost: one hash of 34 bytes, about 100 ns; none for an empty span.
     pub fn digest(self, key: &SetKey, sum: SetSum) -> SpanDigest {
         if sum == SetSum::ZERO {
             return SpanDigest::NOTHING;
@@ -140,23 +139,23 @@ impl TimeSpan {
     const LEAF: u8 = 0;
     const INNER: u8 = 1;
 
-    /// How many bits of milliseconds a stretch at a depth has.
+    /// The base-two logarithm of a span's length in milliseconds at `depth`.
     fn bits(depth: u8) -> u32 {
         Self::ROOT_BITS - Self::BITS_A_LEVEL * u32::from(depth)
     }
 }
 
-/// What a node holds of a stretch of time, as another one is told: equal digests mean equal sets.
+/// A digest of the records that a node holds in a time span. Equal digests mean equal sets.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub struct SpanDigest {
-    /// The first 8 bytes of a hash under the cluster's key; 0 for nothing.
+    /// The first 8 bytes of a hash under the cluster's set key; 0 for an empty span.
     pub hash: u64,
-    /// How many elements.
+    /// Number of records in the span.
     pub count: u64,
 }
 
 impl SpanDigest {
-    /// That of no element.
+    /// The digest of an empty span.
     pub const NOTHING: Self = Self { hash: 0, count: 0 };
 }
 

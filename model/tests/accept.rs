@@ -1,4 +1,4 @@
-//! Envelopes: a batch gives each the verdict and the refusal that it gets alone.
+//! Tests that batch verification gives each envelope the same result as single verification.
 
 use crate::support::{bodies, key};
 use ed25519_dalek::SigningKey;
@@ -20,7 +20,7 @@ fn signed(body: RecordBody, keys: &[SigningKey]) -> Envelope {
     acceptance::sign(body, keys).unwrap().into_envelope()
 }
 
-/// The envelope with one signature bent at `place` by `bits`.
+/// Corrupts signature `place` of the envelope, by flipping `bits` in one byte.
 fn bent(envelope: &Envelope, place: usize, byte: usize, bits: u8) -> Envelope {
     let mut signatures = envelope.signatures().to_vec();
     signatures[place].0[byte] ^= bits;
@@ -89,7 +89,7 @@ fn envelope() -> impl Strategy<Value = Envelope> {
     ]
 }
 
-/// A claim by an honest key and by the identity, which signs everything.
+/// A claim by an honest key and by the identity point, whose signature is valid for any message.
 fn weak() -> Envelope {
     let mut identity = [0; 32];
     identity[0] = 1;

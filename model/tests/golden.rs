@@ -1,5 +1,4 @@
-//! The stored form, frozen: the rkyv archives of these records are the bytes in
-//! `vectors/stored.json`, for ever.
+//! Freezes the storage format: the rkyv archives of these records must match `vectors/stored.json`.
 //!
 //! A difference means that logs already written could not be read. `UPDATE_VECTORS=1` writes the
 //! file; that is right only for new entries.
@@ -46,8 +45,7 @@ fn opaque() -> StoredOpaque {
     }
 }
 
-/// Calls `$each` with the name, the type and a body of each kind that is stored in a form of its
-/// own.
+/// Calls `$each` with the name, the type and a sample body of each kind that has a typed archive.
 macro_rules! for_each_kind {
     ($each:ident) => {
         let keys = [key(1), key(2)];

@@ -1,4 +1,4 @@
-//! Ids against an independent JCS library (serde_jcs) and BLAKE3 over its bytes, on odd strings and
+//! Checks record ids against an independent JCS library (serde_jcs), on unusual strings and
 //! numbers.
 //!
 //! The body is also sent through its archive: canonical bytes read in place are the same.
@@ -316,7 +316,7 @@ fn outcome() -> impl Strategy<Value = Outcome> {
     })
 }
 
-/// The fields that every kind has, and its own.
+/// Adds the fields common to all kinds to the kind-specific fields in `own`.
 fn with_common(kind: &str, authors: &Authors, timestamp: Timestamp, own: Value) -> Value {
     let mut json = own;
     json["v"] = json!(1);

@@ -9,7 +9,7 @@ const PAGE: &str = include_str!("../../docs/lenses.md");
 const NOW_MS: u64 = 1_785_000_000_000;
 const DAY_MS: u64 = 86_400_000;
 
-/// The cells of each row of the table that begins so.
+/// The cells of each row of the table whose first line starts with `header`.
 fn table(header: &str) -> Vec<Vec<&'static str>> {
     let lines = PAGE
         .lines()
@@ -20,7 +20,7 @@ fn table(header: &str) -> Vec<Vec<&'static str>> {
         .collect()
 }
 
-/// Whether the page says so, wherever its lines break.
+/// Asserts that the page contains `rows`, ignoring line breaks.
 fn check(what: &str, rows: &[String]) {
     let is_said = PAGE.replace('\n', " ").contains(&rows.join(" "));
     assert!(
@@ -99,7 +99,7 @@ impl ClaimRow {
     }
 }
 
-/// What the page says beside the claims.
+/// Builds the lens context that the page describes.
 fn context(rows: &[ClaimRow]) -> LensContext {
     let granted = |row: &ClaimRow| Some((row.agent(), SourceClass::from_word(row.cells[5])?));
     let poll = |row: &ClaimRow| {
@@ -285,7 +285,7 @@ fn the_example_comes_out_as_the_page_says() {
 
 static ANN: [ArchivedAgentId; 1] = [ArchivedAgentId([b'a'; 32])];
 
-/// What ann says on one question, and how it is asked.
+/// An edge case: Ann's claims on one question, and the query's parameters.
 struct HardCase {
     claims: Vec<StoredClaim<'static>>,
     context: LensContext,
@@ -316,7 +316,7 @@ impl HardCase {
         });
     }
 
-    /// The values that are left.
+    /// The values of the claims that are not excluded.
     fn candidates(&self) -> Vec<&'static str> {
         let lens = Lens {
             rule: Rule::None,

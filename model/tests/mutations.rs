@@ -1,5 +1,5 @@
-//! Signatures bent in every way we know: single, batch and an independent library must say the same
-//! of each.
+//! Mutates signatures in many ways. Single verification, batch verification and an independent
+//! library must agree on each.
 //!
 //! The oracle is ed25519-zebra (ZIP 215) with the two demands that our rule adds: A and R re-encode
 //! to the same bytes, and A is not of small order. `MUTATIONS=1000000` tries more than the usual
@@ -16,13 +16,13 @@ use std::collections::BTreeSet;
 
 /// How many threads share the work.
 const LANES: usize = 4;
-/// L, little-endian.
+/// The group order L, little-endian.
 const ORDER: [u8; 32] = [
     0xed, 0xd3, 0xf5, 0x5c, 0x1a, 0x63, 0x12, 0x58, 0xd6, 0x9c, 0xf7, 0xa2, 0xde, 0xf9, 0xde, 0x14,
     0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x10,
 ];
 
-/// A stream of choices that a seed fixes.
+/// A deterministic stream of random choices.
 struct MutationDraws(blake3::OutputReader);
 
 impl MutationDraws {
@@ -77,7 +77,7 @@ impl SignatureCase {
         }
     }
 
-    /// A signature by hand: `[a]B + torsion` signs with `R = [r]B + torsion`, both encoded as told.
+    /// Constructs a signature with the key `[a]B + key_torsion` and `R = [r]B + r_torsion`.
     fn by_hand(
         a: Scalar,
         r: Scalar,
@@ -102,7 +102,8 @@ impl SignatureCase {
     }
 }
 
-/// y + p for y < 19, or the sign of x = 0: other bytes for the same point, if there are any.
+/// A non-canonical encoding of the same point, if it has one: y + p for y < 19, or a flipped sign
+/// for x = 0.
 fn other_encoding(bytes: [u8; 32]) -> [u8; 32] {
     let mut other = bytes;
     if bytes[1..31].iter().all(|byte| *byte == 0) && bytes[31] & 0x7f == 0 && bytes[0] < 19 {
@@ -189,7 +190,7 @@ fn plus_order(s: [u8; 32]) -> [u8; 32] {
     sum
 }
 
-/// What ed25519-zebra says, with the two demands added.
+/// The verdict of ed25519-zebra, with our extra checks for canonical encoding and weak keys.
 fn oracle(case: &SignatureCase) -> bool {
     let point = |bytes: [u8; 32]| {
         CompressedEdwardsY(bytes)
@@ -204,7 +205,7 @@ fn oracle(case: &SignatureCase) -> bool {
             .is_ok_and(|key| key.verify(&signature, &case.message).is_ok())
 }
 
-/// What came of some of the signatures.
+/// The results of verifying one thread's share of the signatures.
 #[derive(Default)]
 struct VerdictCounts {
     accepted: usize,
@@ -239,7 +240,7 @@ fn on_100_000_bent_signatures_single_batch_and_oracle_agree() {
     assert!(distinct.len() > wanted * 9 / 10);
 }
 
-/// Tries so many signatures at least, those of every [`LANES`]th seed.
+/// Checks at least `wanted` signatures, using every [`LANES`]th seed from `lane` on.
 fn agree_on(wanted: usize, lane: usize, keys: &[SigningKey]) -> VerdictCounts {
     let mut counts = VerdictCounts::default();
     for seed in (lane as u64..).step_by(LANES) {

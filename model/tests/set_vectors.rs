@@ -1,9 +1,8 @@
-//! Leaves, sums and sketches of a home's set, as files: `vectors/sets.json` and
-//! `vectors/sketches.json`.
+//! Checks set leaves, sums and sketches against `vectors/sets.json` and `vectors/sketches.json`.
 //!
-//! Each case holds elements and a key, and what follows from them.
-//! `UPDATE_VECTORS=1 cargo test -p model set_vectors::` writes that anew, which would cut
-//! every cluster in two: it never changes.
+//! Each case holds elements, a key and the expected output.
+//! `UPDATE_VECTORS=1 cargo test -p model set_vectors::` regenerates the output, but existing cases
+//! must never change: nodes of different releases would disagree.
 
 use model::hex;
 use model::set::{SetKey, SetLeaf, SetSum};

@@ -1,5 +1,5 @@
 //! The twelve vectors of "Taming the many EdDSAs": exactly 2, 3, 4 and 5 are accepted, alone and in
-//! any company.
+//! any batch.
 
 use model::acceptance::{SignatureItem, verify, verify_batch};
 use model::{AgentId, Signature};

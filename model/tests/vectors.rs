@@ -1,8 +1,8 @@
 //! The vector files for other languages: written by this test, compared with what is in the
 //! repository.
 //!
-//! `UPDATE_VECTORS=1 cargo test -p model vectors::` writes them anew. They change only when
-//! the format does, that is never for records that were once accepted.
+//! `UPDATE_VECTORS=1 cargo test -p model vectors::` regenerates them. They change only when the
+//! format does, and never for records that were once accepted.
 
 use crate::support::{bodies, refusals};
 use model::canonical::{canonical_bytes, id_of, signing_message};

@@ -42,7 +42,7 @@ decisions! {
     /// A node that found a difference leaves it to the peer to send the records.
     GaveWay = "a repair is left to the peer",
     /// A node drops a partition that other nodes now own.
-    HomeDropped = "a home is handed over and dropped",
+    HomeDropped = "a partition is handed over and dropped",
     /// A node notices that it has stalled.
     StallNoticed = "a stall is noticed",
     /// A record from a node that is not an owner is stored by the rules for any sender.

@@ -61,7 +61,7 @@ impl AdoptedList {
         };
         let held = answer.held();
         if held.len() > VALUES_MAX {
-            let expected = "at most 1,000 values that hold, to adopt them";
+            let expected = "at most 1,000 current values to adopt";
             return Err(InputRefusal::new(RefusalCode::TooLarge, "adopt", expected).into());
         }
         let values = Vec::from_iter(held.iter().copied().filter_map(value));

@@ -110,7 +110,7 @@ pub enum ActRefusal {
     NotCurator(AgentId),
     /// The decision would not count.
     #[error(
-        "nothing is decided: the agent is blocked or not admitted, has retracted this very \
+        "nothing is decided: the agent is blocked or not admitted, has retracted this same \
          decision, or has said something else since"
     )]
     WithoutEffect,

@@ -66,7 +66,7 @@ impl Act {
             ensure(
                 is_asked,
                 "retractions",
-                "only those of the act, within its period",
+                "only the requested retractions, within the requested period",
             )?;
         }
         let may_adopt = self.adopts && draft.follows.is_none();
@@ -106,7 +106,7 @@ impl Act {
         ensure(
             is_timely,
             "timestamp",
-            "that of the act or its list, or a little after now",
+            "the timestamp of the act or its list, or a time shortly after now",
         )?;
         let period = NamedPeriod::of(first);
         let is_in_period = match &self.period {
@@ -116,7 +116,7 @@ impl Act {
                 period.name.as_ref() == Some(name) && covers(self.period.reach(), period.validity)
             }
         };
-        ensure(is_in_period, "period", "that of the act")?;
+        ensure(is_in_period, "period", "the requested period")?;
         let position = joined.and_then(|_| first.meta.get(POSITION_META_KEY)?.parse().ok());
         for (offset, drafted) in (0..).zip(&draft.claims) {
             let terms = StatementTerms {
@@ -132,7 +132,7 @@ impl Act {
                 .get(drafted.value)
                 .map(|it| self.claim(it, offset, &terms));
             let is_asked = asked.transpose()?.as_ref() == Some(&drafted.claim);
-            ensure(is_asked, "claims", "only what the act states")?;
+            ensure(is_asked, "claims", "only the requested claims")?;
         }
         Ok(())
     }

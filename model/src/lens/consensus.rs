@@ -98,7 +98,7 @@ pub(super) fn decide(
     Some(WinningClaim {
         list: ListedClaims::default(),
         winner: ranked(representative, first.support),
-        confidence: part(first.support, total).unwrap_or(0), // votes may leave nothing
+        confidence: part(first.support, total).unwrap_or(0), // votes may cancel all support
         reason: reason(
             first,
             rivals.first().copied(),

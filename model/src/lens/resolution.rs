@@ -39,7 +39,7 @@ impl Resolution {
             .is_some_and(|winning| winning.list.is_ordered)
     }
 
-    /// Who supports the winner and who opposes it, if the lens picked one.
+    /// The support for and against the winner; `None` unless the lens picked one.
     pub fn support(&self) -> Option<&WinnerSupport> {
         self.summary.as_ref()?.support.as_ref()
     }

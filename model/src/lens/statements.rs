@@ -109,7 +109,7 @@ impl<'s, 'c, 'a> LastWordsByAuthor<'s, 'c, 'a> {
         let mut of_the_same = Vec::new();
         for words in named.chunk_by_mut(|(a, ..), (b, ..)| a == b) {
             if words.len() == 1 {
-                continue; // who spoke once has replaced nothing
+                continue; // an author with one claim has replaced nothing
             }
             let active = words
                 .iter()

@@ -31,7 +31,7 @@ pub struct ValueSummary {
     pub support: Option<WinnerSupport>,
 }
 
-/// Who supports a winner, and who opposes it.
+/// The support for a winning value and for each opposing value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WinnerSupport {
     /// A row for each value, best first; the first is the winner's.

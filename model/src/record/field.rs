@@ -280,7 +280,7 @@ impl SubjectPair {
             return Err(InputRefusal::new(
                 RefusalCode::NotDistinct,
                 "to",
-                "another subject than `from`",
+                "a subject other than `from`",
             ));
         }
         Ok(Self { from, to })
@@ -395,7 +395,7 @@ impl Meta {
             Err(InputRefusal::new(
                 code,
                 "meta",
-                "1 to 32 texts by distinct keys, each pair at most 1,024 bytes",
+                "1 to 32 text values with distinct keys, each pair at most 1,024 bytes",
             ))
         };
         if pairs.is_empty() {

@@ -120,7 +120,7 @@ impl RuleTerms {
         }
         if BTreeSet::from_iter(self.together.iter().chain([predicate])).len() <= self.together.len()
         {
-            let expected = "other predicates than that of the rule, each once";
+            let expected = "distinct predicates other than the rule's own";
             return refuse(RefusalCode::NotDistinct, "together", expected.into());
         }
         let mut keys = BTreeSet::new();

@@ -133,7 +133,7 @@ impl Validity {
     ///
     /// [`RefusalCode::OutOfRange`] if that version cannot represent a bound.
     pub fn for_format(self, version: u16) -> Result<Self, InputRefusal> {
-        const WHOLE_DAY: &str = "before 1970 the beginning of a day in UTC, until an operator \
+        const WHOLE_DAY: &str = "midnight UTC for a time before 1970, until an operator \
                                  runs `stemedb node activate 3`";
         if version >= TYPED_SINCE {
             return Self::new(self.from(), self.to());

@@ -130,7 +130,7 @@ fn is_subject(text: &str) -> bool {
 }
 
 fn is_name(text: &str, bytes_max: usize) -> bool {
-    // Most names are printable ASCII, which shows for many bytes at once.
+    // Fast path: most names are printable ASCII, which can be checked many bytes at a time.
     let is_printable = (text.bytes()).fold(true, |all, byte| all & matches!(byte, b' '..=b'~'));
     (1..=bytes_max).contains(&text.len()) && (is_printable || !text.chars().any(char::is_control))
 }
@@ -141,7 +141,7 @@ fn is_number(number: f64) -> bool {
     })
 }
 
-/// Whether a constructor takes `number` and leaves it as it is: not NaN, not -0.
+/// Whether `construct` accepts `number` and leaves its bits unchanged, which rules out NaN and -0.
 fn is_same(number: f64, construct: impl Fn(f64) -> Option<f64>) -> bool {
     construct(number).is_some_and(|kept| kept.to_bits() == number.to_bits())
 }

@@ -1,4 +1,4 @@
-//! Enumerations that are words in JSON and numbers in archives.
+//! Enumerations that are strings in JSON and numbers in archives.
 
 macro_rules! word_enum {
     (
@@ -28,10 +28,10 @@ macro_rules! word_enum {
         }
 
         impl $name {
-            /// All of them, in order.
+            /// All variants, in order.
             pub const ALL: &[Self] = &[$(Self::$variant),*];
 
-            /// The word that stands for it in JSON.
+            /// The variant's name in JSON.
             pub fn as_str(self) -> &'static str {
                 match self { $(Self::$variant => $word,)* }
             }
@@ -41,7 +41,7 @@ macro_rules! word_enum {
                 Self::ALL.iter().copied().find(|value| value.as_str() == word)
             }
 
-            /// Its number: never reused.
+            /// The variant's number in archives. Numbers are never reused.
             pub fn number(self) -> u8 {
                 self as u8
             }

@@ -1,8 +1,8 @@
-//! Draws questions with equal chances, in bounded memory. The same seed gives the same order.
+//! Samples questions uniformly, in bounded memory. The same seed gives the same order.
 
 use std::collections::BTreeMap;
 
-/// A random sample of the questions that it is offered: those with the smallest lots.
+/// A fixed-size random sample of questions, which keeps those with the smallest seeded hashes.
 #[derive(Debug)]
 pub struct QuestionLottery<Entry> {
     seed: u64,
@@ -12,7 +12,7 @@ pub struct QuestionLottery<Entry> {
 }
 
 impl<Entry> QuestionLottery<Entry> {
-    /// One that keeps at most `size` questions.
+    /// Creates an empty sample that keeps at most `size` questions.
     pub fn new(seed: u64, size: usize) -> Self {
         Self {
             seed,
@@ -22,7 +22,8 @@ impl<Entry> QuestionLottery<Entry> {
         }
     }
 
-    /// Offers a question, by the parts of its name.
+    /// Considers a question for the sample. `name` identifies it; `entry` is called only if it is
+    /// kept.
     pub fn offer(&mut self, name: &[&str], entry: impl FnOnce() -> Entry) {
         self.offered += 1;
         let lot = lot(self.seed, name);
@@ -35,7 +36,7 @@ impl<Entry> QuestionLottery<Entry> {
         }
     }
 
-    /// How many questions it was offered.
+    /// Total number of questions offered so far.
     pub fn offered(&self) -> u64 {
         self.offered
     }
@@ -46,9 +47,9 @@ impl<Entry> QuestionLottery<Entry> {
     }
 }
 
-/// Reorders a sample so that every beginning of it has each predicate in proportion, together with
-/// the questions that were `judged` before. This is systematic sampling: chances stay equal, and a
-/// few questions cover more predicates than by luck.
+/// Reorders a sample so that every prefix of it, together with the questions already `judged`,
+/// represents each predicate proportionally. This is systematic sampling: probabilities stay equal,
+/// and a few questions cover more predicates than they would by chance.
 pub fn spread_over_predicates<'e, Entry>(
     lottery: &'e QuestionLottery<Entry>,
     predicate_of: impl Fn(&Entry) -> &str,

@@ -4,73 +4,74 @@
 //! (Statistical Science 16(2), 2001). The intervals are joined by recovering their variances (Zou
 //! and Donner, Statistics in Medicine 27(10), 2008).
 
-/// The quantile of the normal distribution for an interval that holds in 95 % of all reviews.
+/// The normal quantile for a two-sided 95 % confidence interval.
 const Z: f64 = 1.96;
-/// With none, one and two events, the least mean of a Poisson distribution at that level.
+/// Lower 95 % confidence bounds on a Poisson mean after zero, one and two events.
 const POISSON_MEANS_MIN: [f64; 3] = [0.0, 0.0513, 0.3554];
-/// So many disputes are judged in any case: fewer leave the order of sources to chance.
+/// Minimum number of disputes to judge. With fewer, the ranking of sources is mostly chance.
 const CONTESTED_MIN: u64 = 30;
-/// Until then, one question that nobody disputes comes for so many of them.
+/// Number of disputes drawn per undisputed question, until `CONTESTED_MIN` are judged.
 const CONTESTED_PER_OTHER: u64 = 4;
-/// Judging helps while so many more questions narrow the interval by so much.
+/// A review should continue while this many more questions would narrow the confidence interval by
+/// at least `NARROWING_MIN`.
 const FURTHER_QUESTIONS: usize = 10;
 const NARROWING_MIN: f64 = 0.02;
 
-/// A class of questions whose answers are about equally often right.
+/// A class of questions whose answers have about the same accuracy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stratum {
     /// Sources disagree.
     Contested,
-    /// They agree, or there is only one.
+    /// Sources agree, or there is only one.
     Uncontested,
 }
 
-/// What is known of a stratum.
+/// The counts of open and judged questions in one stratum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StratumTally {
-    /// Its questions that no curator has decided.
+    /// Number of questions that no curator has decided.
     pub open: u64,
-    /// The judgements that count.
+    /// Number of judgements in the sample.
     pub judged: u64,
-    /// Those of them in which the answer would have been right by itself.
+    /// Number of judged questions whose answer would have been right without the judgement.
     pub right: u64,
 }
 
-/// What is known of a table.
+/// The progress of a review over a whole table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReviewTally {
-    /// Of its contested questions.
+    /// The counts for contested questions.
     pub contested: StratumTally,
-    /// Of the others.
+    /// The counts for uncontested questions.
     pub uncontested: StratumTally,
-    /// The questions that curators have decided. Their answers count as right.
+    /// Number of questions that curators have decided. Their answers count as right.
     pub decided: u64,
 }
 
-/// A share of right answers, from 0 to 1.
+/// An estimate of the share of right answers, from 0 to 1, with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct AccuracyInterval {
-    /// The likeliest.
+    /// The point estimate.
     pub estimate: f64,
-    /// The lower end of its 95 % confidence interval.
+    /// The lower bound of the 95 % confidence interval.
     pub low: f64,
-    /// The upper end.
+    /// The upper bound of the 95 % confidence interval.
     pub high: f64,
 }
 
-/// Whether to go on.
+/// Whether a curator should continue a review.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReviewAdvice {
-    /// More judgements will tell more.
+    /// More judgements would improve the estimate.
     JudgeMore,
-    /// They would hardly narrow the interval.
+    /// More judgements would hardly narrow the confidence interval.
     Enough,
     /// Every question is decided.
     NothingLeft,
 }
 
 impl ReviewAdvice {
-    /// The word that stands for it in answers.
+    /// The advice's name in responses.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::JudgeMore => "judge_more",
@@ -81,12 +82,12 @@ impl ReviewAdvice {
 }
 
 impl StratumTally {
-    /// That of its open questions; `None` without any, or without a judgement.
+    /// Estimates the accuracy on the open questions; `None` if none is open or none was judged.
     pub fn accuracy(self) -> Option<AccuracyInterval> {
         self.after(0)
     }
 
-    /// What it would be if `more` further judgements confirmed the estimate.
+    /// Projects the accuracy interval after `more` further judgements that confirm the estimate.
     fn after(self, more: u64) -> Option<AccuracyInterval> {
         let open = self.open.saturating_sub(more);
         if self.judged == 0 || open == 0 {
@@ -109,7 +110,8 @@ impl StratumTally {
         })
     }
 
-    /// By how much a judgement lowers the variance of the number of right answers, after `more`.
+    /// How much one judgement would reduce the variance of the number of right answers, after
+    /// `more` others.
     fn gain(self, more: u64) -> f64 {
         let rate = (self.right + 1) as f64 / (self.judged + 2) as f64;
         let judged = (self.judged + more) as f64;
@@ -127,12 +129,13 @@ impl ReviewTally {
         }
     }
 
-    /// That of all answers; `None` while a stratum has open questions and no judgement.
+    /// Estimates the accuracy of all answers; `None` while a stratum has open questions but no
+    /// judgement.
     pub fn accuracy(self) -> Option<AccuracyInterval> {
         self.after(0, 0)
     }
 
-    /// From which stratum each of the next questions should come, while any is open.
+    /// Yields the stratum from which to draw each next question, until none is open.
     pub fn next_strata(self) -> impl Iterator<Item = Stratum> {
         let (contested, others) = (self.contested, self.uncontested);
         let (mut more_contested, mut more_others) = (0, 0);
@@ -152,7 +155,7 @@ impl ReviewTally {
         })
     }
 
-    /// Whether to go on.
+    /// Advises whether more questions are worth judging.
     pub fn advice(self) -> ReviewAdvice {
         let next = Vec::from_iter(self.next_strata().take(FURTHER_QUESTIONS));
         let more = |stratum| next.iter().filter(|it| **it == stratum).count() as u64;

@@ -2,7 +2,8 @@
 //! answers are right and which sources to believe.
 //!
 //! A **judgement** is a decision that is marked with [`SAMPLE_META_KEY`], or a gold standard. Other
-//! decisions are corrections: people make them where an answer is wrong, so they are no sample.
+//! decisions are corrections. People make those where an answer is wrong, so they would bias the
+//! sample.
 //!
 //! Nothing of a review is stored but its judgements. `docs/review.md` has the method.
 

@@ -1,17 +1,17 @@
 //! Proposes an order of sources for a predicate, from the judged disputes.
 //!
-//! A predicate has few of them, so a source's rate there is shrunk towards its rate on all
-//! predicates, and that towards the rate of all sources. An order is tried on each dispute as it
-//! would be without that dispute's judgement, so that it cannot prove itself.
+//! Each predicate has few judged disputes, so a source's accuracy there is shrunk towards its
+//! accuracy on all predicates, and that towards the accuracy of all sources. An order is evaluated
+//! by leave-one-out cross-validation.
 
 use super::{JudgedAnswer, SourceVerdict};
 use crate::id::AgentId;
 use crate::record::RuleTerms;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// With fewer judged disputes in all, nothing is proposed.
+/// Minimum number of judged disputes, over all predicates, needed to propose an order.
 const DISPUTES_MIN: usize = 10;
-/// A wider rate weighs as much as so many judgements.
+/// Strength, in judgements, of the broader accuracy that serves as a prior.
 const PRIOR_JUDGEMENTS: f64 = 4.0;
 
 /// How the sources did in the judged disputes.
@@ -26,15 +26,15 @@ pub struct SourceRecords {
 /// An order of sources, and how it does on the judged disputes of its predicate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProposedOrder {
-    /// The best first.
+    /// The sources, best first.
     pub sources: Vec<AgentId>,
-    /// Whether it does better before the evidence than in its ties.
+    /// True if the order does better when it overrides the evidence than when it only breaks ties.
     pub is_strict: bool,
     /// How many disputes were judged.
     pub judged: usize,
-    /// In how many of them it is right.
+    /// Number of judged disputes that this order gets right.
     pub right: usize,
-    /// In how many the present answer is.
+    /// Number of judged disputes that are answered correctly without this order.
     pub right_at_present: usize,
 }
 
@@ -60,7 +60,8 @@ impl SourceRecords {
         disputes.push(dispute);
     }
 
-    /// The order of a predicate's sources, as far as the judgements tell them apart.
+    /// Ranks a predicate's sources, as far as the judgements tell them apart. `None` if there are
+    /// too few judgements or no single best source.
     pub fn order(&self, predicate: &str, authors: &BTreeSet<AgentId>) -> Option<ProposedOrder> {
         if self.disputes.values().map(Vec::len).sum::<usize>() < DISPUTES_MIN {
             return None;
@@ -89,7 +90,7 @@ impl SourceRecords {
     fn would_be_right(&self, dispute: &JudgedAnswer, predicate: &str, is_strict: bool) -> bool {
         let contending = dispute.sources.iter().filter(|it| is_strict || it.leads);
         let rated = contending.map(|it| (self.rate(it.author, predicate, Some(it)), !it.is_right));
-        // Of equally good sources the wrong one is taken, so that luck proves nothing.
+        // Count a tie between sources as wrong if one of them is, so that luck earns no credit.
         let best = rated.max_by(|one, other| one.0.total_cmp(&other.0).then(one.1.cmp(&other.1)));
         best.is_some_and(|(_, is_wrong)| !is_wrong)
     }

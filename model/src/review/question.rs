@@ -13,31 +13,31 @@ use crate::timeline::TimelineTerms;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Stands for the curators, so that a decision does not replace what its signer said as a source.
+/// A placeholder author for decisions, so that they do not replace their signers' ordinary claims.
 static JUDGE: [ArchivedAgentId; 1] = [ArchivedAgentId([u8::MAX; 32])];
 
-/// The claims on a question in one period, resolved with and without the word of curators.
+/// The claims on a question in one period, resolved with and without curators' decisions.
 #[derive(Debug)]
 pub struct ReviewedQuestion<'q> {
     claims: Vec<StoredClaim<'q>>,
     context: LensContext,
     how: TimelineTerms<'q>,
-    /// Under `evidence`, with decisions. Its rows tell which values agree.
+    /// The `evidence` resolution, including decisions. Its rows show which values agree.
     decided: Resolution,
 }
 
 /// How an answer and its sources compare with a judgement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JudgedAnswer {
-    /// That of the question before it was judged.
+    /// The question's stratum before it was judged.
     pub stratum: Stratum,
     /// The decision or the gold standard.
     pub judgement: RecordId,
-    /// When a node accepted it.
+    /// When a node accepted the judgement.
     pub judged_at: Stamp,
-    /// Whether the answer would be right without it.
+    /// Whether the answer would be right without the judgement.
     pub is_right: bool,
-    /// One for each author.
+    /// The result for each author.
     pub sources: Vec<SourceVerdict>,
 }
 
@@ -46,13 +46,14 @@ pub struct JudgedAnswer {
 pub struct SourceVerdict {
     /// The source.
     pub author: AgentId,
-    /// Whether it states what is true.
+    /// Whether the source states the true value.
     pub is_right: bool,
-    /// Whether all that it states wins or ties by the evidence, whatever a rule prefers.
+    /// Whether the source's statement wins or ties on the evidence, ignoring any rule's
+    /// preferences.
     pub leads: bool,
 }
 
-/// What somebody states: rows of values, in the order of their list if that matters.
+/// A statement as the row indices of its values, in list order if that is significant.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct StatedRows {
     rows: Vec<usize>,
@@ -60,7 +61,8 @@ struct StatedRows {
 }
 
 impl<'q> ReviewedQuestion<'q> {
-    /// Of claims in any order, with distinct ids. `how` names a moment of the period.
+    /// Prepares a question for review. `claims` may be in any order but need distinct ids, and
+    /// `how` must select a moment in `period`.
     pub fn new(
         claims: &[StoredClaim<'q>],
         context: &LensContext,
@@ -78,7 +80,8 @@ impl<'q> ReviewedQuestion<'q> {
                     .is_none()
                     .then_some(StoredClaim { authors, ..*claim });
             }
-            // Who has a figure for the quarter does not mean that for the year.
+            // If an author has a claim for exactly this period, such as a quarter, drop its other
+            // claims, such as the year's.
             (claim.validity == period || !exact.contains(claim.authors)).then_some(*claim)
         };
         let claims = Vec::from_iter(claims.iter().filter_map(reviewed));
@@ -95,12 +98,12 @@ impl<'q> ReviewedQuestion<'q> {
         }
     }
 
-    /// The different things that sources state, and the answer if none states just that. Each is a
-    /// list of claims. Their order tells nothing of which one holds.
+    /// The options to show a curator, each as a list of claims: the sources' distinct statements,
+    /// and the current answer if it differs from them all. Their order does not reveal the winner.
     pub fn choices(&self) -> Vec<Vec<&StoredClaim<'q>>> {
         let stated = self.statements().into_values().map(|it| self.rows_of(&it));
         let all = BTreeSet::from_iter(stated.chain([self.held_in(&self.decided)]));
-        // A set agrees with its orders.
+        // Omit an unordered set if a list with the same values is offered.
         let is_own = |one: &&StatedRows| {
             one.is_ordered || !(all.iter()).any(|it| it.is_ordered && it.agrees_with(one))
         };
@@ -115,7 +118,8 @@ impl<'q> ReviewedQuestion<'q> {
         choices
     }
 
-    /// What its judgement says; `None` if it has none, or only a correction.
+    /// Compares the answer and its sources with the question's judgement; `None` if it has no
+    /// judgement, or only a correction.
     pub fn judged(&self) -> Option<JudgedAnswer> {
         let decision = self.decided.summary.as_ref()?.decision.as_ref()?;
         let gold = self.context.gold.iter().map(|it| it.received_at);
@@ -159,7 +163,7 @@ impl<'q> ReviewedQuestion<'q> {
         statements.filter_map(|(author, own)| Some((author, self.claims.get(*own.first()?)?)))
     }
 
-    /// The positions of each source's claims that count, in the order of its list.
+    /// The indices of each source's counting claims, in list order.
     fn statements(&self) -> BTreeMap<AgentId, Vec<usize>> {
         let mut counting = Vec::from_iter(self.claims.iter().enumerate());
         counting.retain(|(at, claim)| self.row(*at).is_some() && !self.is_decision(claim));
@@ -185,7 +189,7 @@ impl<'q> ReviewedQuestion<'q> {
     fn undecided(&self) -> LensContext {
         let mut context = self.context.clone();
         context.gold.clear();
-        // The choice of a common source has followed the decision.
+        // The decision influenced the choice of a joint source, so discard that too.
         if let Some(joint) = &mut context.joint {
             joint.choices.clear();
         }
@@ -231,7 +235,7 @@ impl StatedRows {
     }
 }
 
-/// A context with only the synonyms of its rule.
+/// Copies a context, reducing its rule to the synonyms.
 fn unruled(context: &LensContext) -> LensContext {
     let synonyms = |known: &Arc<KnownRule>| PredicateRule {
         terms: RuleTerms {

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 struct GeneratedTable {
     contested: u64,
     uncontested: u64,
-    /// In per cent, for the middle predicate.
+    /// The accuracy on contested questions of the middle predicate, in per cent.
     contested_right: u64,
     uncontested_right: u64,
 }
@@ -37,7 +37,7 @@ impl GeneratedTable {
         lottery
     }
 
-    /// Judges until `stops`, and tells whether the interval has the true accuracy.
+    /// Runs a review until `stops`, and returns whether its interval contains the true accuracy.
     fn is_covered(&self, seed: u64, stops: impl Fn(ReviewTally) -> bool) -> bool {
         let strata = [Stratum::Contested, Stratum::Uncontested];
         let lotteries = strata.map(|it| self.stratum(it, seed));
@@ -91,7 +91,7 @@ fn the_interval_has_the_true_accuracy_in_95_of_100_reviews() {
             rates.push(covered.count() as f64 / REVIEWS as f64);
         }
     }
-    // Of 400 reviews, the share varies by about a point.
+    // Over 400 reviews, the coverage varies by about one percentage point.
     assert!(rates.iter().all(|rate| *rate >= 0.925), "{rates:?}");
     let mean = rates.iter().sum::<f64>() / rates.len() as f64;
     assert!((0.95..0.985).contains(&mean), "{rates:?}");

@@ -2,51 +2,50 @@
 
 use super::{SYMBOLS_KEPT, SetSketch, SketchItem, SketchKey, SketchSymbol};
 
-/// How many items a symbol that was received can show at most: none is empty, then shows another.
+/// Maximum number of items decoded per received symbol. A valid symbol is empty after yielding one.
 pub const ITEMS_PER_SYMBOL_MAX: usize = 1;
 
-/// How far a decoder is.
+/// The progress of decoding a sketch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DecoderState {
-    /// Feed it more.
+    /// The decoder needs more symbols.
     Open,
-    /// All symbols received are empty, the one that every item is in among them: the difference is
-    /// known.
+    /// The difference is known: all received symbols are empty, including symbol 0, which covers
+    /// every item.
     Decoded,
     /// [`SYMBOLS_KEPT`] symbols did not suffice: too many differences. Compare in another way.
     Exhausted,
-    /// The symbols are those of no set under this key: the peer lies, has another key, or a check
-    /// fitted by chance. Compare in another way.
+    /// The symbols match no set under this key: the peer lied or has another key, or a checksum
+    /// collided. Compare in another way.
     Contradicted,
 }
 
-/// What two sets differ by, ascending.
+/// The items by which two sets differ, in ascending order.
 ///
 /// A lying peer can make this anything, so look each item up. The side listed as having an item
 /// must have its element, or the peer lied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SketchDifference {
-    /// Items of the own set that the other lacks.
+    /// Items in the local set that the peer lacks.
     pub mine: Vec<SketchItem>,
-    /// Items of the other set that the own one lacks.
+    /// Items in the peer's set that the local set lacks.
     pub theirs: Vec<SketchItem>,
 }
 
-/// Takes the symbols of another set one after the other, and takes apart what they differ by from
-/// those of the own.
+/// Incrementally decodes the difference between the local set and a peer's, from the peer's
+/// symbols.
 ///
-/// An item that is found leaves the symbols received, and the own ones that those to come are
-/// subtracted from: so nothing is done twice, and there is no list of items to apply to each new
-/// symbol.
+/// Each decoded item is applied at once both to the received symbols and to the local symbols not
+/// yet compared. So no work is repeated, and no list of items has to be applied to each new symbol.
 ///
-/// It ends whatever it is fed: it takes [`SYMBOLS_KEPT`] symbols, finds [`ITEMS_PER_SYMBOL_MAX`]
-/// items in each at most, and an item costs at most a hash for each of its indices. Memory: a
-/// sketch, and 32 bytes an item found.
+/// Decoding terminates on any input: it takes at most [`SYMBOLS_KEPT`] symbols and
+/// [`ITEMS_PER_SYMBOL_MAX`] items per symbol, and an item costs at most one hash per index. Memory:
+/// one sketch, plus 32 bytes per decoded item.
 #[derive(Clone, Debug)]
 pub struct SketchDecoder {
     key: SketchKey,
-    /// Up to `received` the difference less what was found; from there on the other's set, as far
-    /// as it is known.
+    /// Below index `received`, the undecoded difference. From there on, the local sketch adjusted
+    /// by the decoded items, which approximates the peer's.
     rest: SetSketch,
     received: usize,
     /// How many of the symbols received are not empty.
@@ -58,7 +57,7 @@ pub struct SketchDecoder {
 }
 
 impl SketchDecoder {
-    /// A decoder that knows the own set.
+    /// Creates a decoder from the sketch of the local set.
     pub fn new(key: SketchKey, own: SetSketch) -> Self {
         Self {
             key,
@@ -72,10 +71,10 @@ impl SketchDecoder {
         }
     }
 
-    /// Takes the next symbols of the other's sketch, in its order. Those past [`SYMBOLS_KEPT`] are
+    /// Consumes the next symbols of the peer's sketch, in order. Any past [`SYMBOLS_KEPT`] are
     /// ignored.
     ///
-    /// Cost: about 1.3 us an item found.
+    /// Cost: about 1.3 us per decoded item.
     pub fn feed(&mut self, theirs: &[SketchSymbol]) -> DecoderState {
         for symbol in theirs.iter().take(SYMBOLS_KEPT - self.received) {
             if self.is_contradicted {
@@ -96,7 +95,7 @@ impl SketchDecoder {
         self.state()
     }
 
-    /// How far it is.
+    /// The current progress of decoding.
     pub fn state(&self) -> DecoderState {
         match self.received {
             _ if self.is_contradicted => DecoderState::Contradicted,
@@ -107,17 +106,17 @@ impl SketchDecoder {
         }
     }
 
-    /// How many symbols it has taken.
+    /// Number of symbols consumed so far.
     pub fn received(&self) -> usize {
         self.received
     }
 
-    /// How many items it has found.
+    /// Number of differing items decoded so far.
     pub fn found(&self) -> usize {
         self.mine.len() + self.theirs.len()
     }
 
-    /// What the sets differ by; `None` unless [`DecoderState::Decoded`].
+    /// The difference between the sets; `None` unless the state is [`DecoderState::Decoded`].
     pub fn difference(mut self) -> Option<SketchDifference> {
         if self.state() != DecoderState::Decoded {
             return None;
@@ -130,7 +129,7 @@ impl SketchDecoder {
         })
     }
 
-    /// If the symbol at `index` holds one item, takes that out of all that it is in.
+    /// If the symbol at `index` holds exactly one item, records it and removes it from all symbols.
     fn peel(&mut self, index: usize) {
         let symbol = self.rest.at(index);
         let is_mine = match symbol.count() {
@@ -143,8 +142,8 @@ impl SketchDecoder {
         if !symbol.sums_to(one) {
             return;
         }
-        // An item can stand alone only where it belongs, and no symbol of a true difference shows a
-        // second one.
+        // In a valid sketch, an item appears only at its own indices, and each symbol yields at
+        // most one item.
         if self.found() >= ITEMS_PER_SYMBOL_MAX * self.received
             || !indices.clone().any(|each| each == index)
         {
@@ -178,14 +177,14 @@ impl SketchDecoder {
     }
 }
 
-/// Symbols that hold one item by their number, each at most once: a bit a symbol.
+/// A bit set of the symbols whose count is 1 or -1, and which may therefore hold a single item.
 #[derive(Clone, Debug, Default)]
 struct CandidateSymbols([u64; SYMBOLS_KEPT / Self::WORD]);
 
 impl CandidateSymbols {
     const WORD: usize = 64;
 
-    /// Notes whether the symbol now at `index` is one.
+    /// Sets or clears the bit for `index`, depending on the symbol's count.
     fn weigh(&mut self, index: usize, symbol: SketchSymbol) {
         let bit = 1 << (index % Self::WORD);
         if let Some(word) = self.0.get_mut(index / Self::WORD) {
@@ -197,7 +196,7 @@ impl CandidateSymbols {
         }
     }
 
-    /// Takes the one of the least index. Cost: a look at 16 words at most.
+    /// Removes and returns the lowest candidate index. Scans at most 16 words.
     fn take(&mut self) -> Option<usize> {
         let (number, word) = self
             .0

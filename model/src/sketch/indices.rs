@@ -17,10 +17,10 @@ pub(super) struct SymbolIndices {
 }
 
 impl SymbolIndices {
-    /// What SplitMix64 adds to its state at each draw.
+    /// The increment of the SplitMix64 state.
     const STEP: u64 = 0x9e37_79b9_7f4a_7c15;
 
-    /// Indices by the draws that follow from `seed`.
+    /// Creates the pseudorandom index sequence for `seed`.
     pub(super) fn drawn_from(seed: u64) -> Self {
         Self {
             next: Some(0),

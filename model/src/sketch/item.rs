@@ -7,11 +7,11 @@ use crate::set::{SetKey, SetLeaf};
 use crate::time::Stamp;
 use std::fmt;
 
-/// The secret under which elements are hashed into items and items into symbols: one a cluster,
+/// The secret key that hashes elements into items, and items into symbols. Each cluster has one,
 /// unknown to clients.
 ///
-/// Numbered, so that a cluster can go over to another: sketches can be compared under equal numbers
-/// only. It is never printed.
+/// Keys are numbered so that a cluster can rotate them; only sketches with the same key number can
+/// be compared. The secret is never printed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct SketchKey {
     secret: [u8; 32],
@@ -19,7 +19,7 @@ pub struct SketchKey {
 }
 
 impl SketchKey {
-    /// What tells its derivation from all others.
+    /// The domain separator for deriving this key.
     const CONTEXT: &str = "stemedb 2026 v1 key of sketches";
 
     /// Derives the sketch key with this number from the key of the sets.
@@ -30,7 +30,7 @@ impl SketchKey {
         }
     }
 
-    /// Its number.
+    /// The number with which this key was derived.
     pub fn number(&self) -> u32 {
         self.number
     }
@@ -43,8 +43,8 @@ impl SketchKey {
 
     /// The symbol that holds `item` alone, and the indices at which a sketch has it.
     ///
-    /// Of a hash of 12 bytes, of which no leaf has so few, the first 4 are the check and the next 8
-    /// begin the draws.
+    /// Both come from the keyed hash of the item's 12 bytes, a length that no leaf has. Its first 4
+    /// bytes are the checksum, and the next 8 seed the indices.
     pub(super) fn one(&self, item: SketchItem) -> (SketchSymbol, SymbolIndices) {
         let [a, b, c, d, seed @ ..] =
             *blake3::keyed_hash(&self.secret, &item.to_bytes()).as_bytes();
@@ -65,11 +65,12 @@ impl fmt::Debug for SketchKey {
     }
 }
 
-/// One element of a home's set: where to look for it, and how to know it there.
+/// A record's entry in a sketch: a partition and time to locate it, and a short hash to identify
+/// it.
 ///
-/// As a number it has 96 bits, from the upper end: the home's number (9), the milliseconds of the
-/// stamp (47), and the first 40 of BLAKE3 of the leaf under the [`SketchKey`]. Items are in order
-/// of home and time.
+/// Its 96 bits are, from the top: the partition number (9), the stamp's milliseconds (47), and the
+/// start of the leaf's BLAKE3 hash under the [`SketchKey`] (40). Items sort by partition, then
+/// time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SketchItem {
     home: Home,
@@ -78,7 +79,7 @@ pub struct SketchItem {
 }
 
 impl SketchItem {
-    /// Its length in bytes.
+    /// The encoded length in bytes.
     pub const LENGTH: usize = 12;
     /// The greatest number of milliseconds that an item holds, in the year 6429. Items with later
     /// stamps hold this number too.
@@ -96,23 +97,23 @@ impl SketchItem {
         }
     }
 
-    /// In which home the element is.
+    /// The partition of the item's record.
     pub fn home(self) -> Home {
         self.home
     }
 
-    /// The milliseconds of its stamp; [`SketchItem::MS_MAX`] also for all later ones.
+    /// The milliseconds of the record's stamp, capped at [`SketchItem::MS_MAX`].
     pub fn ms(self) -> u64 {
         self.ms
     }
 
-    /// As one number below 2^96.
+    /// Packs the item into a 96-bit number.
     pub fn to_bits(self) -> u128 {
         let place = u128::from(self.home.number()) << Self::MS_BITS | u128::from(self.ms);
         place << Self::HASH_BITS | u128::from(self.hash)
     }
 
-    /// The inverse of [`SketchItem::to_bits`]; `None` where the upper bits number no home.
+    /// The inverse of [`SketchItem::to_bits`]; `None` if the partition number is invalid.
     pub fn from_bits(bits: u128) -> Option<Self> {
         let place = bits >> Self::HASH_BITS;
         Some(Self {
@@ -122,7 +123,7 @@ impl SketchItem {
         })
     }
 
-    /// As it is hashed and sent: its number, little-endian.
+    /// Encodes the item's 96 bits, little-endian, for hashing and sending.
     pub fn to_bytes(self) -> [u8; Self::LENGTH] {
         let Some(bytes) = self.to_bits().to_le_bytes().first_chunk().copied() else {
             unreachable!("16 bytes have 12")

@@ -3,30 +3,29 @@
 use super::SketchItem;
 use std::fmt;
 
-/// Some of a set's items, added up: the xor of the items, the xor of their checks, and how many
-/// they are.
+/// A sum of some of a set's items: the xor of the items, the xor of their checksums, and their
+/// count.
 ///
-/// 20 bytes. The number is negative where items were taken out that were never there. It counts
-/// modulo 2^32 in memory and modulo 256 on the wire, which is enough: numbers are added, taken
-/// away, and asked whether they are 1 or -1 modulo 256; a symbol of 257 items that is taken for one
-/// of a single item does not get past its check.
+/// It takes 20 bytes. The count is negative if absent items were subtracted. It wraps modulo 2^32
+/// in memory and modulo 256 on the wire. That suffices, because counts are only added, subtracted
+/// and compared with 1 or -1 modulo 256; a symbol with 257 items then fails the checksum.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 #[repr(Rust, packed(4))]
 pub struct SketchSymbol {
-    /// The xor of the items in the lower 96 bits, that of the checks in the upper 32.
+    /// The xor of the items in the lower 96 bits, and of their checksums in the upper 32.
     sum: u128,
     count: i32,
 }
 
 impl SketchSymbol {
-    /// The symbol of no item.
+    /// The symbol with no items.
     pub const EMPTY: Self = Self { sum: 0, count: 0 };
-    /// Its length as bytes.
+    /// The encoded length in bytes.
     pub const LENGTH: usize = 17;
 
     const ITEM_BITS: u32 = 96;
 
-    /// The symbol of one item with this check.
+    /// The symbol that holds only `item`, with checksum `check`.
     pub(super) fn of(item: SketchItem, check: u32) -> Self {
         Self {
             sum: u128::from(check) << Self::ITEM_BITS | item.to_bits(),
@@ -34,7 +33,7 @@ impl SketchSymbol {
         }
     }
 
-    /// The symbol of the items of both.
+    /// Combines the items of both symbols.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         Self {
@@ -43,7 +42,7 @@ impl SketchSymbol {
         }
     }
 
-    /// What is left without the items of `other`.
+    /// Subtracts the items of `other`.
     #[must_use]
     pub fn minus(self, other: Self) -> Self {
         Self {
@@ -52,30 +51,30 @@ impl SketchSymbol {
         }
     }
 
-    /// How many items were added less those taken away, modulo 256 as -128 to 127.
+    /// Items added minus items removed, wrapped to the range -128 to 127.
     pub fn count(self) -> i8 {
         let [low, ..] = self.count.to_le_bytes();
         low.cast_signed()
     }
 
-    /// Whether nothing is in it, as far as a symbol can tell.
+    /// Whether the symbol appears to hold no items: its xor and its count are both zero.
     pub fn is_empty(self) -> bool {
         self.sum == 0 && self.count() == 0
     }
 
-    /// The item in it if it holds only one; `None` if its bits name no home. Whether it does hold
-    /// one is not known here.
+    /// Reads the symbol as a single item, without checking that it holds only one. `None` if the
+    /// partition number is invalid.
     pub(super) fn item(self) -> Option<SketchItem> {
         SketchItem::from_bits(self.sum & ((1 << Self::ITEM_BITS) - 1))
     }
 
-    /// Whether both hold the same items, apart from how often and on which side.
+    /// Whether both symbols have the same xor of items and checksums, ignoring their counts.
     pub(super) fn sums_to(self, other: Self) -> bool {
         self.sum == other.sum
     }
 
-    /// As it is sent: the xor of the items (12), that of their checks (4), both little-endian, and
-    /// the number modulo 256 (1).
+    /// The wire encoding: the xor of the items (12 bytes) and of their checksums (4), both
+    /// little-endian, then the count modulo 256 (1).
     pub fn to_bytes(self) -> [u8; Self::LENGTH] {
         let mut bytes = [0; Self::LENGTH];
         if let Some((count, sum)) = bytes.split_last_mut() {

@@ -10,7 +10,7 @@ fn key() -> SketchKey {
     SketchKey::of(&SETS, 1)
 }
 
-/// The element of this number, in the homes from `first` on.
+/// Builds test element `number`, in one of the 128 partitions starting at `first`.
 fn element(key: &SketchKey, number: u64, first: u16) -> SketchItem {
     let [home, ..] = number.to_le_bytes();
     let hash = blake3::hash(&number.to_le_bytes());
@@ -34,7 +34,7 @@ fn sketch(items: &[SketchItem]) -> SetSketch {
     sketch
 }
 
-/// As [`SetSketch::symbols`] arrive.
+/// Returns [`SetSketch::symbols`] after a round trip through the wire encoding.
 fn received(sketch: &SetSketch) -> Vec<SketchSymbol> {
     sketch
         .symbols()
@@ -329,7 +329,7 @@ fn symbols_under_another_key_are_of_no_set() {
     assert_eq!(format!("{other:?}"), "SketchKey(2, ..)");
 }
 
-/// An attacker can find elements that crowd under a guessed key; under the cluster's key they
+/// An attacker can find elements that collide under a guessed key, but under the cluster's key they
 /// spread like any others.
 #[test]
 fn elements_chosen_under_another_key_do_not_crowd() {

@@ -13,7 +13,7 @@ use std::ops::RangeInclusive;
 /// A condition on one column.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ColumnCondition {
-    /// The column that it looks at.
+    /// The column to test.
     pub column: TableColumn,
     pub(super) test: CellTest,
     pub(super) is_negated: bool,
@@ -30,16 +30,17 @@ pub(super) enum CellTest {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum ValueTest {
     OneOf(Vec<String>),
-    /// How the value may stand to the operand.
+    /// Comparing the value with the operand must give an ordering in this range.
     Ordered(RangeInclusive<Ordering>, String),
-    /// Without case and accents.
+    /// The value contains this text, ignoring case and accents.
     Contains(String),
-    /// The names of one thing.
+    /// The value equals one of these aliases of a subject.
     RefersTo(Vec<Subject>),
 }
 
 impl ColumnCondition {
-    /// Whether the cell meets it. `None` if that cannot be told, as of metres beside kilograms.
+    /// Whether the cell meets the condition; `None` if the values are incomparable, like metres and
+    /// kilograms.
     pub fn is_met(&self, cell: &CellView<'_>) -> Option<bool> {
         let is_met = match &self.test {
             CellTest::Missing => cell.values.is_empty(),
@@ -61,12 +62,12 @@ impl ColumnCondition {
         Some(is_met != self.is_negated)
     }
 
-    /// Whether it needs [`CellView::is_contested`].
+    /// Whether this condition needs [`CellView::is_contested`].
     pub fn asks_for_contests(&self) -> bool {
         self.test == CellTest::Contested
     }
 
-    /// Has `refers to`, and `=` on the subject's column, accept every name of a subject.
+    /// Expands `refers to`, and `=` on the subject column, to match all aliases of a subject.
     pub fn follow_aliases(&mut self, names_of: impl Fn(&Subject) -> Vec<Subject>) {
         if let CellTest::Value(ValueTest::RefersTo(names)) = &mut self.test {
             *names = names.iter().flat_map(names_of).collect();
@@ -159,7 +160,8 @@ impl TestedValue<'_> {
         }
     }
 
-    /// A day equals the year that it lies in. How a year stands to one of its days is unknown.
+    /// Compares the value with `operand` as dates. A day equals an operand that is its year, but a
+    /// year compared with one of its days gives `None`.
     fn order_of_dates(&self, operand: &str) -> Option<Ordering> {
         WrittenDate::read(operand).and(WrittenDate::of(self.quantity))?;
         let text = self.quantity.value.typed();
@@ -172,7 +174,7 @@ impl TestedValue<'_> {
     }
 }
 
-/// An operand as a number and its unit, which may be empty.
+/// Parses an operand as a number and a possibly empty unit.
 fn amount(operand: &str) -> Option<(f64, &str)> {
     let with_unit = || {
         let Quantity {
@@ -189,7 +191,7 @@ fn amount(operand: &str) -> Option<(f64, &str)> {
         .or_else(with_unit)
 }
 
-/// Commas may group thousands.
+/// Parses a finite number without a unit. Commas may group thousands.
 fn plain_number(text: &str) -> Option<f64> {
     let whole = text.split('.').next()?;
     let is_grouped = whole.split(',').skip(1).all(|group| group.len() == 3);

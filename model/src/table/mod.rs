@@ -1,4 +1,4 @@
-//! Conditions and orders on the rows of the resolved table. They see only the values that hold.
+//! Filters and sort orders for the rows of the resolved table. They see only the winning values.
 
 mod condition;
 mod order;
@@ -24,7 +24,7 @@ pub enum TableColumn {
     Predicate(Predicate),
 }
 
-/// What a row has in one column. By default nothing.
+/// The contents of one table cell. The default is an empty cell.
 #[derive(Debug, Default)]
 pub struct CellView<'a> {
     /// The values that hold, in the order of their list.

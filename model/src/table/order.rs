@@ -4,20 +4,20 @@ use super::TableColumn;
 use crate::comparison::Quantity;
 use crate::lens::ClaimValue;
 
-/// Texts that share so many bytes sort as equal.
+/// Texts are sorted by only this many leading bytes.
 const TEXT_BYTES_MAX: usize = 256;
 
-/// The order by one column.
+/// A sort order on one column.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ColumnOrder {
-    /// The column that it looks at.
+    /// The column to sort by.
     pub column: TableColumn,
     pub(super) is_descending: bool,
-    /// The first unit that was met. Other numbers are converted to it.
+    /// The first unit seen. Later numbers are converted to it.
     pub(super) unit: Option<String>,
 }
 
-/// The kinds of cells, which stand in this order in either direction.
+/// The kinds of cells. They sort in this order whether the column is ascending or descending.
 #[derive(Clone, Copy)]
 enum CellRank {
     Number,
@@ -27,8 +27,8 @@ enum CellRank {
 }
 
 impl ColumnOrder {
-    /// Appends the key of a cell, by its first value. Keys compare only if the cells were given in
-    /// the same order.
+    /// Appends a cell's sort key, based on its first value. Keys from two runs are comparable only
+    /// if the cells came in the same order, because the first unit seen is used.
     pub fn push_key(&mut self, first: Option<Quantity<'_>>, key: &mut Vec<u8>) {
         let (rank, bytes) = first.map_or((CellRank::Missing, Vec::new()), |it| self.encode(it));
         key.push(rank as u8);

@@ -1,4 +1,4 @@
-//! Reads lists of columns, orders and conditions.
+//! Parses lists of columns, sort orders and conditions.
 //!
 //! Names and operands may have several words. They need quotes, single or double, if they hold a
 //! keyword or a sign; a doubled quote stands for itself. A refusal names the part that is at fault.
@@ -11,7 +11,7 @@ use crate::{InputRefusal, RefusalCode};
 use std::cmp::Ordering::{Equal, Greater, Less};
 use std::ops::Range;
 
-/// The most bytes of one parameter.
+/// Maximum length of one parameter, in bytes.
 const TEXT_BYTES_MAX: usize = 16 << 10;
 const CONDITIONS_MAX: usize = 32;
 const ORDERS_MAX: usize = 8;
@@ -21,23 +21,23 @@ const OPERATOR_WORDS: [&str; 5] = ["is", "in", "not", "contains", "refers"];
 const OPERATORS: &str =
     "a column and one of =, !=, <, <=, >, >=, `in`, `contains`, `refers to`, `is`";
 
-/// What was expected in place of a phrase.
+/// A parse result whose error describes the expected input.
 type PhraseResult<T> = Result<T, &'static str>;
 
-/// Reads `name, "size, net"`, the parameter `field`.
+/// Parses a column list such as `name, "size, net"`. `field` names the parameter in errors.
 ///
 /// # Errors
 ///
-/// [`InputRefusal`], which quotes the column.
+/// An [`InputRefusal`] if the text is too long or a column is malformed. It quotes that column.
 pub fn parse_columns(field: &'static str, text: &str) -> Result<Vec<TableColumn>, InputRefusal> {
     parse_list(field, text, ",", usize::MAX, |phrase| phrase.column())
 }
 
-/// Reads `elevation desc, name`.
+/// Parses a sort order such as `elevation desc, name`.
 ///
 /// # Errors
 ///
-/// [`InputRefusal`], which quotes the column.
+/// An [`InputRefusal`] if the list is too long or a column is malformed. It quotes that column.
 pub fn parse_order(text: &str) -> Result<Vec<ColumnOrder>, InputRefusal> {
     parse_list("order", text, ",", ORDERS_MAX, |mut phrase| {
         let is_descending =
@@ -53,18 +53,19 @@ pub fn parse_order(text: &str) -> Result<Vec<ColumnOrder>, InputRefusal> {
     })
 }
 
-/// Reads `country = Peru and elevation > 3,000 m`.
+/// Parses conditions such as `country = Peru and elevation > 3,000 m`.
 ///
 /// # Errors
 ///
-/// [`InputRefusal`], which quotes the condition.
+/// An [`InputRefusal`] if the list is too long or a condition is malformed. It quotes that
+/// condition.
 pub fn parse_conditions(text: &str) -> Result<Vec<ColumnCondition>, InputRefusal> {
     parse_list("where", text, "and", CONDITIONS_MAX, |phrase| {
         phrase.condition()
     })
 }
 
-/// The name of any predicate, as these functions read it.
+/// Quotes any predicate so that this module's parsers read it as a column name.
 pub fn quoted_column(predicate: &str) -> String {
     format!("\"{}\"", predicate.replace('"', "\"\""))
 }
@@ -112,7 +113,8 @@ fn parse_list<T>(
     phrases.into_iter().map(read).collect()
 }
 
-/// Where the words, signs and quotations are. The error is a quotation without an end.
+/// Splits `source` into the byte ranges of words, symbols and quoted strings. The error holds an
+/// unterminated quoted string.
 fn tokens(source: &str) -> Result<Vec<Range<usize>>, &str> {
     let mut tokens = Vec::new();
     let mut rest = source.trim_start();
@@ -153,7 +155,8 @@ impl<'a> TokenPhrase<'a> {
         if self.take("not") || self.take("(") {
             return Err("a column first");
         }
-        // A sign goes before a keyword, so that `born in = Lima` needs no quotes.
+        // An operator symbol takes priority over a keyword, so that `born in = Lima` needs no
+        // quotes.
         let sign = self.words().position(|it| it.starts_with(OPERATOR_SIGNS));
         let is_keyword = |word: &str| {
             OPERATOR_WORDS
@@ -260,7 +263,7 @@ impl<'a> TokenPhrase<'a> {
         parts.map(|tokens| Self { tokens, ..self }).collect()
     }
 
-    /// Passes over the first token if it is this word.
+    /// Consumes the first token and returns true if it is `word`.
     fn take(&mut self, word: &str) -> bool {
         let is_it = self.tokens.first().is_some_and(|it| self.spells(it, word));
         is_it && self.tokens.split_off_first().is_some()

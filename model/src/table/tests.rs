@@ -2,7 +2,7 @@ use super::*;
 use crate::lens::ClaimValue;
 use proptest::prelude::*;
 
-/// `5:kg` is a number, `>x` a reference, and `a;b` a list.
+/// Parses a test cell: `5:kg` is a number, `>x` a reference, and `a;b` a list.
 fn cell(text: &str) -> CellView<'_> {
     let values = text.split_terminator(';').map(|text| {
         let (number, unit) = text.split_once(':').unwrap_or((text, ""));

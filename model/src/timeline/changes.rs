@@ -4,19 +4,19 @@ use super::{HeldValues, QuestionTimeline, TimelineTerms};
 use crate::lens::{LensContext, StoredClaim};
 use crate::record::Validity;
 
-/// A period in which other values hold than before.
+/// A period whose answer differs between two timelines.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeriodChange {
-    /// Without any end: the answers at the `valid_at` of each timeline.
+    /// The period. If unbounded, the change is between the answers at each timeline's `valid_at`.
     pub validity: Validity,
-    /// The claims that counted, by their positions in the earlier timeline.
+    /// The indices of the claims that count in the earlier timeline.
     pub before: Vec<usize>,
-    /// Those that count in the later one.
+    /// The indices of the claims that count in the later timeline.
     pub after: Vec<usize>,
 }
 
-/// The change of the present answer, if there is one, and then those of other periods, ascending.
-/// With `first`, the rest from a change that was not the first.
+/// Yields the change of the present answer, if any, then the changes in other periods in ascending
+/// order. `first` resumes from a later change's period, for paging.
 pub fn changed_periods<'t>(
     earlier: &'t QuestionTimeline<'t>,
     later: &'t QuestionTimeline<'t>,
@@ -76,7 +76,7 @@ impl PeriodChange {
 }
 
 impl QuestionTimeline<'_> {
-    /// What holds if these claims count.
+    /// The winning values among the claims at the indices `counting`.
     pub fn held(&self, counting: &[usize]) -> HeldValues<'_> {
         // Until its first claim a question has no answer, whatever a gold standard says.
         if self.claims.is_empty() {
@@ -89,7 +89,7 @@ impl QuestionTimeline<'_> {
 }
 
 impl TimelineTerms<'_> {
-    /// What holds at one moment, without a timeline.
+    /// The winning values at one moment, computed without building a timeline.
     pub fn held<'a>(&self, claims: &[StoredClaim<'a>], context: &'a LensContext) -> HeldValues<'a> {
         let stated = |number: usize| match claims.get(number) {
             Some(claim) => Some((claim.value, claim.unit)),

@@ -1,4 +1,4 @@
-//! Whether two answers to a question say the same.
+//! Compares the winning values of two answers to a question.
 
 use crate::comparison::{
     DatePrecision, Quantity, ValueComparison, WrittenDate, unit_in_force, unit_key,
@@ -9,21 +9,21 @@ use std::collections::BTreeMap;
 /// A value, and the unit in force if it is a number.
 type HeldQuantity<'a> = (ClaimValue<'a>, String);
 
-/// The values that hold in an answer. By default none.
+/// The winning values of an answer. The default is empty.
 #[derive(Debug, Default)]
 pub struct HeldValues<'a> {
-    /// In the order of their list.
+    /// The values, in list order.
     values: Vec<HeldQuantity<'a>>,
     is_ordered: bool,
     /// The predicate, if its numbers are compared across units.
     converting: Option<&'a str>,
-    /// These and their other spellings, each with a number for the value that it spells.
+    /// Maps every spelling of a winning value to a number that identifies the value.
     spellings: BTreeMap<HeldQuantity<'a>, usize>,
 }
 
 impl<'a> HeldValues<'a> {
-    /// Of a resolution by a lens that picks a winner. `stated` gives the value of a claim by its
-    /// number there, and the unit that the claim names.
+    /// Extracts the winning values from a resolution. `stated` returns the value and the stated
+    /// unit of the claim at an index.
     pub fn of(
         resolution: &Resolution,
         predicate: &'a str,
@@ -60,7 +60,7 @@ impl<'a> HeldValues<'a> {
                 .copied()
                 .chain([row.claim])
                 .filter_map(quantity);
-            // A year supports its days, and yet to learn the day is news.
+            // A year agrees with its days, but going from a year to a day still counts as a change.
             let alike = forms.filter(|(value, _)| Some(precision(*value)) == shown);
             spellings.extend(alike.map(|it| (it, number)));
         }
@@ -72,13 +72,13 @@ impl<'a> HeldValues<'a> {
         }
     }
 
-    /// Whether nothing holds.
+    /// Whether the answer has no value.
     pub fn is_empty(&self) -> bool {
         self.values.is_empty()
     }
 
-    /// Whether the same values hold in both. Another spelling is the same value if one of the
-    /// answers has both, and two ordered lists are the same only in the same order.
+    /// Whether both answers have the same values. Two spellings match if either answer has both,
+    /// and two ordered lists match only in the same order.
     pub fn are_the_same(&self, other: &Self) -> bool {
         let are_alike_in = |judge: &Self| {
             let [ones, others] = [self, other].map(|held| {
@@ -94,7 +94,7 @@ impl<'a> HeldValues<'a> {
         are_alike_in(self) || are_alike_in(other) || self.have_equal_amounts(other)
     }
 
-    /// Whether both have the very same values, and the same order if either has one.
+    /// Whether both answers have identical values, in the same order if either is ordered.
     pub(super) fn are_written_alike(&self, other: &Self) -> bool {
         let [mut ones, mut others] = [self, other].map(|held| Vec::from_iter(&held.values));
         if !(self.is_ordered || other.is_ordered) {
@@ -104,7 +104,7 @@ impl<'a> HeldValues<'a> {
         ones == others
     }
 
-    /// Whether both are the same values but for the units of their numbers.
+    /// Whether both answers have equal values after unit conversion.
     fn have_equal_amounts(&self, other: &Self) -> bool {
         let Some(predicate) = self.converting.and(other.converting) else {
             return false;

@@ -1,7 +1,8 @@
-//! The sweep over the time of acceptance, from `as_of` backwards.
+//! The history of an answer: a sweep backwards over the time of acceptance, from `as_of`.
 //!
-//! It holds as far back as the context sifts claims alike: to the last change of a curator, an
-//! alias, a definition, or the standing of a source or an epoch. There the caller begins another.
+//! One sweep is valid only while the context filters claims in the same way: back to the last
+//! change to a curator, an alias, a definition, or the status of a source or an epoch. There the
+//! caller starts another sweep.
 
 use super::QuestionTimeline;
 use super::live::LiveClaims;
@@ -10,42 +11,42 @@ use crate::lens::{ClaimRetraction, LensContext, StoredClaim};
 use crate::time::{Stamp, Timestamp, ValidTime};
 use std::collections::BTreeMap;
 
-/// What a history needs beside the claims and their context.
+/// The event times that a history needs in addition to the claims and their context.
 #[derive(Clone, Debug, Default)]
 pub struct HistoryEvents {
-    /// Since when the context sifts claims as it does. The last step is at this time.
+    /// The stamp from which the context is valid. The history's oldest step is at this time.
     pub since: Stamp,
-    /// The source that was withdrawn then, if one was.
+    /// The source that was withdrawn at `since`, if any.
     pub withdrawn: Option<RecordId>,
-    /// Of each retraction in the context, by its id.
+    /// The times of each retraction in the context, by its id.
     pub retractions: BTreeMap<RecordId, RetractionTimes>,
-    /// When claims came to weigh otherwise, as by a vote or by learning.
+    /// The stamps at which the claims' weights changed, for example by a vote or by learning.
     pub reweighed: Vec<Stamp>,
-    /// Whether each answer is about its own time. If not, all are about `valid_at`.
+    /// If true, each step checks validity at its own time; otherwise all steps use `valid_at`.
     pub follows_clock: bool,
 }
 
 /// When a retraction was made.
 #[derive(Clone, Copy, Debug)]
 pub struct RetractionTimes {
-    /// By the account of its authors.
+    /// The timestamp that the retraction's authors signed.
     pub timestamp: Timestamp,
-    /// When a node accepted it.
+    /// When a node accepted the retraction.
     pub received_at: Stamp,
 }
 
-/// A moment from which the answer may be another one.
+/// A step in a question's history, at which its answer may change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AcceptanceStep {
-    /// When the first record of a statement was accepted; for a single record, `as_of`.
+    /// When the step's first record was accepted. Equals `as_of` if there is only one.
     pub begun_at: Stamp,
-    /// When the last one was.
+    /// When the step's last record was accepted.
     pub as_of: Stamp,
-    /// What happened.
+    /// The kind of event behind the step.
     pub cause: StepCause,
-    /// The claims that were made or retracted, in the order of that.
+    /// The claims that were made or retracted in this step, oldest event first.
     pub about: Vec<usize>,
-    /// The claims that count from then on, ascending.
+    /// The sorted indices of the claims that count after this step.
     pub claims: Vec<usize>,
 }
 
@@ -61,7 +62,7 @@ pub enum StepCause {
 }
 
 impl StepCause {
-    /// The word that stands for it in answers.
+    /// The cause's name in responses.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Other => "other",
@@ -84,14 +85,14 @@ impl QuestionTimeline<'_> {
 struct AcceptanceSweep<'t> {
     timeline: &'t QuestionTimeline<'t>,
     events: &'t HistoryEvents,
-    /// By their targets.
+    /// Retractions, keyed by target.
     retractions: BTreeMap<RecordId, Vec<(&'t ClaimRetraction, RetractionTimes)>>,
-    /// By the claims that they follow.
+    /// Claims that have a parent, keyed by the parent's id.
     successors: BTreeMap<RecordId, Vec<StoredClaim<'t>>>,
-    /// Those that are still to be passed, ascending.
+    /// The moments that the sweep has yet to visit, in ascending order.
     moments: Vec<ClaimMoment>,
     live: LiveClaims<'t>,
-    /// That of the timeline, with the retractions of one claim at a time.
+    /// A scratch copy of the timeline's context, holding the retractions of one claim at a time.
     context: LensContext,
 }
 
@@ -100,7 +101,7 @@ struct ClaimMoment {
     at: Stamp,
     claim: Option<usize>,
     cause: StepCause,
-    /// What the records of one statement share.
+    /// Identifies the statement, so that its records form one step.
     statement: Option<StatementMark>,
 }
 
@@ -108,7 +109,7 @@ struct ClaimMoment {
 struct StatementMark {
     signers: Vec<AgentId>,
     timestamp: Timestamp,
-    /// A value that joins a list later has the list's timestamp.
+    /// When the value was appended to its list. Needed because it shares the list's timestamp.
     added_ms: Option<u64>,
 }
 
@@ -166,7 +167,7 @@ impl<'t> AcceptanceSweep<'t> {
             .map(|at| ClaimMoment::other(*at, None));
         let mut moments: Vec<_> = of_claims.chain(of_context).collect();
         moments.retain(|moment| (events.since..=as_of).contains(&moment.at));
-        // Nodes hand over claims in any order, and must tell the same history.
+        // Break ties by id, so that the history does not depend on the order of the input claims.
         let id = |claim: Option<usize>| Some(timeline.claims.get(claim?)?.id);
         moments.sort_by_key(|moment| (moment.at, moment.cause, id(moment.claim)));
         Self { moments, ..sweep }
@@ -174,7 +175,7 @@ impl<'t> AcceptanceSweep<'t> {
 
     fn moments_of(&self, number: usize, claim: &StoredClaim<'_>) -> Vec<ClaimMoment> {
         let other = |at| ClaimMoment::other(at, Some(number));
-        // Claims on other periods are no steps, unless they change the answer.
+        // Claims for other periods only count as steps if they change the answer.
         let is_meant = match self.events.follows_clock {
             true => (claim.validity.to()).is_none_or(|to| ValidTime::from(claim.received_at) < to),
             false => self.is_valid(claim, claim.received_at),
@@ -239,7 +240,7 @@ impl<'t> AcceptanceSweep<'t> {
         (own_time.or(self.timeline.how.terms.valid_at)).is_none_or(|at| claim.validity.contains(at))
     }
 
-    /// Has the lens judge one claim anew, by the records that name it.
+    /// Re-evaluates whether one claim is live at `as_of`, from its retractions and successors.
     fn judge(&mut self, number: usize, as_of: Stamp) {
         let Some(claim) = self.timeline.claims.get(number) else {
             return;

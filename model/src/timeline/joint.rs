@@ -1,8 +1,9 @@
-//! Chooses one source for the predicates that a rule takes together, like latitude and longitude.
+//! Chooses one source for the predicates that a rule ties together, like latitude and longitude.
 //!
-//! The sources that state the most of them contend. Predicate by predicate, `evidence` picks among
-//! the values of those that are left, and the others drop out. So where the answers already come
-//! from one source, they stay. Only claims of the very same period are joined.
+//! The contenders are the sources that state the most of these predicates. For each predicate in
+//! turn, `evidence` picks among the remaining contenders' values, and the losers drop out. So
+//! answers that already come from one source do not change. Only claims with exactly the same
+//! period are considered together.
 
 use super::{QuestionTimeline, TimelinePeriod};
 use crate::id::AgentId;
@@ -14,11 +15,12 @@ use std::collections::{BTreeMap, BTreeSet};
 struct JointQuestion<'q, 't> {
     timeline: &'q QuestionTimeline<'t>,
     claims: Vec<usize>,
-    /// Of all these claims.
+    /// The resolution of all of `claims`.
     resolution: Resolution,
 }
 
-/// The source for each period. The timelines are under `evidence`, in the order of the rule.
+/// Chooses the joint source for each period. Pass one `evidence` timeline per predicate, in the
+/// rule's order.
 pub fn choose_joint_sources(timelines: &[QuestionTimeline<'_>]) -> Vec<JointChoice> {
     let mut periods = BTreeMap::<_, (Validity, Vec<JointQuestion<'_, '_>>)>::new();
     for timeline in timelines {
@@ -49,7 +51,7 @@ fn choose(validity: Validity, mut questions: Vec<JointQuestion<'_, '_>>) -> Opti
     let most = *stated.values().max().filter(|most| **most > 1)?;
     stated.retain(|_, count| *count == most);
     let mut left = BTreeSet::from_iter(stated.into_keys());
-    // What a curator has decided holds in any case, and the other predicates follow it.
+    // A curator's decision always holds, so decided predicates go first and the others follow.
     questions.sort_by_key(|question| !question.is_decided());
     let mut first_ranking = Vec::new();
     for question in &questions {
@@ -80,7 +82,7 @@ impl JointQuestion<'_, '_> {
         (self.resolution.summary.as_ref()).is_some_and(|it| it.decision.is_some())
     }
 
-    /// Those of the contenders whose value wins or ties, the best first.
+    /// The contenders whose value wins or ties, best first.
     fn best_among(&self, contenders: &BTreeSet<AgentId>) -> Vec<AgentId> {
         let claims = match self.is_decided() {
             true => self.claims.clone(),
@@ -101,7 +103,7 @@ impl JointQuestion<'_, '_> {
             .collect()
     }
 
-    /// The claims of the values that contenders state. Whoever agrees adds weight to them.
+    /// All claims of the values that contenders state. Other authors who agree add their weight.
     fn agreeing_with(&self, contenders: &BTreeSet<AgentId>) -> Vec<usize> {
         let row = |number| self.resolution.support()?.row(number);
         let numbered = || self.claims.iter().copied().enumerate();

@@ -1,7 +1,7 @@
 //! The claims that are upheld and valid at the position of a sweep.
 //!
-//! An author who reports a state 5,000 times has 5,000 such claims, of which one counts. So they
-//! are kept by author and age, and the lens is spared those that are surely replaced.
+//! An author who reports a state 5,000 times has 5,000 such claims, of which one counts. They are
+//! indexed by author and age, so that the lens need not see those that are certainly replaced.
 
 use super::QuestionTimeline;
 use crate::id::ArchivedAgentId;
@@ -10,13 +10,13 @@ use crate::record::Lifecycle;
 use crate::time::Timestamp;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// See the module.
+/// The claims that are valid and not excluded at a sweep's current position, by author and age.
 pub(super) struct LiveClaims<'t> {
     timeline: &'t QuestionTimeline<'t>,
     by_authors: BTreeMap<&'t [ArchivedAgentId], BTreeSet<LiveClaim>>,
 }
 
-/// Ordered as statements replace each other.
+/// An entry of a live claim, ordered so that later entries replace earlier ones.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct LiveClaim {
     clamped: Timestamp,
@@ -60,13 +60,13 @@ impl<'t> LiveClaims<'t> {
         }
     }
 
-    /// Those that count, ascending.
+    /// The sorted indices of the live claims that count.
     pub(super) fn counting(&self) -> Vec<usize> {
         let mut recent = Vec::new();
         for own in self.by_authors.values() {
             let mut newest = None;
-            // Up to one claim of the statement before the newest: it replaces what has the newest
-            // timestamp but counts as older, being dated too far ahead.
+            // Also include one claim of the second-newest statement. It replaces any claim that has
+            // the newest timestamp but was clamped to an earlier time.
             for claim in own.iter().rev() {
                 recent.push(claim.at);
                 if claim.replaces_earlier

@@ -1,12 +1,13 @@
 //! The timeline of a question: its answers over validity, and over the time of acceptance.
 //!
-//! A lens answers for one moment. A timeline finds the moments at which other claims count, in one
-//! sweep, and hands the lens only those. It has no rule of its own about which claims count.
+//! A lens answers for one moment. A timeline finds, in one sweep, the moments at which the set of
+//! counting claims changes, and passes only those claims to the lens. It has no rule of its own
+//! about which claims count.
 //!
 //! Invariant: resolving the claims of a period or a step gives the outcome that resolving all
 //! claims gives for any moment in it.
 //!
-//! Cost: O(n log n) for n claims, and at each cut a lens over the claims that count there.
+//! Cost: O(n log n) for n claims, plus one lens run over the counting claims at each boundary.
 
 mod changes;
 mod held;
@@ -33,25 +34,26 @@ pub const PERIOD_META_KEY: &str = "period";
 /// How the claims on a question are resolved.
 #[derive(Clone, Copy)]
 pub struct TimelineTerms<'t> {
-    /// Without one, the default of the question.
+    /// The lens to use; `None` for the question's default.
     pub lens: Option<Lens>,
-    /// All else. Each view says what it makes of `valid_at`.
+    /// The other query parameters. Each timeline view documents how it uses `valid_at`.
     pub terms: LensTerms,
     /// The claims that may count, as in [`lens::resolve_chosen`].
     pub chosen: &'t dyn Fn(&StoredClaim<'_>) -> bool,
 }
 
-/// The claims on one question, with their context. Claims are named by their positions.
+/// The claims on one question, with their context, for resolution over time. Claims are identified
+/// by index.
 #[derive(Debug)]
 pub struct QuestionTimeline<'t> {
     claims: &'t [StoredClaim<'t>],
     how: TimelineTerms<'t>,
-    /// Without retractions: they are applied once, not at every cut.
+    /// The context without retractions, which are applied once instead of at every boundary.
     context: LensContext,
     retractions: &'t [lens::ClaimRetraction],
-    /// The claims that nothing takes out for all periods, ascending.
+    /// The sorted indices of the claims that are not excluded for all periods.
     upheld: Vec<usize>,
-    /// Whether another spelling of the value that held before is a change.
+    /// Whether a different spelling of the same value counts as a change.
     is_literal: bool,
 }
 
@@ -64,7 +66,8 @@ impl TimelineTerms<'_> {
         }
     }
 
-    /// A claim that states the answer, if that shows [without a lens](lens::unanimous_claim).
+    /// A claim that states the answer, if the [fast path](lens::unanimous_claim) for unanimous
+    /// questions applies.
     pub fn unanimous_claim<'c, 'a>(
         &self,
         claims: &'c [StoredClaim<'a>],
@@ -80,7 +83,7 @@ impl TimelineTerms<'_> {
         named.unwrap_or(context.standing.lenses.default_lens)
     }
 
-    /// Tells candidates from excluded claims, whatever their validity and the filter.
+    /// Separates candidates from excluded claims, ignoring validity and the `chosen` filter.
     fn sift(&self, claims: &[StoredClaim<'_>], context: &LensContext) -> Resolution {
         let lens = Lens {
             rule: Rule::None,
@@ -93,7 +96,7 @@ impl TimelineTerms<'_> {
         lens::resolve(lens, claims, &terms, context)
     }
 
-    /// The positions of the claims that nothing takes out for all periods, ascending.
+    /// The sorted indices of the claims that are not excluded for all periods.
     fn upheld(&self, claims: &[StoredClaim<'_>], context: &LensContext) -> Vec<usize> {
         let sifted = self.sift(claims, context);
         let of_some_period = sifted
@@ -108,7 +111,7 @@ impl TimelineTerms<'_> {
 }
 
 impl<'t> QuestionTimeline<'t> {
-    /// Of claims in any order, with distinct ids.
+    /// Builds a timeline. The claims may be in any order, but their ids must be distinct.
     pub fn new(
         claims: &'t [StoredClaim<'t>],
         context: &'t LensContext,
@@ -127,7 +130,8 @@ impl<'t> QuestionTimeline<'t> {
         }
     }
 
-    /// The same, for which any other form of an earlier timeline's values is a change.
+    /// Makes comparisons with an earlier timeline literal: a different spelling or unit is a
+    /// change.
     #[must_use]
     pub fn literal(self) -> Self {
         Self {
@@ -136,7 +140,7 @@ impl<'t> QuestionTimeline<'t> {
         }
     }
 
-    /// The answer from the claims of a period. Its numbers are positions in `counting`.
+    /// Resolves the claims of a period. Claim indices in the result refer to `counting`.
     pub fn resolve(&self, counting: &[usize]) -> Resolution {
         let mut how = self.how;
         how.terms.valid_at = None;
@@ -149,8 +153,8 @@ impl<'t> QuestionTimeline<'t> {
         claims.copied().collect()
     }
 
-    /// The claims by the period that each states, among which it counts. This is for comparing
-    /// sources: a year's figure is no error beside that of one of its months.
+    /// Groups claims by their exact validity period, and keeps those that count within each group.
+    /// Used to compare sources, so that a yearly figure does not conflict with a monthly one.
     pub fn stated_periods(&self) -> Vec<TimelinePeriod> {
         let mut stated = BTreeMap::<_, (Validity, Vec<usize>)>::new();
         for (at, claim) in self.upheld_claims() {
@@ -169,7 +173,8 @@ impl<'t> QuestionTimeline<'t> {
         (self.upheld.iter()).filter_map(|at| Some((*at, self.claims.get(*at)?)))
     }
 
-    /// Of upheld claims that are valid together, those that count, ascending.
+    /// Given upheld claims that are valid at the same time, returns the sorted indices of those
+    /// that count.
     fn counting(&self, valid: &[usize]) -> Vec<usize> {
         let sifted = self.how.sift(&self.picked(valid), &self.context);
         let mut counting = Vec::from_iter(

@@ -1,7 +1,7 @@
 //! The sweep over validity.
 //!
-//! The ends of all claims cut time into **stretches**. Neighbours in which the same claims count
-//! are one **period**.
+//! The validity bounds of all claims cut time into **stretches**. Adjacent stretches in which the
+//! same claims count form one **period**.
 
 use super::QuestionTimeline;
 use super::live::LiveClaims;
@@ -12,17 +12,17 @@ use std::collections::BTreeMap;
 /// A time throughout which the same claims count.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TimelinePeriod {
-    /// Without any end: wherever no other period of the question is.
+    /// The period's bounds. If unbounded, it covers all time outside the question's other periods.
     pub validity: Validity,
-    /// The positions of the claims, ascending.
+    /// The sorted indices of the claims that count.
     pub claims: Vec<usize>,
 }
 
 impl QuestionTimeline<'_> {
-    /// The periods, ascending: at least one. `valid_at` plays no part.
+    /// Yields the question's periods in ascending order; there is at least one. Ignores `valid_at`.
     ///
-    /// Where only claims without a validity count, that is one period, which comes first and has no
-    /// ends. Where nothing counts or would count, there is none.
+    /// All the time in which only undated claims count forms one unbounded period, which comes
+    /// first. Time in which no claim or gold standard counts is omitted.
     pub fn periods(&self) -> impl Iterator<Item = TimelinePeriod> {
         let mut dated = self.periods_from(Validity::default()).peekable();
         let undated = self.undated().filter(|claims| {
@@ -35,14 +35,14 @@ impl QuestionTimeline<'_> {
         undated.into_iter().chain(dated)
     }
 
-    /// The rest of [`QuestionTimeline::periods`], from one that was not the first.
+    /// Resumes [`QuestionTimeline::periods`] at `first`, which must not be the very first period.
     pub fn periods_from(&self, first: Validity) -> impl Iterator<Item = TimelinePeriod> {
         let undated = self.undated();
         (self.all_time_from(first.from())).filter(move |it| Some(&it.claims) != undated.as_ref())
     }
 
-    /// The period to show to somebody who names no time: the latest that has begun and in which a
-    /// claim counts, else the first to come.
+    /// The period to show if a query gives no time: the latest started period with a counting
+    /// claim, or else the first future one.
     pub fn latest_period(&self, now: ValidTime) -> Option<TimelinePeriod> {
         let mut sweep = ValiditySweep::new(self);
         let present = sweep.stretch_of(Some(now));
@@ -63,7 +63,8 @@ impl QuestionTimeline<'_> {
         self.counting(&Vec::from_iter(valid.map(|(at, _)| at)))
     }
 
-    /// Periods without gaps, from the stretch of a moment to the end of time.
+    /// Yields contiguous periods, including empty ones, starting with the stretch that contains
+    /// `from`.
     pub(super) fn all_time_from(
         &self,
         from: Option<ValidTime>,
@@ -73,7 +74,7 @@ impl QuestionTimeline<'_> {
         sweep.into_periods(first)
     }
 
-    /// What counts of the claims without a validity, if at some time just those count.
+    /// The undated claims that count; `None` if there is no time at which only they do.
     fn undated(&self) -> Option<Vec<usize>> {
         let (dated, undated): (Vec<_>, Vec<_>) =
             (self.upheld_claims()).partition(|(_, claim)| claim.validity.is_bounded());
@@ -85,8 +86,8 @@ impl QuestionTimeline<'_> {
     }
 }
 
-/// Orders the periods of a question as [`QuestionTimeline::latest_period`] prefers them: the
-/// greatest is the one to show. `None` is the period without ends.
+/// A sort key for periods that matches the preference of [`QuestionTimeline::latest_period`]: the
+/// greatest is shown. `None` stands for the unbounded period.
 pub fn nearness(period: Option<Validity>, now: ValidTime) -> impl Ord {
     let from = period.and_then(|it| it.from());
     let has_begun = from <= Some(now);
@@ -99,7 +100,7 @@ pub fn nearness(period: Option<Validity>, now: ValidTime) -> impl Ord {
     )
 }
 
-/// A moment in none of these periods, which ascend: one at which the period without ends holds.
+/// Finds a moment outside all of these sorted periods, at which the unbounded period applies.
 pub fn undated_moment(dated: impl IntoIterator<Item = Validity>) -> Option<ValidTime> {
     let mut covered_to = None;
     let mut latest_gap = None;
@@ -112,7 +113,7 @@ pub fn undated_moment(dated: impl IntoIterator<Item = Validity>) -> Option<Valid
     covered_to.or(latest_gap)
 }
 
-/// Moves between stretches, either way. Stretch `n` lies behind `n` cuts.
+/// A cursor that moves between stretches in either direction. Stretch `n` comes after `n` cuts.
 struct ValiditySweep<'t> {
     cuts: Vec<(ValidTime, ValidityCut)>,
     stretch: usize,

@@ -5,21 +5,22 @@
 //!
 //! The values of a list stay together: their tenures all end where one of them comes or goes.
 //!
-//! The exception is a figure for a year or less that gives way only to figures for its parts. It
-//! keeps the row of its own period: a year's revenue is not that of its last nine months.
+//! The exception is a figure for a year or less that is overridden only by figures for parts of its
+//! period. It keeps the row for its full period, because a year's revenue is not the revenue of its
+//! last nine months.
 
 use crate::id::RecordId;
 use crate::record::Validity;
 use crate::time::ValidTime;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The longest period whose claims may be totals.
+/// The longest reporting period, a leap year. Figures for such a period may be totals.
 const REPORTING_MS_MAX: i64 = 366 * 86_400_000;
 
-/// What holds in one period of a question.
+/// The winning claims in one period of a question.
 #[derive(Clone, Debug)]
 pub struct HeldInPeriod {
-    /// As in [`super::TimelinePeriod`].
+    /// The period's bounds, as in [`super::TimelinePeriod`].
     pub validity: Validity,
     /// The claims that hold, each with its own validity.
     pub claims: Vec<(RecordId, Validity)>,
@@ -27,37 +28,38 @@ pub struct HeldInPeriod {
     pub is_stated_as_list: bool,
 }
 
-/// A subject in one period.
+/// A table row: one subject's values in one period.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TableRow {
-    /// Without any end: wherever no other row says otherwise.
+    /// The row's period. If unbounded, the row applies wherever no other row overrides it.
     pub validity: Validity,
-    /// By the number of a question, the claims of its cell: the number of a period, and a place
-    /// among the claims that hold there.
+    /// The claims in each cell, keyed by question index. Each is a period index and an index into
+    /// that period's claims.
     pub cells: BTreeMap<usize, Vec<(usize, usize)>>,
 }
 
 struct ClaimTenure {
     validity: Validity,
-    /// The row that it gets; none if an earlier tenure stands for its whole claim.
+    /// The period of this tenure's row; `None` if an earlier tenure's row covers the whole claim.
     row: Option<Validity>,
     is_dated: bool,
     period: usize,
     place: usize,
 }
 
-/// Orders rows by their beginning and then by their end, where no end comes last.
+/// Sorts rows by start and then by end, with an open end last.
 type RowKey = (Option<ValidTime>, bool, Option<ValidTime>);
 
 impl HeldInPeriod {
-    /// Whether its values hold together, unlike the figures for a year and for its quarter.
+    /// Whether the values form one list, as opposed to figures for a year and for one of its
+    /// quarters.
     fn is_list(&self) -> bool {
         let periods: BTreeSet<_> = self.claims.iter().map(|(_, own)| key(*own)).collect();
         self.claims.len() > 1 && (self.is_stated_as_list || periods.len() < self.claims.len())
     }
 }
 
-/// The rows for these questions, each with its periods in their order.
+/// Lays out one subject's rows. Each entry of `questions` lists a question's periods in order.
 pub fn table_rows(questions: &[Vec<HeldInPeriod>]) -> Vec<TableRow> {
     let tenures: Vec<_> = questions.iter().map(|periods| tenures(periods)).collect();
     let row = |validity| {
@@ -74,7 +76,8 @@ pub fn table_rows(questions: &[Vec<HeldInPeriod>]) -> Vec<TableRow> {
         .flatten()
         .filter_map(|it| it.row.map(row))
         .collect();
-    // A value without a period stands in the other rows, unless dated ones take its place there.
+    // An undated value appears in the dated rows. It needs its own row if there are none, or if
+    // dated values override it.
     if rows.is_empty()
         || questions
             .iter()
@@ -110,8 +113,8 @@ pub fn table_rows(questions: &[Vec<HeldInPeriod>]) -> Vec<TableRow> {
         .collect()
 }
 
-/// The rows for questions that were answered for one moment, as the only period of each. That is
-/// one row, unless a source has figures for a year and for a part of it: these get a row each.
+/// Lays out the rows for questions that were resolved at one moment. There is one row, unless a
+/// source has figures for a year and for a part of it, which get a row each.
 pub fn rows_at_one_moment(questions: &[HeldInPeriod]) -> Vec<TableRow> {
     let reported = |held: &HeldInPeriod| {
         let own = held
@@ -210,7 +213,7 @@ fn tenures(periods: &[HeldInPeriod]) -> Vec<ClaimTenure> {
     tenures
 }
 
-/// Whether a claim on a year or less holds wherever no claims on parts of that period do.
+/// Whether a claim for a year or less is overridden only by claims for parts of its period.
 fn yields_only_to_parts(periods: &[HeldInPeriod], id: RecordId, own: Validity) -> bool {
     if !is_reporting(own) {
         return false;
@@ -236,7 +239,8 @@ fn yields_only_to_parts(periods: &[HeldInPeriod], id: RecordId, own: Validity) -
     reached == own.to()
 }
 
-/// The row of a quarter has the quarter's figure, and not that of its year as well.
+/// Builds a cell, preferring claims for exactly the row's period: a quarter's row omits the year's
+/// figure.
 fn dated_cell(mut covering: Vec<&ClaimTenure>, row: Validity) -> Vec<(usize, usize)> {
     if covering.iter().any(|it| it.is_dated && it.row == Some(row)) {
         covering.retain(|it| it.row == Some(row) || !it.is_dated);

@@ -1,4 +1,4 @@
-//! The arithmetic from one unit to another.
+//! Conversion between units.
 //!
 //! Quotients convert term by term, so `g/kg` never becomes `mL/L`. It uses only operations that
 //! IEEE 754 rounds in one way, so every machine gets the same digits.
@@ -7,16 +7,17 @@ use super::decimal::{first_place, last_place, rounded, shifted};
 use super::size::UnitSize;
 use super::written::{UnitTerm, WrittenUnit};
 
-/// The significant digits of a result that needs more than a power of ten. The errors of binary
-/// arithmetic lie beyond them.
+/// Significant digits kept when a conversion is not just a power of ten. Floating-point errors lie
+/// beyond them.
 const DIGITS: i32 = 14;
-/// A result of up to so many digits is stated as it is: 6 ft are 1.8288 m.
+/// A result with up to this many digits is not rounded: 6 ft is 1.8288 m.
 const SHORT_DIGITS_MAX: i32 = 8;
-/// A longer one keeps at least so many.
+/// Minimum number of significant digits kept when a longer result is rounded.
 const STATED_DIGITS_MIN: i32 = 4;
-/// The most that rounding is taken to have changed a number by, so that 1 mi is not 2 km.
+/// Maximum relative error attributed to rounding, so that 1 mi does not match 2 km.
 const ROUNDING_SHARE_MAX: f64 = 0.05;
-/// Words in the name of a predicate whose temperatures may be differences, which have no offset.
+/// Words in a predicate's name which suggest temperature differences. No offset may be applied to
+/// those.
 const DIFFERENCES: [&str; 14] = [
     "amplitude",
     "anomalies",
@@ -34,18 +35,18 @@ const DIFFERENCES: [&str; 14] = [
     "warming",
 ];
 
-/// Takes `x` to `x * 10^power * factor + offset`.
+/// A unit conversion that maps `x` to `x * 10^power * factor + offset`.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct UnitConversion {
     power: i32,
     factor: f64,
     offset: f64,
-    /// Whether zero is a convention, so that a share of a number means nothing.
+    /// True for temperatures, whose zero is arbitrary, so that relative errors are meaningless.
     is_temperature: bool,
 }
 
 impl UnitConversion {
-    /// Moves the decimal point.
+    /// A conversion that multiplies by `10^power`.
     pub const fn by_power(power: i32) -> Self {
         Self {
             power,
@@ -55,8 +56,8 @@ impl UnitConversion {
         }
     }
 
-    /// The conversion between two units of one quantity, for the numbers of a predicate. There is
-    /// none between temperatures if the predicate's name says that they may be differences.
+    /// The conversion between two units; `None` if they measure different quantities, or if it
+    /// needs a temperature offset and the predicate's name suggests differences.
     pub fn between(from: &WrittenUnit, to: &WrittenUnit, predicate: &str) -> Option<Self> {
         if from.denominators.len() != to.denominators.len() {
             return None;
@@ -70,7 +71,7 @@ impl UnitConversion {
         (whole.offset == 0.0 || !is_difference(predicate)).then_some(whole)
     }
 
-    /// The number in the other unit, unless it is out of range there.
+    /// Converts a number; `None` on overflow or underflow.
     pub fn apply(self, number: f64) -> Option<f64> {
         let shifted = shifted(number, self.power)?;
         if !shifted.is_finite() || (shifted == 0.0) != (number == 0.0) {
@@ -81,13 +82,13 @@ impl UnitConversion {
         }
         let product = shifted * self.factor;
         let sum = product + self.offset;
-        // Digits that an offset cancels are lost.
+        // Round relative to the largest term, because adding the offset may cancel leading digits.
         let largest = product.abs().max(self.offset.abs()).max(sum.abs());
         rounded(sum, first_place(largest)? + 1 - DIGITS).filter(|sum| sum.is_finite())
     }
 
-    /// The same as people would state it, with one digit more than the number justifies: 15.4
-    /// square miles are 39.89 square kilometres.
+    /// Converts a number and rounds it for display, to one digit more than its precision justifies:
+    /// 15.4 square miles become 39.89 square kilometres.
     pub fn restate(self, number: f64) -> Option<f64> {
         let result = self.apply(number)?;
         let first = first_place(result)?;
@@ -101,7 +102,7 @@ impl UnitConversion {
         )
     }
 
-    /// How far from a number those lie that round to it, in the other unit.
+    /// The rounding uncertainty implied by the digits of `number`, in the target unit.
     pub(crate) fn rounding(self, number: f64) -> Option<f64> {
         let half = shifted(0.5, last_place(number)?)?;
         let reach = match self.is_temperature {
@@ -111,8 +112,8 @@ impl UnitConversion {
         Some(reach * self.ratio()?)
     }
 
-    /// Of two conversions to one unit: whether one starts from a whole multiple of the other's
-    /// unit, as hours are of minutes. Nobody has to round between those.
+    /// Given two conversions to the same unit, whether one source unit is a whole multiple of the
+    /// other, as hours are of minutes. Converting between such units needs no rounding.
     pub(crate) fn is_commensurate(self, other: Self) -> bool {
         let is_whole = |(one, other): (f64, f64)| {
             let times = one.max(other) / one.min(other);
@@ -123,7 +124,7 @@ impl UnitConversion {
                 || self.ratio().zip(other.ratio()).is_some_and(is_whole))
     }
 
-    /// What a difference of 1 becomes.
+    /// The total scale factor, ignoring the offset.
     fn ratio(self) -> Option<f64> {
         shifted(self.factor, self.power)
     }

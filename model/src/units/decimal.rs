@@ -1,6 +1,7 @@
-//! The decimal digits of a number: the shortest that mean it, which are those that were written.
+//! Operations on a number's shortest decimal representation, which has the digits that were
+//! written.
 
-/// A number times a power of ten, exactly as its digits say: 1.005 thousand is 1005.
+/// Multiplies by `10^power` in decimal, avoiding binary error: 1.005 thousand is exactly 1005.
 pub(super) fn shifted(number: f64, power: i32) -> Option<f64> {
     if power == 0 {
         return Some(number);
@@ -14,14 +15,14 @@ pub(super) fn first_place(number: f64) -> Option<i32> {
     scientific(number).map(|(_, exponent)| exponent)
 }
 
-/// That of the last digit: -1 for 15.4. The zeros of a whole number count, so it is 0 for 1900.
+/// The power of ten of the last digit: -1 for 15.4. An integer's zeros count, so it is 0 for 1900.
 pub(super) fn last_place(number: f64) -> Option<i32> {
     let (digits, exponent) = scientific(number)?;
     let decimals = digits.split_once('.').map_or(0, |(_, rest)| rest.len());
     Some((exponent - i32::try_from(decimals).ok()?).min(0))
 }
 
-/// A number rounded to the digit of this power of ten; 0 if all its digits are below that.
+/// Rounds to a multiple of `10^place`; 0 if all of the number's digits are below that place.
 pub(super) fn rounded(number: f64, place: i32) -> Option<f64> {
     match usize::try_from(first_place(number)? - place) {
         Ok(decimals) => format!("{number:.decimals$e}").parse().ok(),

@@ -14,7 +14,7 @@ mod written;
 pub use conversion::UnitConversion;
 pub use written::WrittenUnit;
 
-/// The meta key of the number that a converted claim was written with.
+/// The meta key for a converted claim's original number.
 pub const WRITTEN_VALUE_META_KEY: &str = "written_value";
-/// The same for its unit.
+/// The meta key for a converted claim's original unit.
 pub const WRITTEN_UNIT_META_KEY: &str = "written_unit";

@@ -4,7 +4,7 @@
 
 use super::symbols::is_currency;
 
-/// Words that are a scale wherever they stand, in lower case and in the singular.
+/// Scale words that need no currency next to them, in lower case and singular, by power of ten.
 const WORDS: [(i32, &[&str]); 7] = [
     (2, &["hundred"]),
     (
@@ -20,21 +20,21 @@ const WORDS: [(i32, &[&str]); 7] = [
     ),
     (12, &["trillion", "trn"]),
 ];
-/// Those that are one only beside a currency.
+/// Abbreviations that denote a scale only next to a currency.
 const LETTERS: [(i32, &[&str]); 4] = [
     (3, &["k"]),
     (6, &["m", "mm", "mn", "mil"]),
     (9, &["b", "bil"]),
     (12, &["tn"]),
 ];
-/// After these, a number word is a part of a description: `cities over a million`.
+/// Words after which a number word is descriptive instead of a scale: `cities over a million`.
 const DESCRIBING: [&str; 13] = [
     "a", "one", "of", "over", "above", "under", "below", "than", "every", "each", "to", "top", "=",
 ];
-/// What parts words.
+/// The characters that separate words.
 const SEPARATORS: [char; 6] = [' ', '\u{a0}', '\u{202f}', '(', ')', ';'];
 
-/// The power of ten that a text names, and the text without it.
+/// Extracts the scale from a unit's text. Returns its power of ten and the remaining text.
 pub(super) fn split_scale(text: &str) -> Option<(i32, String)> {
     let words = words(text);
     let beside_currency = |at: usize| {
@@ -67,7 +67,7 @@ pub(super) fn split_scale(text: &str) -> Option<(i32, String)> {
     };
     let mut power = scale_at(start)?;
     let mut end = start + 1;
-    // `thousand million`, `hundreds of thousands`
+    // Combine compound scales, such as `thousand million` or `hundreds of thousands`.
     loop {
         let next = end + usize::from(words.get(end).is_some_and(|word| is_of(word)));
         let Some(more) = words.get(next).and_then(|word| named(word)) else {
@@ -97,7 +97,7 @@ pub(super) fn split_denominator(text: &str) -> Option<(i32, String)> {
     })
 }
 
-/// The words of a text. The groups of digits in `1 000` are one.
+/// Splits a text into words, keeping digit groups such as `1 000` together.
 fn words(text: &str) -> Vec<&str> {
     let mut words = Vec::new();
     let mut start = 0;
@@ -114,7 +114,7 @@ fn words(text: &str) -> Vec<&str> {
     words
 }
 
-/// `$m`, `£bn`, `US$million`, `kEUR`, `€'000`
+/// Extracts a scale that is attached to a currency: `$m`, `£bn`, `US$million`, `kEUR`, `€'000`.
 fn joined_to_currency(words: &[&str]) -> Option<(i32, String)> {
     words.iter().enumerate().find_map(|(at, word)| {
         let scale = |text: &str| {
@@ -125,7 +125,7 @@ fn joined_to_currency(words: &[&str]) -> Option<(i32, String)> {
         };
         let (power, currency) = word.char_indices().find_map(|(cut, _)| {
             let (head, tail) = word.split_at_checked(cut)?;
-            // `M$` and `B$` are dollars of their own.
+            // `M$` and `B$` are currencies, not scaled dollars.
             let is_prefix = is_currency(tail) && (tail != "$" || head == "k");
             let behind = scale(tail).filter(|_| is_currency(head)).zip(Some(head));
             behind.or_else(|| scale(head).filter(|_| is_prefix).zip(Some(tail)))
@@ -172,7 +172,7 @@ fn figure(word: &str) -> Option<i32> {
         .filter(|_| is_power)
 }
 
-/// Whether a number word after this word is no scale. A year may stand before one.
+/// Whether this word stops the next number word from being a scale. Numbers do, except for years.
 fn describes(word: &str) -> bool {
     let is_year = word.len() == 4 && word.parse::<u16>().is_ok();
     let is_number =

@@ -1,10 +1,10 @@
-//! What a unit measures, and how large it is.
+//! The physical quantities of units, and their sizes.
 
-/// What units measure. Areas and volumes are powers of a length.
+/// The physical quantity that a unit measures. Areas and volumes are powers of a length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum BaseQuantity {
     Amount,
-    /// Months and years: no number of days is one of them.
+    /// Months and years, which do not convert to a fixed number of days.
     Calendar,
     Current,
     Data,
@@ -30,12 +30,12 @@ pub(super) struct UnitSize {
     pub exponent: i32,
     pub factor: f64,
     pub power: i32,
-    /// Of a temperature, the number at which water freezes; else 0.
+    /// The freezing point of water if this is a temperature unit; otherwise 0.
     pub freezing: f64,
 }
 
 impl BaseQuantity {
-    /// The unit that is so many base units.
+    /// The unit equal to `factor` base units.
     pub(super) const fn of(self, factor: f64) -> UnitSize {
         UnitSize {
             quantity: self,
@@ -46,7 +46,7 @@ impl BaseQuantity {
         }
     }
 
-    /// The unit that is a power of ten of base units.
+    /// The unit equal to `10^power` base units.
     pub(super) const fn metric(self, power: i32) -> UnitSize {
         self.of(1.0).times(1.0, power)
     }
@@ -68,7 +68,8 @@ impl UnitSize {
         }
     }
 
-    /// Squared or cubed, by multiplying: `powi` may round differently from machine to machine.
+    /// Raises the unit to a power by repeated multiplication, because `powi` may round differently
+    /// between machines.
     pub(super) const fn raised(self, exponent: i32) -> Self {
         if exponent <= 1 {
             return self;

@@ -30,8 +30,8 @@ const PREFIXES: [(&str, &str, f64, i32); 20] = [
     ("Ti", "tebi", 1_099_511_627_776.0, 0),
 ];
 
-/// Units that take a prefix: their size, their names, their symbols, and the prefixes of these.
-/// `Mg` and `ML` are left out, since they are often `mg` and `mL`.
+/// Units that take a prefix: size, names, symbols, and the prefixes allowed on the symbols. `Mg`
+/// and `ML` are left out, because they often mean `mg` and `mL`.
 const PREFIXED: [(UnitSize, &[&str], &[&str], &str); 15] = [
     (
         Mass.of(1.0),
@@ -167,10 +167,10 @@ const NAMED: [(UnitSize, &[&str]); 38] = [
     (Share.metric(-6), &["ppm"]),
 ];
 
-/// Letters that are temperatures, if what they are converted to is one.
+/// Single letters that are read as temperature units when converted to another temperature.
 const TEMPERATURES: [(&str, UnitSize); 3] = [("C", CELSIUS), ("F", FAHRENHEIT), ("K", KELVIN)];
 
-/// Units of several sizes, in lower case and in the singular.
+/// Ambiguous unit names, which have several possible sizes, in lower case and singular.
 const AMBIGUOUS: [&str; 19] = [
     "ton", "mt", "pt", "pint", "gal", "gallon", "qt", "quart", "cup", "fl oz", "cwt", "cal",
     "calorie", "nm", "kb", "k", "m", "mm", "b",
@@ -231,12 +231,12 @@ pub(super) fn size(text: &str) -> Option<UnitSize> {
     simple(text).or(raised)
 }
 
-/// Whether a text is a unit of several sizes, or a letter that may be a scale.
+/// Whether a text is a unit with several possible sizes, or a letter that may be a scale.
 pub(super) fn is_ambiguous(text: &str) -> bool {
     is_among(&AMBIGUOUS, &lowered(text))
 }
 
-/// The symbol of the unit that an address of Wikidata names.
+/// The symbol of the unit that a Wikidata entity URL identifies.
 pub(super) fn of_wikidata(address: &str) -> Option<&'static str> {
     let (_, item) = address.split_once("://www.wikidata.org/entity/")?;
     let (_, symbol) = WIKIDATA.iter().find(|(known, _)| *known == item)?;
@@ -252,7 +252,7 @@ pub(super) fn is_currency(word: &str) -> bool {
         || currency_code(word).is_some()
 }
 
-/// The code of a currency that has other spellings.
+/// Maps a known spelling of a currency, such as `€`, to its code.
 pub(super) fn currency_code(text: &str) -> Option<&'static str> {
     let text = lowered(text);
     let (code, _) = (CURRENCY_NAMES.iter()).find(|(_, names)| is_among(names, &text))?;
@@ -278,18 +278,18 @@ fn simple(text: &str) -> Option<UnitSize> {
     })
 }
 
-/// A name as the tables spell it.
+/// Normalises a name for table lookup: lower case, without trailing dots.
 fn lowered(text: &str) -> String {
     text.trim_end_matches('.').to_lowercase()
 }
 
-/// Whether a [`lowered`] text is one of these names, or the plural of one that is no letter.
+/// Whether a [`lowered`] text is one of `names`, or the plural of one longer than a letter.
 fn is_among(names: &[&str], text: &str) -> bool {
     let singular = text.strip_suffix('s').filter(|singular| singular.len() > 1);
     names.contains(&text) || singular.is_some_and(|singular| names.contains(&singular))
 }
 
-/// The rest of a text that begins with `prefix` in any case.
+/// Strips `prefix` from `text`, ignoring ASCII case.
 pub(super) fn without_prefix<'a>(text: &'a str, prefix: &str) -> Option<&'a str> {
     let (head, rest) = text.split_at_checked(prefix.len())?;
     head.eq_ignore_ascii_case(prefix).then_some(rest)

@@ -5,9 +5,9 @@ use super::size::UnitSize;
 use super::symbols::{self, without_prefix};
 use crate::comparison::unit_key;
 
-/// A longer text is a description, and is not taken apart.
+/// Maximum length of a unit that is parsed. A longer text is treated as an opaque description.
 const TEXT_BYTES_MAX: usize = 120;
-/// The most words of a unit's name.
+/// Maximum number of words in a unit's name.
 const NAME_WORDS_MAX: usize = 3;
 /// Names that stand for a quotient.
 const QUOTIENTS: [(&str, &str); 6] = [
@@ -19,7 +19,7 @@ const QUOTIENTS: [(&str, &str); 6] = [
     ("per mille", "‰"),
 ];
 
-/// A unit, taken apart.
+/// A parsed unit: a numerator and any denominators.
 #[derive(Clone, Debug)]
 pub struct WrittenUnit {
     /// The text without the scale of its numerator.
@@ -33,14 +33,14 @@ pub struct WrittenUnit {
 pub(super) struct UnitTerm {
     /// The power of ten.
     pub power: i32,
-    /// The unit that it begins with.
+    /// The known unit at the start of the term, if any.
     pub measure: Option<UnitSize>,
-    /// The other words, in one spelling. Terms convert only if these are equal.
+    /// The remaining words, normalised. Two terms convert only if these are equal.
     pub words: String,
 }
 
 impl WrittenUnit {
-    /// Every text is a unit, if only one of its own.
+    /// Parses a unit. This never fails: an unknown text becomes a unit that matches only itself.
     pub fn read(text: &str) -> Self {
         let text = text.trim();
         let text = symbols::of_wikidata(text).unwrap_or(text);
@@ -97,12 +97,12 @@ impl WrittenUnit {
         self.numerator.power
     }
 
-    /// Whether it has several sizes, like `ton`.
+    /// Whether the unit has several possible sizes, like `ton`.
     pub fn is_ambiguous(&self) -> bool {
         self.numerator.measure.is_none() && symbols::is_ambiguous(&self.unscaled)
     }
 
-    /// Whether it is a measure, a scale or a currency, and nothing else.
+    /// Whether the unit is only a known measure, scale or currency, with no other words.
     pub fn is_bare(&self) -> bool {
         let UnitTerm {
             power,
@@ -114,12 +114,12 @@ impl WrittenUnit {
             && self.denominators.iter().all(|term| term.words.is_empty())
     }
 
-    /// Whether it says only how large the numbers are, and not of what.
+    /// Whether the text is only a scale, such as `thousands`, without a unit.
     pub fn is_scale_alone(&self) -> bool {
         self.unscaled.is_empty()
     }
 
-    /// Whether it is a measure, a currency, a count or a rate.
+    /// Whether the unit was recognised as a measure, a currency, a count or a rate.
     pub fn is_understood(&self) -> bool {
         let UnitTerm { measure, words, .. } = &self.numerator;
         measure.is_some() || words.is_empty() || words.split(' ').any(symbols::is_currency)
@@ -157,7 +157,7 @@ impl UnitTerm {
     }
 }
 
-/// The texts between `/` and `per`.
+/// Splits a unit's text at each `/` and `per`.
 fn parts(text: &str) -> Vec<&str> {
     let mut parts = Vec::new();
     let mut start = 0;
@@ -187,8 +187,8 @@ fn is_power(word: &str) -> bool {
         || ["sq", "cub"].iter().any(is_word)
 }
 
-/// A word in one spelling; empty if it says only that things are counted. The case of a short word
-/// matters: `mIU` is not `MIU`.
+/// Normalises a word of a unit; count words such as `people` become empty. Short words keep their
+/// case: `mIU` is not `MIU`.
 fn folded(word: &str) -> String {
     if let Some(code) = symbols::currency_code(word) {
         return code.to_owned();

@@ -5,7 +5,7 @@ use model::lens::*;
 use model::record::SourceClass;
 use serde_json::{Value as Json, json};
 
-/// What a claim counts for.
+/// A claim's appraisal as JSON.
 pub(super) fn appraised(appraisal: &ClaimAppraisal) -> Json {
     json!({
         "tier": appraisal.tier.as_str(),

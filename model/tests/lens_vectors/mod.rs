@@ -1,9 +1,9 @@
 //! Checks the answers of lenses against `vectors/lenses*.json`, which other languages must pass.
 //!
-//! Each case holds claims, terms, their context, and one expected answer per lens; claims are named
-//! by their position. All but the expected answers is written by hand in the file.
-//! `UPDATE_VECTORS=1 cargo test -p model lens_vectors::` writes those anew, which is right for
-//! old cases only together with a new `LensVersion`.
+//! Each case holds claims, terms, their context, and one expected answer per lens; claims are
+//! identified by index. Everything except the expected answers is edited directly in the file.
+//! `UPDATE_VECTORS=1 cargo test -p model lens_vectors::` regenerates the answers. Those of existing
+//! cases may only change with a new `LensVersion`.
 
 mod answers;
 mod claims;
@@ -30,7 +30,7 @@ fn entries(json: &Json) -> impl Iterator<Item = (&String, &Json)> {
     json.as_object().into_iter().flatten()
 }
 
-/// The case with what this code answers.
+/// Returns the case with the answers that the current code computes.
 fn answered(mut case: Json, version: LensVersion) -> Json {
     let archives: Vec<_> = list(&case["claims"]).map(claims::archive).collect();
     let claims: Vec<StoredClaim<'_>> = list(&case["claims"])
@@ -58,7 +58,7 @@ fn answered(mut case: Json, version: LensVersion) -> Json {
     case
 }
 
-/// The file: a line for each claim and each answer, so that differences read well.
+/// Formats the vector file with one line per claim and answer, to keep diffs readable.
 fn written(file: &Json) -> String {
     let lines = |items: Vec<String>| items.join(",\n");
     let case = |case: &Json| {

@@ -21,7 +21,7 @@ pub(crate) fn authors(keys: &[SigningKey]) -> Authors {
     Authors::new(agents).unwrap()
 }
 
-/// A plain claim, to vary.
+/// A minimal claim for tests to modify.
 pub(crate) fn assertion(keys: &[SigningKey], object: Object) -> Assertion {
     Assertion {
         authors: authors(keys),
@@ -112,7 +112,7 @@ pub(crate) fn retraction(keys: &[SigningKey], subject: Option<&str>) -> Retracti
     }
 }
 
-/// A source that says this.
+/// A source with this content.
 pub(crate) fn source(keys: &[SigningKey], content: &str) -> Source {
     Source {
         authors: authors(keys),
@@ -124,7 +124,7 @@ pub(crate) fn source(keys: &[SigningKey], content: &str) -> Source {
     }
 }
 
-/// An epoch that supersedes so many others.
+/// An epoch that supersedes `supersedes` other epochs.
 pub(crate) fn epoch(keys: &[SigningKey], supersedes: u8) -> Epoch {
     let epochs: Vec<_> = (0..supersedes)
         .map(|number| RecordId([number; 32]))
@@ -160,7 +160,7 @@ pub(crate) fn outcome(keys: &[SigningKey], correct: bool) -> Outcome {
     }
 }
 
-/// Name, body and the keys of its authors.
+/// All sample bodies, each with its name and its authors' keys.
 pub(crate) fn all() -> Vec<(String, RecordBody, Vec<SigningKey>)> {
     let one = vec![key(1)];
     let three = vec![key(1), key(2), key(3)];

@@ -69,7 +69,7 @@ fn good(body: impl Into<RecordBody>) -> String {
     request(&acceptance::sign(body.into(), &[key(1)]).unwrap())
 }
 
-/// Retractions, sources, epochs, gold standards and outcomes.
+/// The refusal cases for retractions, sources, epochs, gold standards and outcomes.
 fn others() -> Vec<Value> {
     let keys = [key(1)];
     let retraction = good(bodies::retraction(&keys, None));
