@@ -261,9 +261,9 @@ fn compared(reader: &StoreReader) -> Figures {
         roots
     );
     vec![
-        ("sums of all homes at a cutoff 3 s back, ms", rooting),
+        ("sums of all partitions at a cutoff 3 s back, ms", rooting),
         ("sums half an hour back, ms", further_back),
-        ("sketch of all homes 3 s back, ms", sketching),
+        ("sketch of all partitions 3 s back, ms", sketching),
         ("children longer than an hour, seven levels, ms", adding),
         ("children within the hour, five levels, ms", scanning),
         (

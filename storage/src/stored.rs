@@ -1,7 +1,7 @@
 //! A stored record: the rkyv archive behind a `record` frame, read in place.
 //!
-//! The archive is checked once when it is read, its structure and the limits of the format; nothing
-//! here computes an id over it, since many archives decode to one record.
+//! The archive's structure and format limits are validated when it is read. An id is never computed
+//! from the archive's bytes, since many archives decode to the same record.
 
 use crate::log::{self, ArchiveKind};
 use bytes::Bytes;
@@ -20,11 +20,11 @@ use rkyv::{Archive, Serialize};
 use std::any::Any;
 use std::fmt;
 
-/// Room for the archive of an ordinary claim.
+/// Initial buffer size in bytes, enough for the archive of a typical claim.
 const ARCHIVE_BYTES: usize = 1 << 10;
 
-/// What `$known` comes to with `$body` as the type of the body of this kind, or `$opaque` where no
-/// type is known.
+/// Evaluates `$known` with `$body` bound to the body type of `$kind`, or `$opaque` for an opaque
+/// record.
 macro_rules! by_kind {
     ($kind:expr, $body:ident => $known:expr, opaque => $opaque:expr) => {
         match $kind {
@@ -45,21 +45,21 @@ macro_rules! by_kind {
     }};
 }
 
-/// The archive of an envelope. A node makes it once, for its log and for the wire.
+/// The rkyv archive of an envelope. A node encodes it once, for both its log and the network.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordArchive {
-    /// Its layout.
+    /// The kind of record, which determines the archive's layout.
     pub kind: ArchiveKind,
-    /// Shared by all who send or store it.
+    /// The encoded bytes, shared without copying by senders and the store.
     pub bytes: Bytes,
 }
 
 impl RecordArchive {
-    /// Makes the archive of an envelope.
+    /// Encodes an envelope.
     ///
     /// # Errors
     ///
-    /// As [`encode`].
+    /// Fails in the same cases as [`encode`].
     pub fn of(envelope: &Envelope) -> Result<Self, Error> {
         let (kind, bytes) = encode(envelope)?;
         let bytes = bytes.into();
@@ -67,11 +67,11 @@ impl RecordArchive {
     }
 }
 
-/// The kind and the archive of an envelope.
+/// Encodes an envelope, and returns its kind and its archive.
 ///
 /// # Errors
 ///
-/// Only what the allocator says: every envelope has an archive.
+/// Fails only if memory cannot be allocated.
 pub fn encode(envelope: &Envelope) -> Result<(ArchiveKind, Vec<u8>), Error> {
     let signatures = envelope.signatures();
     Ok(match envelope.body() {
@@ -120,7 +120,8 @@ where
     )
 }
 
-/// The archive of a record with a body of type `B`, checked.
+/// Validates an archive with body type `B`, and returns a zero-copy view; `None` if it is
+/// malformed.
 fn access<B>(archive: &[u8]) -> Option<&ArchivedStoredBody<B>>
 where
     B: Archive<Archived: for<'a> CheckBytes<HighValidator<'a, Failure>>>,
@@ -141,7 +142,8 @@ pub struct StoredRecord {
 type ClaimInPlace<'a> = Option<&'a ArchivedStoredBody<Assertion>>;
 
 self_cell::self_cell! {
-    /// An archive, and the claim in it if it has one: a query looks at each claim many times.
+    /// An archive with a cached, validated view of its claim, if any, because a query accesses each
+    /// claim many times.
     struct CheckedArchive {
         owner: Box<[u8]>,
         #[covariant]
@@ -169,9 +171,9 @@ impl fmt::Debug for CheckedArchive {
 }
 
 impl StoredRecord {
-    /// Takes what a frame holds; `stamp` is the one that counts now, which may differ from the
-    /// frame's. `None` if the archive is not well-formed. Cost: one pass over the archive, about
-    /// 100 ns, and a copy.
+    /// Copies and validates the record in a frame, which takes about 100 ns plus the copy. `stamp`
+    /// is the record's current stamp, which may differ from the frame's. Returns `None` if the
+    /// archive is malformed.
     pub fn new(record: &log::RecordFrame<'_>, stamp: Stamp) -> Option<Self> {
         let log::RecordFrame {
             home,
@@ -207,43 +209,43 @@ impl StoredRecord {
         )
     }
 
-    /// Its name.
+    /// The record's id.
     pub fn id(&self) -> RecordId {
         self.id
     }
 
-    /// The home it lives in.
+    /// The record's partition.
     pub fn home(&self) -> Home {
         self.home
     }
 
-    /// When a node accepted it.
+    /// The time at which a node accepted the record.
     pub fn stamp(&self) -> Stamp {
         self.stamp
     }
 
-    /// The same record under another stamp.
+    /// Returns this record with a different stamp.
     #[must_use]
     pub fn with_stamp(self, stamp: Stamp) -> Self {
         Self { stamp, ..self }
     }
 
-    /// What the archive holds.
+    /// The kind of record in the archive.
     pub fn kind(&self) -> ArchiveKind {
         self.kind
     }
 
-    /// The archive.
+    /// The bytes of the record's rkyv archive.
     pub fn archive(&self) -> &[u8] {
         self.archive.borrow_owner()
     }
 
-    /// The assertion in place, if it is one.
+    /// A zero-copy view of the claim; `None` for other kinds of record.
     pub fn assertion(&self) -> Option<&ArchivedStoredBody<Assertion>> {
         *self.archive.borrow_dependent()
     }
 
-    /// The archive in place, if it has a body of type `B`. That of a claim is not checked again.
+    /// A zero-copy view of the archive with body type `B`. A claim is not validated again.
     fn in_place<B>(&self) -> Option<&ArchivedStoredBody<B>>
     where
         B: Archive<Archived: for<'a> CheckBytes<HighValidator<'a, Failure>>> + 'static,
@@ -271,7 +273,7 @@ impl StoredRecord {
         })
     }
 
-    /// The assertion, decoded without its signatures, if it is one.
+    /// Decodes the claim without its signatures; `None` for other kinds of record.
     pub fn to_assertion(&self) -> Option<Assertion> {
         rkyv::deserialize::<Assertion, Error>(&self.assertion()?.body).ok()
     }
@@ -302,12 +304,12 @@ impl StoredRecord {
             .collect()
     }
 
-    /// Its body, if it is of this opaque kind.
+    /// Parses the body as the opaque kind `Kind`; `None` for other kinds of record.
     pub fn view<Kind: OpaqueKind>(&self) -> Option<Kind> {
         Kind::from_canonical(self.opaque_bytes()?)
     }
 
-    /// Its canonical bytes, if it is opaque.
+    /// The canonical bytes of an opaque record; `None` for other kinds.
     pub fn opaque_bytes(&self) -> Option<&[u8]> {
         if self.kind != ArchiveKind::Opaque {
             return None;
@@ -319,13 +321,12 @@ impl StoredRecord {
         rkyv::access::<ArchivedStoredOpaque, Error>(self.archive()).ok()
     }
 
-    /// BLAKE3 of the signatures: what the element of a record in its home's set, and an `erased`
-    /// frame, keep of them.
+    /// BLAKE3 of the signatures, as used in the record's set element and in an `erased` frame.
     pub fn signatures_digest(&self) -> [u8; 32] {
         canonical::signatures_digest(&self.signatures())
     }
 
-    /// Who signed, each with the signature.
+    /// The authors and their signatures; `None` if the envelope cannot be decoded.
     pub fn parts(&self) -> Option<(Authors, Vec<Signature>)> {
         let envelope = self.to_envelope()?;
         Some((
@@ -334,7 +335,8 @@ impl StoredRecord {
         ))
     }
 
-    /// The id computed anew from the canonical bytes of what is stored.
+    /// Recomputes the id from the stored body's canonical bytes; `None` if the archive is
+    /// malformed.
     pub fn computed_id(&self) -> Option<RecordId> {
         let mut bytes = Vec::with_capacity(self.archive().len() * 2);
         by_kind!(
@@ -366,19 +368,26 @@ macro_rules! in_place {
 }
 
 in_place! {
-    /// The vote in place, if it is one. Cost: a check of the archive, about 100 ns.
+    /// A zero-copy view of the vote; `None` for other kinds. Validates the archive, in about 100
+    /// ns.
     vote: Vote;
-    /// The alias in place, if it is one. Cost as [`StoredRecord::vote`].
+    /// A zero-copy view of the alias; `None` for other kinds. Costs as much as
+    /// [`StoredRecord::vote`].
     alias: Alias;
-    /// The retraction in place, if it is one. Cost as [`StoredRecord::vote`].
+    /// A zero-copy view of the retraction; `None` for other kinds. Costs as much as
+    /// [`StoredRecord::vote`].
     retraction: Retraction;
-    /// The source in place, if it is one. Cost: a check of the archive, about 1 ns a byte of text.
+    /// A zero-copy view of the source; `None` for other kinds. Validates the archive, in about 1 ns
+    /// per byte of text.
     source: Source;
-    /// The epoch in place, if it is one. Cost as [`StoredRecord::vote`].
+    /// A zero-copy view of the epoch; `None` for other kinds. Costs as much as
+    /// [`StoredRecord::vote`].
     epoch: Epoch;
-    /// The gold standard in place, if it is one. Cost as [`StoredRecord::vote`].
+    /// A zero-copy view of the gold standard; `None` for other kinds. Costs as much as
+    /// [`StoredRecord::vote`].
     gold_standard: GoldStandard;
-    /// The outcome in place, if it is one. Cost as [`StoredRecord::vote`].
+    /// A zero-copy view of the outcome; `None` for other kinds. Costs as much as
+    /// [`StoredRecord::vote`].
     outcome: Outcome;
 }
 
@@ -423,7 +432,7 @@ mod tests {
             .1
     }
 
-    /// Puts `new` in the place of `old`, which stands in the archive once.
+    /// Replaces `old`, which must occur exactly once in the archive, with `new`.
     fn replaced(archive: &[u8], old: &[u8], new: &[u8]) -> Vec<u8> {
         let places = (0..archive.len())
             .filter(|at| archive[*at..].starts_with(old))

@@ -39,7 +39,7 @@ const LOG: log::LogSettings = log::LogSettings {
     batch_bytes_max: 8 << 10,
     version_max: log::FIRST_VERSION,
 };
-/// The second encoding of the identity, y = p + 1, which no strict decoder takes.
+/// A non-canonical encoding of the identity, y = p + 1, which strict decoders reject.
 const IDENTITY_AGAIN: [u8; 32] = {
     let mut bytes = [0xff; 32];
     bytes[0] = 0xee;
@@ -49,8 +49,7 @@ const IDENTITY_AGAIN: [u8; 32] = {
 /// Which of the twelve vectors of the speccheck are accepted.
 const ACCEPTED: [usize; 4] = [2, 3, 4, 5];
 
-/// Who signs by hand: the key is `[a]B` and R is `[r]B`, each with a point of the torsion group
-/// added.
+/// A signer with chosen scalars: the key is `[a]B` and R is `[r]B`, each plus a torsion point.
 #[derive(Clone, Copy)]
 struct HandSigner {
     a: Scalar,
@@ -106,7 +105,7 @@ fn joined(r: [u8; 32], s: [u8; 32]) -> Signature {
     Signature(bytes)
 }
 
-/// A claim by `hands`, about a subject of its own for each `number`.
+/// A claim signed by `hands`, with a distinct subject for each `number`.
 fn envelope(number: usize, hands: &[HandSigner]) -> Envelope {
     let mut hands = hands.to_vec();
     hands.sort_by_key(HandSigner::agent);
@@ -161,7 +160,7 @@ fn resigned(envelope: &Envelope, change: impl FnOnce(&mut [u8; 32], &mut [u8; 32
     Envelope::new(envelope.body().clone(), signatures).unwrap()
 }
 
-/// S + L: the same number modulo L, spelt as no strict decoder takes it.
+/// Adds the group order L to S, giving a non-canonical scalar that strict decoders reject.
 fn plus_order(s: &mut [u8; 32]) {
     let order_less_one = (-Scalar::ONE).to_bytes();
     let mut carry = 1;
@@ -175,7 +174,7 @@ fn plus_order(s: &mut [u8; 32]) {
 /// How many neighbours [`neighbours`] returns.
 const NEIGHBOURS: usize = 6;
 
-/// What is one step away from an accepted claim, and is refused: five bad signatures and a key of
+/// Small mutations of an accepted claim that must be rejected: five bad signatures and a key of
 /// small order.
 fn neighbours(number: usize, accepted: &Envelope) -> [Envelope; NEIGHBOURS] {
     let small = HandSigner {
@@ -226,8 +225,8 @@ fn verdicts(envelopes: &[Envelope]) -> Vec<SignatureVerdict> {
     alone
 }
 
-/// The twelve vectors sign other messages than ids, so they never become records: the rule itself
-/// must not have changed.
+/// Checks the acceptance rule directly against the twelve speccheck vectors. They do not sign ids,
+/// so they cannot be stored as records.
 fn check_speccheck() {
     let vectors: Vec<BTreeMap<String, String>> =
         serde_json::from_str(include_str!("../../model/vectors/ed25519-speccheck.json")).unwrap();
@@ -252,7 +251,7 @@ fn check_speccheck() {
     assert_eq!(verify_batch(&items), wanted);
 }
 
-/// Where the store is on which the claims are put.
+/// The disk and folder of the store under test.
 struct ReplayWorld<'a> {
     disk: Arc<dyn Disk>,
     dir: &'a Path,
@@ -291,14 +290,14 @@ fn exported(reader: &StoreReader) -> BTreeMap<RecordId, (Envelope, Vec<u8>)> {
     found
 }
 
-/// What the rule says of everything, before anything is stored.
+/// The test envelopes, with their acceptance verdicts from before they are stored.
 struct JudgedClaims {
     envelopes: Vec<Envelope>,
     verdicts: Vec<SignatureVerdict>,
 }
 
 impl JudgedClaims {
-    /// Odd claims, each followed by its refused neighbours.
+    /// Builds the claims with torsion signatures, each followed by its rejected mutations.
     fn new() -> Self {
         let mut envelopes = Vec::new();
         for (number, odd) in odd().into_iter().enumerate() {
@@ -329,8 +328,8 @@ impl JudgedClaims {
         self.verdicts.iter().flatten().cloned().collect()
     }
 
-    /// Checks that a store holds what was accepted and nothing else, byte for byte, and that the
-    /// rule says the same of what comes out of it, among everything that was sent.
+    /// Checks that the store holds exactly the accepted records, byte for byte, and that they get
+    /// the same verdicts when verified again among all envelopes.
     fn check(&self, reader: &StoreReader) {
         assert!(reader.verify(&mut |_| {}).unwrap().is_sound());
         let mut found = exported(reader);
@@ -355,8 +354,8 @@ impl JudgedClaims {
     }
 }
 
-/// Puts the claims into `world`, which `crash`es twice: after the first time its index is kept,
-/// after the second another engine's is made from the log.
+/// Stores the claims and crashes twice. The first restart keeps the index, and the second rebuilds
+/// it with another engine.
 fn check_after_replay(world: &ReplayWorld<'_>, engines: [IndexEngine; 2], crash: impl Fn()) {
     let judged = JudgedClaims::new();
     let (mut appender, reader, _) = world.open(engines[0]);

@@ -1,9 +1,9 @@
-//! Disks that lie: blocks of the log that are whole and old, or in another place, or gone. Every
-//! checksum in them may be right.
+//! Silent disk faults: log blocks that are stale, misplaced or missing, possibly with valid
+//! checksums.
 //!
-//! An acknowledged record is served as it was, or it is known as damaged and can be healed, or
-//! opening the log says that a part of it is gone. It is never passed over, and nothing is served
-//! in its place. On the disk in memory and in real folders.
+//! Every acknowledged record must be served unchanged, reported as damaged and repairable, or
+//! covered by a loss reported on opening. It is never silently omitted or replaced. The tests run
+//! on both the in-memory and the real disk.
 
 use ed25519_dalek::SigningKey;
 use model::record::{
@@ -25,12 +25,12 @@ use storage::store::{
 const WALL_MS: u64 = 1_785_000_000_000;
 /// How many records are written, each in a batch of its own.
 const RECORDS: usize = 150;
-/// A segment takes some thirty of them.
+/// The segment size in bytes, enough for about thirty records.
 const SEGMENT: u32 = 16 << 10;
-/// What a disk loses or mixes up as a whole, in bytes. Smaller than on real disks, as the segments
-/// are.
+/// Size of the blocks that the disk loses or misplaces, in bytes. Like the segments, they are
+/// smaller than real ones.
 const BLOCK: usize = 1 << 10;
-/// What stands in a frame before the id of its record.
+/// Offset of the record's id within its frame.
 const BEFORE_ID: usize = log::FRAME_HEADER + 1;
 
 /// Claims whose frames are all of the same length.
@@ -62,10 +62,10 @@ fn claim(number: usize) -> Record {
     acceptance::sign(RecordBody::Assertion(Box::new(assertion)), &[key]).unwrap()
 }
 
-/// A node's folder, on one disk or another.
+/// A node's data folder, on the in-memory or the real disk.
 struct BlockWorld {
     disk: Arc<dyn Disk>,
-    /// The same, if it is the one in memory.
+    /// `disk` as its concrete type, if it is the in-memory disk.
     memory: Option<MemoryDisk>,
     dir: tempfile::TempDir,
 }
@@ -116,14 +116,14 @@ impl BlockWorld {
         self.dir.path().join("wal")
     }
 
-    /// A store with all records that was closed in order.
+    /// Appends all records, and closes the store cleanly.
     fn fill(&self) {
         let (mut appender, _, _) = self.open();
         append(&mut appender, 0..RECORDS);
         appender.seal().unwrap();
     }
 
-    /// What a process leaves that is killed.
+    /// Simulates killing the process: drops the store without sealing it.
     fn kill(&self, (appender, reader): (StoreWriter, StoreReader)) {
         drop((appender, reader));
         self.memory
@@ -180,16 +180,16 @@ fn frames(bytes: &[u8]) -> Vec<(usize, usize, usize)> {
     records().iter().enumerate().filter_map(place).collect()
 }
 
-/// What a store says of its records after a disk lied.
+/// The records that a store reports as damaged or lost after a disk fault.
 #[derive(Debug, Default)]
 struct StoreStatement {
-    /// They are damaged, and named by the scrubber.
+    /// The damaged records, which the scrubber has identified.
     damaged: BTreeSet<usize>,
-    /// They are not there, and opening the log said that something is lost.
+    /// The absent records, for which opening the log reported a loss.
     lost: BTreeSet<usize>,
 }
 
-/// Opens the store, and checks that it tells the truth.
+/// Opens the store, and checks that each record is served correctly or reported as damaged or lost.
 fn ask(world: &BlockWorld) -> (OpenedStore, StoreStatement) {
     let (appender, reader, report) = world.open();
     let mut maintenance = appender.maintenance();
@@ -254,7 +254,7 @@ fn ask(world: &BlockWorld) -> (OpenedStore, StoreStatement) {
     ((appender, reader, report), said)
 }
 
-/// Has the records sent again that are not whole, and checks that all is well then, for good.
+/// Resends the damaged and lost records, and checks that the store is permanently repaired.
 fn heal(world: &BlockWorld, (mut appender, reader, _): OpenedStore, said: &StoreStatement) {
     for number in said.damaged.union(&said.lost) {
         appender
@@ -281,7 +281,7 @@ fn heal(world: &BlockWorld, (mut appender, reader, _): OpenedStore, said: &Store
     assert!(verified.is_sound(), "{verified:?}");
 }
 
-/// Compacts a segment, which keeps only what a walk through it finds.
+/// Compacts a segment, which keeps only the frames that a scan finds.
 fn rewrite(appender: &StoreWriter, segment: u32) {
     let mut maintenance = appender.maintenance();
     while maintenance.step().unwrap() {}
@@ -336,7 +336,7 @@ fn a_whole_frame_from_the_same_place_of_another_segment_is_not_served() {
 
 #[test]
 fn old_blocks_of_a_live_log_that_come_back_are_noticed() {
-    // Which blocks of those that there are come back: all, the last ones, one in the middle.
+    // Select the blocks that revert to their old contents: all, the last few, or one in the middle.
     let which: [fn(usize, usize) -> bool; 3] = [
         |_, _| true,
         |block, blocks| block + 3 >= blocks,
@@ -421,7 +421,7 @@ fn nodes_that_lose_different_blocks_heal_each_other() {
         let mut worlds: Vec<BlockWorld> = (0..nodes)
             .flat_map(|_| BlockWorld::on_each_disk())
             .collect();
-        // Those on the disk in memory first, then those in real folders.
+        // Sort the in-memory disks first, then the real folders.
         worlds.sort_by_key(|world| world.memory.is_none());
         for worlds in worlds.chunks(nodes) {
             for (node, world) in worlds.iter().enumerate() {

@@ -39,7 +39,7 @@ pub enum ControlLogError {
         version: u16,
     },
     /// An entry or a snapshot exceeds the size limit. The caller should refuse it.
-    #[error("{bytes} bytes are more than the {bytes_max} that fit")]
+    #[error("{bytes} bytes exceed the limit of {bytes_max} bytes")]
     TooLarge {
         /// The actual length in bytes.
         bytes: usize,

@@ -49,7 +49,7 @@ impl Disk for StdDisk {
             if error.kind() != io::ErrorKind::PermissionDenied {
                 return error;
             }
-            let way_out = format!("{error}: give it to the node's user or group; {MOUNTED}");
+            let way_out = format!("{error}: let the node's user or group read it; {MOUNTED}");
             io::Error::new(error.kind(), way_out)
         })?;
         let about = file.metadata()?;

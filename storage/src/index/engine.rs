@@ -111,7 +111,7 @@ impl IndexEngine {
     ///
     /// # Errors
     ///
-    /// [`IndexError::Broken`] and [`IndexError::Panicked`]: the folder cannot be opened as it is.
+    /// Returns [`IndexError::Broken`] or [`IndexError::Panicked`] if the folder cannot be opened.
     pub fn open(
         self,
         folder: &Path,

@@ -1,8 +1,7 @@
 //! The index on fjall 3: one keyspace.
 //!
-//! Its memory stays within the cache setting. It writes to the operating system with each batch and
-//! to disk on [`Index::flush`], never in between: entries lost in a crash are replayed from the
-//! log.
+//! Its memory stays within the cache setting. It writes to the operating system when its buffer is
+//! full, and syncs on [`Index::flush`]: entries lost in a crash are replayed from the log.
 
 use super::guard::guarded;
 use super::{EntryVisitor, Index, IndexBatch, IndexEngine, IndexError, IndexSettings, scan_start};

@@ -42,6 +42,6 @@ fn a_panic_becomes_an_error_with_its_message() {
         guarded::<(), std::io::Error>(IndexEngine::Sled, "open", || panic!("page {} is gone", 7));
     assert_eq!(
         panicked.unwrap_err().to_string(),
-        "the sled index panicked while it was asked to open: page 7 is gone"
+        "the sled index panicked while trying to open: page 7 is gone"
     );
 }

@@ -38,7 +38,7 @@ pub trait Index: Send + Sync + fmt::Debug {
     ///
     /// # Errors
     ///
-    /// [`IndexError::Broken`]: whether the batch was applied is unknown.
+    /// Returns [`IndexError::Broken`] if the engine fails. The batch may still have been applied.
     fn apply(&self, batch: IndexBatch) -> Result<(), IndexError>;
 
     /// The value at `key`.
@@ -91,7 +91,7 @@ pub enum IndexError {
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// The engine panicked, and the panic was caught. Set the folder aside and rebuild.
-    #[error("the {engine} index panicked while it was asked to {doing}: {message}")]
+    #[error("the {engine} index panicked while trying to {doing}: {message}")]
     Panicked {
         /// The engine that panicked.
         engine: IndexEngine,

@@ -491,7 +491,7 @@ impl SegmentRewrite {
             };
             let lost = known
                 .lost(from, to)
-                .map_err(failed("tell what was damaged"))?;
+                .map_err(failed("identify the damaged records"))?;
             self.expected = Some(
                 lost.into_iter()
                     .map(|lost| (lost.position.at, lost))

@@ -16,7 +16,7 @@ pub enum LogError {
     #[error("the log stopped after a failed write or sync: stop the node and check the disk")]
     Stopped(#[source] Option<io::Error>),
     /// One frame is longer than a segment. Refuse it.
-    #[error("a frame of {bytes} bytes does not fit in a segment, which takes {bytes_max}")]
+    #[error("a frame of {bytes} bytes does not fit in a segment: the limit is {bytes_max}")]
     TooLarge {
         /// The frame's length in bytes.
         bytes: usize,
@@ -53,7 +53,7 @@ pub enum LogError {
         version: u32,
     },
     /// The segments belong to different stores. Restore the folder's original contents.
-    #[error("{file} belongs to another store: put back the folder as it was")]
+    #[error("{file} belongs to another store: restore the folder's original contents")]
     ForeignSegment {
         /// The file name of the foreign segment.
         file: String,

@@ -95,7 +95,7 @@ impl LogSettings {
             return Ok(());
         }
         Err(LogError::Settings(
-            "segment_bytes_max is 1 KiB to 1 GiB, and batch_bytes_max more than 0",
+            "segment_bytes_max must be 1 KiB to 1 GiB, and batch_bytes_max must be positive",
         ))
     }
 

@@ -76,16 +76,16 @@ impl fmt::Display for LogDamage {
             DamageKind::SegmentMissing => {
                 return write!(
                     f,
-                    "segment {} is missing, with all that it held",
+                    "segment {} is missing, with all its records",
                     self.segment
                 );
             }
             DamageKind::Manifest => "the manifest was missing or unreadable and was rebuilt",
             DamageKind::SegmentHeader => "the segment's header is damaged",
-            DamageKind::Frames => "damaged, never served",
+            DamageKind::Frames => "damaged frames, which are never served",
             DamageKind::BatchesMissing => "batches are missing here",
-            DamageKind::Padding => "not zero, no frame affected",
-            DamageKind::Tail => "the unsealed end was torn, and cut",
+            DamageKind::Padding => "the padding is not zero; no frame is affected",
+            DamageKind::Tail => "the unsealed end was torn, and was cut off",
         };
         write!(
             f,

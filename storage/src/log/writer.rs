@@ -204,8 +204,8 @@ impl LogWriter {
     ///
     /// # Errors
     ///
-    /// [`LogError::DiskFull`] or [`LogError::Io`]: it may be raised or not; asking again is
-    /// harmless.
+    /// Returns [`LogError::DiskFull`] or [`LogError::Io`] if the manifest cannot be written. The
+    /// version may still have been raised; retrying is safe.
     pub fn raise(&self, version: u16) -> Result<(), LogError> {
         if version <= self.version() {
             return Ok(());

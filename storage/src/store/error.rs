@@ -32,7 +32,7 @@ impl fmt::Display for RebuildProgress {
             .unwrap_or(0);
         write!(f, "{} %", percent.min(100))?;
         let about = if self.is_second_pass() {
-            "some"
+            "about"
         } else {
             "at least"
         };
@@ -156,7 +156,7 @@ fn the_progress_of_a_rebuild_reads_as_a_part_of_its_error() {
         total: 5,
         seconds_left: Some(11),
     };
-    let expected = "the index is being rebuilt (60 %, some 11 s left); try again later";
+    let expected = "the index is being rebuilt (60 %, about 11 s left); try again later";
     assert_eq!(ReadError::Rebuilding(progress).to_string(), expected);
     assert_eq!(AppendError::Rebuilding(progress).to_string(), expected);
 }

@@ -102,7 +102,7 @@ impl IndexTable {
 /// | 0 | 4 | segment |
 /// | 4 | 4 | `at` |
 /// | 8 | 4 | length of the whole frame |
-/// | 12 | 2 | home |
+/// | 12 | 2 | partition |
 /// | 14 | 8 | stamp |
 /// | 22 | 1 | flags |
 ///

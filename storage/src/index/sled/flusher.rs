@@ -30,7 +30,7 @@ impl DelayedFlusher {
             .spawn(move || {
                 while changes.recv().is_ok() {
                     stop.recv_timeout(delay).ok();
-                    changes.try_recv().ok(); // this flush covers them too
+                    changes.try_recv().ok(); // this flush also covers newer changes
                     flush();
                 }
             })?;

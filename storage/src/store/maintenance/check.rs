@@ -57,7 +57,7 @@ impl SharedStore {
         match &compared {
             Ok((_, Some(next))) => writer.check = Some(next.clone()),
             Ok((_, None)) => (writer.is_doubted, writer.checks) = (false, writer.checks + 1),
-            Err(_) => writer.is_doubted = false, // it is given up
+            Err(_) => writer.is_doubted = false, // the index is abandoned
         }
         self.publish_check(writer);
         let (compared, _) = compared?;

@@ -50,7 +50,7 @@ impl fmt::Display for RebuildReason {
             Self::OtherFormat => f.write_str("another release wrote it"),
             Self::OtherSetKey => f.write_str("its checksums use another set key"),
             Self::Changed => f.write_str("its files have changed since the last clean stop"),
-            Self::AheadOfLog => f.write_str("it reflects more than the log holds"),
+            Self::AheadOfLog => f.write_str("it is ahead of the log"),
             Self::Failed(error) => write!(f, "{error}"),
             Self::Disagrees => f.write_str("it disagrees with the log"),
             Self::EndedTheProcess => f.write_str("the process died while last opening it"),

@@ -106,7 +106,7 @@ impl SharedStore {
     /// Replaces the index with a fresh copy, and returns the new folder's number.
     fn rewrite_index(&self, due: DuePurge, rest: &mut dyn FnMut()) -> Result<u32, StoreError> {
         let db_dir = &self.place.db_dir;
-        let writer = self.writer(); // a rebuild takes its number with it
+        let writer = self.writer(); // keeps a rebuild from taking the same folder number
         let current = writer.number;
         let made = folder::make_next(db_dir, current);
         drop(writer);
@@ -163,12 +163,12 @@ impl SharedStore {
             let copy = copy.unwrap_or_else(|| unreachable!("its last page is copied"));
             let note = self.note(number, IndexCondition::Open);
             note.write(&*place.disk, &place.wal_dir)
-                .map_err(failed("note which folder holds the index"))?;
+                .map_err(failed("record which folder holds the index"))?;
             Ok(copy)
         })?;
         writer.number = number;
         drop(writer);
-        drop(original); // which takes a while
+        drop(original); // slow, so done outside the lock
         Ok(())
     }
 

@@ -53,7 +53,7 @@ impl SharedStore {
                 .map_err(failed("set the index folder aside"))?;
             let note = self.note(number, IndexCondition::Open);
             note.write(&*place.disk, &place.wal_dir)
-                .map_err(failed("note which folder holds the index"))?;
+                .map_err(failed("record which folder holds the index"))?;
             writer.number = number;
         }
         let path = folder::folder(&place.db_dir, writer.number);
@@ -96,7 +96,7 @@ impl SharedStore {
             tracing::info!(
                 records = ran.summary.counts.records(),
                 %end,
-                "the index reflects the whole log"
+                "the index has caught up with the log"
             );
         }
         Ok(ran.frames)

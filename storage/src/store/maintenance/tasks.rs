@@ -1,7 +1,7 @@
 //! The maintenance of a store: rebuilding, checking, compacting and scrubbing.
 //!
-//! It decides which work is due, but not when to run it. A thread of the node calls it, or the test
-//! in a simulation.
+//! This module decides which work is due, but not when to run it. The caller is a node's
+//! maintenance thread, or a simulation.
 
 use super::compaction::CompactionKnowledge;
 use super::read_ahead::IndexReadAhead;

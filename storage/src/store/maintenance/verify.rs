@@ -1,6 +1,6 @@
 //! Verifying everything: every checksum, every id, every signature, and every entry of the index.
 //!
-//! It repairs nothing and trusts nothing but the bytes on disk.
+//! Verification repairs nothing, and trusts only the bytes on disk.
 
 use crate::index::IndexError;
 use crate::log::{Frame, LogDamage, LogPosition, ScanItem};

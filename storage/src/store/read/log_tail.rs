@@ -44,7 +44,7 @@ pub enum TailError {
     #[error("some records were skipped")]
     Lost,
     /// Reading the store failed.
-    #[error("the store does not answer")]
+    #[error("cannot read the store")]
     Read(#[from] ReadError),
 }
 

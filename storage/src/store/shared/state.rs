@@ -87,11 +87,11 @@ pub enum StoreState {
 /// The part of the index that must be complete for an operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum IndexNeeds {
-    /// Nothing: the caller sees for itself how far it is.
+    /// No requirement: the caller checks the index's progress itself.
     Nothing,
-    /// Where every id is.
+    /// The `i` entries must be complete.
     Ids,
-    /// Everything.
+    /// All entries must be complete.
     Postings,
 }
 
@@ -113,7 +113,7 @@ struct PublishedIndex {
     checking: bool,
 }
 
-/// See the module.
+/// The state shared by a store's writer, readers and maintenance.
 #[derive(Debug)]
 pub(crate) struct SharedStore {
     pub(crate) place: StorePlace,
@@ -125,33 +125,33 @@ pub(crate) struct SharedStore {
     pub(crate) mirror: IndexMirror,
     /// Held during a purge, and taken before all other locks.
     pub(crate) purging: Mutex<()>,
-    /// An engine found no room on its disk; changed by those who hold the writer, but set by
-    /// anybody.
+    /// Whether the index hit a full disk. Any thread may set it; only the holder of the writer lock
+    /// clears it.
     no_room: AtomicBool,
-    /// How many seconds a rebuild still takes, and one more; 0 if that is not known.
+    /// The estimated seconds left in a rebuild, plus one; 0 if unknown.
     seconds_left: AtomicU64,
-    /// Counts the indexes that were put in use; changes with the slot.
+    /// Incremented, under the `slot` lock, each time an index is opened or a rebuild starts.
     generation: AtomicU64,
-    /// Changed by those who hold the writer, in step with the index.
+    /// The in-memory set sums, updated with the index under the writer lock.
     sums: Mutex<SetSums>,
     published: RwLock<PublishedIndex>,
-    /// Gives every stamp of this node; its ceiling is durable.
+    /// The clock that issues all of this node's stamps. Its ceiling is durable.
     pub(crate) clock: Arc<Mutex<HybridClock>>,
     moment: Mutex<ReadTimestamp>,
-    /// The closed time, as bits; changed by those who hold the writer.
+    /// The closed time, as stamp bits. Changed only under the writer lock.
     pub(crate) closed: AtomicU64,
-    /// It may have been closed further once.
+    /// Whether the log lost data, so that an earlier run may have had a later closed time.
     pub(crate) closed_is_lost: AtomicBool,
-    /// Which records were seen to hash to their ids.
+    /// The records already verified to hash to their ids.
     named: NamedRecords,
-    /// Segments in which damage concerns no record any more.
+    /// Damaged segments whose records are all restored, and which await compaction.
     mended: Mutex<BTreeSet<u32>>,
-    /// Who wants to know of changes.
+    /// The active read watches, which are notified of index changes.
     pub(crate) watches: WatchList,
 }
 
 impl IndexWriter {
-    /// Of no index yet.
+    /// The initial state, before any index is opened.
     fn new() -> Self {
         Self {
             summary: IndexSummary::EMPTY,
@@ -166,7 +166,8 @@ impl IndexWriter {
 }
 
 impl SharedStore {
-    /// With no index yet: it counts as broken until [`SharedStore::put`]. `stamp` is the time now.
+    /// Creates the shared state without an index, which counts as broken until
+    /// [`SharedStore::put`]. `stamp` is the current time.
     pub(crate) fn new(
         place: StorePlace,
         log: LogReader,
@@ -216,33 +217,33 @@ impl SharedStore {
         }
     }
 
-    /// The right to change the index.
+    /// Takes the writer lock, which is required to change the index.
     pub(crate) fn writer(&self) -> MutexGuard<'_, IndexWriter> {
         self.writer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The sums and sketches of the homes' sets, as the index has them.
+    /// Locks the in-memory sums and sketches of the partitions' sets.
     pub(crate) fn sums(&self) -> MutexGuard<'_, SetSums> {
         self.sums.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Segments that are to be compacted though nothing in them is garbage.
+    /// Locks the set of damaged segments that are due for compaction even without garbage.
     pub(crate) fn mended(&self) -> MutexGuard<'_, BTreeSet<u32>> {
         self.mended.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The clock that gives the stamps.
+    /// Locks the clock that issues stamps.
     pub(crate) fn clock(&self) -> MutexGuard<'_, HybridClock> {
         self.clock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Which times are moments.
+    /// Locks the read timestamp tracker.
     pub(crate) fn moment(&self) -> MutexGuard<'_, ReadTimestamp> {
         self.moment.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs `work` on the index; it must not come back here. If it finds the index broken, no
-    /// caller uses it again.
+    /// Runs `work` on the index. `work` must not call this again. An index error abandons the index
+    /// for all callers, unless the disk is merely full.
     pub(crate) fn with_index<T>(
         &self,
         work: impl FnOnce(&dyn Index) -> Result<T, ReadError>,
@@ -250,9 +251,8 @@ impl SharedStore {
         self.index_with(IndexNeeds::Nothing, |index, _| work(index))
     }
 
-    /// [`SharedStore::with_index`], if the index has what is needed, which is seen together with
-    /// the index itself. `work` is also told the index's number in the order of those that were in
-    /// use.
+    /// Like [`SharedStore::with_index`], but first checks `needs` under the same lock. `work` also
+    /// receives the index's generation.
     pub(crate) fn index_with<T>(
         &self,
         needs: IndexNeeds,
@@ -276,15 +276,15 @@ impl SharedStore {
         result
     }
 
-    /// An engine found no room on its disk. The entries of the index are still true, so reads by id
-    /// go on with it: a record that they do not find was never acknowledged. A rebuild now would
-    /// find no room either.
+    /// Suspends writes and queries because the index's disk is full. Reads by id continue, since
+    /// any record missing from the index was never acknowledged. A rebuild would run out of space
+    /// too.
     fn fall_behind(&self, error: &IndexError) {
         if !self.no_room.swap(true, Ordering::Relaxed) {
             let error = error as &dyn std::error::Error;
             tracing::error!(
                 error,
-                "there is no room for the index; writes and queries wait until there is"
+                "no disk space for the index; writes and queries are refused until space is freed"
             );
         }
         let mut published = self
@@ -304,17 +304,17 @@ impl SharedStore {
         }
     }
 
-    /// Whether an engine found no room on its disk and no room was found since.
+    /// Whether the index hit a full disk and has not recovered yet.
     pub(crate) fn lacks_room(&self) -> bool {
         self.no_room.load(Ordering::Relaxed)
     }
 
-    /// There is room again.
+    /// Clears the flag that the index's disk is full.
     pub(crate) fn room_found(&self) {
         self.no_room.store(false, Ordering::Relaxed);
     }
 
-    /// Whether the index has what is needed.
+    /// Fails unless the index is complete enough for `needs`.
     pub(crate) fn must_have(&self, needs: IndexNeeds) -> Result<(), ReadError> {
         match (self.state(), needs) {
             (StoreState::Ready, _)
@@ -332,7 +332,7 @@ impl SharedStore {
         }
     }
 
-    /// The number of the index in the order of those that were in use.
+    /// The index's generation, which increases with each rebuild.
     pub(crate) fn generation(&self) -> u64 {
         self.generation.load(Ordering::Relaxed)
     }
@@ -345,15 +345,15 @@ impl SharedStore {
         )
     }
 
-    /// Puts an index in use.
+    /// Installs `index` as the current index, and increments the generation.
     pub(crate) fn put(&self, index: Box<dyn Index>) {
         let mut slot = self.slot.write().unwrap_or_else(PoisonError::into_inner);
         self.generation.fetch_add(1, Ordering::Relaxed);
         *slot = IndexSlot::Open(index);
     }
 
-    /// Puts an index with the same entries in the place of the one in use, and returns that. No
-    /// reader notices. Nobody uses the index while `equal` runs.
+    /// Swaps in the identical copy that `equal` returns, and returns the old index. The generation
+    /// is unchanged. All index access is blocked while `equal` runs.
     pub(crate) fn exchange(
         &self,
         equal: impl FnOnce() -> Result<Box<dyn Index>, StoreError>,
@@ -366,7 +366,7 @@ impl SharedStore {
         }
     }
 
-    /// Takes the index out of use for good; waits for those who use it at the moment.
+    /// Marks the store as closed and returns its index, after waiting for current users.
     pub(crate) fn close(&self) -> Option<Box<dyn Index>> {
         let mut slot = self.slot.write().unwrap_or_else(PoisonError::into_inner);
         self.published
@@ -379,12 +379,13 @@ impl SharedStore {
         }
     }
 
-    /// Gives a broken index up; the next step of maintenance begins a new one.
+    /// Abandons a broken index. The next maintenance step starts a rebuild.
     pub(crate) fn give_up(&self, error: &IndexError) {
         self.give_up_on(error, None);
     }
 
-    /// The same, unless another index than number `only` is in use by now.
+    /// Abandons a broken index. If `only` is set, does nothing unless that generation is still
+    /// current.
     fn give_up_on(&self, error: &IndexError, only: Option<u64>) {
         let mut slot = self.slot.write().unwrap_or_else(PoisonError::into_inner);
         let replaced = only.is_some_and(|only| only != self.generation());
@@ -423,7 +424,7 @@ impl SharedStore {
         self.seconds_left.load(Ordering::Relaxed).checked_sub(1)
     }
 
-    /// Tells readers how far the index is; the writer is held.
+    /// Publishes the index's progress and counts to readers. The caller holds the writer lock.
     pub(crate) fn publish(&self, summary: &IndexSummary) {
         let end = self.log.end();
         let done = self.bytes_before(summary.ids) + self.bytes_before(summary.postings);
@@ -442,13 +443,14 @@ impl SharedStore {
         };
         let slot = self.slot.read().unwrap_or_else(PoisonError::into_inner);
         if !matches!(*slot, IndexSlot::Open(_)) {
-            return; // given up or closed meanwhile, which has told them
+            return; // the index was abandoned or closed, and that state is already published
         }
         let mut published = self
             .published
             .write()
             .unwrap_or_else(PoisonError::into_inner);
-        // Without room the ids that are not known are those of records that were not acknowledged.
+        // On a full disk, reads by id stay exact: only unacknowledged records are missing from the
+        // index.
         let exact = matches!(
             published.state,
             StoreState::Ready
@@ -474,7 +476,7 @@ impl SharedStore {
         }
     }
 
-    /// Notes the last stamp given.
+    /// Publishes the last stamp issued.
     pub(crate) fn publish_stamp(&self, stamp: Stamp) {
         self.published
             .write()
@@ -482,7 +484,7 @@ impl SharedStore {
             .stamp = stamp;
     }
 
-    /// What the store can do now.
+    /// Whether the store is ready, rebuilding its index, or closed.
     pub(crate) fn state(&self) -> StoreState {
         self.published().state
     }
@@ -492,18 +494,18 @@ impl SharedStore {
         self.published().counts
     }
 
-    /// How far the index reflects the log.
+    /// The log position up to which the index is complete.
     pub(crate) fn applied(&self) -> LogPosition {
         self.published().applied
     }
 
-    /// What the store can do and how far the index reflects the log, both at one moment.
+    /// The store's state and its indexed log position, read atomically.
     pub(crate) fn standing(&self) -> (StoreState, LogPosition) {
         let published = self.published();
         (published.state, published.applied)
     }
 
-    /// How far the index knows where ids are.
+    /// The log position up to which the `i` entries are complete.
     pub(crate) fn ids(&self) -> LogPosition {
         self.published().ids
     }
@@ -522,12 +524,12 @@ impl SharedStore {
         self.published().checking
     }
 
-    /// The last stamp given.
+    /// The last stamp issued.
     pub(crate) fn stamp(&self) -> Stamp {
         self.published().stamp
     }
 
-    /// How far a rebuild is.
+    /// The progress of the index rebuild; complete if none is running.
     pub(crate) fn progress(&self) -> RebuildProgress {
         match self.state() {
             StoreState::Rebuilding { progress, .. } => progress,
@@ -539,7 +541,7 @@ impl SharedStore {
         }
     }
 
-    /// What is to be noted of the folder with this number.
+    /// Builds the state file's contents for index folder `number`.
     pub(crate) fn note(&self, number: u32, condition: IndexCondition) -> IndexNote {
         IndexNote {
             engine: self.place.engine,
@@ -567,8 +569,8 @@ impl SharedStore {
         whole * u64::from(self.place.settings.log.segment_bytes_max) + u64::from(position.at)
     }
 
-    /// Whether the record that was read at `position` hashes to its id; if not it is damaged,
-    /// whatever its checksum says. Cost: some 4 us for 1 KB the first time, and then 0.1 us.
+    /// Whether the record read at `position` hashes to its id. If not, it is damaged even though
+    /// its checksum is valid. Costs about 4 us per KB the first time, and 0.1 us afterwards.
     pub(crate) fn is_named_right(&self, position: LogPosition, record: &StoredRecord) -> bool {
         if self.named.contains(position) {
             return true;
@@ -582,15 +584,14 @@ impl SharedStore {
         is_right
     }
 
-    /// What the log says of a home that moved away.
+    /// A partition's removal state; `DroppedHome::NONE` if it was never dropped.
     pub(crate) fn dropped(&self, home: Home) -> DroppedHome {
         self.sums().dropped(home)
     }
 }
 
-/// Leaves a broken engine alone instead of asking it to clean up: it may hang or write on what it
-/// does not understand. Its memory is lost until the process ends; its folder is never opened
-/// again.
+/// Leaks a broken engine instead of dropping it, because its cleanup may hang or write to corrupt
+/// files. Its folder is never opened again.
 fn abandon(index: Box<dyn Index>) {
     std::mem::forget(index);
 }

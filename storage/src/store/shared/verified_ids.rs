@@ -1,33 +1,33 @@
 //! Remembers the records that were verified to hash to their ids.
 //!
 //! A checksum shows that bytes are unchanged, not that they were right when written. So a record is
-//! hashed before it is first served, once in the life of the store. Once is enough: a position
-//! never names two frames, and every read verifies the checksum.
+//! hashed the first time it is served after the store is opened. Once is enough: a position is
+//! never reused, and every read verifies the checksum.
 
 use crate::log::LogPosition;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{PoisonError, RwLock};
 
-/// One bit stands for so many bytes of the log. Of a record that has no more of them nothing is
-/// remembered, so that no two share one.
+/// Bytes of log per bit of the bitmap. Shorter records are not cached, so that no two records share
+/// a bit.
 pub(super) const BYTES_A_BIT: u32 = 128;
-/// How many words of 64 bits a stretch has: 4 MiB of the log in 4 KiB.
+/// Number of 64-bit words per bitmap chunk. A 4 KiB chunk covers 4 MiB of the log.
 const WORDS: usize = 512;
-/// How many stretches are remembered: 16 GiB of the log in 16 MiB. The first ones are forgotten
-/// first.
+/// Maximum number of bitmap chunks: 16 MiB, covering 16 GiB of the log. The lowest positions are
+/// evicted first.
 const STRETCHES_MAX: usize = 4_096;
 
 type NamedStretch = [AtomicU64; WORDS];
 
-/// See the module.
+/// A bitmap of the log positions whose records were verified to hash to their ids.
 #[derive(Debug, Default)]
 pub(super) struct NamedRecords {
-    /// By segment, and which one in it.
+    /// The bitmap chunks, keyed by segment and chunk number.
     stretches: RwLock<BTreeMap<(u32, u32), Box<NamedStretch>>>,
 }
 
-/// Where the bit of a position is: the stretch, the word in it, and the bit in that.
+/// Locates a position in the bitmap: its chunk, the word in the chunk, and the bit mask.
 fn place(position: LogPosition) -> ((u32, u32), usize, u64) {
     let number = position.at / BYTES_A_BIT;
     let words = u32::try_from(WORDS).unwrap_or(u32::MAX);
@@ -92,7 +92,7 @@ mod tests {
             seen in prop::collection::btree_set((1_u32..4, 0_u32..200_000), 0..200),
             asked in prop::collection::btree_set((1_u32..4, 0_u32..200_000), 0..200),
         ) {
-            // Frames begin so far apart at least.
+            // Cached frames start at least `BYTES_A_BIT` bytes apart.
             let position = |(segment, at): &(u32, u32)| LogPosition {
                 segment: *segment,
                 at: at * BYTES_A_BIT + at % BYTES_A_BIT,

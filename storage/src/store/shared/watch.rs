@@ -1,9 +1,8 @@
 //! Tells a cache whether the records behind a computed value have changed.
 //!
-//! Every read scans prefixes of the index. A [`ReadWatch`] notes them before they are scanned; a
-//! change of any entry under one of them makes it stale, and nothing else does. It never names the
-//! changed entry, but it tells records that were added at the end of the log from all other
-//! changes.
+//! Every read scans key prefixes of the index. A [`ReadWatch`] registers each prefix before the
+//! scan, and becomes stale when an entry under it changes. It does not say which entry changed, but
+//! it distinguishes appended records from all other changes.
 
 use super::state::SharedStore;
 use super::watch_list::{CHANGED, CURRENT, GROWN, PrefixHash};
@@ -11,17 +10,16 @@ use std::mem;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The most prefixes that one watch notes. A read under more prefixes changes too often to be
-/// cached.
+/// Maximum prefixes per watch. A result that depends on more changes too often to be worth caching.
 const PREFIXES_MAX: usize = 16_384;
 
-/// Whether everything that was read with the reader it came with still stands.
+/// Detects whether any data read through its `StoreReader` has since changed.
 #[derive(Debug)]
 pub struct ReadWatch {
     shared: Arc<SharedStore>,
     state: Arc<AtomicU8>,
     prefixes: Mutex<Vec<PrefixHash>>,
-    /// The index that was in use when it began.
+    /// The index generation when the watch was created.
     index: u64,
 }
 
@@ -35,10 +33,10 @@ impl ReadWatch {
         }
     }
 
-    /// Notes a prefix that is scanned next, or a whole key that is read.
+    /// Registers a prefix or a key that is about to be read.
     pub(crate) fn note(&self, prefix: &[u8]) {
         if self.state.load(Ordering::Acquire) == CHANGED {
-            return; // for good
+            return; // a stale watch stays stale
         }
         let prefix = PrefixHash::of(prefix);
         let mut prefixes = self.prefixes.lock().unwrap_or_else(PoisonError::into_inner);
@@ -55,13 +53,12 @@ impl ReadWatch {
             .push(Arc::clone(&self.state));
     }
 
-    /// Whether nothing of what was read has changed. Once it has, this stays so.
+    /// Whether all watched data is unchanged. Once false, it stays false.
     pub fn is_current(&self) -> bool {
         self.is_at_most(CURRENT)
     }
 
-    /// Whether all of what was read still stands, and perhaps more would be found now, behind it in
-    /// the log.
+    /// Whether the watched data is unchanged, apart from newly appended records.
     pub fn has_only_grown(&self) -> bool {
         self.is_at_most(GROWN)
     }

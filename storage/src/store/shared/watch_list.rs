@@ -1,6 +1,6 @@
 //! The prefixes of the index that are watched, and which of them a batch changes.
 //!
-//! Whoever applies a batch tells this list; [`super::watch`] is the readers' side.
+//! Every writer of an index batch notifies this list; [`super::watch`] is the readers' side.
 
 use crate::index::IndexBatch;
 use crate::index::entry::{IndexTable, StatementKey, position_at_the_end_of};
@@ -10,22 +10,22 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// How many bytes of a posting's key are its position.
+/// Length of the position at the end of a posting's key.
 const POSITION: usize = 8;
 
-/// Nothing has changed.
+/// Watch state: nothing has changed.
 pub(super) const CURRENT: u8 = 0;
-/// Records were added behind all others.
+/// Watch state: records were appended, and nothing else has changed.
 pub(super) const GROWN: u8 = 1;
-/// Something else has changed.
+/// Watch state: the watched data may have changed in any way.
 pub(super) const CHANGED: u8 = 2;
 
-/// What is watched.
+/// The registry of all watched index prefixes.
 #[derive(Debug, Default)]
 pub(crate) struct WatchList(Mutex<WatchedPrefix>);
 
-/// The hash of a prefix: an answer rests on thousands of prefixes. Where two have the same, a watch
-/// is stale without need.
+/// The hash of a key prefix, which saves memory since an answer may depend on thousands. A
+/// collision only makes a watch stale needlessly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct PrefixHash(u64);
 
@@ -39,14 +39,14 @@ impl PrefixHash {
 
 #[derive(Debug, Default)]
 pub(super) struct WatchedPrefix {
-    /// By prefix: how each watch over it stands.
+    /// The states of the watches on each prefix.
     pub(super) by_prefix: BTreeMap<PrefixHash, Vec<Arc<AtomicU8>>>,
-    /// Whether a batch is on its way whose keys no watch needed. A watch that begins meanwhile may
-    /// read the state before that batch.
+    /// Whether a batch is being applied whose keys were not collected, because nothing was watched.
+    /// A watch that starts meanwhile may read stale data, so it is marked as changed.
     pub(super) is_blind: bool,
 }
 
-/// A prefix under which a batch changes something, and what that makes of a watch.
+/// A prefix that a batch changes, and the resulting state of its watches.
 #[derive(Debug)]
 pub(crate) struct ChangedPrefix {
     prefix: PrefixHash,
@@ -58,8 +58,8 @@ impl WatchList {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What a batch is about to change, if anybody may want to know. Until now the index reflects
-    /// the log up to `end`.
+    /// Returns the prefixes that `batch` is about to change, or none if nothing is watched. `end`
+    /// is the indexed log position before the batch.
     pub(crate) fn concerned(&self, batch: &IndexBatch, end: LogPosition) -> Vec<ChangedPrefix> {
         let mut watched = self.lock();
         watched.is_blind = watched.by_prefix.is_empty();
@@ -92,7 +92,7 @@ impl WatchList {
         tables.flat_map(changes).collect()
     }
 
-    /// It has changed.
+    /// Updates the watches on the `concerned` prefixes, after their batch was applied.
     pub(crate) fn touch(&self, concerned: Vec<ChangedPrefix>) {
         let mut watched = self.lock();
         watched.is_blind = false;

@@ -1,45 +1,44 @@
-//! The sketches of the homes' sets: kept in memory, current with every change, and made in pieces
-//! after a start.
+//! The sketches of the partitions' sets. They live in memory, follow every change, and are built in
+//! steps after a start.
 //!
-//! One is made by one reading of its home's set, in the order of stamp and id, while writes go on:
-//! a change at or before the place up to which it is made is applied to it, one behind that place
-//! is read later. An index that is made anew from the log begins with sketches of nothing, and so
-//! they come out right by themselves.
+//! A sketch is built by one scan of its partition's set, ordered by stamp and id, while writes
+//! continue. Changes to the part already scanned are applied directly, and the scan picks up the
+//! rest. An index rebuild starts with empty sketches, so it needs no such scan.
 //!
-//! The elements stamped last are remembered, [`LATEST_MAX`] of them at most: so a sketch can be
-//! told as it was at a cutoff a few seconds back.
+//! Up to [`LATEST_MAX`] of the newest elements are also kept, so that a sketch can be rolled back
+//! to a cutoff a few seconds ago.
 
 use model::set::SetKey;
 use model::sketch::{SetSketch, SketchItem, SketchKey};
 use model::{RecordId, Stamp};
 use std::collections::BTreeSet;
 
-/// The number of the sketch key that is in use: another key comes with another secret of the sets.
+/// The number used to derive the sketch key. It is fixed: the sketch key changes with the set key.
 const KEY_NUMBER: u32 = 1;
-/// How many elements are remembered at most.
+/// Maximum number of recent elements kept for rolling a sketch back to a cutoff.
 const LATEST_MAX: usize = if cfg!(test) { 24 } else { 262_144 };
 
-/// Where an element is among those of its home.
+/// The sort key of an element within its partition.
 pub(super) type ElementPlace = (Stamp, RecordId);
 
-/// Behind every element.
+/// A sort key after all elements.
 const END: ElementPlace = (Stamp::MAX, RecordId([u8::MAX; RecordId::LENGTH]));
 
-/// The key under which the sketches are made, from that of the sums.
+/// Derives the sketch key from the set key.
 pub(crate) fn sketch_key_of(sets: &SetKey) -> SketchKey {
     SketchKey::of(sets, KEY_NUMBER)
 }
 
-/// The sketch of one home.
+/// The sketch of one partition's record set.
 #[derive(Debug)]
 pub(super) struct HomeSketch {
-    /// Of the elements at or before `made`.
+    /// The sketch of the elements up to and including `made`.
     sketch: SetSketch,
     made: Option<ElementPlace>,
 }
 
 impl Default for HomeSketch {
-    /// That of a home without elements.
+    /// The complete sketch of an empty partition.
     fn default() -> Self {
         Self {
             sketch: SetSketch::new(),
@@ -49,7 +48,7 @@ impl Default for HomeSketch {
 }
 
 impl HomeSketch {
-    /// One of which nothing is made yet.
+    /// A sketch that has yet to be built.
     pub(crate) fn unmade() -> Self {
         Self {
             made: None,
@@ -57,17 +56,18 @@ impl HomeSketch {
         }
     }
 
-    /// Up to where it is made, if that is not all.
+    /// Returns `None` if the sketch is complete, and otherwise the last element added, if any.
     pub(super) fn unmade_after(&self) -> Option<Option<ElementPlace>> {
         (self.made != Some(END)).then_some(self.made)
     }
 
-    /// The sketch of all elements, once it is made.
+    /// The complete sketch; `None` while it is being built.
     pub(super) fn whole(&self) -> Option<&SetSketch> {
         (self.made == Some(END)).then_some(&self.sketch)
     }
 
-    /// An element comes, or goes.
+    /// Adds an element if `comes`, and removes it otherwise. Ignores elements that the build has
+    /// not reached.
     pub(crate) fn change(
         &mut self,
         key: &SketchKey,
@@ -82,8 +82,8 @@ impl HomeSketch {
         }
     }
 
-    /// Adds the next elements in order, of which the last is at `until`; `None` if no others are
-    /// behind it.
+    /// Adds the next elements of the build. `until` is the last one's sort key, or `None` if they
+    /// complete the sketch.
     pub(super) fn make(
         &mut self,
         key: &SketchKey,
@@ -95,16 +95,16 @@ impl HomeSketch {
     }
 }
 
-/// The elements with the latest stamps, of all homes.
+/// The most recently stamped elements of all partitions.
 #[derive(Debug, Default)]
 pub(super) struct LatestElements {
     items: BTreeSet<(Stamp, SketchItem)>,
-    /// Every element with a later stamp is among them.
+    /// `items` contains every element stamped after this.
     after: Stamp,
 }
 
 impl LatestElements {
-    /// An element comes, or goes.
+    /// Adds an element if `comes`, and removes it otherwise.
     pub(crate) fn change(&mut self, stamp: Stamp, item: SketchItem, comes: bool) {
         if !comes {
             self.items.remove(&(stamp, item));
@@ -118,7 +118,7 @@ impl LatestElements {
         }
     }
 
-    /// Forgets those with stamps up to this one.
+    /// Evicts the elements stamped at or before `stamp`.
     pub(super) fn forget_until(&mut self, stamp: Stamp) {
         self.after = self.after.max(stamp);
         while self
@@ -130,7 +130,7 @@ impl LatestElements {
         }
     }
 
-    /// Those stamped after a cutoff; `None` if it lies too far back.
+    /// The items stamped after `cutoff`; `None` if some may have been evicted.
     pub(crate) fn after(&self, cutoff: Stamp) -> Option<impl Iterator<Item = SketchItem>> {
         let later = self
             .items

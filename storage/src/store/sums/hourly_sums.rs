@@ -1,10 +1,10 @@
-//! The sums of a home's set and of the hours in it: of the newest ones in memory, of all others in
-//! the index.
+//! The total and hourly sums of a partition's set. The newest hours are in memory, and the others
+//! in the index.
 //!
-//! An hour is a stretch of time of depth [`TimeSpan::HOUR_DEPTH`]. Nothing here knows an element,
-//! and nothing is added up anew: a change adds a difference to what is there. The hour in which a
-//! home's newest elements are stands in its `t` entry, which every change writes anyway; a `u`
-//! entry is written only when a new hour begins, or an older element is added or removed.
+//! An hour is a time span of depth [`TimeSpan::HOUR_DEPTH`]. Sums are never recomputed here: each
+//! change adds a delta. The sum of a partition's newest hour is in its `t` entry, which every
+//! change writes anyway. A `u` entry is written only when a new hour begins, or an older element is
+//! added or removed.
 
 use crate::index::entry::IndexTable;
 use crate::index::entry::set::{SumEntry, home_hour, hour_key, hours_of, sum_home, sum_key};
@@ -21,12 +21,12 @@ pub(crate) fn hour_of(stamp: Stamp) -> TimeSpan {
     TimeSpan::of(stamp, TimeSpan::HOUR_DEPTH)
 }
 
-/// The sum of a home's set, and those of its newest hours.
+/// The total sum of a partition's set, and the sums of its newest hours.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct HomeHours {
     total: SetSum,
-    /// Every hour from the first of these on in which something is. The last is the one that the
-    /// `t` entry names.
+    /// The sums of the newest hours, including every non-empty hour after the first key. The last
+    /// is the hour in the `t` entry.
     newest: BTreeMap<TimeSpan, SetSum>,
 }
 
@@ -36,13 +36,13 @@ impl HomeHours {
         self.total
     }
 
-    /// The first hour that is known here: those before it are in the index. `None` where no home's
-    /// set is.
+    /// The earliest hour held in memory; earlier hours are in the index. `None` for an empty
+    /// partition.
     pub(crate) fn first(&self) -> Option<TimeSpan> {
         self.newest.keys().next().copied()
     }
 
-    /// Those that are known here, up to one.
+    /// The hourly sums in memory, up to and including `last`.
     pub(super) fn until(&self, last: TimeSpan) -> BTreeMap<TimeSpan, SetSum> {
         self.newest
             .range(..=last)
@@ -50,7 +50,7 @@ impl HomeHours {
             .collect()
     }
 
-    /// The sum of all hours after one.
+    /// The sum of all hours after `hour`, from memory and the index.
     pub(crate) fn after(
         &self,
         index: &dyn Index,
@@ -74,7 +74,7 @@ impl HomeHours {
         Ok(later)
     }
 
-    /// Adds these differences, by hour, and puts what changes in the index into the batch.
+    /// Applies per-hour deltas, and adds the changed `t` and `u` entries to `batch`.
     pub(crate) fn change(
         &mut self,
         index: &dyn Index,
@@ -128,14 +128,14 @@ impl HomeHours {
         Ok(())
     }
 
-    /// Leaves those before `hour` to the index, but for the newest of all.
+    /// Evicts the hours before `hour` from memory, always keeping the newest.
     pub(super) fn forget_before(&mut self, hour: TimeSpan) {
         while self.newest.len() > 1 && self.first().is_some_and(|first| first < hour) {
             self.newest.pop_first();
         }
     }
 
-    /// Whether these are the sums of a set with `all` these hours.
+    /// Whether the in-memory sums match the complete hourly sums in `all`.
     pub(crate) fn are_of(&self, all: &BTreeMap<TimeSpan, SetSum>) -> bool {
         let total = all
             .values()
@@ -161,7 +161,7 @@ impl From<SumEntry> for HomeHours {
     }
 }
 
-/// What an index says of the sums of all homes.
+/// Loads the sums of all partitions from the `t` entries.
 pub(crate) fn all_sums(index: &dyn Index) -> Result<BTreeMap<Home, HomeHours>, IndexError> {
     let mut sums = BTreeMap::new();
     let mut broken = None;
@@ -182,8 +182,8 @@ pub(crate) fn all_sums(index: &dyn Index) -> Result<BTreeMap<Home, HomeHours>, I
     broken.map_or(Ok(sums), Err)
 }
 
-/// The hours of a home as an index has them, those without elements left out. An error if one has
-/// two entries.
+/// Loads the sums of a partition's non-empty hours from the index. Fails if a `u` entry is not
+/// older than the `t` entry's hour.
 pub(crate) fn stored_hours(
     index: &dyn Index,
     home: Home,
@@ -209,7 +209,7 @@ pub(crate) fn stored_hours(
     Ok(hours)
 }
 
-/// Visits the `u` entries of a home from an hour on.
+/// Visits a partition's `u` entries, starting at the hour `from`.
 pub(crate) fn visit_hours(
     index: &dyn Index,
     home: Home,
@@ -231,7 +231,7 @@ pub(crate) fn visit_hours(
     broken.map_or(Ok(()), Err)
 }
 
-/// What an index says of an hour that is over.
+/// Reads the sum of a past hour from its `u` entry; zero if there is none.
 fn stored(index: &dyn Index, home: Home, hour: TimeSpan) -> Result<SetSum, IndexError> {
     let Some(value) = index.get(&hour_key(home, hour))? else {
         return Ok(SetSum::ZERO);

@@ -1,16 +1,14 @@
-//! The sums of the homes' sets and their sketches, in memory, so that neither a write nor a
-//! comparison with another node reads them.
+//! In-memory sums and sketches of the partitions' sets, so that writes and anti-entropy need not
+//! read them from the index.
 //!
-//! The changes of an index batch are collected in a [`SetChange`] and taken up once that batch is
-//! applied. The sums by second of the last [`WINDOW_SECONDS`] give the sum of a set at a recent
-//! cutoff.
+//! The changes of an index batch are collected in a [`SetChange`], and published once the batch is
+//! applied. Per-second sums of the last [`WINDOW_SECONDS`] give a set's sum at a recent cutoff.
 //!
-//! It also tracks the dropped homes, since they affect which records of a home are held, and counts
-//! the hints for the owners of each home.
+//! This module also tracks dropped partitions, which affect the records that the store holds, and
+//! counts each partition's hints.
 //!
-//! Invariants: the hours of a home are those of its `t` and `u` entries; the value kept for a
-//! second is the sum of all elements with stamps in it, for each second from
-//! [`SetSums::from_second`] on.
+//! Invariants: a partition's hourly sums match its `t` and `u` entries. From
+//! [`SetSums::from_second`] on, each per-second sum covers all elements stamped in that second.
 
 use super::home_sketch::{ElementPlace, HomeSketch, LatestElements, sketch_key_of};
 use super::hourly_sums::{HomeHours, hour_of};
@@ -23,10 +21,10 @@ use model::tree::TimeSpan;
 use model::{Home, Stamp};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// For so many seconds before the newest stamp the sums are kept by second.
+/// Number of seconds before the newest stamp for which per-second sums are kept.
 pub(super) const WINDOW_SECONDS: u64 = 64;
 
-/// A second, or the part of one that is in an hour: hours do not end with seconds.
+/// A second, or the part of it within one hour span. Hour spans do not end on whole seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct SecondOfHour {
     number: u64,
@@ -41,28 +39,28 @@ impl SecondOfHour {
         }
     }
 
-    /// Its last stamp.
+    /// The last stamp that lies in both the second and the hour.
     fn last(self) -> Stamp {
         end_of(self.number).min(self.hour.last())
     }
 }
 
-/// What changes in the homes' sets.
+/// The changes that one index batch makes to the partitions' sets.
 #[derive(Debug, Default)]
 pub(crate) struct SetChange {
-    /// A difference of sums each.
+    /// The delta of the sum, per partition and second.
     seconds: BTreeMap<(Home, SecondOfHour), SetSum>,
-    /// What came and went, in that order.
+    /// The elements added and removed, in the order of the changes.
     elements: Vec<ElementChange>,
-    /// The hours of these homes with the change.
+    /// The new hourly sums of the changed partitions.
     hours: BTreeMap<Home, HomeHours>,
-    /// Homes that were dropped, or are further on with it.
+    /// The new removal states of dropped partitions.
     dropped: DroppedHomes,
-    /// How many hints more there are for the owners of a home.
+    /// The change in each partition's hint count.
     hints: BTreeMap<Home, i64>,
 }
 
-/// An element that comes, or goes.
+/// The addition or removal of one set element.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ElementChange {
     pub(crate) home: Home,
@@ -72,7 +70,7 @@ pub(crate) struct ElementChange {
 }
 
 impl SetChange {
-    /// An element comes or goes.
+    /// Records the addition or removal of an element.
     pub(crate) fn note(&mut self, key: &SetKey, element: ElementChange) {
         let ElementChange {
             home,
@@ -92,17 +90,17 @@ impl SetChange {
         self.elements.push(element);
     }
 
-    /// There is another hint for the owners of a home, or one fewer.
+    /// Increments a partition's hint count if `comes`, and decrements it otherwise.
     pub(crate) fn note_hint(&mut self, home: Home, comes: bool) {
         *self.hints.entry(home).or_default() += if comes { 1 } else { -1 };
     }
 
-    /// A home is dropped so far.
+    /// Records a dropped partition's new removal state.
     pub(crate) fn drop_home(&mut self, home: Home, dropped: DroppedHome) {
         self.dropped.insert(home, dropped);
     }
 
-    /// The differences by home and hour.
+    /// The sum deltas, grouped by partition and hour.
     fn by_hour(&self) -> BTreeMap<Home, BTreeMap<TimeSpan, SetSum>> {
         let mut homes: BTreeMap<Home, BTreeMap<TimeSpan, SetSum>> = BTreeMap::new();
         for ((home, second), difference) in &self.seconds {
@@ -117,40 +115,42 @@ impl SetChange {
     }
 }
 
-/// What the set of a home is at a cutoff, as far as it is known in memory.
+/// A partition's set sum at a cutoff, as far as it can be computed from memory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum CutoffSum {
-    /// This.
+    /// The exact sum at the cutoff.
     Exactly(SetSum),
-    /// This, without the elements with stamps after the cutoff up to this one, which is in the same
-    /// hour.
+    /// The sum up to a later stamp in the same hour. The caller must subtract the elements between
+    /// the cutoff and that stamp.
     Without(SetSum, Stamp),
-    /// These are its hours; the cutoff lies in an earlier one.
+    /// The cutoff is in an hour before the per-second sums. The caller must compute the sum from
+    /// these hourly sums and the index.
     Earlier(HomeHours),
 }
 
-/// The hours of a home at a cutoff, as far as they are known in memory.
+/// A partition's hourly sums up to a cutoff, as far as they are in memory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct CutoffHours {
-    /// Those that are known; the others from `first` on are empty.
+    /// The hourly sums available in memory. Other hours from `first` on, except `cut`, are empty.
     pub(crate) known: BTreeMap<TimeSpan, SetSum>,
-    /// Those before it are in the index.
+    /// The earliest hour in memory. Earlier hours are in the index.
     pub(crate) first: TimeSpan,
-    /// The one that the cutoff is in, if only what its elements say is known of it.
+    /// The hour that contains the cutoff, if its partial sum must be computed from its elements.
     pub(crate) cut: Option<TimeSpan>,
 }
 
-/// How often a home's set had changed when nothing was about to change it; `None` if something was.
+/// A partition's change counter, used to detect changes during a read; `None` if a change was
+/// already in progress.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct UnchangedSince(Option<u64>);
 
-/// See the module.
+/// The in-memory sums, sketches, hint counts and removal states of all partitions.
 #[derive(Debug)]
 pub(crate) struct SetSums {
     homes: BTreeMap<Home, HomeSums>,
     /// The values of the entries `m` `dropped`.
     dropped: DroppedHomes,
-    /// The first second of which the sums are known.
+    /// The first second for which per-second sums are kept.
     from_second: u64,
     /// No stamp in the index lies in a later second.
     newest_second: u64,
@@ -158,27 +158,28 @@ pub(crate) struct SetSums {
     sketch_key: SketchKey,
     latest: LatestElements,
     stretches: HourSums,
-    /// How often the set of each home was about to change, and of which one is now.
+    /// Number of changes prepared for each partition. `changing` lists the partitions with an
+    /// unpublished change.
     changes: BTreeMap<Home, u64>,
     changing: BTreeSet<Home>,
-    /// How many hints there are for the owners of each home that has any.
+    /// The number of hints in each partition that has any.
     hints: BTreeMap<Home, u64>,
-    /// What the next change brings with it.
+    /// The change that a planted bug holds back until the next one.
     #[cfg(feature = "planted")]
     late: SetChange,
 }
 
-/// Of a home that has elements.
+/// The sums and the sketch of one non-empty partition.
 #[derive(Debug, Default)]
 struct HomeSums {
     hours: HomeHours,
-    /// One without elements may be left out.
+    /// The per-second sums of the recent window. Empty seconds may be absent.
     recent: BTreeMap<SecondOfHour, SetSum>,
     sketch: HomeSketch,
 }
 
 impl HomeSums {
-    /// The sum of what lies after the second of `cutoff`.
+    /// The total of the per-second sums after the second that contains `cutoff`.
     fn later(&self, cutoff: Stamp) -> SetSum {
         let later = self
             .recent
@@ -188,7 +189,7 @@ impl HomeSums {
         later.fold(SetSum::ZERO, |later, (_, sum)| later.plus(*sum))
     }
 
-    /// Whether nothing lies after `cutoff` in its second.
+    /// Whether `cutoff` ends its second, or that second has no elements.
     fn is_between_seconds(&self, cutoff: Stamp) -> bool {
         let second = SecondOfHour::of(cutoff);
         cutoff == second.last()
@@ -200,7 +201,7 @@ impl HomeSums {
 }
 
 impl SetSums {
-    /// Those of an index without elements.
+    /// Creates the state for an empty index.
     pub(crate) fn new(set_key: SetKey) -> Self {
         Self {
             homes: BTreeMap::new(),
@@ -219,8 +220,8 @@ impl SetSums {
         }
     }
 
-    /// Those of an index that holds these sums and hints and no stamp after `newest`, and dropped
-    /// these homes. The sketches are to be made.
+    /// Replaces the state with values loaded from an index that has no stamp after `newest`. The
+    /// sketches must then be rebuilt.
     pub(crate) fn load(
         &mut self,
         sums: BTreeMap<Home, HomeHours>,
@@ -250,14 +251,13 @@ impl SetSums {
         self.latest.forget_until(end_of(newest_second));
     }
 
-    /// Forgets everything: the index is empty.
+    /// Resets the state to that of an empty index.
     pub(crate) fn clear(&mut self) {
         *self = Self::new(self.set_key);
     }
 
-    /// Puts the sums as `change` leaves them into the batch that makes the change, which is about
-    /// to be applied to `index`. Cost: a look at the index for each hour older than the newest ones
-    /// in which something changes.
+    /// Adds the sum entries that result from `change` to `batch`, which is about to be applied to
+    /// `index`. Costs one index read per changed hour that is not in memory.
     pub(crate) fn prepare(
         &mut self,
         index: &dyn Index,
@@ -276,7 +276,7 @@ impl SetSums {
         Ok(())
     }
 
-    /// Takes up a change that the index has.
+    /// Applies a change in memory, after its batch was applied to the index.
     pub(crate) fn publish(&mut self, change: SetChange) {
         for ((home, second), difference) in change.seconds {
             if second.number >= self.from_second {
@@ -323,7 +323,7 @@ impl SetSums {
         self.move_on();
     }
 
-    /// Forgets what lies before the window.
+    /// Evicts the sums and elements that have left the recent window.
     fn move_on(&mut self) {
         let from_second = self.newest_second.saturating_sub(WINDOW_SECONDS - 1);
         if from_second <= self.from_second {
@@ -344,8 +344,8 @@ impl SetSums {
         self.latest.forget_until(before);
     }
 
-    /// Has `change` wait for the next one that concerns records, and gives back the one that
-    /// waited.
+    /// Planted bug: holds `change` back until the next change to a set, and returns the one held
+    /// back before.
     #[cfg(feature = "planted")]
     pub(crate) fn delay(&mut self, change: SetChange) -> SetChange {
         if change.elements.is_empty() {
@@ -364,13 +364,13 @@ impl SetSums {
         }
     }
 
-    /// How many hints there are for the owners of each home that has any.
+    /// The number of hints in each partition that has any.
     pub(crate) fn hints(&self) -> &BTreeMap<Home, u64> {
         &self.hints
     }
 
-    /// The sums of the stretches in an hour of a home, if they are known; else what
-    /// [`SetSums::keep_stretches`] is to be told.
+    /// Returns the cached sums of the 16-second spans in a partition's hour. On a miss, returns a
+    /// token for [`SetSums::keep_stretches`].
     pub(crate) fn stretches(
         &mut self,
         home: Home,
@@ -382,8 +382,8 @@ impl SetSums {
         ))
     }
 
-    /// Takes the sums of the stretches in an hour of a home as they were read from the index, if
-    /// nothing changed meanwhile.
+    /// Caches the sums of the 16-second spans in a partition's hour, unless the partition changed
+    /// after `since` was taken.
     pub(crate) fn keep_stretches(
         &mut self,
         home: Home,
@@ -396,7 +396,7 @@ impl SetSums {
         }
     }
 
-    /// What the log says of a home that moved away.
+    /// A partition's removal state; `DroppedHome::NONE` if it was never dropped.
     pub(crate) fn dropped(&self, home: Home) -> DroppedHome {
         self.dropped
             .get(&home)
@@ -404,12 +404,12 @@ impl SetSums {
             .unwrap_or(DroppedHome::NONE)
     }
 
-    /// What the log says of all homes that ever moved away.
+    /// The removal state of every partition that was ever dropped.
     pub(crate) fn all_dropped(&self) -> impl Iterator<Item = (Home, DroppedHome)> {
         self.dropped.iter().map(|(home, dropped)| (*home, *dropped))
     }
 
-    /// A home that was dropped and of which the index still has entries.
+    /// The first dropped partition that is still being removed from the index, if any.
     pub(crate) fn going(&self) -> Option<(Home, DroppedHome)> {
         self.all_dropped().find(|(_, dropped)| dropped.is_going())
     }
@@ -422,7 +422,7 @@ impl SetSums {
             .unwrap_or_default()
     }
 
-    /// The homes with elements, and their sums.
+    /// The non-empty partitions, with their total sums.
     pub(crate) fn totals(&self) -> Vec<(Home, SetSum)> {
         let totals = self
             .homes
@@ -433,7 +433,8 @@ impl SetSums {
         totals
     }
 
-    /// The sum of the elements of `home` with stamps at or before `cutoff`, as far as memory tells.
+    /// The sum of the elements of `home` stamped at or before `cutoff`, or a partial result to
+    /// complete from the index.
     pub(crate) fn at_cutoff(&self, home: Home, cutoff: Stamp) -> CutoffSum {
         let Some(sums) = self.homes.get(&home) else {
             return CutoffSum::Exactly(SetSum::ZERO);
@@ -451,7 +452,7 @@ impl SetSums {
         }
     }
 
-    /// The hours of `home` up to `cutoff`, as far as memory tells; `None` if it has no elements.
+    /// The in-memory hourly sums of `home` up to `cutoff`; `None` if the partition is empty.
     pub(crate) fn hours_at_cutoff(&self, home: Home, cutoff: Stamp) -> Option<CutoffHours> {
         let sums = self.homes.get(&home)?;
         let first = sums.hours.first()?;
@@ -474,12 +475,12 @@ impl SetSums {
         Some(CutoffHours { known, first, cut })
     }
 
-    /// Of every second after this stamp the sums are known; `None` if they are of all.
+    /// Per-second sums exist after this stamp; `None` if they cover all time.
     fn known_after(&self) -> Option<Stamp> {
         self.from_second.checked_sub(1).map(end_of)
     }
 
-    /// Whether the sum of what lies after `cutoff` is known.
+    /// Whether the per-second sums give the exact sum of the elements after `cutoff`.
     fn is_known(&self, sums: &HomeSums, cutoff: Stamp) -> bool {
         match self.known_after() {
             Some(known_after) if cutoff <= known_after => cutoff == known_after,
@@ -487,8 +488,9 @@ impl SetSums {
         }
     }
 
-    /// The sketch of all of `homes`, and the items that are in it of elements stamped after
-    /// `until`. `None` if one is being made or dropped, or if the later elements are not known.
+    /// Returns the combined sketch of `homes`, and its items stamped after `until`, for the caller
+    /// to subtract. Returns `None` if a sketch is incomplete, a partition is being dropped, or
+    /// `until` is too old.
     pub(crate) fn sketch(
         &self,
         homes: &BTreeSet<Home>,
@@ -510,15 +512,15 @@ impl SetSums {
         Some((all, later.collect()))
     }
 
-    /// A home whose sketch is being made, and up to where it is.
+    /// The first partition whose sketch is incomplete, with the last element added to it.
     pub(crate) fn unmade(&self) -> Option<(Home, Option<ElementPlace>)> {
         self.homes
             .iter()
             .find_map(|(home, sums)| Some((*home, sums.sketch.unmade_after()?)))
     }
 
-    /// Adds the next elements to a sketch that is being made; `until` is where the last of them is,
-    /// `None` if no others are.
+    /// Adds the next elements to a sketch being built. `until` is the last one's sort key, or
+    /// `None` if they complete the sketch.
     pub(crate) fn make_sketch(
         &mut self,
         home: Home,
@@ -552,7 +554,7 @@ mod tests {
     const KEY: SetKey = SetKey::new([3; 32]);
     const START: u64 = 1_785_000_000;
 
-    /// Sums and the index that they are of.
+    /// In-memory sums with their index.
     struct SumsWorld {
         sums: SetSums,
         index: Box<dyn Index>,
@@ -578,8 +580,8 @@ mod tests {
             self.sums.publish(change);
         }
 
-        /// The sum of a home at a cutoff, by memory, the index, and the elements that these leave
-        /// open.
+        /// A partition's sum at a cutoff, computed from memory, the index and any remaining
+        /// elements.
         fn root(&self, number: u16, cutoff: Stamp, elements: &[(u16, Stamp, SetLeaf)]) -> SetSum {
             let between = |to: Stamp| sum(elements, number, |stamp| stamp > cutoff && stamp <= to);
             match self.sums.at_cutoff(home(number), cutoff) {
@@ -601,12 +603,12 @@ mod tests {
         }
     }
 
-    /// An element: its home, its stamp and its leaf, and whether it goes again.
+    /// Generates elements: partition, stamp, leaf, and whether the element is removed again.
     fn elements() -> impl Strategy<Value = Vec<(u16, u64, u8, bool)>> {
         prop::collection::vec((0..2_u16, times(), any::<u8>(), any::<bool>()), 1..60)
     }
 
-    /// Within some minutes, or some hours.
+    /// Generates millisecond offsets that span either minutes or hours.
     fn times() -> impl Strategy<Value = u64> {
         prop_oneof![0..200_000_u64, 0..20_000_000_u64]
     }

@@ -1,8 +1,7 @@
-//! Caches the sums of 16 s stretches, for the hours and homes that comparisons ask about.
+//! Caches the sums of 16-second spans, for the hours and partitions that anti-entropy requests.
 //!
-//! An hour comes in by one reading of its elements, and every change is added to it from then on.
-//! So a comparison that goes on while records travel does not read the hour again for each
-//! question.
+//! An hour is cached by one scan of its elements, and then updated with every change. So a
+//! comparison that runs during a transfer does not rescan the hour for each request.
 
 use super::hourly_sums::hour_of;
 use model::set::{SetKey, SetLeaf, SetSum};
@@ -10,26 +9,25 @@ use model::tree::TimeSpan;
 use model::{Home, Stamp};
 use std::collections::BTreeMap;
 
-/// The depth of the stretches: 16.4 s. An hour has 256.
+/// The tree depth of the cached spans. Each lasts 16.4 s, and an hour has 256.
 pub(crate) const STRETCH_DEPTH: u8 = TimeSpan::HOUR_DEPTH + 2;
-/// How many hours are known at most, of some 16 KiB each; beyond that the least recently used one
-/// goes.
+/// Maximum number of cached hours, at about 16 KiB each. The least recently used is evicted.
 const HOURS_MAX: usize = if cfg!(test) { 2 } else { 1_024 };
 
-/// See the module.
+/// An LRU cache of the sums of 16-second spans, per partition and hour.
 #[derive(Debug)]
 pub(super) struct HourSums {
     key: SetKey,
     hours: BTreeMap<(Home, TimeSpan), HourSum>,
-    /// How often it was asked.
+    /// Number of lookups so far, which serves as the LRU clock.
     asked: u64,
 }
 
 #[derive(Debug)]
 struct HourSum {
-    /// A stretch without elements may be left out.
+    /// The sum of each 16-second span. Empty spans may be absent.
     sums: BTreeMap<TimeSpan, SetSum>,
-    /// When it was last asked about.
+    /// The LRU clock at this hour's last use.
     asked: u64,
 }
 
@@ -42,7 +40,7 @@ impl HourSums {
         }
     }
 
-    /// The sums in an hour of a home, if they are known.
+    /// The cached span sums for one hour of a partition, if any.
     pub(crate) fn of(&mut self, home: Home, hour: TimeSpan) -> Option<BTreeMap<TimeSpan, SetSum>> {
         self.asked += 1;
         let known = self.hours.get_mut(&(home, hour))?;
@@ -50,7 +48,7 @@ impl HourSums {
         Some(known.sums.clone())
     }
 
-    /// Keeps the sums in an hour of a home, as they are now.
+    /// Caches the current span sums for one hour of a partition.
     pub(crate) fn keep(&mut self, home: Home, hour: TimeSpan, sums: BTreeMap<TimeSpan, SetSum>) {
         if self.hours.len() >= HOURS_MAX
             && let Some(oldest) = self
@@ -70,7 +68,8 @@ impl HourSums {
         );
     }
 
-    /// An element comes, or goes. Cost: none to speak of in an hour that is not known.
+    /// Adds an element if `comes`, and removes it otherwise. Does nothing if its hour is not
+    /// cached.
     pub(crate) fn change(&mut self, home: Home, stamp: Stamp, leaf: SetLeaf, comes: bool) {
         let Some(hour) = self.hours.get_mut(&(home, hour_of(stamp))) else {
             return;

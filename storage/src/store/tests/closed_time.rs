@@ -54,7 +54,7 @@ fn incoming(n: usize, v: usize, stamp: Stamp, source: RecordSource) -> IncomingR
 
 #[derive(Clone, Debug)]
 enum CloseStep {
-    /// Number, variant, milliseconds after the start.
+    /// Merges records, each given by number, variant and milliseconds after the start.
     Merge(Vec<(usize, usize, u64)>),
     Hint(usize, u64),
     Append(usize),
@@ -134,14 +134,14 @@ proptest! {
                     }
                 }
                 CloseStep::Append(n) => drop(appender.append(vec![record(n)], world.wall_ms)),
-                // A record that is only kept for others becomes an element of the set when it is
-                // erased, under its stamp.
+                // Skip records held only as hints: erasing one adds it to the set with its old
+                // stamp.
                 CloseStep::Erase(n)
                     if matches!(reader.get(&record(n).id()), Ok(IdLookup::Absent) | Err(_)) => {}
                 CloseStep::Erase(n) => {
                     drop(appender.erase(record(n).id(), agent(0), Timestamp::from_ms(5).unwrap()))
                 }
-                // An index that lags behind the log is no measure of later states.
+                // An index that lags behind the log cannot serve as the baseline for later checks.
                 CloseStep::Close(_) if reader.state() != StoreState::Ready => {}
                 CloseStep::Close(ms) => {
                     let reported = reader.close(at(ms));
@@ -157,7 +157,7 @@ proptest! {
                 CloseStep::Restart => {
                     drop(appender.seal());
                     drop(reader);
-                    world.disk.crash(DiskCrash::KeepAll); // what was to fail does not any more
+                    world.disk.crash(DiskCrash::KeepAll); // clears any pending fault
                     (appender, reader, _) = world.open();
                 }
                 CloseStep::Fail(call) => world.disk.fail_at(call, DiskFault::Once),
@@ -177,11 +177,11 @@ proptest! {
 
 const OWNER: RecordSource = RecordSource::Owner { settled: None };
 
-/// Two stores that own the same homes.
+/// Two stores that own the same partitions.
 struct StorePair {
     worlds: [TestStore; 2],
     stores: [Option<(StoreWriter, StoreReader)>; 2],
-    /// Times that both had closed when their sets were equal, and those sets.
+    /// The closed times at which both stores had equal sets, each with that set.
     stable: Vec<(Stamp, ClosedElements)>,
 }
 
@@ -211,8 +211,8 @@ impl StorePair {
         self.stores[side] = Some(open(&self.worlds[side]));
     }
 
-    /// `side` takes from the other, as from `source`, what that holds and it does not, at most
-    /// `limit` of it.
+    /// Merges into store `side` up to `limit` records that differ in the other store, as coming
+    /// from `source`.
     fn take(&mut self, side: usize, limit: usize, source: RecordSource) {
         let own: BTreeSet<_> = below(&self.store(side).1, Stamp::MAX).into_iter().collect();
         let reader = self.store(1 - side).1.clone();
@@ -242,7 +242,7 @@ impl StorePair {
         self.merge(side, incoming);
     }
 
-    /// Notes every time up to which both are closed and equal.
+    /// Records the common closed time as stable, if both sets are equal up to it.
     fn compare(&mut self) {
         let closed = self
             .stores
@@ -265,8 +265,8 @@ fn open(world: &TestStore) -> (StoreWriter, StoreReader) {
 
 #[derive(Clone, Debug)]
 enum CloseMove {
-    /// A record from anyone: number, variant, milliseconds, and who gets it first; the bits say who
-    /// gets it at all.
+    /// Delivers a record from a non-owner: number, variant, milliseconds, and bits that select the
+    /// receiving stores.
     Bring(usize, usize, u64, u8),
     Close(usize, u64),
     Take(usize, usize),
@@ -382,7 +382,7 @@ proptest! {
     }
 }
 
-/// What was said to be closed, and the elements at or below it then.
+/// Each reported closed time, with the elements at or below it when it was reported.
 type ClosedTime = Vec<(Stamp, ClosedElements)>;
 
 fn run_script(world: &TestStore, reported: &mut ClosedTime) -> Result<(), StoreError> {
@@ -477,7 +477,7 @@ fn a_record_below_the_closed_time_is_stamped_anew_unless_from_an_owner() {
         MergeOutcome::Created { stamp: at(501) }
     );
     assert_eq!(below(&reader, closed), known);
-    // Another owner held it: the smaller stamp counts again.
+    // The record now comes from another owner, so its smaller stamp wins.
     assert_eq!(
         merge(
             &mut appender,
@@ -488,7 +488,7 @@ fn a_record_below_the_closed_time_is_stamped_anew_unless_from_an_owner() {
         ),
         MergeOutcome::Exists { stamp: at(400) }
     );
-    // Others agreed on it: it is taken as it is, though the stamp is greater.
+    // A followed node's copy is adopted unchanged, although its stamp is greater.
     assert_eq!(
         merge(
             &mut appender,
@@ -549,13 +549,13 @@ fn closing_costs_no_write_and_goes_as_far_as_the_ceiling() {
     );
 }
 
-/// An index in memory that has a closing begin while it is about to be changed, and looks whether
-/// that waits.
+/// An in-memory index that triggers `close` in the middle of a write, and checks that the call
+/// waits.
 #[derive(Debug)]
 struct HalfwayIndex {
     inner: Box<dyn Index>,
     begin: mpsc::Sender<()>,
-    /// Rings once it is closed.
+    /// Receives a message when `close` returns.
     closed: Mutex<mpsc::Receiver<()>>,
 }
 

@@ -19,7 +19,8 @@ fn compaction_beside_appends_and_erasures_loses_nothing() {
             let compacting = scope.spawn(|| {
                 let mut compacted = 0;
                 loop {
-                    // On a busy machine it may be the only one.
+                    // Always run once more after the writer ends: on a busy machine, that may be
+                    // the only run.
                     let is_last = done.load(Ordering::Relaxed);
                     compacted += usize::from(maintenance.compact().unwrap().is_some());
                     if is_last {

@@ -17,9 +17,9 @@ use std::path::{Path, PathBuf};
 const ENGINES: [IndexEngine; 2] = [IndexEngine::Sled, IndexEngine::Fjall];
 /// How many records are in the small store.
 const FEW: usize = 12;
-/// How many records are kept for others in a store that was killed.
+/// Number of hints in the killed store.
 const HINTED: usize = 3;
-/// How many are in the one whose bytes are all flipped.
+/// Number of records in the store in which every index byte is flipped.
 const FEWER: usize = 4;
 /// A folder with more bytes would take too long to be tried byte by byte.
 const FOLDER_BYTES_MAX: u64 = 8 << 10;
@@ -38,15 +38,14 @@ fn files(dir: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// A folder whose syncs cost nothing, where the machine has a place for it: the engines sync at
-/// each rebuild.
+/// A temporary folder on a RAM disk if there is one, because the engines sync at each rebuild.
 fn in_memory_if_possible() -> tempfile::TempDir {
     tempfile::tempdir_in("/dev/shm")
         .or_else(|_| tempfile::tempdir())
         .unwrap()
 }
 
-/// Every byte below `dir`: its file, relative to `dir`, and where in it.
+/// Lists every byte in `dir` as a relative file path and an offset.
 fn every_byte(dir: &Path) -> Vec<(PathBuf, u64)> {
     let of_one = |path: PathBuf| {
         let length = path.metadata().unwrap().len();
@@ -56,8 +55,7 @@ fn every_byte(dir: &Path) -> Vec<(PathBuf, u64)> {
     files(dir).into_iter().flat_map(of_one).collect()
 }
 
-/// Turns one bit of the byte at `at`: another one in the next byte. Done twice, nothing has
-/// changed.
+/// Flips bit `at % 8` of the byte at `at`. A second call undoes it.
 fn flip(path: &Path, at: u64) {
     let file = fs::OpenOptions::new()
         .read(true)
@@ -69,8 +67,8 @@ fn flip(path: &Path, at: u64) {
     file.write_all_at(&[byte[0] ^ (1 << (at % 8))], at).unwrap();
 }
 
-/// A store that was closed in order, twice: fjall cuts its preallocated journal down to what is in
-/// it when it opens one, so that the folder is small enough for all of its bytes.
+/// A store that was closed cleanly twice. fjall truncates its preallocated journal on reopening,
+/// which makes the folder small enough to flip every byte.
 fn closed_twice(engine: IndexEngine, dir: &Path) -> TestStore {
     let mut world = TestStore::on(engine, dir);
     world.settings.index.sled_segment_bytes = 2 << 10;
@@ -85,8 +83,8 @@ fn closed_twice(engine: IndexEngine, dir: &Path) -> TestStore {
     world
 }
 
-/// So many stores are opened with a byte flipped, evenly spread; the environment variable
-/// `STORE_FLIPS` asks for more, up to one for each byte.
+/// Number of evenly spread byte flips after which the store is opened. `STORE_FLIPS` overrides it,
+/// up to one per byte.
 const FLIPS: usize = 200;
 
 fn flips() -> usize {
@@ -96,7 +94,7 @@ fn flips() -> usize {
         .unwrap_or(FLIPS)
 }
 
-/// The folder is flipped where it is: a rebuild sets it aside unread, from where it is taken back.
+/// Flips bytes in place. Each rebuild sets the folder aside unopened, and the test moves it back.
 fn every_byte_flipped_after_a_clean_stop_is_found_and_ends_in_a_rebuild(engine: IndexEngine) {
     let dir = in_memory_if_possible();
     let world = closed_twice(engine, dir.path());
@@ -185,8 +183,8 @@ fn any_byte_flipped_after_an_unclean_stop_ends_in_a_correct_index(engine: IndexE
 /// Names the folder of the index that [`an_index_opened_for_another_test`] opens.
 const OPENED: &str = "STORE_OPENED_INDEX";
 
-/// Whether a process goes on after it has opened the index in a folder. A wrong length may ask for
-/// more memory than there is, which no program survives.
+/// Whether a child process survives opening the index. A corrupt length may cause a huge
+/// allocation, which aborts the process.
 fn survives_opening(db_dir: &Path) -> bool {
     let name = concat!(module_path!(), "::an_index_opened_for_another_test");
     let name = name.split_once("::").map_or(name, |(_crate, test)| test);
@@ -208,7 +206,7 @@ fn an_index_opened_for_another_test() {
     drop(IndexEngine::Fjall.open(Path::new(&folder), &IndexSettings::default()));
 }
 
-/// What the log's folder says when a process ended while it opened the index.
+/// Sets the state file to `trying`, as if a process had died while opening the index.
 fn note_that_it_ended_the_process(world: &TestStore) {
     let left = IndexNote::read(&world.disk, Path::new("/wal"))
         .unwrap()
@@ -235,8 +233,8 @@ fn any_byte_of_fjall_flipped_after_an_unclean_stop_ends_in_a_correct_index() {
 fn a_panic_of_fjall_while_it_opens_is_a_rebuild_and_does_not_end_the_process() {
     let dir = tempfile::tempdir().unwrap();
     let world = killed(IndexEngine::Fjall, &dir.path().join("killed"));
-    // How many levels fjall's own keyspace has: on another number it panics with a lock held, which
-    // poisons its drop.
+    // Corrupt the level count of fjall's internal keyspace. fjall then panics while holding a lock,
+    // so its destructor would panic too.
     flip(&folder::folder(&world.db_dir, 1).join("keyspaces/0/v2"), 10);
     let (_appender, reader, report) = world.open();
     assert!(
@@ -247,9 +245,8 @@ fn a_panic_of_fjall_while_it_opens_is_a_rebuild_and_does_not_end_the_process() {
     ExpectedStore::of(0..FEW, &reader).check(&reader);
 }
 
-/// Some changed bytes make an engine ask for more memory than there is, which no process survives.
-/// So the note says `trying` while an engine opens what a crash left, and a process that finds it
-/// so does not try again.
+/// Corrupt bytes can make an engine abort on a huge allocation. So the state file says `trying`
+/// while an index is opened after a crash, and the next process does not retry.
 #[test]
 fn an_index_that_ended_the_process_while_it_was_opened_is_not_opened_again() {
     for engine in ENGINES {
@@ -279,7 +276,8 @@ fn an_index_that_ended_the_process_while_it_was_opened_is_not_opened_again() {
     }
 }
 
-/// A store that was killed: part of its index is of an earlier run, part was flushed, part was not.
+/// A killed store whose index has entries from an earlier run, flushed entries and unflushed
+/// entries.
 fn killed(engine: IndexEngine, copy: &Path) -> TestStore {
     let dir = tempfile::tempdir().unwrap();
     let world = TestStore::on(engine, dir.path()).filled(0..FEW / 3);

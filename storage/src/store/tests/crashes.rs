@@ -120,7 +120,7 @@ fn nothing_wrong_is_served(reader: &StoreReader) {
     }
 }
 
-/// Something to do with a store: failed calls are skipped, acknowledged ones are recorded.
+/// A workload for a store, which skips failed calls and records acknowledged ones.
 type CrashScript = fn(&TestStore, &mut ExpectedStore) -> Result<(), StoreError>;
 
 /// How many calls a script makes on a disk that does not fail.
@@ -131,8 +131,8 @@ fn calls_of(script: CrashScript) -> u64 {
     world.disk.calls() - before
 }
 
-/// Runs a script on disks of which each fails at another call, crashes them and looks for what was
-/// acknowledged.
+/// Runs a script repeatedly with a fault at a different disk call, crashes the disk, and checks
+/// that acknowledged writes survive.
 pub(super) fn every_call_fails(
     script: CrashScript,
     fault: DiskFault,
@@ -145,7 +145,7 @@ pub(super) fn every_call_fails(
     };
     let calls = calls_of(script);
     assert!(calls > 100, "{calls}");
-    // Which third of the calls is tried differs from fault to fault.
+    // Each kind of fault is tried on a different third of the calls.
     for call in (1..=calls).filter(|call| call % stride == fault_number(fault) % stride) {
         let world = TestStore::new();
         let mut acknowledged = ExpectedStore::default();

@@ -1,5 +1,5 @@
-//! A record whose frame is damaged stays known, can be healed and can be erased; an erasure
-//! outlives a damaged frame.
+//! A damaged record stays known, and can be repaired or erased. An erasure survives a damaged
+//! frame.
 
 use super::super::{
     AppendOutcome, IdLookup, IncomingRecord, MergeOutcome, RecordSource, StoreReader, StoreState,
@@ -16,7 +16,7 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// When everything here is erased.
+/// The timestamp of all erasures in these tests.
 fn at() -> Timestamp {
     Timestamp::from_ms(9).unwrap()
 }
@@ -43,7 +43,7 @@ fn long_record() -> Record {
     .unwrap()
 }
 
-/// Where a record is, and the length of its frame.
+/// The position and frame length of record `n`.
 fn place(reader: &StoreReader, n: usize) -> (LogPosition, u32) {
     let entry = reader.shared.id_entry(&record(n).id()).unwrap().unwrap();
     (entry.position, entry.length)
@@ -55,7 +55,7 @@ fn segment_file(disk: &MemoryDisk, segment: u32) -> PathBuf {
     Path::new("/wal").join(names.iter().find(|name| name.starts_with(&stem)).unwrap())
 }
 
-/// Flips a byte of the frame of a record, near its end and behind its id.
+/// Flips a bit near the end of a record's frame, after its id.
 fn damage(world: &TestStore, reader: &StoreReader, n: usize) -> LogPosition {
     let (position, length) = place(reader, n);
     let offset = usize::try_from(position.at + length - 9).unwrap();
@@ -299,7 +299,8 @@ fn any_byte_of_one_copy_of_an_erasure_may_be_wrong() {
             [AppendOutcome::Erased]
         );
     }
-    // Nor does it matter to a store that is open, or to one that compacts what is damaged.
+    // The erasure also survives damage while the store is open, and compaction of the damaged
+    // segment.
     assert!(world.disk.flip(
         &segment_file(&world.disk, first.segment),
         usize::try_from(first.at).unwrap() + 30,
@@ -392,7 +393,7 @@ fn the_scrubber_finds_which_records_cannot_be_read_until_healed_also_in_a_compac
     }
 }
 
-/// Turns a bit in the frame of the hint of a record, near its end.
+/// Flips a bit near the end of a hint's frame.
 fn damage_hint(world: &TestStore, reader: &StoreReader, n: usize) {
     let (_, entry) = reader.shared.hint_of(&record(n).id()).unwrap().unwrap();
     let offset = usize::try_from(entry.position.at + entry.length - 9).unwrap();
@@ -420,7 +421,7 @@ fn a_damaged_hint_is_reported_and_can_be_healed_delivered_and_erased() {
             .unwrap();
         (1..5).for_each(|n| damage_hint(&world, &reader, n));
         if compact_first {
-            // A body in the same segment has to go, and damaged frames there are not kept.
+            // Erase a record in the same segment, so that compaction drops the damaged frames.
             appender.erase(record(0).id(), agent(0), at()).unwrap();
             while appender.maintenance().compact().unwrap().is_some() {}
         }
@@ -473,8 +474,7 @@ fn a_damaged_hint_is_reported_and_can_be_healed_delivered_and_erased() {
     }
 }
 
-/// In segments so short that a rebuild reads the log once: a `lost` frame there tells of a body
-/// that is gone.
+/// Short segments force a one-pass rebuild, which meets a `lost` frame for a body that is gone.
 #[test]
 fn a_rebuild_in_one_pass_handles_a_damaged_erased_and_compacted_body() {
     let mut world = TestStore::new();

@@ -1,5 +1,5 @@
-//! Homes that moved away: they go out of index and log in steps, whenever they are cut short, and
-//! nothing else goes.
+//! Dropped partitions leave the index and the log in steps, despite interruptions, and no other
+//! data is removed.
 
 use super::super::entries::dropped_home::STEP;
 use super::super::{
@@ -20,15 +20,15 @@ use model::{Home, Stamp, StoreRole, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-/// The numbers of the records of the home of the record number 0.
+/// The numbers of the records in the same partition as record 0.
 fn of_first_home() -> Vec<usize> {
     (0..RECORDS)
         .filter(|n| record(*n).home() == record(0).home())
         .collect()
 }
 
-/// All entries but those that say how the index came about, and those of ids that were erased: an
-/// index that never saw the body of an erased record does not know its kind.
+/// All index entries except metadata and the `i` entries of erased ids, whose kind a rebuilt index
+/// may not know.
 fn entries(reader: &StoreReader) -> BTreeMap<Vec<u8>, Vec<u8>> {
     let mut entries = BTreeMap::new();
     let scanned = reader.shared.with_index(|index| {
@@ -147,7 +147,7 @@ fn a_drop_goes_on_after_a_crash_between_any_two_steps() {
             expected.check(&reader);
         }
         world.disk.crash(crashes[steps % 3]);
-        // Next to no work at the start: the remaining work goes on in the background.
+        // In every other round, leave almost all startup work to maintenance.
         world.settings.open_frames_max = if steps % 2 == 0 { u64::MAX } else { 1 };
         let (appender, reader, _) = world.open();
         settle(&mut appender.maintenance());
@@ -303,7 +303,7 @@ fn run_script(world: &TestStore, acknowledged: &mut ExpectedStore) -> Result<(),
     let mut maintenance = appender.maintenance();
     for round in 0..6 {
         let numbers: Vec<usize> = (round * 3..CLAIMS).step_by(3).take(10).collect();
-        // A call that fails may have brought them back.
+        // Even a failed append may restore these records.
         acknowledged.gone.retain(|n| !numbers.contains(n));
         let answers = appender
             .append(numbers.iter().map(|n| record(*n)).collect(), world.wall_ms)
@@ -346,8 +346,8 @@ fn a_disk_that_fails_for_ever_from_any_call_of_a_drop_loses_nothing_and_brings_n
     every_call_fails(run_script, DiskFault::ForEver, DiskCrash::Torn);
 }
 
-/// A drop that cannot be read is one that did not happen: the dropped records come back, and are
-/// handed over again.
+/// An unreadable `HomeDropped` frame undoes the drop: the records return, and are handed over
+/// again.
 #[test]
 fn a_disk_that_returns_a_wrong_bit_at_any_read_of_a_drop_loses_nothing() {
     let script = |world: &TestStore, acknowledged: &mut ExpectedStore| {

@@ -15,25 +15,25 @@ use model::{Home, Question, QuestionSelector, RecordBody, RecordId, Stamp, Store
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-/// What must be in a store.
+/// The expected contents of a store.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ExpectedStore {
-    /// By number, the stamp.
+    /// The stamp of each stored record, by record number.
     pub(super) kept: BTreeMap<usize, Stamp>,
-    /// By number, which [`variant`] is kept, if it is not the first.
+    /// The stored [`variant`] of each record number, unless it is variant 0.
     pub(super) signed: BTreeMap<usize, usize>,
-    /// By number.
+    /// The numbers of the erased records.
     pub(super) erased: BTreeSet<usize>,
-    /// What is kept for others: by number, stamp and variant.
+    /// The stamp and variant of each hint, by record number.
     pub(super) hints: BTreeMap<usize, (Stamp, usize)>,
-    /// Dropped with their homes, and not come back.
+    /// The records that were dropped with their partition and not stored again.
     pub(super) gone: BTreeSet<usize>,
-    /// At or below it an append changes no signatures.
+    /// The closed time. An append changes no signatures at or below it.
     pub(super) closed: Stamp,
 }
 
 impl ExpectedStore {
-    /// Takes note of what an append answered.
+    /// Updates the model with the outcomes of an append.
     pub(super) fn note(&mut self, numbers: &[usize], answers: &[AppendOutcome]) {
         assert_eq!(numbers.len(), answers.len());
         for (n, answer) in numbers.iter().zip(answers) {
@@ -54,8 +54,8 @@ impl ExpectedStore {
         }
     }
 
-    /// Takes note of what a merge answered. `entries` names number, variant, stamp and role of
-    /// each.
+    /// Updates the model with the outcomes of a merge. Each entry is a record number, variant,
+    /// stamp and role.
     pub(super) fn note_merge(
         &mut self,
         entries: &[(usize, usize, Stamp, StoreRole)],
@@ -95,7 +95,7 @@ impl ExpectedStore {
         }
     }
 
-    /// The rule of merging.
+    /// Applies the merge rule to one incoming record.
     fn merge(&mut self, (n, variant, stamp, role): (usize, usize, Stamp, StoreRole)) {
         if self.erased.contains(&n) {
             return;
@@ -118,7 +118,7 @@ impl ExpectedStore {
         }
     }
 
-    /// The record is known, and comes with these signatures.
+    /// Offers another variant of a stored record, and keeps the one with smaller signatures.
     fn sign(&mut self, n: usize, variant: usize) {
         let kept = smaller(n, self.variant_of(n), variant);
         self.signed.insert(n, kept);
@@ -130,7 +130,7 @@ impl ExpectedStore {
         self.signed.get(&n).copied().unwrap_or(0)
     }
 
-    /// Takes note of a home that was dropped.
+    /// Removes a dropped partition's records from the model.
     pub(super) fn drop_home(&mut self, home: Home) {
         let gone: Vec<usize> = self
             .kept
@@ -143,7 +143,7 @@ impl ExpectedStore {
         self.gone.extend(gone);
     }
 
-    /// Takes note of an erasure.
+    /// Marks record `n` as erased.
     pub(super) fn erase(&mut self, n: usize) {
         self.kept.remove(&n);
         self.signed.remove(&n);
@@ -152,14 +152,14 @@ impl ExpectedStore {
         self.erased.insert(n);
     }
 
-    /// The records `range`, all of which must be there, with whatever stamp.
+    /// Builds the model from a store, and asserts that it holds exactly the records in `range`.
     pub(super) fn of(range: std::ops::Range<usize>, reader: &StoreReader) -> Self {
         let expected = Self::found(reader);
         assert!(range.eq(expected.kept.keys().copied()));
         expected
     }
 
-    /// What reads by id find, and what is kept for others.
+    /// Builds the model from a store's reads by id and its hints.
     pub(super) fn found(reader: &StoreReader) -> Self {
         let mut found = Self::default();
         for n in 0..RECORDS {
@@ -180,9 +180,9 @@ impl ExpectedStore {
         found
     }
 
-    /// Checks that everything acknowledged is there, that nothing erased is, and that all ways of
-    /// reading agree on what else is: writes that failed may have happened, and then a stamp or the
-    /// signatures may be smaller.
+    /// Checks that all acknowledged records are present, erased ones are absent, and all read paths
+    /// agree. Failed writes may have taken effect, so a stamp or the signatures may be smaller than
+    /// expected.
     pub(super) fn check_at_least(&self, reader: &StoreReader) {
         let found = Self::found(reader);
         for (n, stamp) in &self.kept {
@@ -213,8 +213,8 @@ impl ExpectedStore {
         found.check(reader);
     }
 
-    /// Checks every way of reading against what is expected. While a home is being dropped, queries
-    /// and counts may go on to know what is to go.
+    /// Checks every read path against the model. Queries and counts are skipped while a partition
+    /// is being dropped, since they may still include its records.
     pub(super) fn check(&self, reader: &StoreReader) {
         self.check_ids(reader);
         check_sets(reader, &self.elements(reader));
@@ -473,7 +473,7 @@ impl ExpectedStore {
     }
 }
 
-/// Whether the other ways to what refers to something lead to it: `refer` holds all, by stamp.
+/// Checks the other reference lookups against `refer`, the expected records sorted by stamp.
 fn check_ways_to(
     reader: &StoreReader,
     RecordReference { to, relation }: RecordReference,
@@ -514,7 +514,7 @@ fn check_ways_to(
     }
 }
 
-/// What a record is filed under beside its question.
+/// The references under which record `n` should be indexed, including the per-signer copies.
 fn references(n: usize) -> Vec<RecordReference> {
     let record = record(n);
     let mut all = references_of(n);
@@ -536,7 +536,7 @@ fn references(n: usize) -> Vec<RecordReference> {
     all
 }
 
-/// What a record refers to, by its typed body.
+/// The references of record `n`, derived from its decoded body.
 fn references_of(n: usize) -> Vec<RecordReference> {
     let to = |to: ReferenceAnchor, relation| RecordReference { to, relation };
     match record(n).body() {
@@ -568,7 +568,7 @@ fn references_of(n: usize) -> Vec<RecordReference> {
     }
 }
 
-/// Which variant of a record this is.
+/// The number of the variant of record `n` that `found` matches.
 fn which(n: usize, found: &StoredRecord) -> usize {
     let envelope = found.to_envelope().unwrap();
     (0..VARIANTS)
@@ -576,7 +576,7 @@ fn which(n: usize, found: &StoredRecord) -> usize {
         .unwrap()
 }
 
-/// Checks the sets of all homes: their elements, page by page, and their sums at some cutoffs.
+/// Checks every partition's set: its elements, page by page, and its sums at several cutoffs.
 pub(super) fn check_sets(reader: &StoreReader, wanted: &BTreeSet<(Home, HomeElement)>) {
     let mut homes = BTreeMap::new();
     let stamps: BTreeSet<Stamp> = wanted.iter().map(|(_, element)| element.stamp).collect();
@@ -603,7 +603,7 @@ pub(super) fn check_sets(reader: &StoreReader, wanted: &BTreeSet<(Home, HomeElem
             assert_eq!(
                 all_elements(reader, home, Stamp::MAX, limit),
                 there,
-                "home {home}"
+                "partition {home}"
             );
         }
         for cutoff in &cutoffs {
@@ -615,7 +615,7 @@ pub(super) fn check_sets(reader: &StoreReader, wanted: &BTreeSet<(Home, HomeElem
             assert_eq!(
                 all_elements(reader, home, *cutoff, 3),
                 below,
-                "home {home} at {cutoff}"
+                "partition {home} at {cutoff}"
             );
             let mut sum = SetSum::ZERO;
             below
@@ -624,7 +624,7 @@ pub(super) fn check_sets(reader: &StoreReader, wanted: &BTreeSet<(Home, HomeElem
             assert_eq!(
                 reader.root(home, *cutoff).unwrap(),
                 sum,
-                "home {home} at {cutoff}"
+                "partition {home} at {cutoff}"
             );
             if *cutoff == Stamp::MAX && !there.is_empty() {
                 homes.insert(home, sum);
@@ -644,8 +644,8 @@ pub(super) fn check_sets(reader: &StoreReader, wanted: &BTreeSet<(Home, HomeElem
     );
 }
 
-/// Checks what comparisons read: sums of stretches of time at every depth, sketches, and what their
-/// items stand for.
+/// Checks the data that anti-entropy reads: span sums at every depth, sketches, and lookups of
+/// sketch items.
 fn check_trees(
     reader: &StoreReader,
     wanted: &BTreeSet<(Home, HomeElement)>,
@@ -711,7 +711,7 @@ fn check_trees(
     );
 }
 
-/// The elements of a home, so many a page.
+/// Reads all elements of a partition in pages of `limit`.
 pub(super) fn all_elements(
     reader: &StoreReader,
     home: Home,
@@ -730,7 +730,7 @@ pub(super) fn all_elements(
     }
 }
 
-/// All questions, one a page.
+/// Lists all matching questions with a page size of one.
 fn paged(reader: &StoreReader, selector: &QuestionSelector) -> Vec<Question> {
     let mut all: Vec<Question> = Vec::new();
     while let [question] = reader

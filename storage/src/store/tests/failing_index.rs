@@ -14,7 +14,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Fails once so many more entries were read; never while that is 0.
+/// An index that fails after `left` more entries are read, or never if `left` is 0.
 #[derive(Debug)]
 struct FailingIndex {
     inner: Box<dyn Index>,
@@ -74,7 +74,7 @@ impl Index for FailingIndex {
     }
 }
 
-/// Puts an index with the same entries in the place of that in use, which can be told when to fail.
+/// Replaces the store's index with a `FailingIndex` copy, and returns its countdown.
 fn replace_index(reader: &StoreReader) -> Arc<AtomicU64> {
     let left = Arc::new(AtomicU64::new(0));
     let inner = copy_of_index(reader);
@@ -85,14 +85,14 @@ fn replace_index(reader: &StoreReader) -> Arc<AtomicU64> {
     left
 }
 
-/// A question to a store, with the whole answer as text.
+/// A read of the store that returns its whole result as text.
 type StoreQuestion = Box<dyn Fn(&StoreReader) -> Result<String, ReadError>>;
 
 fn ask<T: Debug>(ask: impl Fn(&StoreReader) -> Result<T, ReadError> + 'static) -> StoreQuestion {
     Box::new(move |reader| ask(reader).map(|answer| format!("{answer:?}")))
 }
 
-/// Everything that an answer to a client is made of.
+/// One of each kind of read that client responses are built from.
 fn questions() -> Vec<(&'static str, StoreQuestion)> {
     let asked = question(0);
     let claimed = record(0);
@@ -166,7 +166,7 @@ fn questions() -> Vec<(&'static str, StoreQuestion)> {
             "root",
             ask(move |reader| reader.root(home, Stamp::new(1, 0).unwrap())),
         ),
-        ("all homes", ask(|reader| reader.homes())),
+        ("all partitions", ask(|reader| reader.homes())),
         ("questions", select(QuestionSelector::All)),
         (
             "questions by prefix",
@@ -223,7 +223,7 @@ fn an_index_that_fails_at_any_entry_never_makes_an_answer_shorter() {
         let reader = appender.reader();
         let whole = { ask(&reader).unwrap() };
         for entry in 1.. {
-            // An index that failed is given up, so each failure wants another one.
+            // A failed index is abandoned, so each round needs a new one.
             let left = replace_index(&reader);
             left.store(entry, Ordering::SeqCst);
             match ask(&reader) {

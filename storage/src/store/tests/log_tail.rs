@@ -8,7 +8,7 @@ use model::{Home, RecordId, Stamp, Timestamp};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
-/// Somebody who follows a store from outside.
+/// A consumer that mirrors a store by following its tail.
 struct TailFollower {
     log_tail: StoreTail,
     known: BTreeMap<RecordId, (Home, Stamp)>,
@@ -22,12 +22,12 @@ impl TailFollower {
         }
     }
 
-    /// Reads all there is, or begins again.
+    /// Reads all pending changes, and resynchronises if some were lost.
     fn read_on(&mut self, reader: &StoreReader) {
         while self.read_one(reader) {}
     }
 
-    /// Reads what is new in one batch of the log, or begins again; whether there may be more.
+    /// Reads one batch of changes, or resynchronises. Returns whether more may follow.
     fn read_one(&mut self, reader: &StoreReader) -> bool {
         match self
             .log_tail
@@ -49,7 +49,7 @@ impl TailFollower {
     }
 }
 
-/// What a store holds and may hand out, by the sets of its homes.
+/// The unerased records of a store, according to its partitions' sets.
 fn held(reader: &StoreReader) -> BTreeMap<RecordId, (Home, Stamp)> {
     let homes = (0..Home::COUNT).filter_map(Home::from_number);
     let elements = homes.flat_map(|home| {
@@ -72,9 +72,9 @@ enum TailStep {
     Compact,
     Roll,
     ReadOn,
-    /// It stops in the middle of a segment, which may be compacted before it goes on.
+    /// Reads one batch, stopping within a segment that may be compacted before the next read.
     ReadOne,
-    /// Somebody begins to follow just then.
+    /// Starts a new follower.
     Begin,
 }
 

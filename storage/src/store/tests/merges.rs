@@ -35,7 +35,7 @@ pub(super) fn incoming(entries: &[MergeEntry]) -> Vec<IncomingRecord> {
 
 pub(super) fn entry() -> impl Strategy<Value = MergeEntry> {
     let role = prop_oneof![2 => Just(StoreRole::Owned), 1 => Just(StoreRole::Hint)];
-    // Some come hours late.
+    // Some records arrive hours late.
     let back = prop_oneof![6 => Just(0), 1 => 0..12_000_000_u64];
     (0..RECORDS, 0..VARIANTS, 0..5_000_u64, back, 0..3_u16, role).prop_map(
         |(n, v, ms, back, counter, role)| {
@@ -112,7 +112,7 @@ fn discharge(appender: &mut StoreWriter, numbers: &[usize], expected: &mut Expec
     assert_eq!(discharged, (before - expected.hints.len()) as u64);
 }
 
-/// Drops the home of the record number `n`, which is refused if that is the global one.
+/// Drops the partition of record `n`. Expects a refusal for the global partition.
 pub(super) fn drop_home(
     appender: &mut StoreWriter,
     reader: &StoreReader,
@@ -171,7 +171,8 @@ proptest! {
                 MergeStep::Erase(n) => erase(&mut appender, n, &mut expected),
                 MergeStep::Compact => drop(appender.maintenance().compact().unwrap()),
                 MergeStep::Roll => appender.roll().unwrap(),
-                // As a start finds an index that is there; the one in memory is always made anew.
+                // Reload the sums as if starting with an existing index. A real restart always
+                // rebuilds the in-memory engine.
                 MergeStep::Reload => {
                     reader
                         .shared
@@ -357,7 +358,7 @@ fn a_known_record_costs_no_sync_and_a_lower_stamp_only_a_small_frame() {
     );
 }
 
-/// The body of a hint, as the log holds it.
+/// Whether the log's files still contain variant `v` of record `n`.
 fn held(world: &TestStore, n: usize, v: usize) -> bool {
     super::erasure::log_holds(&world.disk, &variant(n, v).envelope().signatures()[0].0)
 }
@@ -428,7 +429,8 @@ fn an_erasure_reaches_every_body_that_was_ever_kept_for_others() {
     let world = TestStore::new();
     let (mut appender, reader, _) = world.open();
     let mut expected = ExpectedStore::default();
-    // 0 and 1: delivered, or not; 2: superseded; 3: also the store's own.
+    // Hint 0 is delivered, 1 is not, 2 is superseded, and 3 is also an owned
+    // record.
     let first = [(0, 0), (1, 0), (2, 0), (3, 0)];
     let second = [(2, 1), (2, 2), (3, 1)];
     let entry = |(n, v): (usize, usize)| (n, v, at(1), StoreRole::Hint);
@@ -482,8 +484,8 @@ fn an_erasure_reaches_every_body_that_was_ever_kept_for_others() {
     expected.check(&reader);
 }
 
-/// A record that comes ahead of the wall clock is found once the clock has passed it, and moves no
-/// time ahead of the wall clock.
+/// A record stamped ahead of the wall clock becomes visible once the clock passes it, and never
+/// pushes the read timestamp ahead.
 #[test]
 fn the_query_time_covers_merged_records_and_stays_behind_the_wall_clock() {
     let world = TestStore::new();

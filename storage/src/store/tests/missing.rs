@@ -10,7 +10,7 @@ use model::{Home, Stamp, StoreRole};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// What is gone of a store that was closed in order.
+/// The files to delete from a cleanly closed store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum MissingPart {
     Manifest,
@@ -41,7 +41,7 @@ impl MissingPart {
         Self::LogAndIndex,
     ];
 
-    /// Whether a file of the log's folder is among it; `segments` are in the order of the log.
+    /// Whether this case deletes the file `name` from the log's folder. `segments` is in log order.
     fn takes(self, name: &str, segments: &[String]) -> bool {
         let is_manifest = name == "MANIFEST";
         let is_segment = segments.iter().any(|segment| segment == name);
@@ -68,8 +68,7 @@ impl MissingPart {
         !matches!(self, Self::Index | Self::Manifest)
     }
 
-    /// Whether the index goes on knowing what was lost, so that no answer is shorter for want of
-    /// it.
+    /// Whether the index still lists the lost records, so that no answer silently omits them.
     fn stays_known(self) -> bool {
         matches!(
             self,

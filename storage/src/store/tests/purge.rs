@@ -1,4 +1,4 @@
-//! After a purge no file of the store names an erased record, and the index is as it was.
+//! After a purge, no file contains an erased record's subject, and the index has the same entries.
 
 use super::super::{StoreReader, StoreWriter};
 use super::erasure::log_holds;

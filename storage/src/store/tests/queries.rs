@@ -286,7 +286,7 @@ fn while_the_index_is_rebuilt_in_the_background_reads_by_id_go_on_and_writes_wai
         reader.get(&record(0).id()),
         Err(ReadError::Rebuilding(_))
     ));
-    // Nothing is counted yet, which does not say that there is nothing.
+    // The rebuild has counted no records yet, so reads must fail rather than return empty results.
     let to = ReferenceAnchor::from(&record(0).id());
     let vote = ReferenceKind::Vote;
     let start = LogPosition::START;

@@ -1,4 +1,4 @@
-//! An index is read ahead some entries at a time, and once.
+//! The index cache is warmed once, in steps.
 
 use super::super::maintenance::read_ahead::{IndexReadAhead, STEP};
 use super::world::{RECORDS, TestStore};

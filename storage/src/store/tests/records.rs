@@ -15,13 +15,13 @@ use model::{
 use sha2::{Digest, Sha512};
 use std::sync::LazyLock;
 
-/// How many claims [`claim`] knows; the votes follow.
+/// Number of test claims that [`claim`] provides. Votes have the following record numbers.
 pub(super) const CLAIMS: usize = 40;
-/// Where the votes end; one or two of each other kind follow.
+/// The record number after the last vote. One or two records of each other kind follow.
 pub(super) const VOTES_END: usize = 48;
-/// How many records [`record`] knows.
+/// Number of test records that [`record`] provides.
 pub(super) const RECORDS: usize = 56;
-/// What every seventh claim rests on.
+/// The source that every seventh test claim cites.
 pub(super) const SOURCE: RecordId = RecordId([7; 32]);
 
 pub(super) fn key(n: u8) -> SigningKey {
@@ -190,7 +190,7 @@ pub(super) fn record(n: usize) -> Record {
         .clone()
 }
 
-/// How many valid envelopes of each record [`variant`] knows.
+/// Number of valid envelopes that [`variant`] provides for each record.
 pub(super) const VARIANTS: usize = 3;
 
 /// One of the envelopes of the record number `n`: 0 is [`record`], the others bear other valid
@@ -210,13 +210,13 @@ pub(super) fn variant(n: usize, variant: usize) -> Record {
         .map_or_else(|| record(n), |place| SIGNED[n][place].clone())
 }
 
-/// Of two variants of a record the one with the smaller signatures.
+/// Returns whichever of variants `a` and `b` of record `n` has the smaller signatures.
 pub(super) fn smaller(n: usize, a: usize, b: usize) -> usize {
     let signatures = |v| variant(n, v).envelope().signatures().to_vec();
     if signatures(b) < signatures(a) { b } else { a }
 }
 
-/// The same record, signed by all of its authors with a nonce of our own choice.
+/// Re-signs a record for all its authors with a chosen nonce, giving different valid signatures.
 pub(super) fn signed_otherwise(record: &Record, nonce: usize) -> Record {
     let secrets: Vec<(AgentId, Scalar)> = (0..10).map(|n| (agent(n), key(n).to_scalar())).collect();
     let message = canonical::signing_message(record.id());

@@ -1,4 +1,4 @@
-//! An index engine whose disk is full: nothing is given up before there is room to rebuild it.
+//! An index on a full disk is not abandoned until there is space to rebuild it.
 
 use super::super::entries::summary::about;
 use super::super::{AppendError, IdLookup, ReadError, StoreState};
@@ -12,8 +12,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// An index in memory whose disk is full while `full`; once it met that, it takes nothing any more
-/// if it `sulks`.
+/// An in-memory index that reports a full disk while `full` is set. With `sulks`, it rejects all
+/// writes after the first such failure.
 #[derive(Debug)]
 struct FullDiskIndex {
     inner: Box<dyn Index>,

@@ -1,5 +1,5 @@
-//! The homes' sets: kept by erasures, made anew when they were made under another key or by another
-//! release.
+//! The partitions' sets survive erasures, and are rebuilt after a change of set key or index
+//! format.
 
 use super::super::entries::summary::about;
 use super::super::{IdLookup, IncomingRecord, ReadError, RebuildReason, RecordSource, StoreReader};
@@ -182,10 +182,10 @@ fn roots_at_old_and_recent_cutoffs_are_those_of_the_elements_also_after_a_restar
     drop(appender);
 }
 
-/// Every so many entries are made wrong, so that the test is quick.
+/// Only one entry in this many is corrupted, to keep the test quick.
 const STRIDE: usize = 4;
 
-/// An index that fails a check is given up, so each wrong entry gets a store of its own.
+/// An index that fails a check is abandoned, so each corrupted entry needs its own store.
 #[test]
 fn a_check_finds_every_wrong_entry_of_a_set_or_a_hint() {
     let world = TestStore::new().filled(0..RECORDS / 2);

@@ -1,5 +1,4 @@
-//! Stamps: none is given twice, none at or below one given before, by any stamper and across kills
-//! at any time.
+//! Stamps strictly increase, whoever requests them, even across crashes.
 
 use super::super::{AppendOutcome, IncomingRecord, RecordSource, StampError, Stamper};
 use super::records::variant;
@@ -14,11 +13,11 @@ use std::thread;
 #[derive(Clone, Debug)]
 enum StampingEvent {
     Wall(i64),
-    /// By the stamper.
+    /// Request a stamp from the `Stamper`.
     Stamp,
-    /// By the appender.
+    /// Append a record, which the writer stamps.
     Append(usize),
-    /// From a node whose clock is so far ahead.
+    /// Merge a record from a node whose clock has this offset.
     Merge(usize, i64),
     Reserve,
     KeepTime,

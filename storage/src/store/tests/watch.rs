@@ -7,7 +7,7 @@ use model::{Question, RecordId, Stamp, Timestamp};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Something that can be read.
+/// A read that the test watches.
 #[derive(Clone, Debug)]
 enum WatchedRead {
     Claims(Question),
@@ -16,7 +16,7 @@ enum WatchedRead {
 }
 
 impl WatchedRead {
-    /// What is found, in a form that can be compared.
+    /// Performs the read, and returns its result as comparable text.
     fn read(&self, reader: &StoreReader) -> String {
         match self {
             Self::Claims(question) => {
@@ -72,7 +72,7 @@ fn a_watch_is_stale_exactly_if_the_data_read_has_changed() {
         for (asked, (found, watch)) in all.iter().zip(&mut read) {
             let now = asked.read(&reader);
             assert_eq!(watch.is_current(), now == *found, "{asked:?} after {what}");
-            // A record that is not there may come under its id, and that is no growth.
+            // The arrival of a record that was looked up by id counts as a change, not as growth.
             let has_grown = is_new && !matches!(asked, WatchedRead::Record(_));
             assert_eq!(
                 watch.has_only_grown(),

@@ -25,10 +25,10 @@ const LOG: log::LogSettings = log::LogSettings {
     version_max: log::FIRST_VERSION,
 };
 
-/// Under which the sums of the sets are made.
+/// The set key of the test stores.
 pub(super) const SET_KEY: SetKey = SetKey::new([3; 32]);
 
-/// Where a store is, and with which engine it is opened.
+/// The disk, folders and settings of a test store.
 #[derive(Clone)]
 pub(super) struct TestStore {
     pub(super) disk: MemoryDisk,
@@ -37,12 +37,12 @@ pub(super) struct TestStore {
     pub(super) settings: StoreSettings,
     pub(super) set_key: SetKey,
     pub(super) wall_ms: u64,
-    /// What the node says.
+    /// The value to pass as `StoreSetup::had_log`.
     pub(super) had_log: bool,
 }
 
 impl TestStore {
-    /// A new one, with the index in memory.
+    /// Creates a test store with an in-memory index.
     pub(super) fn new() -> Self {
         let mut settings = StoreSettings::with_log(LOG);
         settings.index = crate::index::conformance::SMALL;
@@ -58,7 +58,7 @@ impl TestStore {
         }
     }
 
-    /// A new one, with the index of an engine below `dir`.
+    /// Creates a test store with an `engine` index in `dir`.
     pub(super) fn on(engine: IndexEngine, dir: &Path) -> Self {
         Self {
             engine,
@@ -85,7 +85,7 @@ impl TestStore {
         self.try_open().unwrap()
     }
 
-    /// A store that holds the records `range` and was closed in order.
+    /// Appends the records in `range`, and closes the store cleanly.
     pub(super) fn filled(self, range: std::ops::Range<usize>) -> Self {
         let (mut appender, _, _) = self.open();
         for n in range {
@@ -96,13 +96,12 @@ impl TestStore {
     }
 }
 
-/// Works off what maintenance is due to the index.
+/// Runs index maintenance until no work remains.
 pub(super) fn settle(maintenance: &mut StoreMaintenance) {
     while maintenance.step().unwrap() {}
 }
 
-/// An index in memory with the entries of the one in use, to be put in its place by a test that
-/// changes how it behaves.
+/// Copies the store's index into memory, so that a test can wrap it and swap it in.
 pub(super) fn copy_of_index(reader: &StoreReader) -> Box<dyn Index> {
     let mut all = IndexBatch::default();
     let copied = reader.shared.with_index(|index| {

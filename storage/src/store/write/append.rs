@@ -1,8 +1,8 @@
-//! Writing: the one appender of a store.
+//! The store's single writer.
 //!
-//! A call is one batch in the log with one sync, then one batch in the index, and only then an
-//! answer: acknowledged records are durable and visible. It never writes a known record again, and
-//! never brings back an erased one.
+//! A call writes and syncs one log batch, applies one index batch, and only then returns, so
+//! acknowledged records are durable and visible. It never stores a duplicate, and never restores an
+//! erased record.
 
 use super::merge_terms::MergeTerms;
 use super::plan::{MergePlan, RecordVerdict};
@@ -18,22 +18,22 @@ use model::{Record, RecordId, Stamp, StoreRole};
 use std::collections::BTreeSet;
 use std::sync::{Arc, MutexGuard};
 
-/// What became of one record.
+/// The result of appending one record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AppendOutcome {
-    /// It is new.
+    /// The record was new and is now durable.
     Created {
-        /// The stamp it was given.
+        /// The stamp assigned to the record.
         stamp: Stamp,
     },
-    /// It was known, and is durable.
+    /// The record was already stored, and is durable.
     Exists {
-        /// The stamp it has.
+        /// The stored record's stamp.
         stamp: Stamp,
     },
-    /// It was erased; it does not come back.
+    /// The record was erased earlier, and cannot be stored again.
     Erased,
-    /// It is longer than a segment of the log can hold, and was not stored.
+    /// The record does not fit in a log segment, and was not stored.
     TooLarge,
 }
 
@@ -49,18 +49,17 @@ impl StoreWriter {
         Self { log, shared }
     }
 
-    /// Stores records that are not known yet and stamps them. `wall_ms` is milliseconds since the
-    /// Unix epoch.
+    /// Stamps and stores the records that are new. `wall_ms` is milliseconds since the Unix epoch.
     ///
-    /// The answers stand in the order of `records`. Of two valid envelopes of one id the one with
-    /// the bytewise smaller signatures is kept, under the stamp of the first, unless that is closed
-    /// ([`StoreReader::close`]). When this returns, everything it names is durable and visible.
-    /// Cost: one sync, unless everything is known.
+    /// Returns one outcome per record, in order. If an id has two valid envelopes, the bytewise
+    /// smaller signatures are kept with the original stamp, unless that stamp is closed
+    /// ([`StoreReader::close`]). All accepted records are durable and visible on return. Costs one
+    /// sync, unless nothing changes.
     ///
     /// # Errors
     ///
-    /// [`AppendError`]; then nothing is acknowledged, though the records may become durable.
-    /// Sending them again is safe.
+    /// Returns an [`AppendError`] if the log, the index or the clock is unavailable. Nothing is
+    /// then acknowledged, though the records may become durable. Retrying is safe.
     pub fn append(
         &mut self,
         records: Vec<Record>,
@@ -99,9 +98,9 @@ impl StoreWriter {
         Ok(verdicts.into_iter().map(answer).collect())
     }
 
-    /// Gives the records of a plan their stamps: above every time handed out to queries so far, and
-    /// above every other stamp, whatever becomes of these. Returns the ceiling that has to go to
-    /// the log ahead of them, if one has; it counts only once it is durable.
+    /// Stamps the plan's new records, above all earlier read timestamps and stamps. The stamps are
+    /// used up even if the write fails. Returns a new ceiling if one must be logged before the
+    /// records; it takes effect only once it is durable.
     fn stamp(&self, plan: &mut MergePlan, wall_ms: u64) -> Result<Option<Stamp>, AppendError> {
         let mut clock = self.shared.clock();
         let mut moment = self.shared.moment();
@@ -124,13 +123,13 @@ impl StoreWriter {
         Ok(stamped.map(|()| ceiling)?)
     }
 
-    /// Stops in order, so that the next start need not check the index. Readers get
-    /// [`ReadError::Closed`] from now on. Cost: reads the index folder once.
+    /// Shuts the store down cleanly, so that the next start need not check the index. Readers then
+    /// get [`ReadError::Closed`]. Reads the whole index folder once.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]; the log is whole all the same, and the next start checks or rebuilds the
-    /// index.
+    /// Returns a [`StoreError`] if sealing the log or recording the index's state fails. No data is
+    /// lost; the next start checks or rebuilds the index.
     pub fn seal(mut self) -> Result<(), StoreError> {
         let shared = Arc::clone(&self.shared);
         let ready = shared.state() == StoreState::Ready;
@@ -139,12 +138,13 @@ impl StoreWriter {
         shared.close_index()
     }
 
-    /// Seals the open segment early if compacting it would gain something, so that
-    /// [`StoreMaintenance::compact`] may.
+    /// Seals the open segment early if it holds garbage, so that [`StoreMaintenance::compact`] can
+    /// rewrite it.
     ///
     /// # Errors
     ///
-    /// [`StoreError`]; nothing changed, unless the log stopped.
+    /// Returns a [`StoreError`] if the index or the log fails. Nothing changes, unless the log has
+    /// stopped.
     pub fn roll(&mut self) -> Result<(), StoreError> {
         let shared = Arc::clone(&self.shared);
         let mut writer = shared.writer();
@@ -155,18 +155,18 @@ impl StoreWriter {
         }
     }
 
-    /// What is to be done now and then beside the writing, on a thread of its own.
+    /// Returns a handle for the store's background work, to run on its own thread.
     pub fn maintenance(&self) -> StoreMaintenance {
         StoreMaintenance::new(Arc::clone(&self.shared))
     }
 
-    /// Preparing the next segment, if that is due: run it on another thread, so that no write waits
-    /// for it.
+    /// Returns a job that preallocates the next segment, if one is due. Run it on another thread,
+    /// so that no write waits for it.
     pub fn spare_job(&self) -> Option<SpareJob> {
         self.log.wants_spare()
     }
 
-    /// A reader.
+    /// Returns a new read handle for this store.
     pub fn reader(&self) -> StoreReader {
         StoreReader::new(Arc::clone(&self.shared))
     }
@@ -176,7 +176,7 @@ impl StoreWriter {
         self.log.greatest_stamp()
     }
 
-    /// The clock that gives the stamps, for its health and for accepting a jump.
+    /// Locks the clock that issues stamps, to check its health or to accept a clock jump.
     pub fn clock(&self) -> MutexGuard<'_, HybridClock> {
         self.shared.clock()
     }
@@ -189,12 +189,12 @@ impl StoreWriter {
         &self.shared
     }
 
-    /// The longest frame that the log takes, in bytes.
+    /// The log's maximum frame length in bytes.
     pub(super) fn frame_bytes_max(&self) -> usize {
         self.log.frame_bytes_max()
     }
 
-    /// The segment that takes appends.
+    /// The number of the open segment.
     pub(super) fn open_segment(&self) -> u32 {
         self.log.end().segment
     }
@@ -211,8 +211,8 @@ impl StoreWriter {
         ended
     }
 
-    /// One batch in the log, then one in the index, which does not know the ids in `unknown`: they
-    /// need not be looked up.
+    /// Appends frames to the log, and then indexes them. `unknown` lists ids known to be absent
+    /// from the index, which need no lookup.
     pub(crate) fn write(
         &mut self,
         writer: &mut IndexWriter,
@@ -230,7 +230,7 @@ impl StoreWriter {
                 if self.log.is_stopped() {
                     shared.moment().poison();
                 } else if self.log.end() != before {
-                    // Of a long append the first batches are durable.
+                    // The first batches of a long append are already durable.
                     shared.moment().written();
                 }
                 shared.catch_up_behind(writer);
@@ -239,8 +239,8 @@ impl StoreWriter {
         };
         let end = self.log.end();
         let applied_before = writer.summary.postings;
-        // A ceiling changes no entry, and ceilings go on when the disk is full. To note only the
-        // new position there would stop the engine, and all queries with it.
+        // Skip the index write for a lone ceiling, which changes no entry. Ceilings continue on a
+        // full disk, where even writing the new position would stop the engine and all queries.
         if matches!(frames, [Frame::Ceiling { .. }]) && end.segment == applied_before.segment {
             writer.summary.ids = end;
             writer.summary.postings = end;
@@ -285,8 +285,7 @@ impl StoreWriter {
         });
         writer.rewrites += rewrites;
         writer.discharges += discharges;
-        // Frames that are in the log and not in the index are taken up by the next step of
-        // maintenance.
+        // If indexing failed, the next maintenance step indexes the logged frames.
         let applied = applied
             .map(|summary| writer.summary = summary)
             .map_err(AppendError::Index);

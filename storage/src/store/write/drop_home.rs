@@ -1,7 +1,7 @@
-//! Gives up a partition that moved away.
+//! Drops a partition that has moved to other nodes.
 //!
-//! It only writes the `home dropped` frame; [`crate::store::maintenance::dropped_homes`] removes
-//! the records from the index afterwards.
+//! This module only writes the `HomeDropped` frame; [`crate::store::maintenance::dropped_homes`]
+//! then removes the records from the index.
 
 use super::append::StoreWriter;
 use crate::log::Frame;
@@ -12,20 +12,22 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl StoreWriter {
-    /// Gives up what this store holds of a home as an owner, by the placement table of `epoch`:
-    /// other nodes have all of it.
+    /// Drops this store's records of a partition that moved in placement epoch `epoch`. Call it
+    /// only once other nodes have all of them.
     ///
-    /// Only if the set of the home has exactly the sum `held`, so that no record is dropped that
-    /// arrived after the caller looked; and never of [`Home::GLOBAL`], which every node keeps. When
-    /// this returns `true`, no record of the home that this store holds as its own is found by id,
-    /// or is in the home's set, erased ids apart; the queries and the counts follow by and by, with
-    /// [`crate::store::StoreMaintenance::step`], and then the bodies leave the log as other garbage
-    /// does. Hints for the home's owners stay. A record of the home that comes later is new. Cost:
-    /// one sync, unless nothing is held.
+    /// Returns `false` and does nothing if the partition's sum differs from `held`, which protects
+    /// records that arrived after the caller's check. Also refuses [`Home::GLOBAL`], which every
+    /// node keeps.
+    ///
+    /// On `true`, the records are gone from reads by id and from the partition's set; erased ids
+    /// and hints stay. Queries and counts follow as [`crate::store::StoreMaintenance::step`] runs,
+    /// and compaction later removes the bodies. A record that arrives afterwards counts as new.
+    /// Costs one sync, unless the partition has no records.
     ///
     /// # Errors
     ///
-    /// As [`StoreWriter::merge`]; the home may be dropped all the same.
+    /// Fails in the same cases as [`StoreWriter::merge`]. The partition may still have been
+    /// dropped.
     pub fn drop_home(&mut self, home: Home, epoch: u64, held: SetSum) -> Result<bool, AppendError> {
         let shared = Arc::clone(self.shared());
         let mut writer = shared.writer();

@@ -1,7 +1,7 @@
-//! Erasing: the body of a record goes, its id stays taken for ever.
+//! Erasure removes a record's body, and blocks its id permanently.
 //!
-//! Nothing here removes a byte: compaction does, once the index counts the body as erased, and
-//! [a purge](crate::store::maintenance::purge).
+//! This module only logs the erasure. Compaction then removes the body, and [a
+//! purge](crate::store::maintenance::purge) removes its other traces.
 
 use super::append::StoreWriter;
 use crate::index::entry::IdEntry;
@@ -19,20 +19,20 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
-/// What stays of a record.
+/// The metadata that a record's tombstone keeps.
 struct ErasedRemains {
     home: Home,
     stamp: Stamp,
     signatures: [u8; 32],
-    /// Where its body is, for a rebuild that cannot read it.
+    /// The location of a damaged body, so that a rebuild knows of it.
     lost: Option<LostRecord>,
 }
 
-/// What an erasure finds.
+/// The state of a record that is about to be erased.
 enum KnownRemains {
-    /// It was carried out before.
+    /// The record is already erased.
     Erased(ErasedRecord),
-    /// There is a body, or was one.
+    /// The record is not erased yet; this is the metadata for its tombstone.
     Body(ErasedRemains),
 }
 
@@ -73,16 +73,19 @@ impl From<&ErasedRecord> for Frame<'static> {
 }
 
 impl StoreWriter {
-    /// Erases the body of a record: an `erased` frame is durable and the body can no longer be
-    /// found when this returns. It leaves the log when [`crate::store::StoreMaintenance::compact`]
-    /// has rewritten its segment. Erasing again changes nothing and returns the first erasure.
-    /// `eraser` is the key that ordered it, `at` when. The signatures digest of a record that is
-    /// damaged is all zero. All hints of the id in the log go too, also where nothing else is known
-    /// of it. Cost: two syncs; of a damaged record a look at the whole index besides.
+    /// Erases a record's body on behalf of `eraser` at time `at`. On return, the erasure is durable
+    /// and the body cannot be read. Its bytes leave the log once
+    /// [`crate::store::StoreMaintenance::compact`] rewrites the segment. Erasing again returns the
+    /// first erasure.
+    ///
+    /// Hints with this id are erased too, even if the store does not own the record. A damaged
+    /// record gets an all-zero signatures digest. Costs two syncs, plus a scan of the index if the
+    /// record is damaged.
     ///
     /// # Errors
     ///
-    /// [`EraseError::NotFound`] for an id that is not known here, and the others.
+    /// Returns [`EraseError::NotFound`] for an unknown id. Also fails if the erasure cannot be
+    /// written, or an earlier one is unreadable.
     pub fn erase(
         &mut self,
         id: RecordId,
@@ -113,14 +116,15 @@ impl StoreWriter {
         Ok(erasure)
     }
 
-    /// Carries out erasures that were ordered for all stores of a cluster. Every copy of a record
-    /// in this store goes, and the remnant is the same in all of them. Of a record that is not
-    /// known here the id is taken if it is `owned`, or if its home moved away: files of the index
-    /// may still name its subject. Cost: two syncs for each that is new.
+    /// Applies cluster-wide erasures, so that every store has the same tombstones. Each erasure
+    /// comes with whether this node owns its partition. Costs two syncs per new erasure.
+    ///
+    /// All local copies of a record are erased. An unknown id gets a tombstone if its partition is
+    /// owned, or was dropped, since index files may still contain its subject.
     ///
     /// # Errors
     ///
-    /// As [`StoreWriter::merge`]; to say them again is harmless.
+    /// Fails in the same cases as [`StoreWriter::merge`]. Retrying is safe.
     pub fn carry_out_erasures(
         &mut self,
         erasures: &[(ErasedRecord, bool)],
@@ -131,7 +135,7 @@ impl StoreWriter {
         for (erasure, is_owned) in erasures {
             let was_owned = shared.dropped(erasure.home) != DroppedHome::NONE;
             let lost = match shared.remains(&erasure.id) {
-                // One whose both copies are damaged stays erased as well.
+                // A record stays erased even if both copies of its erasure are damaged.
                 Ok(KnownRemains::Erased(_)) | Err(EraseError::Damaged(_)) => continue,
                 Ok(KnownRemains::Body(remains)) => remains.lost,
                 Err(EraseError::NotFound) if *is_owned || was_owned => None,
@@ -153,17 +157,18 @@ impl StoreWriter {
         self.free_for_compaction(writer, &erasure.id)?;
         let frames: Vec<_> = lost.map(Frame::Lost).into_iter().chain([frame]).collect();
         self.write(writer, &frames, &BTreeSet::new())?;
-        // Once more, in a batch of its own: a damaged frame must not bring the record back.
+        // Write the erasure again in a separate batch, so that one damaged frame cannot restore the
+        // record.
         self.write(writer, &[frame], &BTreeSet::new())?;
         Ok(())
     }
 
-    /// Takes over erasures that were made in other stores, of records that this one need not know:
-    /// their ids are taken for ever. Cost: two syncs, unless all are known.
+    /// Stores tombstones from other stores, which block their ids permanently, even if the records
+    /// are unknown here. Costs two syncs, unless all are already erased.
     ///
     /// # Errors
     ///
-    /// As [`StoreWriter::merge`]; to say them again is harmless.
+    /// Fails in the same cases as [`StoreWriter::merge`]. Retrying is safe.
     pub fn take_erasures(&mut self, erasures: &[ErasedRecord]) -> Result<(), AppendError> {
         let shared = Arc::clone(self.shared());
         let mut writer = shared.writer();
@@ -179,15 +184,15 @@ impl StoreWriter {
                 frames.push(Frame::from(erasure));
             }
         }
-        // Twice, as in [`StoreWriter::erase`].
+        // Write the erasures twice, as [`StoreWriter::erase`] does.
         for _ in 0..if frames.is_empty() { 0 } else { 2 } {
             self.write(&mut writer, &frames, &BTreeSet::new())?;
         }
         Ok(())
     }
 
-    /// Ends the open segment if a body of the id is in it: only a sealed one can be rewritten
-    /// without it.
+    /// Seals the open segment if it holds a body of `id`, since only sealed segments can be
+    /// compacted.
     fn free_for_compaction(
         &mut self,
         writer: &mut IndexWriter,
@@ -203,7 +208,7 @@ impl StoreWriter {
 }
 
 impl SharedStore {
-    /// What an erasure of an id finds.
+    /// Returns the existing erasure of `id`, or the metadata needed to write one.
     fn remains(&self, id: &RecordId) -> Result<KnownRemains, EraseError> {
         Ok(KnownRemains::Body(
             match self.lookup_left(id).map_err(AppendError::Index)? {
@@ -234,14 +239,13 @@ impl SharedStore {
         ))
     }
 
-    /// What is known of an id, also if it was dropped with its home and is still in the index.
+    /// Looks up an id, even if its record was dropped and is awaiting removal from the index.
     fn lookup_left(&self, id: &RecordId) -> Result<IdLookup, ReadError> {
         self.id_entry_left(id)?
             .map_or(Ok(IdLookup::Absent), |entry| self.lookup_at(id, &entry))
     }
 
-    /// Where the log holds bodies of `id`, as far as it is known: the record, its hint, and those
-    /// not needed any more.
+    /// The known log positions of the bodies of `id`: the record, its hint, and superseded frames.
     fn bodies_of(&self, id: &RecordId) -> Result<Vec<LogPosition>, ReadError> {
         let record = self.id_entry_left(id)?.map(|entry| entry.position);
         let hint = self.hint_of(id)?.map(|(_, entry)| entry.position);
@@ -252,8 +256,7 @@ impl SharedStore {
         Ok(record.into_iter().chain(hint).chain(superseded).collect())
     }
 
-    /// The `superseded` entries of `id`: where the frame is, and what is known of it if it was a
-    /// hint.
+    /// The positions of the superseded frames of `id`, with metadata for hints and dropped records.
     fn superseded_of(
         &self,
         id: &RecordId,
@@ -288,8 +291,8 @@ impl SharedStore {
         Ok(StoredRecord::new(&record, stamp).filter(|record| record.id() == *id))
     }
 
-    /// What stays of a record that is only kept for others, or was, or that was dropped with its
-    /// home, as long as the log holds its body.
+    /// Returns the tombstone metadata for a record that exists only as a hint, a delivered hint or
+    /// a dropped record whose body is still in the log.
     fn remains_of_hint(&self, id: &RecordId) -> Result<ErasedRemains, EraseError> {
         let hint = self.hint_of(id).map_err(AppendError::Index)?;
         let kept = hint.map(

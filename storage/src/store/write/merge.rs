@@ -15,59 +15,59 @@ use model::{Home, Record, RecordId, Stamp, StoreRole};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A record from elsewhere.
+/// An already stamped record to merge into the store.
 #[derive(Debug, Clone)]
 pub struct IncomingRecord {
     /// The record, which passed the acceptance rule here.
     pub record: Record,
-    /// Its archive, if this node has made that already. Else the store makes it.
+    /// The record's archive, if the caller already has it. Otherwise the store encodes it.
     pub archive: Option<RecordArchive>,
-    /// The stamp that a node gave it.
+    /// The stamp that a node assigned to the record.
     pub stamp: Stamp,
-    /// As what to take it.
+    /// Whether to store the record as an owner or as a hint.
     pub role: StoreRole,
-    /// From whom it is. Of no account in a hint, which keeps the stamp it was given.
+    /// The kind of sender. Ignored for a hint, which always keeps its stamp.
     pub source: RecordSource,
 }
 
-/// What became of one incoming record.
+/// The result of merging one record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MergeOutcome {
-    /// It is new in its role, and durable.
+    /// The record was new in its role (owned or hint), and is now durable.
     Created {
-        /// The stamp it has: the given one, a smaller one if the call named it twice, or a new one
-        /// if the given one was closed.
+        /// The stored stamp: the incoming one, a smaller one from a duplicate in the same call, or
+        /// a new one if the incoming stamp was at or below the closed time.
         stamp: Stamp,
     },
-    /// It was known in its role, and is durable.
+    /// The record was already stored in its role (owned or hint), and is durable.
     Exists {
-        /// The stamp it has now: the smaller of both, if that was not closed.
+        /// The stored stamp: the smaller of the old and the incoming one, unless the closed time
+        /// prevents the change.
         stamp: Stamp,
     },
-    /// It was erased; it does not come back.
+    /// The record was erased earlier, and cannot be stored again.
     Erased,
-    /// Its stamp lies more than `clock_offset_max` ahead of the wall clock; it was not taken, nor
-    /// the stamp.
+    /// The record's stamp is more than `clock_offset_max` ahead of the wall clock. It was not
+    /// stored, and the clock was not advanced.
     Ahead,
-    /// It is longer than a segment of the log can hold, and was not stored.
+    /// The record does not fit in a log segment, and was not stored.
     TooLarge,
 }
 
 impl StoreWriter {
-    /// Takes over records under the stamps they have. `wall_ms` is milliseconds since the Unix
-    /// epoch.
+    /// Stores records that already have stamps. `wall_ms` is milliseconds since the Unix epoch.
     ///
-    /// The answers stand in the order of `entries`. Of two stamps of one id the smaller is kept, of
-    /// two lists of signatures the bytewise smaller; at or below the closed time the
-    /// [`RecordSource`] decides. Every stamp that is not too far ahead raises the clock, so that
-    /// this node's later stamps lie above it. When this returns, everything it names is durable
-    /// and, if owned, visible. Cost: one sync, unless everything is known; for what is known a read
-    /// of the log each.
+    /// Returns one outcome per entry, in order. For a duplicate id, the smaller stamp and the
+    /// bytewise smaller signatures are kept; at or below the closed time, the [`RecordSource`]
+    /// decides. Every stamp that is not too far ahead advances the clock.
+    ///
+    /// On return, all accepted records are durable, and owned ones are visible. Costs one sync
+    /// unless nothing changes, plus one log read per duplicate.
     ///
     /// # Errors
     ///
-    /// [`AppendError`]; then nothing is acknowledged, though the records may become durable.
-    /// Sending them again is safe.
+    /// Returns an [`AppendError`] if the log, the index or the clock is unavailable. Nothing is
+    /// then acknowledged, though the records may become durable. Retrying is safe.
     pub fn merge(
         &mut self,
         entries: Vec<IncomingRecord>,
@@ -120,13 +120,13 @@ impl StoreWriter {
             .collect())
     }
 
-    /// Gives hints up: every owner has them. One that is not known, or not any more, is passed
-    /// over. Returns how many were given up. Their bodies leave the log as other garbage does.
-    /// Cost: one sync, unless none is known.
+    /// Removes hints that every owner has confirmed, and returns how many were removed. Unknown
+    /// hints are skipped. Compaction later removes the bodies. Costs one sync, unless all are
+    /// unknown.
     ///
     /// # Errors
     ///
-    /// As [`StoreWriter::merge`].
+    /// Fails in the same cases as [`StoreWriter::merge`].
     pub fn discharge(&mut self, hints: Vec<(Home, RecordId)>) -> Result<u64, AppendError> {
         let shared = Arc::clone(self.shared());
         let mut writer = shared.writer();
@@ -148,10 +148,9 @@ impl StoreWriter {
         Ok(frames.len() as u64)
     }
 
-    /// Announces a merge to the time of queries, and gives those a stamp that need a new one: above
-    /// every closed time and every moment. Returns a ceiling to go to the log with it, if one is
-    /// due: at least as high as every stamp in the plan, so that no moment lies above what a
-    /// restart knows.
+    /// Registers a merge with the read timestamp tracker, and restamps records where needed, above
+    /// the closed time and all read timestamps. Returns a ceiling to log with the merge, if one is
+    /// due. It covers every stamp in the plan, so that read timestamps stay valid after a restart.
     fn begin_merge(
         &self,
         plan: &mut MergePlan,

@@ -1,42 +1,42 @@
-//! The terms on which a record is taken: they follow from its source and the closed time.
+//! The rules for merging a record, which depend on its sender and the closed time.
 
 use model::{Stamp, StoreRole};
 
-/// From whom a store takes a record; it matters at or below the time that the store closed
-/// ([`crate::store::StoreReader::close`]).
+/// The kind of sender of a merged record. It decides how stamps at or below the closed time
+/// ([`crate::store::StoreReader::close`]) are treated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecordSource {
-    /// Another owner of its home, who holds it so: the smaller stamp and the smaller signatures
-    /// stay.
+    /// Another owner of the partition, which has stored the record. The smaller stamp and the
+    /// smaller signatures win.
     Owner {
-        /// This store's records at or below it are settled, and do not change.
+        /// If set, this store's records at or below this stamp are final and do not change.
         settled: Option<Stamp>,
     },
-    /// One whom this store follows: where it or this store has it at or below this stamp, it is
-    /// taken exactly as it is, and else as from an owner.
+    /// A node whose history this store adopts. If either copy is stamped at or below `until`, the
+    /// sender's copy is stored unchanged. Otherwise the sender is treated as an owner.
     Followed {
-        /// Up to when the other one has closed.
+        /// The sender's closed time.
         until: Stamp,
     },
-    /// Anyone else: a coordinator, the keeper of a hint, a former owner, an archive. At or below
-    /// the closed time it gets a new stamp if it is not known, and changes nothing if it is.
+    /// Any other sender: a coordinator, a stand-in, a former owner or an archive. At or below the
+    /// closed time, a new record gets a new stamp, and a stored record is unchanged.
     Other,
 }
 
-/// On which terms one incoming record is taken.
+/// The rules for merging one incoming record.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct MergeTerms {
-    /// Its stamp; `None` if the clock is to give it one.
+    /// The record's stamp; `None` if the clock must assign one.
     pub(super) stamp: Option<Stamp>,
-    /// No stamp at or below it is taken, and nothing that has one changes; `None` where that does
-    /// not count.
+    /// Stamps at or below this are not accepted, and records stored there do not change. `None`
+    /// means no restriction.
     pub(super) closed: Option<Stamp>,
-    /// It is taken exactly as it is, whatever is known, if either has a stamp at or below this one.
+    /// The incoming copy replaces the stored one unchanged if either is stamped at or below this.
     pub(super) follows: Option<Stamp>,
 }
 
 impl MergeTerms {
-    /// Those of a record that the appender stamps itself, when it has closed so much.
+    /// The terms for a record that the writer stamps itself, given the closed time.
     pub(super) fn new(closed: Stamp) -> Self {
         Self {
             stamp: None,
@@ -65,7 +65,7 @@ impl MergeTerms {
         }
     }
 
-    /// Whether it is taken exactly as it is in place of what is known under this stamp.
+    /// Whether the incoming copy replaces the stored one, stamped `known`, unchanged.
     pub(super) fn is_exact(&self, known: Option<Stamp>) -> bool {
         let is_below = |until| {
             [self.stamp, known]
@@ -76,7 +76,7 @@ impl MergeTerms {
         self.follows.is_some_and(is_below)
     }
 
-    /// Whether the record known under this stamp may change.
+    /// Whether the stored record, stamped `known`, may still change.
     pub(super) fn may_change(&self, known: Option<Stamp>) -> bool {
         known
             .zip(self.closed)

@@ -1,10 +1,10 @@
 //! Plans the writes of one call: decides on each record before anything is written.
 //!
-//! It looks up each id and assigns no stamp; the frames follow from the plan. An id gets at most
-//! one frame for each role, however often the call names it.
+//! Planning looks up each id but assigns no stamp, and the frames follow from the plan. An id gets
+//! at most one frame per role (owned or hint), however often it appears in the call.
 //!
-//! The rule, in both roles: the smaller stamp and the bytewise smaller signatures stay, in whatever
-//! order they come, as far as the [`MergeTerms`] allow. Only an erased id takes nothing.
+//! In both roles, the smaller stamp and the bytewise smaller signatures win regardless of arrival
+//! order, as far as the [`MergeTerms`] allow. Nothing is written for an erased id.
 
 use super::merge_terms::MergeTerms;
 use crate::log::{self, Frame};
@@ -15,23 +15,23 @@ use crate::stored::RecordArchive;
 use model::{Home, Record, RecordId, Signature, Stamp, StoreRole};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A record, and its archive if that is at hand.
+/// A record, with its archive if already encoded.
 type OfferedRecord<'a> = (&'a Record, Option<&'a RecordArchive>);
 
-/// What is decided on one record.
+/// The planned outcome for one record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RecordVerdict {
-    /// It is new, and at this place in the plan.
+    /// The record is new. Holds its slot in the plan.
     Created(usize),
-    /// It was known, and is at this place.
+    /// The record is already stored or planned. Holds its slot in the plan.
     Exists(usize),
-    /// It was erased.
+    /// The record was erased earlier.
     Erased,
-    /// It does not fit in a segment.
+    /// The record does not fit in a segment.
     TooLarge,
 }
 
-/// What is to be written of an id.
+/// The kind of frame to write for an id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum IdWrite {
     Nothing,
@@ -39,16 +39,16 @@ enum IdWrite {
     Body,
 }
 
-/// An id in one role, as the call leaves it.
+/// The planned state of an id in one role (owned or hint).
 #[derive(Debug)]
 struct HeldId {
     role: StoreRole,
     id: RecordId,
     home: Home,
-    /// `None` while the clock has to give it one.
+    /// The record's stamp; `None` until the clock assigns one.
     stamp: Option<Stamp>,
     signatures: Vec<Signature>,
-    /// The archive of the body with these signatures, if it is at hand; that of a hint is.
+    /// The archive with these signatures, if available. A hint always has one.
     body: Option<RecordArchive>,
     write: IdWrite,
 }
@@ -75,7 +75,7 @@ impl HeldId {
         })
     }
 
-    /// The frame with the body, if that is at hand.
+    /// Builds the `Record` or `Hint` frame; `None` if the archive is not available.
     fn body_frame(&self, stamp: Stamp) -> Option<Frame<'_>> {
         let RecordArchive { kind, bytes } = self.body.as_ref()?;
         let record = log::RecordFrame {
@@ -91,7 +91,7 @@ impl HeldId {
         })
     }
 
-    /// What is to be written, if something is.
+    /// The frame to write for this id, if any.
     fn frame(&self) -> Option<Frame<'_>> {
         let stamp = self.stamp?;
         match self.write {
@@ -105,27 +105,27 @@ impl HeldId {
         }
     }
 
-    /// Whether the frame with the body is at most so many bytes long.
+    /// Whether the record's frame is at most `bytes_max` bytes long.
     fn fits(&self, bytes_max: usize) -> bool {
         self.body_frame(Stamp::ZERO)
             .is_none_or(|frame| frame.length() <= bytes_max)
     }
 }
 
-/// See the module.
+/// The planned writes of one append or merge.
 #[derive(Debug)]
 pub(super) struct MergePlan {
     held: Vec<HeldId>,
-    /// Where in `held` an id is.
+    /// The slot in `held` for each role and id.
     places: BTreeMap<(StoreRole, RecordId), usize>,
     /// The ids that have no entry in the index.
     pub(super) unknown: BTreeSet<RecordId>,
-    /// The longest frame that the log takes, in bytes.
+    /// The log's maximum frame length in bytes.
     frame_bytes_max: usize,
 }
 
 impl MergePlan {
-    /// Nothing yet.
+    /// Creates an empty plan.
     pub(super) fn new(frame_bytes_max: usize) -> Self {
         Self {
             held: Vec::new(),
@@ -135,8 +135,8 @@ impl MergePlan {
         }
     }
 
-    /// Decides on a record under the stamp of `terms`, or, if it is new and that is `None`, under
-    /// one that the clock is to give.
+    /// Adds a record to the plan, and returns its outcome. A new record without a stamp in `terms`
+    /// is stamped later.
     pub(super) fn admit(
         &mut self,
         shared: &SharedStore,
@@ -184,7 +184,7 @@ impl MergePlan {
             KnownId::Damaged { stamp: first } if terms.is_exact(Some(first)) => {
                 self.add(offered, role, stamp, RecordVerdict::Exists)
             }
-            // A record that the disk lost comes back with the envelope.
+            // The incoming envelope repairs the damaged record.
             KnownId::Damaged { stamp: first } => {
                 let least = stamp.map_or(first, |stamp| stamp.min(first));
                 self.add(offered, role, Some(least), RecordVerdict::Exists)
@@ -192,11 +192,11 @@ impl MergePlan {
         }
     }
 
-    /// Gives a stamp to every record that has none; `next` is asked in the order of the call.
+    /// Stamps each unstamped record by calling `next`, in input order.
     ///
     /// # Errors
     ///
-    /// The first of `next`.
+    /// Returns the first error from `next`.
     pub(super) fn stamp<E>(&mut self, mut next: impl FnMut() -> Result<Stamp, E>) -> Result<(), E> {
         for held in self.held.iter_mut().filter(|held| held.stamp.is_none()) {
             held.stamp = Some(next()?);
@@ -204,7 +204,7 @@ impl MergePlan {
         Ok(())
     }
 
-    /// The stamp at a place of the plan.
+    /// The stamp of the record in slot `place`.
     pub(super) fn stamp_at(&self, place: usize) -> Stamp {
         self.held
             .get(place)
@@ -217,13 +217,13 @@ impl MergePlan {
         self.held.iter().all(|held| held.write == IdWrite::Nothing)
     }
 
-    /// What is to be written, in the order of the call; nothing of a record without a stamp.
+    /// The frames to write, in input order. Unstamped records are skipped.
     pub(super) fn frames(&self) -> impl Iterator<Item = Frame<'_>> {
         self.held.iter().filter_map(HeldId::frame)
     }
 
-    /// An id that the plan holds is named again: keeps the smaller stamp and the smaller
-    /// signatures.
+    /// Merges another copy of a planned id, keeping the smaller stamp and signatures as far as
+    /// `terms` allow.
     fn again(
         &mut self,
         place: usize,
@@ -272,7 +272,7 @@ impl MergePlan {
         Ok(RecordVerdict::Exists(place))
     }
 
-    /// A record that is written, if it fits in a segment.
+    /// Plans to write a record's body, if it fits in a segment.
     fn add(
         &mut self,
         offered: OfferedRecord<'_>,
@@ -296,17 +296,17 @@ impl MergePlan {
     }
 }
 
-/// What the store holds of an id in one role.
+/// The stored state of an id in one role (owned or hint).
 pub(super) enum KnownId {
-    /// It has no entry.
+    /// The id has no index entry.
     No,
-    /// It has an entry, and there is no record of it any more.
+    /// The id still has an index entry, but its record was dropped.
     Gone,
     Erased,
     Sound {
         stamp: Stamp,
         signatures: Vec<Signature>,
-        /// Of a hint.
+        /// The archive, loaded only for hints.
         body: Option<RecordArchive>,
     },
     Damaged {

@@ -10,22 +10,23 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl StoreWriter {
-    /// The version that the log is of.
+    /// The log's format version.
     pub fn version(&self) -> u16 {
         self.log().version()
     }
 
-    /// Raises it to `version`, durably; lower ones and the same change nothing. Cost: one sync and
-    /// one manifest then.
+    /// Durably raises the log's format version. Does nothing unless `version` is higher. Costs one
+    /// sync and a manifest write.
     ///
     /// # Errors
     ///
-    /// As [`StoreWriter::append`]; it may be raised or not, and asking again is harmless.
+    /// Fails in the same cases as [`StoreWriter::append`]. The version may still have been raised;
+    /// retrying is safe.
     pub fn raise_version(&mut self, version: u16) -> Result<(), AppendError> {
         if version <= self.version() {
             return Ok(());
         }
-        // The frame first: if the manifest is lost, it alone tells.
+        // Write the frame first: it is the only record of the version if the manifest is lost.
         if version >= u16::from(VERSION_SINCE) {
             let shared = Arc::clone(self.shared());
             let mut writer = shared.writer();

@@ -1,10 +1,8 @@
-//! Gives stamps from the appender's clock to other callers, and tracks the ceiling below which they
-//! are given.
+//! Issues stamps from the store's clock to other threads, and maintains the clock's ceiling.
 //!
-//! A [`Stamper`] never writes and never waits for a sync. A ceiling is logged ahead of the stamps;
-//! only those at or below one that is durable are given without the writer. So no stamp is given
-//! twice, none at or below one given before, also across a crash: a restart goes on above the
-//! ceiling.
+//! A [`Stamper`] never writes or waits for a sync. It only issues stamps at or below a durable
+//! ceiling, which the writer logs ahead of time. A restart continues above the ceiling, so stamps
+//! strictly increase even across a crash.
 
 use super::append::StoreWriter;
 use crate::log::Frame;
@@ -14,32 +12,31 @@ use model::clock::{ClockError, HybridClock};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Gives stamps from the clock of a store. Cheap to clone; any number of threads.
+/// Issues stamps from a store's clock. Cheap to clone, and usable from any number of threads.
 #[derive(Debug, Clone)]
 pub struct Stamper {
     clock: Arc<Mutex<HybridClock>>,
 }
 
-/// Why no stamp is given.
+/// An error from requesting a stamp.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum StampError {
-    /// The next stamp lies above the durable ceiling. Have the writer call
-    /// [`StoreWriter::reserve`], and ask again.
-    #[error("the next stamp lies above the durable ceiling; reserve a higher one and ask again")]
+    /// The next stamp would exceed the durable ceiling. Call [`StoreWriter::reserve`], and retry.
+    #[error("the next stamp exceeds the durable ceiling; reserve a higher ceiling and retry")]
     NeedsCeiling,
-    /// The clock gives no stamp. Put it right.
+    /// The clock cannot issue a stamp. Correct the system clock.
     #[error("the clock cannot issue a stamp")]
     Clock(#[from] ClockError),
 }
 
 impl Stamper {
-    /// The next stamp: above every one that this node gave or took over, and above every moment
-    /// that [`crate::store::StoreReader::now`] handed out. `wall_ms` is milliseconds since the Unix
-    /// epoch. Cost: a lock that is held for nanoseconds.
+    /// Issues a stamp above all stamps that this node has issued or merged, and above all read
+    /// timestamps from [`crate::store::StoreReader::now`]. `wall_ms` is milliseconds since the Unix
+    /// epoch. Takes only a very short lock.
     ///
     /// # Errors
     ///
-    /// [`StampError`]; no stamp was given.
+    /// Returns a [`StampError`] if the ceiling is reached or the clock is wrong.
     pub fn stamp(&self, wall_ms: u64) -> Result<Stamp, StampError> {
         let given = self
             .clock
@@ -49,7 +46,7 @@ impl Stamper {
         given.ok_or(StampError::NeedsCeiling)
     }
 
-    /// The greatest stamp that this node gave or took over.
+    /// The greatest stamp that this node has issued or merged.
     pub fn last(&self) -> Stamp {
         self.clock
             .lock()
@@ -57,7 +54,7 @@ impl Stamper {
             .last()
     }
 
-    /// Whether little is left below the ceiling: time to have the writer call
+    /// Whether the clock is close to its ceiling, so that the writer should call
     /// [`StoreWriter::reserve`].
     pub fn is_low(&self, wall_ms: u64) -> bool {
         self.clock
@@ -69,20 +66,19 @@ impl Stamper {
 }
 
 impl StoreWriter {
-    /// Gives stamps of this store's clock to others.
+    /// Returns a handle with which other threads can get stamps from this store's clock.
     pub fn stamper(&self) -> Stamper {
         Stamper {
             clock: Arc::clone(&self.shared().clock),
         }
     }
 
-    /// Logs a higher ceiling for the clock if little is left below the present one, so that a
-    /// [`Stamper`] need not wait for it. [`StoreWriter::merge`] does so by the way. Cost: one sync
-    /// then, else nothing.
+    /// Logs a higher ceiling if the clock is close to the current one, so that a [`Stamper`] need
+    /// not wait. [`StoreWriter::merge`] also does this. Costs one sync if a ceiling is written.
     ///
     /// # Errors
     ///
-    /// As [`StoreWriter::append`]; then the ceiling is as before.
+    /// Fails in the same cases as [`StoreWriter::append`]. The ceiling is then unchanged.
     pub fn reserve(&mut self, wall_ms: u64) -> Result<(), AppendError> {
         let is_due = self.clock().due_ceiling(wall_ms).is_some();
         if is_due {
@@ -92,13 +88,13 @@ impl StoreWriter {
         }
     }
 
-    /// Lets the time of queries go on while no writes arrive: logs a new ceiling if the last one
-    /// lies more than a minute behind `wall_ms`. To be called now and then. Cost: one sync then,
-    /// else nothing.
+    /// Keeps the read timestamp advancing on an idle node, by logging a new ceiling if the last one
+    /// is over a minute behind `wall_ms`. Call this periodically. Costs one sync if a ceiling is
+    /// written.
     ///
     /// # Errors
     ///
-    /// As [`StoreWriter::append`]; then the time stands still as before.
+    /// Fails in the same cases as [`StoreWriter::append`]. The read timestamp then stays behind.
     pub fn keep_time(&mut self, wall_ms: u64) -> Result<(), AppendError> {
         let is_behind = self.shared().moment().is_behind(wall_ms);
         if is_behind {
@@ -108,13 +104,13 @@ impl StoreWriter {
         }
     }
 
-    /// Logs `until` as the ceiling, if the present one lies below that and it does not lie ahead of
-    /// the wall clock, so that [`crate::store::StoreReader::close`] may go so far. Cost: one sync
-    /// then, else nothing.
+    /// Raises the durable ceiling to `until`, so that [`crate::store::StoreReader::close`] can
+    /// advance that far. Does nothing if `until` is already covered or is ahead of the wall clock.
+    /// Costs one sync otherwise.
     ///
     /// # Errors
     ///
-    /// As [`StoreWriter::append`]; then the ceiling is as before.
+    /// Fails in the same cases as [`StoreWriter::append`]. The ceiling is then unchanged.
     pub fn raise_ceiling(&mut self, until: Stamp, wall_ms: u64) -> Result<(), AppendError> {
         self.log_ceiling(
             |clock| Some(until).filter(|_| clock.ceiling() < until && until.ms() <= wall_ms),
@@ -138,7 +134,8 @@ impl StoreWriter {
         Ok(())
     }
 
-    /// Announces a ceiling to the time of queries; `None` if there is none to be had.
+    /// Registers the ceiling from `choose` with the read timestamp tracker; `None` if no new
+    /// ceiling was chosen.
     fn begin_ceiling(
         &self,
         choose: impl FnOnce(&HybridClock) -> Option<Stamp>,
