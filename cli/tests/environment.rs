@@ -28,7 +28,7 @@ fn a_bucket_is_reached_with_its_own_authority_and_line_ends_in_its_secrets() {
             .env("STEMEDB_VERSION", "1"),
     );
     assert!(told.contains("NotThisKey"), "{told}");
-    assert!(told.contains("STEMEDB_VERSION is no setting"), "{told}");
+    assert!(told.contains("STEMEDB_VERSION is not a setting"), "{told}");
     assert!(served.unwrap().join().unwrap().starts_with("GET /copies?"));
 }
 

@@ -388,7 +388,7 @@ fn a_file_that_cannot_be_used_changes_nothing() {
     let digits = "0d".repeat(32);
     for (content, words) in [
         ("no key", "holds no cluster key"),
-        (digits.as_str(), "has another `sets`"),
+        (digits.as_str(), "has a different `sets`"),
     ] {
         fs::write(&other, content).unwrap();
         give(&cluster, 1, &other);
