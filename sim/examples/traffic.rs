@@ -15,16 +15,16 @@ use sim::world::PassedTraffic;
 use std::time::Duration;
 
 const NODES: [usize; 4] = [1, 3, 5, 9];
-/// How long each part is counted.
+/// Duration of each measured phase.
 const COUNTED: Duration = Duration::from_secs(10);
-/// How long a cluster may take to be ready, and how long it then comes to rest.
+/// Timeout for the cluster to become ready. It then settles for `REST`.
 const READY_MAX: Duration = Duration::from_secs(60);
 const REST: Duration = Duration::from_secs(10);
-/// The mean time between two writes of each client, of few writes and of many.
+/// Mean time between one client's writes under light load; `MANY` is for heavy load.
 const FEW: Duration = Duration::from_millis(50);
 const MANY: Duration = Duration::from_millis(2);
 
-/// What a write costs on the network, by the number of nodes.
+/// Measures the network cost of a write, by the number of nodes.
 #[derive(Debug, Parser)]
 struct TrafficArguments {
     /// The seed of all random choices.
@@ -77,8 +77,8 @@ fn main() -> Result<(), RunFailure> {
     Ok(())
 }
 
-/// What passed in equally long times, in which no client wrote, and in which so many writes were
-/// acknowledged.
+/// Traffic in two phases of equal length: `quiet` without writes, and `passed` while `writes`
+/// writes were acknowledged.
 struct TrafficCost {
     quiet: PassedTraffic,
     writes: u64,

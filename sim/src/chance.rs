@@ -1,4 +1,4 @@
-//! Random numbers: a stream that follows from a seed, and independent streams that branch off it.
+//! Seeded random number streams, and independent streams derived from them.
 //!
 //! Each component draws from its own stream, named for its purpose. So one more draw in one place
 //! changes nothing in another. The generator never asks the system for randomness, and is not fit
@@ -6,19 +6,19 @@
 
 use std::time::Duration;
 
-/// A stream of numbers. Source: Steele, Lea and Flood, "Fast splittable pseudorandom number
-/// generators", OOPSLA 2014.
+/// A deterministic random number stream. Source: Steele, Lea and Flood, "Fast splittable
+/// pseudorandom number generators", OOPSLA 2014.
 #[derive(Clone, Debug)]
 pub struct SimRng(u64);
 
 impl SimRng {
-    /// The stream of a seed.
+    /// Creates the stream for `seed`.
     pub fn of(seed: u64) -> Self {
         Self(seed)
     }
 
-    /// A stream of its own for what `purpose` names, the `number`-th of that name. Drawing from
-    /// either stream leaves the other as it is.
+    /// Derives an independent stream, identified by `purpose` and `number`. Drawing from either
+    /// stream does not affect the other.
     pub fn branch(&self, purpose: &str, number: u64) -> Self {
         let mut branch = Self(self.0 ^ number.wrapping_mul(0xd6e8_feb8_6659_fd93));
         for byte in purpose.bytes() {
@@ -41,23 +41,23 @@ impl SimRng {
         self.draw().checked_rem(limit).unwrap_or(0)
     }
 
-    /// An index into something of `length` elements; 0 if it has none.
+    /// A random index below `length`; 0 if `length` is 0.
     pub fn index(&mut self, length: usize) -> usize {
         usize::try_from(self.below(u64::try_from(length).unwrap_or(u64::MAX))).unwrap_or(0)
     }
 
-    /// Whether something happens that happens so many times in a million.
+    /// Returns true with a probability of `in_a_million` per million.
     pub fn happens(&mut self, in_a_million: u32) -> bool {
         self.below(1_000_000) < u64::from(in_a_million)
     }
 
-    /// A time from `least` to `most`, to the microsecond.
+    /// A random duration from `least` to `most` inclusive, in steps of a microsecond.
     pub fn between(&mut self, least: Duration, most: Duration) -> Duration {
         let span = u64::try_from(most.saturating_sub(least).as_micros()).unwrap_or(u64::MAX);
         least + Duration::from_micros(self.below(span.saturating_add(1)))
     }
 
-    /// Fills `bytes`.
+    /// Fills `bytes` with random data.
     pub fn fill(&mut self, bytes: &mut [u8]) {
         for chunk in bytes.chunks_mut(8) {
             let number = self.draw().to_le_bytes();

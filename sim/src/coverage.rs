@@ -1,7 +1,7 @@
 //! The coverage of a run: the kinds of faults that were injected, and the decisions that its nodes
 //! make only under faults.
 //!
-//! A sweep over many seeds in which one of them never occurred has not tested its consequences.
+//! If a fault or decision never occurs in a sweep over many seeds, its consequences are untested.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ pub enum InjectedFault {
     Kill,
     /// A node loses its power.
     PowerLoss,
-    /// The power fails in the middle of what a disk does.
+    /// The power fails during a disk operation.
     PowerLossInACall,
     /// A disk is lost.
     LostDisk,
@@ -20,17 +20,17 @@ pub enum InjectedFault {
     Stop,
     /// A node executes nothing for a while.
     Stall,
-    /// Hosts do not hear each other.
+    /// Hosts cannot reach each other.
     Partition,
-    /// One host does not hear another, which hears it.
+    /// Packets between hosts are dropped in one direction only.
     OneWayPartition,
-    /// Messages are lost, doubled or late.
+    /// Messages are lost, duplicated or delayed.
     NetworkFaults,
-    /// A call is late, and something happens meanwhile.
+    /// One RPC is delayed so that another event overtakes it.
     LateCall,
-    /// All calls of Raft are lost.
+    /// All Raft RPCs are lost.
     LostRaft,
-    /// The calls by which nodes ask each other how they do are lost.
+    /// The RPCs by which nodes poll each other's status are lost.
     LostReports,
     /// A disk is slow.
     SlowDisk,
@@ -45,7 +45,7 @@ pub enum InjectedFault {
 }
 
 impl InjectedFault {
-    /// All of them.
+    /// All kinds of faults.
     pub const ALL: &[Self] = &[
         Self::Kill,
         Self::PowerLoss,
@@ -66,7 +66,7 @@ impl InjectedFault {
         Self::Theft,
     ];
 
-    /// Its name, for people.
+    /// The fault's description in reports.
     pub fn name(self) -> &'static str {
         match self {
             Self::Kill => "a process is killed",
@@ -90,11 +90,11 @@ impl InjectedFault {
     }
 }
 
-/// The names of what one run came to.
+/// Names of the faults and decisions that one run covered.
 pub type ReachedSites = BTreeSet<&'static str>;
 
-/// The names of all that runs can come to. Decisions are known only to builds in which bugs can be
-/// planted.
+/// Names of all faults and decisions that runs can cover. Decisions are listed only with the
+/// `planted` feature.
 pub fn sites() -> Vec<&'static str> {
     let faults = InjectedFault::ALL.iter().map(|fault| fault.name());
     #[cfg(feature = "planted")]
@@ -106,7 +106,8 @@ pub fn sites() -> Vec<&'static str> {
     faults.collect()
 }
 
-/// What a run in this thread came to, in which these faults were done.
+/// The coverage of this thread's run: the injected `faults`, and the decisions that its nodes
+/// reached.
 pub(crate) fn reached(faults: &BTreeSet<InjectedFault>) -> ReachedSites {
     let faults = faults.iter().map(|fault| fault.name());
     #[cfg(feature = "planted")]

@@ -1,4 +1,4 @@
-//! The requests of the clients of a run and their answers, in the order in which they happened.
+//! The history of a run: the clients' writes and their responses, in order.
 //!
 //! A write that was not acknowledged may have happened all the same; nothing here assumes
 //! otherwise.
@@ -10,24 +10,24 @@ use std::time::Duration;
 /// How one attempt ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AttemptEnding {
-    /// The node took the record: the status, 201 or 200, and what it said.
+    /// The node accepted the record, with status 201 or 200.
     Acknowledged(Acknowledgement),
-    /// The node answered that it did not: the status and the code of the problem.
+    /// The node refused the record, with this HTTP status and error code.
     Refused(u16, String),
-    /// Nothing came back in time, or the connection broke.
+    /// The attempt timed out, or the connection broke.
     Silence,
 }
 
-/// What a node said when it took a record.
+/// A node's response to an accepted write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acknowledgement {
-    /// Whether the record was new to it.
+    /// Whether the record was new to the node (status 201).
     pub created: bool,
-    /// On how many nodes it is durable.
+    /// Number of nodes on which the record is durable.
     pub copies: u64,
     /// The stamp, as printed.
     pub received_at: String,
-    /// For reads that are to show the record.
+    /// Token that makes a later read include the record.
     pub write_token: String,
 }
 
@@ -36,27 +36,27 @@ pub struct Acknowledgement {
 pub struct WriteAttempt {
     /// The number of the node that was asked.
     pub node: usize,
-    /// When it began, since the start of the simulation.
+    /// Start of the attempt, in time since the simulation began.
     pub began: Duration,
-    /// When it ended.
+    /// End of the attempt, in time since the simulation began.
     pub ended: Duration,
-    /// How.
+    /// The result of the attempt.
     pub ending: AttemptEnding,
 }
 
-/// One record that a client wanted written.
+/// A record that a client tried to write, with its attempts.
 #[derive(Clone, Debug)]
 pub struct WrittenRecord {
     /// The record.
     pub record: Record,
     /// The attempts, in order. The last one is the only one that can have been acknowledged.
     pub attempts: Vec<WriteAttempt>,
-    /// Whether the client has given up or has its answer.
+    /// Whether the write was acknowledged or the client gave up.
     pub finished: bool,
 }
 
 impl WrittenRecord {
-    /// The answer that the client got when its record was taken.
+    /// The write's acknowledgement; `None` if the write is pending or failed.
     pub fn acknowledgement(&self) -> Option<&Acknowledgement> {
         match self.attempts.last().map(|attempt| &attempt.ending) {
             Some(AttemptEnding::Acknowledged(ack)) => Some(ack),
@@ -65,14 +65,14 @@ impl WrittenRecord {
     }
 }
 
-/// The history of a run, shared by its clients. Clones are the same.
+/// The write history of a run. Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub struct RunHistory(Arc<Mutex<HistoryBook>>);
 
 #[derive(Debug, Default)]
 struct HistoryBook {
     writes: Vec<WrittenRecord>,
-    /// The numbers of those that were acknowledged, in that order.
+    /// Indices into `writes`, in order of acknowledgement.
     acknowledged: Vec<usize>,
     pending: usize,
 }
@@ -110,17 +110,17 @@ impl RunHistory {
         }
     }
 
-    /// How many writes have begun.
+    /// Number of writes started.
     pub fn len(&self) -> usize {
         self.book().writes.len()
     }
 
-    /// Whether none has.
+    /// Whether no write has started.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// How many writes are under way.
+    /// Number of writes in flight.
     pub fn pending(&self) -> usize {
         self.book().pending
     }
@@ -130,7 +130,7 @@ impl RunHistory {
         self.book().writes.clone()
     }
 
-    /// The writes that were acknowledged, in that order, but for the first `skipped`.
+    /// Acknowledged writes in order of acknowledgement, without the first `skipped`.
     pub fn acknowledged(&self, skipped: usize) -> Vec<WrittenRecord> {
         let book = self.book();
         book.acknowledged
@@ -141,12 +141,12 @@ impl RunHistory {
             .collect()
     }
 
-    /// How many writes were acknowledged.
+    /// Number of acknowledged writes.
     pub fn acknowledgements(&self) -> usize {
         self.book().acknowledged.len()
     }
 
-    /// How many writes were given up without an acknowledgement.
+    /// Number of writes that clients abandoned without an acknowledgement.
     pub fn given_up(&self) -> usize {
         let book = self.book();
         book.writes
@@ -154,8 +154,8 @@ impl RunHistory {
             .saturating_sub(book.pending + book.acknowledged.len())
     }
 
-    /// From `fault` until the last attempt that failed before `until`: how long clients saw errors.
-    /// Attempts that had begun before the fault count from their end. Zero if none failed.
+    /// How long clients saw errors: the time from `fault` to the end of the last attempt that
+    /// failed before `until`. Includes attempts that began before the fault. Zero if none failed.
     pub fn recovery_time(&self, fault: Duration, until: Duration) -> Duration {
         let book = self.book();
         let attempts = book.writes.iter().flat_map(|write| &write.attempts);

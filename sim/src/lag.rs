@@ -8,9 +8,9 @@ use crate::cluster::SimCluster;
 use crate::invariants::PlacedNodes;
 use std::time::Duration;
 
-/// The lag of each acknowledged record, in the order of the acknowledgements. A record that some
-/// owner does not have by now has lagged until now; one that no owner has is left out, and lost.
-/// None without a table, as on a node alone.
+/// The replication lag of each acknowledged record, in order of acknowledgement. If an owner still
+/// lacks a record, its lag runs until now; a record that no owner has is skipped. Empty without a
+/// placement table, as on a single node.
 pub(crate) fn lags(cluster: &SimCluster) -> Vec<Duration> {
     let everybody: Vec<_> = (0..cluster.nodes()).collect();
     let Ok(placed) = PlacedNodes::of(cluster, &everybody) else {

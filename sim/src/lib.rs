@@ -1,12 +1,12 @@
 //! Whole clusters of nodes in one thread, under faults, reproducible by seed.
 //!
-//! The nodes are those that ship: the library `node`, in a simulated [`world`]. This crate is not
-//! shipped and never looks inside a node: it checks disks and public answers.
+//! The nodes run the production `node` library, in a simulated [`world`]. This crate is not shipped
+//! and never looks inside a node: it checks disks and public responses.
 //!
-//! A [`scenario`] says how a cluster is made, what goes wrong with it and which [`invariants`]
-//! hold. A [`run`] is one seed of one scenario: a phase with faults, a phase without, in which
-//! everything must come to rest, and the invariants. The same seed gives the same run to the byte
-//! of its [`trace`]; the [`runner`] runs many, and says how to run one again.
+//! A [`scenario`] defines a cluster, its faults and the [`invariants`] that must hold. A [`run`] is
+//! one seed of one scenario: it injects the faults, heals them, waits for the cluster to come to
+//! rest, and checks the invariants. The same seed gives a byte-identical [`trace`]. The [`runner`]
+//! runs many seeds, and prints the command that replays a failed one.
 
 pub mod chance;
 pub mod client;

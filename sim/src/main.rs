@@ -3,7 +3,7 @@
 use mimalloc::MiMalloc;
 use std::process::ExitCode;
 
-/// As nodes have it: a tenth of a simulation's time went to the system's allocator.
+/// The allocator that real nodes use. The system allocator costs a tenth of a simulation's time.
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 

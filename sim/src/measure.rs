@@ -5,21 +5,21 @@ use crate::invariants::node_on;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How often survivors are asked.
+/// Interval between polls of the surviving nodes.
 const ASK_EVERY: Duration = Duration::from_millis(10);
-/// Where they name the leader, without asking others.
+/// Route at which a node reports the leader, without contacting other nodes.
 pub(crate) const CLUSTER: &str = "/v1/admin/cluster";
-/// Where they say how many nodes they take for down, without asking others: the line of the metric,
-/// up to its value.
+/// Route at which a node reports how many nodes it considers down, without contacting them.
+/// `MEMBERS_DOWN` is the prefix of that metric's line.
 const METRICS: &str = "/metrics";
 const MEMBERS_DOWN: &str = "stemedb_members{state=\"down\"} ";
 
 impl SimRun {
-    /// The node that leads the control plane, as the first node that runs says.
+    /// The control plane's leader according to the first running node; `None` if it reports none.
     ///
     /// # Errors
     ///
-    /// As [`SimRun::step`].
+    /// If [`SimRun::step`] fails.
     pub fn leader(&mut self) -> Result<Option<usize>, RunFailure> {
         let first: Vec<_> = self.cluster.running().into_iter().take(1).collect();
         let answers = self.ask_operators(&first, &HttpRequest::get(CLUSTER))?;
@@ -28,13 +28,13 @@ impl SimRun {
             .find(|node| leader.is_some() && Some(self.name(*node)) == leader))
     }
 
-    /// Waits until every node that runs tells operators that a node is down, `node` being the only
-    /// one that is, and until one of them names another leader if it `led`, and counts how long
-    /// each took from now.
+    /// Waits until every running node reports `node` as down and, if `node` was the leader (`led`),
+    /// until one reports a new leader. Records the detection and failover times. No other node may
+    /// be down.
     ///
     /// # Errors
     ///
-    /// [`RunFailure::Stuck`] if that takes longer than `limit`; as [`SimRun::step`].
+    /// [`RunFailure::Stuck`] if the wait exceeds `limit`, or any error of [`SimRun::step`].
     pub fn until_noticed(
         &mut self,
         node: usize,
@@ -82,7 +82,7 @@ impl SimRun {
         Ok(())
     }
 
-    /// The id of a node, by its disk.
+    /// Reads a node's id from its disk.
     fn name(&self, node: usize) -> String {
         node_on(self.cluster.disk(node))
             .map(|id| id.to_string())
@@ -103,7 +103,7 @@ pub(crate) fn leader_in(answer: &Result<HttpAnswer, NoAnswer>) -> Option<String>
     )
 }
 
-/// Whether a node that was asked for its metrics takes another one for down.
+/// Whether a metrics response reports at least one member as down.
 fn knows_of_one_down(answer: &Result<HttpAnswer, NoAnswer>) -> bool {
     let text = answer.as_ref().map(HttpAnswer::text).unwrap_or_default();
     let down = text

@@ -1,9 +1,9 @@
 //! One seed of one scenario, from an empty cluster to a verdict.
 //!
-//! [`SimRun`] owns the time: it steps the simulation and lets the invariants watch. First the
-//! faults of the scenario, with clients writing; then everything is mended, and within a limit
-//! every node must be ready again and take writes; then the clients stop, and at rest the
-//! invariants are checked.
+//! [`SimRun`] steps the simulation and lets the invariants watch each step. A run has three phases.
+//! First the scenario injects faults while clients write. Then all faults are healed, and every
+//! node must become ready and accept writes within a time limit. Finally the clients stop, and the
+//! invariants are checked at rest.
 
 use crate::chance::SimRng;
 use crate::client::{HttpAnswer, HttpRequest, NoAnswer, SigningAuthor};
@@ -17,14 +17,13 @@ use crate::world::{DiskTiming, FaultRates};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long an answer to a question of the simulation itself may take.
+/// Timeout of the simulation's own requests to a client port.
 const QUESTION_DEADLINE: Duration = Duration::from_secs(5);
-/// How long an answer to an operator is waited for: a command waits some seconds for a leader
-/// before it is put off.
+/// Timeout of admin requests. A node may wait several seconds for a leader before it responds.
 const COMMAND_DEADLINE: Duration = Duration::from_secs(15);
-/// How often a condition is looked at that needs questions.
+/// Polling interval for conditions that need requests to nodes.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// How long clients write after everything was mended, before they stop.
+/// How long clients must write without a failure after all faults are healed.
 const MENDED_WRITING: Duration = Duration::from_secs(2);
 
 /// Why a seed failed.
@@ -33,17 +32,17 @@ pub enum RunFailure {
     /// An invariant does not hold.
     #[error("{invariant} does not hold: {detail}")]
     Violated {
-        /// Which.
+        /// The invariant's name.
         invariant: &'static str,
-        /// What was found.
+        /// A description of the violation.
         detail: String,
     },
-    /// Something that must happen did not, within its limit of simulated time.
+    /// An expected event did not happen within its limit of simulated time.
     #[error("after {limit:?} still not: {what}")]
     Stuck {
-        /// What should have happened.
+        /// The expected event.
         what: String,
-        /// The limit.
+        /// The time limit that was exceeded.
         limit: Duration,
     },
     /// A node panicked, or turmoil gave up.
@@ -51,19 +50,19 @@ pub enum RunFailure {
     Broken(String),
 }
 
-/// What was measured.
+/// The measurements of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunFigures {
     /// For each fault: how long clients saw errors.
     pub recovery: Vec<Duration>,
     /// Acknowledged records that public reads do not find any more.
     pub lost: u64,
-    /// For each fault and survivor: how long until it knew.
+    /// For each fault and surviving node: the time until that node detected the failure.
     pub detection: Vec<Duration>,
-    /// For each fault that took the leader: how long until a survivor knew a new one.
+    /// For each loss of the leader: the time until a surviving node reported a new one.
     pub failover: Vec<Duration>,
-    /// For each acknowledged record, where [`SimRun::measure_lag`] asked for it: how long the last
-    /// owner had it after the first.
+    /// Replication lag of each acknowledged record, from its first owner to its last. Empty unless
+    /// [`SimRun::measure_lag`] was called.
     pub lag: Vec<Duration>,
     /// Writes that clients began.
     pub writes: u64,
@@ -73,40 +72,40 @@ pub struct RunFigures {
     pub given_up: u64,
 }
 
-/// How a seed ended.
+/// The result of running one seed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunOutcome {
-    /// Why it failed, if it did.
+    /// The reason why the run failed; `None` if it passed.
     pub failure: Option<RunFailure>,
-    /// What was measured.
+    /// The run's measurements.
     pub figures: RunFigures,
     /// How much time was simulated.
     pub simulated: Duration,
-    /// What it came to of all that runs can come to.
+    /// The faults and decisions that the run covered.
     pub reached: ReachedSites,
 }
 
-/// A run under way.
+/// A simulation run in progress.
 #[derive(Debug)]
 pub struct SimRun {
-    /// The cluster; faults are done to it directly.
+    /// The cluster. Scenarios inject faults through its methods.
     pub cluster: SimCluster,
-    /// Chance for the scenario's own decisions.
+    /// Random stream for the scenario's own decisions.
     pub chance: SimRng,
-    /// The seed of the whole run; for scenarios that leave nothing to chance but go through a list.
+    /// The run's seed, for scenarios that enumerate their cases instead of drawing them at random.
     pub seed: u64,
-    /// What was measured so far.
+    /// The measurements so far.
     pub figures: RunFigures,
     invariants: Vec<Box<dyn Invariant>>,
     /// Whether the faults begin with a cluster that serves.
     is_founded: bool,
     /// Nodes that never come back, or do not belong to the cluster yet.
     gone: BTreeSet<usize>,
-    /// Those of them that run on and hear no other node.
+    /// Nodes in `gone` that keep running, isolated from all other nodes.
     cut_off: BTreeSet<usize>,
-    /// How many nodes were let go after they had given all away.
+    /// Number of nodes that were drained and have left the cluster.
     drained: usize,
-    /// When something happened that clients may notice, and whether their recovery from it counts.
+    /// The time of each fault, and whether the clients' recovery time is measured for it.
     faults: Vec<(Duration, bool)>,
     /// How many acknowledgements the invariants have seen.
     watched: usize,
@@ -114,7 +113,7 @@ pub struct SimRun {
     measures_lag: bool,
 }
 
-/// Runs one seed of a scenario. A panic of a node is a panic here.
+/// Runs one seed of a scenario. A panic in a node propagates to the caller.
 pub fn run(scenario: &Scenario, seed: u64, now: SimTime) -> RunOutcome {
     let mut run = SimRun::new((scenario.shape)(), (scenario.invariants)(), seed, now);
     let failure = run.phases(scenario).err();
@@ -129,7 +128,7 @@ pub fn run(scenario: &Scenario, seed: u64, now: SimTime) -> RunOutcome {
 }
 
 impl SimRun {
-    /// A run in which nothing has happened yet, and in which `invariants` watch.
+    /// Creates a run at time zero, watched by `invariants`.
     pub fn new(
         shape: ClusterShape,
         invariants: Vec<Box<dyn Invariant>>,
@@ -177,7 +176,7 @@ impl SimRun {
     ///
     /// # Errors
     ///
-    /// As [`SimRun::until_ready`].
+    /// If [`SimRun::until_ready`] fails.
     pub fn start_all(&mut self, limit: Duration) -> Result<(), RunFailure> {
         for node in self.staying() {
             self.cluster.start(node);
@@ -185,8 +184,8 @@ impl SimRun {
         self.until_ready(limit)
     }
 
-    /// Has an operator appoint the curator whom clients write for as well: only then do retractions
-    /// of others and outcomes count.
+    /// Appoints the workload's curator, so that its outcomes and its retractions of others' records
+    /// take effect.
     fn appoint_curator(&mut self, limit: Duration) -> Result<(), RunFailure> {
         let begun = self.cluster.elapsed();
         let agent = SigningAuthor::curator().agent();
@@ -214,8 +213,7 @@ impl SimRun {
     ///
     /// # Errors
     ///
-    /// [`RunFailure::Broken`], or [`RunFailure::Violated`] if an invariant that watches sees
-    /// something.
+    /// [`RunFailure::Broken`] if turmoil fails, or [`RunFailure::Violated`] if an invariant fails.
     pub fn step(&mut self) -> Result<(), RunFailure> {
         self.cluster.step().map_err(RunFailure::Broken)?;
         let news = self.cluster.history().acknowledged(self.watched);
@@ -229,11 +227,11 @@ impl SimRun {
         })
     }
 
-    /// Lets time pass.
+    /// Advances the simulation by `time`.
     ///
     /// # Errors
     ///
-    /// As [`SimRun::step`].
+    /// If [`SimRun::step`] fails.
     pub fn pass(&mut self, time: Duration) -> Result<(), RunFailure> {
         let until = self.cluster.elapsed() + time;
         while self.cluster.elapsed() < until {
@@ -242,11 +240,11 @@ impl SimRun {
         Ok(())
     }
 
-    /// Lets time pass until `condition` holds.
+    /// Advances the simulation until `condition` holds. `what` describes it in the error.
     ///
     /// # Errors
     ///
-    /// [`RunFailure::Stuck`] if that takes longer than `limit`; as [`SimRun::step`].
+    /// [`RunFailure::Stuck`] if the wait exceeds `limit`, or any error of [`SimRun::step`].
     pub fn until(
         &mut self,
         what: &str,
@@ -266,11 +264,11 @@ impl SimRun {
         Ok(())
     }
 
-    /// Lets time pass for as long as `condition` holds, and at most for `limit`.
+    /// Advances the simulation while `condition` holds, for at most `limit`.
     ///
     /// # Errors
     ///
-    /// As [`SimRun::step`].
+    /// If [`SimRun::step`] fails.
     pub fn pass_while(
         &mut self,
         limit: Duration,
@@ -283,12 +281,12 @@ impl SimRun {
         Ok(())
     }
 
-    /// A node by chance.
+    /// Picks a random node.
     pub fn any_node(&mut self) -> usize {
         self.chance.index(self.cluster.nodes())
     }
 
-    /// Two different nodes by chance; the same one twice if there are no two.
+    /// Picks two distinct random nodes, or the only node twice.
     pub fn two_nodes(&mut self) -> (usize, usize) {
         let one = self.any_node();
         let others = self.cluster.nodes().saturating_sub(1);
@@ -298,11 +296,13 @@ impl SimRun {
         )
     }
 
-    /// Asks a node, as a client would, and lets time pass until it answers or is given up.
+    /// Sends a request to a node's client port, and advances the simulation until the response or a
+    /// timeout.
     ///
     /// # Errors
     ///
-    /// As [`SimRun::step`]. No answer is no failure but [`NoAnswer`].
+    /// If [`SimRun::step`] fails. A missing response is the inner [`NoAnswer`], and does not fail
+    /// the run.
     pub fn ask(
         &mut self,
         node: usize,
@@ -312,11 +312,11 @@ impl SimRun {
         Ok(answers.pop().unwrap_or(Err(NoAnswer)))
     }
 
-    /// Asks nodes many things at once; the answers are in the order of the questions.
+    /// Sends requests concurrently, and returns the responses in the same order.
     ///
     /// # Errors
     ///
-    /// As [`SimRun::ask`].
+    /// If the run fails while waiting, like [`SimRun::ask`].
     pub fn ask_all(
         &mut self,
         questions: Vec<(usize, HttpRequest)>,
@@ -326,11 +326,11 @@ impl SimRun {
         self.answers(&asked)
     }
 
-    /// [`SimRun::ask`] on the address for operators.
+    /// Sends a request to a node's admin port, and waits like [`SimRun::ask`].
     ///
     /// # Errors
     ///
-    /// As [`SimRun::ask`].
+    /// If the run fails while waiting, like [`SimRun::ask`].
     pub fn ask_admin(
         &mut self,
         node: usize,
@@ -341,12 +341,11 @@ impl SimRun {
         Ok(answers.pop().unwrap_or(Err(NoAnswer)))
     }
 
-    /// Asks each of `nodes` for the same on the address for operators; the answers are in their
-    /// order.
+    /// Sends `request` to the admin port of each of `nodes`, and returns the responses in order.
     ///
     /// # Errors
     ///
-    /// As [`SimRun::ask`].
+    /// If the run fails while waiting, like [`SimRun::ask`].
     pub fn ask_operators(
         &mut self,
         nodes: &[usize],
@@ -376,42 +375,42 @@ impl SimRun {
         }
     }
 
-    /// Notes that something was done just now from which clients must recover: the time until their
-    /// last error counts from here, until the next fault or trouble.
+    /// Marks a fault at the current time. Its recovery time runs until the last client error before
+    /// the next call of `fault` or `trouble`.
     pub fn fault(&mut self) {
         self.faults.push((self.cluster.elapsed(), true));
     }
 
-    /// Notes that something was done just now that makes errors for as long as it lasts: errors
-    /// that clients see from here on are no longer counted to the fault before.
+    /// Marks the start of a disruption during which errors are expected. Later client errors do not
+    /// count towards the previous fault's recovery time.
     pub fn trouble(&mut self) {
         self.faults.push((self.cluster.elapsed(), false));
     }
 
-    /// Notes that nothing goes wrong in this run, so that how far owners are behind each other is
-    /// the cluster's own doing and counts.
+    /// Turns on the measurement of replication lag, which is meaningful only in runs without
+    /// faults.
     pub fn measure_lag(&mut self) {
         self.measures_lag = true;
     }
 
-    /// Notes that a node never comes back: the second phase does not start it.
+    /// Marks a node as permanently gone, so that it is not restarted when faults are healed.
     pub fn forget(&mut self, node: usize) {
         self.gone.insert(node);
     }
 
-    /// Has a node run on and never be heard of again: the second phase does not mend its network.
+    /// Starts a node if needed, and keeps it isolated when faults are healed.
     pub fn leave_cut_off(&mut self, node: usize) {
         self.cluster.start(node);
         self.cut_off.insert(node);
     }
 
-    /// Notes that a node has given all away, is a member no more, and never comes back.
+    /// Marks a node as drained and permanently gone.
     pub fn let_go(&mut self, node: usize) {
         self.drained += 1;
         self.forget(node);
     }
 
-    /// How many nodes were let go.
+    /// Number of nodes that were drained and have left the cluster.
     pub fn drained(&self) -> usize {
         self.drained
     }
@@ -421,11 +420,11 @@ impl SimRun {
         self.gone.remove(&node);
     }
 
-    /// Lets up to so many seconds pass, by chance.
+    /// Advances the simulation by a random time between 0.5 s and `seconds`.
     ///
     /// # Errors
     ///
-    /// As [`SimRun::step`].
+    /// If [`SimRun::step`] fails.
     pub fn pass_up_to_seconds(&mut self, seconds: u64) -> Result<(), RunFailure> {
         let time = self
             .chance
@@ -433,14 +432,15 @@ impl SimRun {
         self.pass(time)
     }
 
-    /// The nodes that are there at the end: all that belong to the cluster and come back.
+    /// The members that must be up at the end of the run: all nodes except those that are
+    /// permanently gone or have not joined.
     pub fn staying(&self) -> Vec<usize> {
         (0..self.cluster.nodes())
             .filter(|node| !self.gone.contains(node))
             .collect()
     }
 
-    /// Ends all faults: every node that stays comes back, and everything works.
+    /// Heals all faults, and restarts every remaining node that is down.
     fn mend(&mut self) {
         self.cluster.heal();
         self.cut_off
@@ -462,20 +462,21 @@ impl SimRun {
         }
     }
 
-    /// Waits until every node that stays says that it is ready.
+    /// Waits until every remaining node reports that it is ready.
     ///
     /// # Errors
     ///
-    /// [`RunFailure::Stuck`], with what the others say; as [`SimRun::step`].
+    /// [`RunFailure::Stuck`] after `limit`, with the responses of the unready nodes, or any error
+    /// of [`SimRun::step`].
     pub fn until_ready(&mut self, limit: Duration) -> Result<(), RunFailure> {
         self.until_ready_among(&self.staying(), limit)
     }
 
-    /// The same for some of them.
+    /// Waits until each of `nodes` reports that it is ready.
     ///
     /// # Errors
     ///
-    /// As [`SimRun::until_ready`].
+    /// On a timeout or a failed step, like [`SimRun::until_ready`].
     pub fn until_ready_among(
         &mut self,
         nodes: &[usize],
@@ -512,7 +513,7 @@ impl SimRun {
         }
     }
 
-    /// Waits until, for a while, every write that clients begin is acknowledged.
+    /// Waits for a period of `MENDED_WRITING` in which some writes succeed and none is abandoned.
     fn until_writes_succeed(&mut self, limit: Duration) -> Result<(), RunFailure> {
         let begun = self.cluster.elapsed();
         loop {
@@ -533,11 +534,11 @@ impl SimRun {
         }
     }
 
-    /// Checks the invariants, the cluster being at rest.
+    /// Checks the invariants. The cluster must be at rest.
     ///
     /// # Errors
     ///
-    /// [`RunFailure::Violated`]; as [`SimRun::step`].
+    /// [`RunFailure::Violated`] if an invariant does not hold, or any error of [`SimRun::step`].
     pub fn check(&mut self) -> Result<(), RunFailure> {
         let mut invariants = std::mem::take(&mut self.invariants);
         let checked = invariants.iter_mut().try_for_each(|invariant| {
@@ -552,7 +553,7 @@ impl SimRun {
         checked
     }
 
-    /// Counts what is counted at the end.
+    /// Computes the final measurements: write counts, replication lag and recovery times.
     fn finish(&mut self) {
         let history = self.cluster.history();
         let count = |number: usize| u64::try_from(number).unwrap_or(u64::MAX);

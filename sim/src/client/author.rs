@@ -1,4 +1,4 @@
-//! Authors of claims. Keys follow from a number, so that every run signs the same.
+//! Authors of claims. Their keys are derived from a number, so signatures are reproducible.
 
 use curve25519_dalek::edwards::EdwardsPoint;
 use curve25519_dalek::scalar::Scalar;
@@ -18,7 +18,7 @@ use sha2::{Digest as _, Sha512};
 pub struct SigningAuthor(SigningKey);
 
 impl SigningAuthor {
-    /// The author of that number.
+    /// Creates the author whose key is derived from `number`.
     pub fn numbered(number: u64) -> Self {
         let mut secret = [0xA5; 32];
         secret
@@ -28,17 +28,17 @@ impl SigningAuthor {
         Self(SigningKey::from_bytes(&secret))
     }
 
-    /// Whom operators of the simulation make a curator.
+    /// The author that scenarios appoint as a curator.
     pub fn curator() -> Self {
         Self(SigningKey::from_bytes(&[0; 32]))
     }
 
-    /// Its public key.
+    /// The author's public key.
     pub fn agent(&self) -> AgentId {
         AgentId(self.0.verifying_key().to_bytes())
     }
 
-    /// Signs what it says alone.
+    /// Signs `body` as its only author.
     ///
     /// # Panics
     ///
@@ -55,7 +55,7 @@ impl SigningAuthor {
     ///
     /// # Panics
     ///
-    /// If the texts or the time are not as a claim wants them: the caller made them up.
+    /// If a text or the timestamp is not valid in a claim.
     #[expect(
         clippy::expect_used,
         reason = "texts and times are made up by the scenario"
@@ -67,11 +67,11 @@ impl SigningAuthor {
         self.sign(claim.into())
     }
 
-    /// What [`SigningAuthor::claim`] signs.
+    /// Builds the unsigned body that [`SigningAuthor::claim`] signs.
     ///
     /// # Errors
     ///
-    /// A [`InputRefusal`] if the texts or the time are not as a claim wants them.
+    /// An [`InputRefusal`] if a text or the timestamp is not valid in a claim.
     pub fn assertion(
         &self,
         subject: &str,
@@ -105,11 +105,11 @@ impl SigningAuthor {
         })
     }
 
-    /// A signed claim that held until 1969, as only format version 3 spells it.
+    /// A signed claim whose validity ends in 1969. Encoding it needs format version 3.
     ///
     /// # Panics
     ///
-    /// As [`SigningAuthor::claim`].
+    /// If an argument is invalid, like [`SigningAuthor::claim`].
     #[expect(
         clippy::expect_used,
         reason = "texts and times are made up by the scenario"
@@ -126,7 +126,7 @@ impl SigningAuthor {
     ///
     /// # Panics
     ///
-    /// As [`SigningAuthor::claim`].
+    /// If an argument is invalid, like [`SigningAuthor::claim`].
     #[expect(
         clippy::expect_used,
         reason = "texts and times are made up by the scenario"
@@ -142,11 +142,11 @@ impl SigningAuthor {
         self.sign(vote.into())
     }
 
-    /// A claim of this author once more: the same body and id, and another signature, as valid as
-    /// the first.
+    /// Signs one of this author's claims again. The result has the same body and id, and a
+    /// different valid signature.
     ///
-    /// Ed25519 lets the signer choose the nonce; everybody takes it from the key and the message,
-    /// this one from `nonce`.
+    /// Ed25519 signers normally derive the nonce from the key and the message, but any nonce
+    /// verifies. This function derives it from `nonce`.
     ///
     /// # Panics
     ///

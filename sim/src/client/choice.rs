@@ -8,24 +8,24 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// How often a node that failed a client is asked whether it is ready.
+/// Interval between readiness checks of a node after a request to it failed.
 pub const CHECK_EVERY: Duration = Duration::from_millis(500);
-/// How long it may take to answer that.
+/// Timeout of a readiness check.
 pub const CHECK_DEADLINE: Duration = Duration::from_millis(250);
 
-/// What one client remembers of its nodes: when each failed it, if it may not be asked. Clones are
-/// the same.
+/// One client's view of node health: the time of each node's last failure, or `None` if the node is
+/// usable. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct NodeChoice(Arc<Mutex<Vec<Option<Duration>>>>);
 
 impl NodeChoice {
-    /// Of a client of so many nodes that has asked none of them.
+    /// Creates a choice among `nodes` nodes, all considered healthy.
     pub fn among(nodes: usize) -> Self {
         Self(Arc::new(Mutex::new(vec![None; nodes])))
     }
 
-    /// The node to ask: of all in a circle from `start` on the first that may be asked, or else the
-    /// one that failed longest ago.
+    /// Picks the first healthy node from index `start`, wrapping around. If none is healthy, picks
+    /// the node that failed longest ago.
     pub fn from(&self, start: usize) -> usize {
         let failed = self.failed();
         let circle = (0..failed.len()).map(|step| (start + step) % failed.len());
@@ -34,14 +34,14 @@ impl NodeChoice {
             .unwrap_or(start)
     }
 
-    /// Notes how an attempt on `node` ended at `now`, or that it says it is ready.
+    /// Marks `node` as healthy if `well`, and otherwise as having failed at `now`.
     pub fn note(&self, node: usize, well: bool, now: Duration) {
         if let Some(failed) = self.failed().get_mut(node) {
             *failed = (!well).then_some(now);
         }
     }
 
-    /// Asks those of `nodes` that failed whether they are ready, for ever.
+    /// Polls failed nodes, and marks them healthy once they are ready. Never returns.
     pub async fn check(self, http: HttpClient, nodes: Arc<[SocketAddr]>) {
         loop {
             tokio::time::sleep(CHECK_EVERY).await;

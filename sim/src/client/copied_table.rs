@@ -1,25 +1,25 @@
-//! A copy of the resolved table, kept from its changes.
+//! A copy of the resolved table, maintained from its change feed.
 
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// Which table is copied.
+/// Query parameters that select the table to copy.
 pub const TABLE_TERMS: &str = "marks=true";
 
 /// The rows of each subject that has any.
 pub type CopiedRows = BTreeMap<String, Vec<Value>>;
 
-/// See the module.
+/// A subscriber's copy of the resolved table.
 #[derive(Debug, Default)]
 pub struct CopiedTable {
-    /// What it has.
+    /// The copy's current rows.
     pub rows: CopiedRows,
-    /// A change that named other rows than the copy had.
+    /// Describes the last change whose `before` rows did not match the copy, if any.
     pub fault: Option<String>,
 }
 
 impl CopiedTable {
-    /// Applies a line, if it is a batch of changes.
+    /// Applies one line of the change feed: a reset or a batch of changes. Ignores other lines.
     pub(super) fn apply(&mut self, line: &Value) {
         if line.get("reset").is_some() {
             self.rows.clear();

@@ -12,26 +12,26 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// The most idle connections that are kept to one address.
+/// Maximum idle connections kept per address.
 const IDLE_MAX: usize = 16;
 
-/// What is asked.
+/// An HTTP request to a node.
 #[derive(Clone, Debug)]
 pub struct HttpRequest {
-    /// How.
+    /// The HTTP method.
     pub method: Method,
     /// The path, with the query.
     pub path: String,
     /// The body; JSON if there is one.
     pub body: Vec<u8>,
-    /// The access key; without one, that of all clients, if there is one.
+    /// The access key; `None` uses the key shared by all clients, if one is set.
     pub key: Option<String>,
-    /// The writes that its answer must show.
+    /// Token of the writes that the response must include, if any.
     pub write_token: Option<String>,
 }
 
 impl HttpRequest {
-    /// A GET.
+    /// Creates a GET request.
     pub fn get(path: impl Into<String>) -> Self {
         Self {
             method: Method::GET,
@@ -42,7 +42,7 @@ impl HttpRequest {
         }
     }
 
-    /// A POST of JSON.
+    /// Creates a POST request with a JSON body.
     pub fn post(path: impl Into<String>, body: Vec<u8>) -> Self {
         Self {
             method: Method::POST,
@@ -53,7 +53,7 @@ impl HttpRequest {
         }
     }
 
-    /// The same with an access key.
+    /// Sets the request's access key.
     #[must_use]
     pub fn with_key(self, key: &str) -> Self {
         Self {
@@ -63,17 +63,17 @@ impl HttpRequest {
     }
 }
 
-/// What came back.
+/// An HTTP response from a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HttpAnswer {
-    /// The status.
+    /// The HTTP status code.
     pub status: u16,
-    /// The body.
+    /// The response body.
     pub body: Vec<u8>,
 }
 
 impl HttpAnswer {
-    /// The body as JSON; null if it is none.
+    /// Parses the body as JSON; returns null if it is invalid.
     pub fn json(&self) -> serde_json::Value {
         serde_json::from_slice(&self.body).unwrap_or_default()
     }
@@ -84,25 +84,25 @@ impl HttpAnswer {
     }
 }
 
-/// Nothing came back: in time, or at all.
+/// The request timed out or its connection failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no answer")]
 pub struct NoAnswer;
 
-/// An answer that comes a line at a time.
+/// A streamed response, read line by line.
 #[derive(Debug)]
 pub struct AnswerLines {
     body: Incoming,
-    /// What came and was not taken.
+    /// Bytes received but not yet returned as a line.
     read: Vec<u8>,
 }
 
 impl AnswerLines {
-    /// The next line, without its end; nothing at the end of the answer.
+    /// Returns the next line without its newline, or `None` at the end of the response.
     ///
     /// # Errors
     ///
-    /// [`NoAnswer`] if it breaks off.
+    /// [`NoAnswer`] if the connection breaks.
     pub async fn next(&mut self) -> Result<Option<Vec<u8>>, NoAnswer> {
         loop {
             if let Some(end) = self.read.iter().position(|byte| *byte == b'\n') {
@@ -114,14 +114,14 @@ impl AnswerLines {
             let Some(frame) = self.body.frame().await else {
                 return Ok(None);
             };
-            // As a slice: as an iterator it would be copied byte by byte.
+            // Extend from a slice: an iterator would copy byte by byte.
             self.read
                 .extend_from_slice(&frame.or(Err(NoAnswer))?.into_data().unwrap_or_default());
         }
     }
 }
 
-/// A client. Clones share their connections.
+/// An HTTP client. Clones share their connections.
 #[derive(Clone, Debug)]
 pub struct HttpClient {
     network: Arc<dyn Network>,
@@ -132,13 +132,13 @@ pub struct HttpClient {
 /// The access key of all clients of a run, once there is one.
 pub type SharedKey = Arc<Mutex<Option<String>>>;
 
-/// A connection.
+/// The sending half of an HTTP/1.1 connection.
 type Connection = SendRequest<Full<Bytes>>;
 /// Connections that no request uses at the moment.
 type IdleConnections = BTreeMap<SocketAddr, Vec<Connection>>;
 
 impl HttpClient {
-    /// A client on the host with that network.
+    /// Creates a client that connects through `network`.
     pub fn new(network: Arc<dyn Network>, key: SharedKey) -> Self {
         Self {
             network,
@@ -147,7 +147,8 @@ impl HttpClient {
         }
     }
 
-    /// The header with an access key; empty without one, which nodes take for none.
+    /// The `Authorization` value for `own`, or else for the shared key. Without a key it is empty,
+    /// which nodes treat as absent.
     fn authorization(&self, own: Option<String>) -> String {
         let shared = || {
             let key = self.key.lock().unwrap_or_else(PoisonError::into_inner);
@@ -157,11 +158,12 @@ impl HttpClient {
         key.map_or_else(String::new, |key| format!("Bearer {key}"))
     }
 
-    /// Asks the node at `to`, and waits for the whole answer at most as long as `deadline`.
+    /// Sends `request` to the node at `to`, and waits up to `deadline` for the whole response.
     ///
     /// # Errors
     ///
-    /// [`NoAnswer`]. The node may still have carried out the request.
+    /// [`NoAnswer`] on a timeout or connection failure. The node may still have carried out the
+    /// request.
     pub async fn ask(
         &self,
         to: SocketAddr,
@@ -177,11 +179,11 @@ impl HttpClient {
         answer
     }
 
-    /// Asks for something that is answered a line at a time, on a connection of its own.
+    /// Sends a GET request on a new connection, and streams the response line by line.
     ///
     /// # Errors
     ///
-    /// [`NoAnswer`], also if the answer is no success.
+    /// [`NoAnswer`] if the connection fails or the status is not 2xx.
     pub async fn listen(&self, to: SocketAddr, path: String) -> Result<AnswerLines, NoAnswer> {
         let mut connection = self.connect(to).await?;
         let request = hyper::Request::get(path)
@@ -237,7 +239,7 @@ impl HttpClient {
         Ok(HttpAnswer { status, body })
     }
 
-    /// A connection that waits for a request: a kept one, or a new one.
+    /// Returns an idle connection to `to`, or opens a new one.
     async fn connection(&self, to: SocketAddr) -> Result<Connection, NoAnswer> {
         loop {
             let kept = self.idle().get_mut(&to).and_then(Vec::pop);
@@ -249,7 +251,6 @@ impl HttpClient {
         self.connect(to).await
     }
 
-    /// A new connection.
     async fn connect(&self, to: SocketAddr) -> Result<Connection, NoAnswer> {
         let stream = self.network.connect(to).await.or(Err(NoAnswer))?;
         let (mut connection, driver) = handshake(TokioIo::new(stream)).await.or(Err(NoAnswer))?;

@@ -1,7 +1,7 @@
-//! Clients of a cluster: HTTP over simulated streams, claims signed with keys from the seed, and
-//! the policy by which they try again.
+//! Simulated clients: HTTP over simulated streams, deterministically signed claims, and the retry
+//! policy.
 //!
-//! They know nothing of a node but its address, and believe nothing but its answers.
+//! Clients treat a node as a black box: they see only its address and its responses.
 
 mod author;
 mod choice;

@@ -1,5 +1,5 @@
-//! How a client writes a record: with a deadline, and again on other nodes if that fails. Recovery
-//! times and failed writes are counted by this policy and no other.
+//! The clients' write policy: each attempt has a timeout, and failures are retried on other nodes.
+//! Recovery times and failed writes are always measured under this policy.
 
 use super::choice::NodeChoice;
 use super::http::{HttpClient, HttpRequest};
@@ -9,17 +9,17 @@ use model::{Record, RecordKind};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// How long one attempt may take on a LAN.
+/// Timeout of one write attempt on a LAN.
 pub const ATTEMPT_DEADLINE: Duration = Duration::from_millis(250);
-/// The pauses before the second, third and fourth attempt, each on another node. There is no fifth.
+/// Backoff before each of the three retries of a write. Each retry goes to another node.
 pub const PAUSES: [Duration; 3] = [
     Duration::from_millis(100),
     Duration::from_millis(200),
     Duration::from_millis(400),
 ];
 
-/// Writes a record to one of `nodes`, and notes what comes of it in `history`: first to the
-/// `choice` from `start` on, then to that from the node after the last.
+/// Writes a record to one of `nodes`, and logs each attempt in `history`. `choice` picks the first
+/// node from index `start`; each retry starts after the node that just failed.
 pub async fn write(
     http: &HttpClient,
     nodes: &[SocketAddr],
@@ -65,7 +65,7 @@ pub async fn write(
     history.finished(number);
 }
 
-/// What an answer to a write comes to.
+/// Classifies the response to a write as acknowledged or refused.
 pub(crate) fn ending(status: u16, body: &serde_json::Value) -> AttemptEnding {
     let text = |field: &str| {
         body.get(field)

@@ -17,20 +17,20 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How many authors there are; each claim is by one of them.
 const AUTHORS: u64 = 4;
-/// One record in so many is no claim.
+/// About one in this many records is not a claim.
 const OTHERS: u64 = 8;
-/// How many claims back a client still speaks about what it said.
+/// Number of a client's recent claims that its votes, retractions and outcomes may target.
 const REMEMBERED: usize = 16;
-/// After so many records a client goes on to the next source and the next epoch.
+/// Number of records after which a client moves to the next source and epoch.
 const TIMES: u64 = 64;
 
 /// Generates one signed record after another. Only sources and epochs may repeat.
 #[derive(Debug)]
 pub(super) struct RecordGenerator {
     authors: Vec<SigningAuthor>,
-    /// Its word counts where an operator made it a curator.
+    /// Signs curator records, which take effect only if the scenario appoints it as a curator.
     curator: SigningAuthor,
-    /// The last claims: subject, author and name.
+    /// The most recent claims: subject, author index and record id.
     said: VecDeque<(Subject, usize, RecordId)>,
 }
 
@@ -46,11 +46,12 @@ impl Default for RecordGenerator {
 }
 
 impl RecordGenerator {
-    /// The next record, by its number, and its signer; a claim is about `subject` and says `value`.
+    /// Generates record `number`, and returns it with its signer. If it is a claim, it gives
+    /// `value` to `subject`.
     ///
     /// # Errors
     ///
-    /// A [`InputRefusal`] if the texts are not as a record wants them.
+    /// An [`InputRefusal`] if a text is not valid in a record.
     pub(super) fn next(
         &mut self,
         number: u64,
@@ -107,8 +108,8 @@ impl RecordGenerator {
         })))
     }
 
-    /// Something else than a claim, and by which author. Nothing if there is nothing to speak
-    /// about.
+    /// Generates a record that is not a claim, with its signer's index. Returns `None` if the
+    /// chosen kind needs an earlier claim and none was drawn.
     fn other(
         &self,
         number: u64,
@@ -120,7 +121,7 @@ impl RecordGenerator {
         let times = number / TIMES;
         let curator = self.authors.len();
         let about = self.said.get(chance.index(REMEMBERED)).cloned();
-        // A statement on a shared record comes from that record's author, or from a curator.
+        // A source or epoch is retracted or superseded by its author (0), or by the curator.
         let judge = if chance.below(2) == 0 { 0 } else { curator };
         let before = times.saturating_sub(1);
         Ok(Some(match (chance.below(8), about) {
@@ -213,17 +214,17 @@ impl RecordGenerator {
         }))
     }
 
-    /// Of what one of them signs alone.
+    /// The author list of a record signed only by author `number`.
     fn authors(&self, number: usize) -> Result<Authors, InputRefusal> {
         Authors::new(vec![self.author(number).agent()])
     }
 
-    /// The curator comes after the last.
+    /// The author at index `number`, or the curator if the index is past the last author.
     fn author(&self, number: usize) -> &SigningAuthor {
         self.authors.get(number).unwrap_or(&self.curator)
     }
 
-    /// The source of that number: every client means the same by it.
+    /// Builds source `number`, which is identical for all clients.
     fn source(&self, number: u64) -> Result<RecordBody, InputRefusal> {
         let authors = self.authors(0)?;
         let timestamp = time(number)?;
@@ -242,7 +243,7 @@ impl RecordGenerator {
         .into())
     }
 
-    /// The epoch of that number, likewise.
+    /// Builds epoch `number`, which is identical for all clients.
     fn epoch(&self, number: u64) -> Result<RecordBody, InputRefusal> {
         let authors = self.authors(0)?;
         let timestamp = time(number)?;

@@ -1,5 +1,5 @@
-//! A client that follows the feed: when its node goes away, or is silent for too long, it goes on
-//! at the next one from its last cursor, as `stemedb show feed --follow` does.
+//! A client that follows the feed. If its node fails or times out, it resumes from its last cursor
+//! on the next node, as `stemedb show feed --follow` does.
 
 use super::copied_table::{CopiedTable, TABLE_TERMS};
 use super::http::HttpClient;
@@ -10,41 +10,42 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// How long a node may say nothing: it says something every ten seconds at least.
+/// Read timeout of a feed. A healthy node sends a line at least every ten seconds.
 const SILENCE_MAX: Duration = Duration::from_secs(15);
-/// How long to wait before the next node is asked.
+/// Delay before connecting to the next node.
 const PAUSE: Duration = Duration::from_millis(200);
 
-/// The records that a subscriber received. Clones are the same.
+/// Shared handle to the records that a subscriber has received.
 #[derive(Clone, Debug, Default)]
 pub struct Subscription(Arc<Mutex<ReceivedRecords>>);
 
-/// See [`Subscription`].
+/// The state behind a [`Subscription`].
 #[derive(Debug, Default)]
 pub struct ReceivedRecords {
-    /// How often it received each record.
+    /// Number of times that each record was received.
     pub records: BTreeMap<RecordId, u64>,
-    /// Its copy of the resolved table, if it keeps one.
+    /// The subscriber's copy of the resolved table, if it keeps one.
     pub table: Option<CopiedTable>,
-    /// How often it went on at another node.
+    /// Number of failovers to another node.
     pub moves: u64,
 }
 
 impl Subscription {
-    /// One that also keeps a copy of the table. Its node compares the table again and again, which
-    /// costs more than all else in a scenario.
+    /// Creates a subscription that also keeps a copy of the table. The node then diffs the table
+    /// repeatedly, which dominates a scenario's CPU time.
     pub fn with_copy() -> Self {
         let subscription = Self::default();
         subscription.received().table = Some(CopiedTable::default());
         subscription
     }
 
-    /// The records that it received so far.
+    /// Locks and returns the records received so far.
     pub fn received(&self) -> MutexGuard<'_, ReceivedRecords> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Follows its streams for ever, beginning at the node with that number.
+    /// Follows the feed, and the table's changes if a copy is kept, starting at node `first`. Never
+    /// returns.
     pub async fn run(self, http: HttpClient, nodes: Arc<[SocketAddr]>, first: usize) {
         let follow = |path| {
             self.clone()

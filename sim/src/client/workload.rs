@@ -1,8 +1,8 @@
 //! The background load of a scenario: clients write records, mostly claims, at a steady rate,
 //! whether or not the writes succeed.
 //!
-//! A slow or dead node does not slow the clients down, as it would not slow down the world. Only
-//! the number of writes under way is limited.
+//! The load is open-loop: a slow or dead node does not slow the clients down. Only the number of
+//! writes in flight is limited.
 
 use super::choice::NodeChoice;
 use super::http::HttpClient;
@@ -16,22 +16,22 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// The most writes of one client that are under way at once; further ones are left out.
+/// Maximum writes in flight per client; further writes are skipped.
 const UNDER_WAY_MAX: usize = 64;
-/// One record in so many is signed twice, and both envelopes of it are written at once, to
+/// One in this many records is signed twice, and its two envelopes are written concurrently to
 /// different nodes.
 const SIGNED_TWICE: u64 = 16;
 
-/// What one client does.
+/// The write load of one client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Workload {
-    /// The mean time between two writes; each is between half and one and a half of it.
+    /// Mean interval between writes. Each interval is 0.5 to 1.5 times this.
     pub every: Duration,
-    /// How many subjects there are.
+    /// Number of distinct subjects.
     pub subjects: u64,
-    /// The longest value in bytes; from 1.
+    /// Maximum random padding of a claim's value, in bytes. The minimum is 1.
     pub value_bytes_max: u64,
-    /// How long one attempt of a write may take.
+    /// Timeout of one write attempt.
     pub attempt_deadline: Duration,
 }
 
@@ -46,8 +46,8 @@ impl Default for Workload {
     }
 }
 
-/// Writes to `nodes` while `on`, for ever. Records and times follow from `chance`, and no two
-/// claims are the same.
+/// Writes to `nodes` whenever `on` is true, and never returns. `chance` determines the records and
+/// their timing; every claim is unique.
 pub async fn run(
     workload: Workload,
     http: HttpClient,

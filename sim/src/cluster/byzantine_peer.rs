@@ -32,28 +32,28 @@ use tokio::sync::watch;
 /// An attacker's knowledge of the cluster, after it took a node over.
 #[derive(Clone, Debug)]
 pub struct StolenNode {
-    /// Its cluster.
+    /// The cluster's id.
     pub cluster: ClusterId,
-    /// The placement table.
+    /// The epoch of the placement table.
     pub epoch: TableEpoch,
-    /// Its own name.
+    /// The id of the compromised node.
     pub node: NodeId,
-    /// The other members, and where they take calls.
+    /// The other members, with their RPC addresses.
     pub others: Vec<(NodeId, SocketAddr)>,
 }
 
 /// The subject of the forged claims.
 pub const FORGED: &str = "forged://claim";
-/// How often it brings something.
+/// Interval between rounds of forged claims.
 const EVERY: Duration = Duration::from_millis(500);
 const SOON: Duration = Duration::from_secs(2);
 
-/// Lies until it is dropped.
+/// Runs the Byzantine peer until the future is dropped.
 pub(super) async fn lie(stolen: StolenNode, keys: &ClusterKeyFile, world: &World, chance: SimRng) {
     let credentials =
         Credentials::new(stolen.node, keys.keys(), Some(stolen.cluster)).with_sets(&keys.set_key());
     credentials.learn(stolen.epoch);
-    // Where no node shows its key, any that fits the name will do.
+    // No node presents its key here, so any key that matches the node id will do.
     let key = |node: NodeId| {
         let mut key = [0; 32];
         key.iter_mut()
@@ -101,7 +101,7 @@ impl ByzantinePeer {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).draw()
     }
 
-    /// Brings every other node a forged claim, again and again.
+    /// Periodically sends a forged claim to every other node.
     async fn bring(&self, peers: &RpcPeers, stolen: &StolenNode) {
         loop {
             for (node, _) in &stolen.others {
@@ -122,7 +122,7 @@ impl ByzantinePeer {
         }
     }
 
-    /// A claim as an honest node would send it, but for its signature.
+    /// Builds a well-formed claim with an invalid signature.
     fn forged(&self) -> UnnamedRecord {
         let claim = SigningAuthor::numbered(1)
             .claim(FORGED, "is", &self.draw().to_string(), EPOCH_MS)
@@ -175,7 +175,7 @@ impl RpcService for ByzantinePeer {
 
     async fn compare(&self, _: CallingNode, ask: SyncRequest) -> Result<SyncReply, CallRefusal> {
         Ok(match ask.question {
-            // Sometimes it says that all is well.
+            // One time in four, pretend that the sums match.
             SyncQuestion::Sums { whole, .. } => {
                 let sum = (!self.draw().is_multiple_of(4)).then(|| self.sum());
                 SyncReply::Sums {
@@ -205,7 +205,7 @@ impl RpcService for ByzantinePeer {
                 Vec::new(),
             ),
             SyncQuestion::Run(range, span, after) => {
-                // There is always more, and sometimes nothing yet.
+                // Always claim that more records follow, and sometimes send an empty page.
                 let later = after.map_or(Some(span.first()), |(_, stamp, _)| stamp.next());
                 let next = later.map(|later| (range.last(), later, model::RecordId([255; 32])));
                 let records = if self.draw().is_multiple_of(2) {

@@ -15,16 +15,17 @@ impl SimCluster {
         self.host(node).environment.clock.set_skew_ms(skew_ms);
     }
 
-    /// Lets time pass that is not simulated, while no node runs: all clocks show so much more from
-    /// now on.
+    /// Advances every node's wall clock by `time` without simulating that period. Call it while no
+    /// node runs.
     pub fn skip(&mut self, time: Duration) {
         self.faults.insert(InjectedFault::SkippedTime);
         tracing::info!(target: "sim", ?time, "time is skipped");
         (0..self.nodes()).for_each(|node| self.host(node).environment.clock.skip(time));
     }
 
-    /// The machine on which all nodes run sleeps for so long. The nodes notice it by their clocks
-    /// alone, and if a hypervisor paused it, `is_counted` being false, only by the wall clocks.
+    /// Simulates that the machine hosting all nodes was suspended for `time`. Nodes can detect this
+    /// only from their clocks. If `is_counted` is false, as in a hypervisor pause, only the wall
+    /// clocks advance.
     pub fn suspend(&mut self, time: Duration, is_counted: bool) {
         tracing::info!(target: "sim", ?time, is_counted, "the machine slept");
         for host in &self.nodes {
@@ -37,13 +38,13 @@ impl SimCluster {
         }
     }
 
-    /// Makes the clocks of a node fast by so many millionths; negative for slow.
+    /// Makes a node's clocks run fast by `ppm` parts per million; negative for slow.
     pub fn set_fast_ppm(&mut self, node: usize, ppm: i64) {
         tracing::info!(target: "sim", node, ppm, "the clocks change their pace");
         self.host(node).environment.clock.set_fast_ppm(ppm);
     }
 
-    /// Sets the wall clock of a node right by a step, as far as it has drifted.
+    /// Steps a node's wall clock to cancel its accumulated drift.
     pub fn set_right(&mut self, node: usize) {
         self.host(node).environment.clock.set_right();
     }

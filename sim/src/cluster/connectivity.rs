@@ -1,11 +1,11 @@
-//! Disturbs the traffic between hosts: partitions, firewalls, and lost, doubled or late messages.
+//! Injects network faults: partitions, firewalls, and lost, duplicated or delayed messages.
 
 use super::SimCluster;
 use super::links::{HostLink, HostLinks};
 use crate::coverage::InjectedFault;
 use crate::world::{FaultRates, FirewallPort, PassedTraffic};
 
-/// Which way something goes, as a node has it.
+/// The direction of traffic, as seen from a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PortDirection {
     /// To this node.
@@ -24,15 +24,15 @@ pub enum ClusterSite {
 }
 
 impl SimCluster {
-    /// Loses whatever hosts of `one` and `other` send each other. Their connections are dead for
-    /// good, as no stream of turmoil mends itself: they end when one side times out.
+    /// Drops all packets between the hosts in `one` and those in `other`. turmoil never
+    /// retransmits, so open connections stay dead until one side times out.
     pub fn partition(&mut self, one: &[ClusterSite], other: &[ClusterSite]) {
         self.faults.insert(InjectedFault::Partition);
         self.cut(one, other);
         self.cut(other, one);
     }
 
-    /// Loses whatever hosts of `from` send to hosts of `to`.
+    /// Drops all packets from the hosts in `from` to those in `to`.
     pub fn partition_oneway(&mut self, from: &[ClusterSite], to: &[ClusterSite]) {
         self.faults.insert(InjectedFault::OneWayPartition);
         self.cut(from, to);
@@ -61,8 +61,8 @@ impl SimCluster {
         self.partition(&[ClusterSite::Node(node)], &others);
     }
 
-    /// Has a firewall lose what a node sends to this port of all others, or what they send to its
-    /// own.
+    /// Blocks traffic from `node` to `port` on all other nodes (`Out`), or from them to its own
+    /// `port` (`In`).
     pub fn close_port(&mut self, node: usize, port: FirewallPort, direction: PortDirection) {
         tracing::info!(target: "sim", node, ?port, ?direction, "a firewall closes a port");
         for (other, host) in self
@@ -85,7 +85,7 @@ impl SimCluster {
         }
     }
 
-    /// Mends all partitions, and opens what firewalls closed.
+    /// Heals all network partitions, and reopens all firewall ports.
     pub fn heal(&mut self) {
         tracing::info!(target: "sim", "healed");
         self.nodes
@@ -94,7 +94,7 @@ impl SimCluster {
         self.change_links(HostLinks::heal);
     }
 
-    /// Sets how many of the messages that a node sends to others are lost, doubled and late.
+    /// Sets the rates at which a node's messages to other nodes are lost, duplicated and delayed.
     pub fn set_network_faults(&mut self, node: usize, rates: FaultRates) {
         if rates != FaultRates::default() {
             self.faults.insert(InjectedFault::NetworkFaults);
@@ -103,20 +103,21 @@ impl SimCluster {
         self.host(node).environment.network_faults.set(rates);
     }
 
-    /// Loses every call of Raft between nodes: no node leads for long, and nothing is decided.
-    /// Gossip and all other calls go on.
+    /// Drops all Raft RPCs, so no leader lasts and nothing is committed. Gossip and other RPCs are
+    /// unaffected.
     pub fn lose_raft(&mut self) {
         self.faults.insert(InjectedFault::LostRaft);
         self.lose_calls(&["raft"]);
     }
 
-    /// Loses the calls by which nodes ask each other how they do. Gossip and all other calls go on.
+    /// Drops the RPCs by which nodes poll each other's status. Gossip and other RPCs are
+    /// unaffected.
     pub fn lose_reports(&mut self) {
         self.faults.insert(InjectedFault::LostReports);
         self.lose_calls(&["report"]);
     }
 
-    /// Loses every call of these methods from now on, and lets those of all others through.
+    /// Drops all RPCs of `methods` from now on, replacing any earlier list.
     pub fn lose_calls(&mut self, methods: &'static [&'static str]) {
         tracing::info!(target: "sim", ?methods, "calls that are lost");
         self.nodes
@@ -124,8 +125,7 @@ impl SimCluster {
             .for_each(|host| host.environment.network_faults.lose_calls(methods));
     }
 
-    /// Holds up the next call of this method that any node makes to another one; with none, no
-    /// call.
+    /// Delays each node's next RPC of `method`; `None` cancels this.
     pub fn hold_up(&mut self, method: Option<&'static str>) {
         if method.is_some() {
             self.faults.insert(InjectedFault::LateCall);
@@ -135,7 +135,7 @@ impl SimCluster {
             .for_each(|host| host.environment.network_faults.hold_up(method));
     }
 
-    /// Which node made a call that was held up since then, and to which one.
+    /// The sender and receiver of an RPC delayed by `hold_up`; `None` if none was delayed yet.
     pub fn held_up(&self) -> Option<(usize, usize)> {
         self.nodes.iter().enumerate().find_map(|(from, host)| {
             let to = host.environment.network_faults.held()?.ip();
@@ -146,7 +146,7 @@ impl SimCluster {
         })
     }
 
-    /// What has passed between the nodes.
+    /// Total traffic between the nodes so far.
     pub fn passed(&self) -> PassedTraffic {
         let all = self
             .nodes
@@ -158,7 +158,7 @@ impl SimCluster {
         })
     }
 
-    /// Changes the state of the links, and makes the network so.
+    /// Applies `change` to the link state, and updates the simulated network to match.
     pub(super) fn change_links(&mut self, change: impl FnOnce(&mut HostLinks)) {
         let before = self.links.clone();
         change(&mut self.links);

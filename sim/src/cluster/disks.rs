@@ -13,12 +13,12 @@ impl SimCluster {
         &self.host(node).environment.disk
     }
 
-    /// What the control log on the disk of a node says; `None` if there is none yet. Cheap as long
-    /// as it does not change.
+    /// Reads the control log from a node's disk; `None` if there is none yet. The result is cached
+    /// until the log changes.
     ///
     /// # Errors
     ///
-    /// [`UnreadableLog`].
+    /// [`UnreadableLog`] if the control log cannot be read.
     pub(crate) fn control_log(
         &self,
         node: usize,
@@ -28,11 +28,11 @@ impl SimCluster {
             .look(node, ControlView::changes(disk), || ControlView::read(disk))
     }
 
-    /// What the log on the disk of a node holds. Cheap as long as it does not change.
+    /// Reads the claim log from a node's disk. The result is cached until the log changes.
     ///
     /// # Errors
     ///
-    /// [`UnreadableLog`].
+    /// [`UnreadableLog`] if the claim log cannot be read.
     pub(crate) fn on_disk(&self, node: usize) -> Result<Arc<OnDisk>, UnreadableLog> {
         let disk = self.disk(node);
         self.logs.look(node, OnDisk::changes(disk), || {
@@ -40,8 +40,7 @@ impl SimCluster {
         })
     }
 
-    /// Kills the process of a node and takes its disk away; when it starts again it is on an empty
-    /// one.
+    /// Kills a node's process and replaces its disk with an empty one.
     pub fn lose_disk(&mut self, node: usize) {
         self.faults.insert(InjectedFault::LostDisk);
         self.note(node, "loses its disk");
@@ -50,14 +49,13 @@ impl SimCluster {
         self.restored.remove(&node);
     }
 
-    /// Puts a copy of the disk that a node once had into the place of the one it has. The node is
-    /// off.
+    /// Rolls a node's disk back to an earlier `copy`. The node must be off.
     pub fn put_back(&mut self, node: usize, copy: MemoryDisk) {
         self.note(node, "gets back an older copy of its disk");
         self.disk(node).put_back(copy);
     }
 
-    /// Sets how long the calls of a node's disk take.
+    /// Sets the latency of a node's disk operations.
     pub fn set_timing(&mut self, node: usize, timing: DiskTiming) {
         if timing != DiskTiming::ORDINARY {
             self.faults.insert(InjectedFault::SlowDisk);

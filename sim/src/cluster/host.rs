@@ -15,18 +15,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// What there is of a node's process.
+/// The state of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProcessState {
-    /// None: never started, killed, or without power.
+    /// No process: never started, killed, or without power.
     Off,
-    /// It was started and does not listen yet.
+    /// The process has started but is not listening yet.
     Starting,
-    /// It listens.
+    /// The process is listening.
     Up,
-    /// It ended by itself, because it could not start or go on: why.
+    /// The process failed to start or to continue, with this error.
     Ended(String),
-    /// It ended in order, as it was asked to.
+    /// The process shut down gracefully on request.
     Stopped,
 }
 
@@ -36,34 +36,34 @@ pub(super) struct SimHost {
     pub(super) address: IpAddr,
     pub(super) environment: HostEnvironment,
     settings: Settings,
-    /// Whether its first process is told nothing of other nodes, and so founds a cluster alone.
+    /// Whether the first process gets no seeds or cluster key, and so founds a cluster alone.
     begins_alone: bool,
     cuts: NetworkCuts,
     state: Mutex<HostState>,
-    /// Something was asked of the process.
+    /// Wakes the process when it is asked to stop, stall or reload its key.
     asked: Notify,
 }
 
 #[derive(Debug)]
 struct HostState {
     process: ProcessState,
-    /// How many processes there were.
+    /// Number of processes started on this host so far.
     lives: u64,
     stop: bool,
     stall: Duration,
     /// Whether the process is started with `--accept-clock-jump`.
     accepts_clock: bool,
-    /// Where its operator says that it stands, if not where its settings do.
+    /// Overrides the zone in the node's settings, if set.
     zone: Option<ZoneName>,
-    /// What the file with the cluster's key says.
+    /// Contents of the cluster key file.
     keys: String,
-    /// Whether the process is to read it again.
+    /// Whether the process should reload the cluster key file.
     reread: bool,
-    /// What the next process speaks.
+    /// The format versions that the next process supports.
     speaks: VersionRange,
-    /// The next process is no node, but an attacker that took it over.
+    /// If set, the next process is a Byzantine peer instead of a real node.
     stolen: Option<StolenNode>,
-    /// Whether it was ever taken over.
+    /// Whether a Byzantine peer has ever taken over this host.
     was_stolen: bool,
 }
 
@@ -99,7 +99,6 @@ impl SimHost {
         }
     }
 
-    /// What its operator has set.
     pub(super) fn settings(&self) -> &Settings {
         &self.settings
     }
@@ -108,14 +107,14 @@ impl SimHost {
         self.state().process.clone()
     }
 
-    /// Notes what has become of the process; nothing is asked of it any more.
+    /// Sets the process state, and clears pending requests to stop, stall or reload.
     pub(super) fn set(&self, process: ProcessState) {
         let mut state = self.state();
         (state.process, state.stop, state.stall, state.reread) =
             (process, false, Duration::ZERO, false);
     }
 
-    /// Makes the next process start with its clock accepted as it is.
+    /// Makes the next process start with `--accept-clock-jump`.
     pub(super) fn accept_clock(&self) {
         self.state().accepts_clock = true;
     }
@@ -125,12 +124,12 @@ impl SimHost {
         self.state().zone = Some(zone);
     }
 
-    /// Puts another build on the host, which the next process is of.
+    /// Installs a build that supports the versions `speaks`, from the next start.
     pub(super) fn install(&self, speaks: VersionRange) {
         self.state().speaks = speaks;
     }
 
-    /// Makes the next process that of an attacker that took the node over.
+    /// Makes the next process a Byzantine peer that impersonates the node.
     pub(super) fn steal(&self, stolen: StolenNode) {
         let mut state = self.state();
         (state.stolen, state.was_stolen) = (Some(stolen), true);
@@ -140,14 +139,13 @@ impl SimHost {
         self.state().was_stolen
     }
 
-    /// Asks the process to stop in order.
+    /// Asks the process to shut down gracefully.
     pub(super) fn ask_to_stop(&self) {
         self.state().stop = true;
         self.asked.notify_one();
     }
 
-    /// Puts a file with the cluster's key in place of the one there is, and has the process read it
-    /// again.
+    /// Replaces the cluster key file, and asks the process to reload it.
     pub(super) fn give_keys(&self, keys: &ClusterKeyFile) {
         let mut state = self.state();
         (state.keys, state.reread) = (keys.print(), true);
@@ -160,7 +158,7 @@ impl SimHost {
         self.asked.notify_one();
     }
 
-    /// One process, from its start to its end; nothing if the host is off.
+    /// Runs one process from start to exit. Returns immediately if the host is off.
     pub(super) async fn live(self: Arc<Self>) {
         let (life, accept_clock_jump, zone, speaks, stolen) = {
             let mut state = self.state();
@@ -193,7 +191,7 @@ impl SimHost {
         if let (Some(stolen), Some(keys)) = (stolen, &self.settings.cluster_key_file) {
             self.state().process = ProcessState::Up;
             if let Ok(keys) = ClusterKeyFile::read(world.disk.as_ref(), keys) {
-                // The label seeds the stream: another one would change the run of every seed.
+                // The label seeds the random stream, so renaming it would change every seed's run.
                 lie(stolen, &keys, &world, SimRng::of(life).branch("liar", 0)).await;
             }
             return self.set(ProcessState::Stopped);
@@ -222,7 +220,7 @@ impl SimHost {
         self.set(end);
     }
 
-    /// Does what is asked of the process until it is asked to stop.
+    /// Handles stall and key-reload requests until the process is asked to stop.
     async fn obey(&self, node: &RunningNode) {
         loop {
             self.asked.notified().await;

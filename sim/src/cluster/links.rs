@@ -2,18 +2,18 @@
 //! without power.
 //!
 //! This module only computes the state of each link; the cluster applies it to the simulated
-//! network. Of several faults on a link the worst counts, and mending one leaves the others.
+//! network. The worst fault on a link wins, and clearing one fault leaves the others.
 
 use std::collections::BTreeSet;
 
-/// What a pair of hosts is like.
+/// The state of the link between two hosts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum HostLink {
     /// Everything arrives.
     Open,
-    /// Packets wait.
+    /// Packets are queued until the link is released.
     Held,
-    /// Packets from the first to the second are lost, not the other way round.
+    /// Packets from the first host to the second are dropped; the reverse direction works.
     CutFrom(usize, usize),
     /// Nothing arrives.
     Cut,
@@ -24,34 +24,34 @@ pub(super) enum HostLink {
 pub(super) struct HostLinks {
     /// The pairs of hosts in which the first does not reach the second.
     cut: BTreeSet<(usize, usize)>,
-    /// The hosts whose messages wait, both ways.
+    /// Hosts whose packets are held back in both directions.
     held: BTreeSet<usize>,
     /// The hosts without power.
     dark: BTreeSet<usize>,
 }
 
 impl HostLinks {
-    /// Cuts what `from` sends to `to`.
+    /// Cuts the link from `from` to `to`, in that direction only.
     pub(super) fn cut(&mut self, from: usize, to: usize) {
         self.cut.insert((from, to));
     }
 
-    /// Mends all cuts. A host that is held or dark stays so.
+    /// Removes all cuts. Hosts that are held or without power stay so.
     pub(super) fn heal(&mut self) {
         self.cut.clear();
     }
 
-    /// Holds what a host sends and is sent, or lets it go.
+    /// Holds back or releases all packets to and from `host`.
     pub(super) fn hold(&mut self, host: usize, held: bool) {
         set(&mut self.held, host, held);
     }
 
-    /// Takes a host's power, or gives it back.
+    /// Marks `host` as without power if `dark`, and as powered otherwise.
     pub(super) fn darken(&mut self, host: usize, dark: bool) {
         set(&mut self.dark, host, dark);
     }
 
-    /// What the link between two hosts should be like.
+    /// Computes the state of the link between two hosts.
     pub(super) fn between(&self, one: usize, other: usize) -> HostLink {
         let held = self.held.contains(&one) || self.held.contains(&other);
         match (self.reaches(one, other), self.reaches(other, one)) {

@@ -46,35 +46,34 @@ use std::time::Duration;
 use storage::disk::DiskCrash;
 use turmoil::Sim;
 
-/// Where a node listens for clients.
+/// Port of the client API.
 const CLIENT_PORT: u16 = 18180;
-/// Where a node listens for operators.
+/// Port of the admin API.
 const ADMIN_PORT: u16 = 18181;
-/// Where a node listens for calls of others.
+/// Port for RPCs between nodes.
 const RPC_PORT: u16 = 18182;
-/// Where a node gossips.
+/// Port for gossip.
 const GOSSIP_PORT: u16 = 18183;
-/// Where the operator put the cluster's key.
+/// Path of the cluster key file.
 const KEY_FILE: &str = "/etc/stemedb/cluster.key";
-/// The size of a log segment: the smallest that may be set, since each is filled with zeros when it
-/// is made.
+/// Log segment size: the minimum allowed, because each new segment is filled with zeros.
 pub(crate) const LOG_SEGMENT_BYTES: u32 = 1 << 20;
-/// Where a node keeps everything.
+/// A node's data folder.
 pub(crate) const DATA_DIR: &str = "/data";
-/// Where it keeps its log.
+/// The folder of a node's claim log.
 pub(crate) const WAL_DIR: &str = "/data/wal";
 
-/// A cluster.
+/// A simulated cluster, with its clients and network.
 pub struct SimCluster {
     sim: Sim<'static>,
     step: Duration,
     now: SimTime,
     chance: SimRng,
     nodes: Vec<Arc<SimHost>>,
-    /// What operators have in the file with the cluster's key.
+    /// The operators' current version of the cluster key file.
     keys: ClusterKeyFile,
     clients: usize,
-    /// Of nodes, then clients, then the probe.
+    /// Host addresses: nodes first, then clients, then the probe.
     addresses: Vec<IpAddr>,
     links: HostLinks,
     cuts: NetworkCuts,
@@ -83,15 +82,15 @@ pub struct SimCluster {
     history: RunHistory,
     writing: Arc<AtomicBool>,
     access_key: SharedKey,
-    /// The stalled nodes, and from when until when.
+    /// The stalled nodes, each with the time range of its stall.
     stalls: Vec<(usize, Range<Duration>)>,
-    /// What a fuse leaves on the disk of a node when it blows.
+    /// For each node, how its disk crashes when a scheduled power loss (a fuse) triggers.
     fuses: Vec<DiskCrash>,
     control_logs: DiskLooks<Option<Arc<ControlView>>>,
     logs: DiskLooks<Arc<OnDisk>>,
     /// The nodes whose disks come from a restore.
     restored: BTreeSet<usize>,
-    /// The kinds of faults that were done to it.
+    /// The kinds of faults injected so far.
     faults: BTreeSet<InjectedFault>,
 }
 
@@ -105,7 +104,7 @@ impl std::fmt::Debug for SimCluster {
 }
 
 impl SimCluster {
-    /// The kinds of faults that were done to it so far.
+    /// The kinds of faults injected so far.
     pub fn faults(&self) -> &BTreeSet<InjectedFault> {
         &self.faults
     }
@@ -115,24 +114,23 @@ impl SimCluster {
         self.sim.elapsed()
     }
 
-    /// By how much less than it seems one moment may be after another, if they were noted on two
-    /// hosts. In a step of 1 ms nothing that takes time happens on two hosts, so there it is
-    /// nothing.
+    /// The uncertainty when comparing times recorded on two hosts. It is zero with 1 ms steps,
+    /// since nothing that takes time spans two hosts within such a step.
     pub fn doubt(&self) -> Duration {
         self.step.saturating_sub(STEP)
     }
 
-    /// How many nodes there are, running or not.
+    /// Number of nodes, running or not.
     pub fn nodes(&self) -> usize {
         self.nodes.len()
     }
 
-    /// How many clients there are.
+    /// Number of clients.
     pub fn clients(&self) -> usize {
         self.clients
     }
 
-    /// What there is of a node's process.
+    /// The state of a node's process.
     pub fn process(&self, node: usize) -> ProcessState {
         self.host(node).process()
     }
@@ -148,12 +146,12 @@ impl SimCluster {
         (0..self.nodes.len()).filter(runs).collect()
     }
 
-    /// Takes one step of simulated time. A node whose fuse blows in it has lost its power at its
-    /// end.
+    /// Advances the simulation by one step. If a scheduled power loss (a fuse) triggers during the
+    /// step, its node is off afterwards.
     ///
     /// # Errors
     ///
-    /// What turmoil says. A panic of a node is a panic here.
+    /// If turmoil reports an error. A panic in a node propagates to the caller.
     pub(crate) fn step(&mut self) -> Result<(), String> {
         self.now.set(self.elapsed());
         #[cfg(feature = "planted")]
@@ -184,7 +182,7 @@ impl SimCluster {
         Ok(())
     }
 
-    /// Where a node takes calls of others.
+    /// The address on which a node serves RPCs.
     pub fn rpc_address(&self, node: usize) -> SocketAddr {
         SocketAddr::new(self.address(node), RPC_PORT)
     }

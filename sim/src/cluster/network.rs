@@ -1,17 +1,16 @@
-//! The simulation that hosts are put in: its steps, and how long packets are under way.
+//! Configures the turmoil simulation: step length and packet latency.
 //!
-//! All hosts take their steps of a millisecond one after another, in an order that is drawn anew
-//! for each. A packet without latency reaches a host that comes later in the same step at once, and
-//! one that came earlier in its next step, a millisecond later: 0 or 1 ms, with even chances, 0.5
-//! ms in the mean, and 1.25 ms there and back. Nothing shorter can be simulated, nor anything in
-//! between: timers know whole milliseconds only.
+//! In each 1 ms step, the hosts run one after another in a new random order. A packet without
+//! latency arrives in the same step if its receiver runs after its sender, and otherwise in the
+//! next. So it takes 0 or 1 ms with equal probability: on average 0.5 ms one way, and 1.25 ms for a
+//! round trip. Finer latencies cannot be simulated, because timers have millisecond resolution.
 
 use super::ClusterShape;
 use crate::world::EPOCH_MS;
 use std::time::{Duration, UNIX_EPOCH};
 use turmoil::Sim;
 
-/// How many packets a socket holds that its owner has not read.
+/// Maximum unread packets buffered per socket.
 const SOCKET_PACKETS_MAX: usize = 4096;
 
 /// A simulation without hosts.
@@ -40,7 +39,7 @@ mod tests {
     const ECHO: u16 = 7;
     const PACKETS: u32 = 2_000;
 
-    /// The mean times of packets there, and there and back, in microseconds.
+    /// Mean one-way and round-trip times of packets, in microseconds.
     fn latencies(latency_max: Duration) -> (u128, u128) {
         let mut sim = simulation(
             &ClusterShape {

@@ -10,7 +10,7 @@ impl SimCluster {
     ///
     /// # Panics
     ///
-    /// If that is no name of a zone.
+    /// If `zone` is not a valid zone name.
     #[expect(clippy::expect_used, reason = "the name is of the scenario's making")]
     pub fn set_zone(&mut self, node: usize, zone: &str) {
         tracing::info!(target: "sim", node, zone, "the node is moved");
@@ -18,9 +18,8 @@ impl SimCluster {
             .set_zone(ZoneName::parse(zone).expect("a name"));
     }
 
-    /// Takes the next step in changing the cluster's key, as `stemedb cluster keygen --rotate`
-    /// does; with `--sets` if the secret for sums of sets is to change, too. No node has the file
-    /// yet.
+    /// Takes the next step of a cluster key rotation, as `stemedb cluster keygen --rotate` does.
+    /// `with_sets` also rotates the set key, like `--sets`. No node gets the new file yet.
     pub fn rotate_key(&mut self, with_sets: bool) {
         let mut fresh = || {
             let mut fresh = ClusterKey([0; 32]);
@@ -32,15 +31,14 @@ impl SimCluster {
         (self.keys, _) = self.keys.rotated(key, sets);
     }
 
-    /// Gives a node the file with the cluster's key as it is now, and has it read it again, as
-    /// SIGHUP does.
+    /// Gives a node the current cluster key file and makes it reload the file, as SIGHUP does.
     pub fn give_key(&mut self, node: usize) {
         self.note(node, "is given the cluster key as it is now");
         self.host(node).give_keys(&self.keys);
     }
 
-    /// Puts a build on a node whose newest version of formats and protocol is `max`. Its next
-    /// process is of it.
+    /// Installs a build that supports format and protocol versions up to `max`. The node runs it
+    /// from its next start.
     pub fn install(&mut self, node: usize, max: u16) {
         tracing::info!(target: "sim", node, max, "another build is installed");
         self.host(node).install(VersionRange {

@@ -8,15 +8,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore};
 
-/// The most questions that are asked at once; the others wait.
+/// Maximum concurrent probe requests; further requests are queued.
 const QUESTIONS_AT_ONCE_MAX: usize = 32;
 
-/// A question that was put, and its answer once there is one. Clones are the same.
+/// Shared slot for the response to a probe request.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ProbeAnswer(Arc<Mutex<Option<Result<HttpAnswer, NoAnswer>>>>);
 
 impl ProbeAnswer {
-    /// The answer, if it is there.
+    /// The response, or `None` while the request is pending.
     pub(super) fn answer(&self) -> Option<Result<HttpAnswer, NoAnswer>> {
         self.slot().clone()
     }
@@ -34,20 +34,20 @@ struct ProbeQuestion {
     asked: ProbeAnswer,
 }
 
-/// The questions that wait. Clones are the same.
+/// Shared handle to the probe's request queue.
 #[derive(Clone, Debug, Default)]
 pub(super) struct NodeProbe(Arc<WaitingQuestions>);
 
 #[derive(Debug, Default)]
 struct WaitingQuestions {
     questions: Mutex<VecDeque<ProbeQuestion>>,
-    /// The subscribers that are to follow the feed, each beginning at the node with that number.
+    /// Subscribers waiting to start, each with the index of its first node.
     subscribers: Mutex<Vec<(Subscription, usize)>>,
     more: Notify,
 }
 
 impl NodeProbe {
-    /// Puts a question; its answer comes while the simulation runs on.
+    /// Queues a request. The response arrives as the simulation advances.
     pub(super) fn put(
         &self,
         to: SocketAddr,
@@ -65,14 +65,14 @@ impl NodeProbe {
         asked
     }
 
-    /// Has a subscriber follow the feed, beginning at the node with that number.
+    /// Starts a subscriber that follows the feed, initially from node `first`.
     pub(super) fn subscribe(&self, subscription: Subscription, first: usize) -> Subscription {
         self.subscribers().push((subscription.clone(), first));
         self.0.more.notify_one();
         subscription
     }
 
-    /// Asks what is put, for ever.
+    /// Sends queued requests and starts queued subscribers. Never returns.
     pub(super) async fn run(self, http: HttpClient, nodes: Arc<[SocketAddr]>) {
         let free = Arc::new(Semaphore::new(QUESTIONS_AT_ONCE_MAX));
         loop {

@@ -8,8 +8,8 @@ use std::time::Duration;
 use storage::disk::DiskCrash;
 
 impl SimCluster {
-    /// Starts the process of a node on what its disk holds, with power and network. One that runs
-    /// is left alone.
+    /// Restores a node's power and starts its process from its disk. Does nothing if the node is
+    /// already running.
     pub fn start(&mut self, node: usize) {
         if matches!(
             self.process(node),
@@ -23,8 +23,7 @@ impl SimCluster {
         self.sim.bounce(self.address(node));
     }
 
-    /// Starts a node with `--accept-clock-jump`: its operator takes the clock for right, whatever
-    /// it says.
+    /// Starts a node with `--accept-clock-jump`, so that it trusts its clock even after a jump.
     pub fn start_with_clock_accepted(&mut self, node: usize) {
         self.host(node).accept_clock();
         self.start(node);
@@ -45,7 +44,7 @@ impl SimCluster {
         self.host(node).was_stolen()
     }
 
-    /// Asks the process of a node to stop in order, as SIGTERM does.
+    /// Asks a node to shut down gracefully, as SIGTERM does.
     pub fn stop(&mut self, node: usize) {
         self.faults.insert(InjectedFault::Stop);
         self.note(node, "is asked to stop");
@@ -60,17 +59,17 @@ impl SimCluster {
         self.end(node, DiskCrash::KeepAll);
     }
 
-    /// Takes the power of a node: others hear nothing more from it, not even that its connections
-    /// are closed, and its disk keeps some unsynced blocks and not others.
+    /// Cuts a node's power. Its connections go silent without being closed, and its disk keeps a
+    /// random subset of the unsynced blocks.
     pub fn power_loss(&mut self, node: usize) {
         self.faults.insert(InjectedFault::PowerLoss);
         let torn = DiskCrash::Torn(self.chance.draw());
         self.lose_power(node, torn);
     }
 
-    /// Makes the power of a node fail at the `call`-th call of its disk from now on, from 1: that
-    /// call and all after it fail, and at the end of the step the node is gone. Unsynced data is
-    /// torn, or lost altogether, by chance.
+    /// Schedules a power loss at the node's `call`-th disk operation from now, counting from 1.
+    /// That operation and all later ones fail, and the node is off at the end of the step. Unsynced
+    /// data is either torn or lost entirely, at random.
     pub fn power_loss_at(&mut self, node: usize, call: u64) {
         let torn = DiskCrash::Torn(self.chance.draw());
         let crash = if self.chance.below(2) == 0 {
@@ -84,8 +83,8 @@ impl SimCluster {
         self.disk(node).arm_fuse(call);
     }
 
-    /// Makes a node execute nothing for a while; see the module `stall` for how far that goes.
-    /// Packets to it, and those that it had sent, arrive afterwards.
+    /// Freezes a node for `time`; see the module `stall` for the limits. Packets in flight to and
+    /// from the node arrive afterwards.
     pub fn stall(&mut self, node: usize, time: Duration) {
         self.faults.insert(InjectedFault::Stall);
         self.note(node, "stalls");
@@ -95,7 +94,7 @@ impl SimCluster {
         self.host(node).ask_to_stall(time);
     }
 
-    /// The times of the stalls that are not over.
+    /// The time ranges of the stalls in progress.
     pub fn stalls(&self) -> impl Iterator<Item = &Range<Duration>> {
         self.stalls.iter().map(|(_, time)| time)
     }

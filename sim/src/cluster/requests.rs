@@ -12,25 +12,25 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 impl SimCluster {
-    /// What the clients did.
+    /// The history of the clients' writes.
     pub fn history(&self) -> &RunHistory {
         &self.history
     }
 
-    /// Lets the clients write, or makes them stop beginning new writes.
+    /// Sets whether clients start new writes.
     pub fn set_writing(&self, writing: bool) {
         self.writing.store(writing, Ordering::Relaxed);
     }
 
-    /// Has a subscriber follow the feed from the beginning, at first at this node. No fault ever
-    /// cuts the subscriber off.
+    /// Adds a subscriber that follows the feed from its beginning, initially from `node`. Network
+    /// faults never cut the subscriber off.
     pub fn subscribe(&mut self, node: usize) {
         tracing::info!(target: "sim", node, "somebody subscribes");
         let subscription = self.probe.subscribe(Subscription::default(), node);
         self.subscriptions.push(subscription);
     }
 
-    /// The same for one who also keeps a copy of the table.
+    /// Adds a feed subscriber that also keeps a copy of the resolved table.
     pub fn subscribe_with_copy(&mut self, node: usize) {
         tracing::info!(target: "sim", node, "somebody subscribes, and copies the table");
         let subscription = self.probe.subscribe(Subscription::with_copy(), node);
@@ -51,13 +51,13 @@ impl SimCluster {
         *shared = Some(key.to_owned());
     }
 
-    /// What an operator on the machine of a node sends it; none before its first start.
+    /// The access key of an operator on the node's own machine; `None` before its first start.
     pub fn machine_key(&self, node: usize) -> Option<String> {
         let identity = NodeSecret::load(self.disk(node), DATA_DIR.as_ref()).ok()??;
         Some(AccessToken::Machine(identity.machine_secret()).print())
     }
 
-    /// Puts a question to a node, on the address for clients.
+    /// Sends a request to a node's client port, without waiting for the response.
     pub(crate) fn put(
         &self,
         node: usize,
@@ -71,7 +71,7 @@ impl SimCluster {
         ))
     }
 
-    /// Puts a question to a node, on the address for operators.
+    /// Sends a request to a node's admin port, without waiting for the response.
     pub(crate) fn put_admin(
         &self,
         node: usize,
@@ -86,12 +86,12 @@ impl SimCluster {
     }
 }
 
-/// A question that was put to a node.
+/// Handle to a request that was sent to a node.
 #[derive(Clone, Debug)]
 pub(crate) struct OpenQuestion(ProbeAnswer);
 
 impl OpenQuestion {
-    /// The answer, if it is there.
+    /// The response, or `None` while the request is pending.
     pub(crate) fn answer(&self) -> Option<Result<HttpAnswer, NoAnswer>> {
         self.0.answer()
     }

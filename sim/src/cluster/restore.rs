@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use storage::disk::{Disk, DiskCrash, MemoryDisk};
 
-/// The number of the process that restores: no node lives so long.
+/// Process number used for a restore. No host is restarted often enough to reach it.
 const RESTORING_LIFE: u64 = u64::MAX;
 
 impl SimCluster {
@@ -17,7 +17,7 @@ impl SimCluster {
     ///
     /// # Errors
     ///
-    /// What `stemedb restore` says.
+    /// If the restore fails, with the message that `stemedb restore` would print.
     pub fn restore(&mut self, node: usize, disks: &[MemoryDisk]) -> Result<(), String> {
         self.note(node, "is restored from copies of logs");
         let host = self.host(node);
@@ -27,7 +27,7 @@ impl SimCluster {
             .environment
             .world(host.address, &self.cuts, RESTORING_LIFE, speaks);
         world.disk = Arc::new(disk.clone());
-        // The clock of a host shows when its processes last looked at it, and here none has run
+        // A host's clock advances only when its processes read it, and none has run on this host
         // yet.
         world.clock = Arc::new(self.host(0).environment.clock.clone());
         let unreadable = |error: io::Error| error.to_string();

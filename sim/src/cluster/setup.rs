@@ -26,8 +26,8 @@ use std::sync::atomic::AtomicBool;
 use storage::disk::DiskCrash;
 
 impl SimCluster {
-    /// A cluster in which nothing runs yet but the clients, which wait. Everything follows from
-    /// `shape` and `chance`.
+    /// Creates a cluster with stopped nodes and idle clients. `shape` and `chance` fully determine
+    /// its behaviour.
     pub fn new(shape: ClusterShape, chance: &SimRng, now: SimTime) -> Self {
         let mut sim = simulation(&shape, chance.branch("turmoil", 0).draw());
         let names = names(shape.nodes, shape.clients);
@@ -172,7 +172,7 @@ fn settings(shape: ClusterShape, node: usize, addresses: &[IpAddr]) -> Settings 
         log_segment_bytes_max: LOG_SEGMENT_BYTES.into(),
         disk_free_bytes_min: 0,
         scrub_bytes_per_second: 0,
-        // It has tests of its own, and its writes would count among the calls of the disk.
+        // The audit log has its own tests, and its writes would count as disk operations.
         audit_bytes_max: 0,
         ..Settings::default()
     };

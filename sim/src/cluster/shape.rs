@@ -5,32 +5,31 @@ use crate::client::Workload;
 use node::settings::Settings;
 use std::time::Duration;
 
-/// How a cluster is made.
+/// The configuration of a simulated cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct ClusterShape {
-    /// How many nodes.
+    /// Number of nodes.
     pub nodes: usize,
-    /// How many of them found the cluster, the first ones; the others wait to join it. 0: all. One
-    /// of several has no key before it is started again.
+    /// Number of nodes, from the first, that found the cluster; 0 means all. The others wait to
+    /// join. A sole founder among several nodes has no cluster key until it restarts.
     pub founders: usize,
-    /// Whether the faults begin when the cluster is founded and clients write, and it must serve at
-    /// the end. Else they begin with nothing started, and no client writes.
+    /// If true, faults begin once the cluster is founded and clients are writing, and the cluster
+    /// must serve at the end. If false, they begin with no node started and no writes.
     pub is_founded: bool,
-    /// How many clients.
+    /// Number of clients.
     pub clients: usize,
-    /// What each client does.
+    /// The write load of each client.
     pub workload: Workload,
-    /// The least time that a packet is under way, in whole milliseconds, as the next. To both
-    /// comes, for every packet, 0 or 1 ms, half a millisecond in the mean: the module `network`
-    /// says why.
+    /// Minimum packet latency, in whole milliseconds. Scheduling adds 0 or 1 ms to every packet;
+    /// see the module `network`.
     pub latency_min: Duration,
-    /// The longest; most are near the least.
+    /// Maximum packet latency, in whole milliseconds. Most packets are near the minimum.
     pub latency_max: Duration,
-    /// The least round trip between nodes of two zones, unless it is zero. Jitter adds up to a
-    /// fifth.
+    /// Minimum round trip between nodes in different zones; zero keeps the ordinary latency. Jitter
+    /// adds up to 20 %.
     pub zone_round_trip: Duration,
-    /// How much time each step of the simulation takes: 1 ms, or more where hours are to pass. A
-    /// longer step replaces "1 ms" in the two fields before, and no node can be stalled then.
+    /// Simulated time per step: 1 ms, or more for scenarios that span hours. With longer steps,
+    /// scheduling delays a packet by up to one step, and nodes cannot be stalled.
     pub step: Duration,
     /// Changes the settings of the node with that number.
     pub settings: fn(&mut Settings, usize),
@@ -55,7 +54,7 @@ impl Default for ClusterShape {
 }
 
 impl ClusterShape {
-    /// How many nodes found the cluster.
+    /// Number of nodes that found the cluster.
     pub fn founders(&self) -> usize {
         if self.founders == 0 {
             self.nodes

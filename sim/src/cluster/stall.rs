@@ -14,13 +14,13 @@ use std::pin::pin;
 use std::task::{Context, Waker};
 use std::time::Duration;
 
-/// The step of a simulation in which hosts may stall.
+/// The step length that stalls require.
 pub(super) const STEP: Duration = Duration::from_millis(1);
-/// How many tasks tokio's executor of one thread runs before it looks at timers (`event_interval`,
-/// by default).
+/// Number of tasks that tokio's current-thread executor runs between timer checks: the default
+/// `event_interval`.
 const TASKS_A_STEP: u32 = 61;
 
-/// Stalls the runtime that this is called on for `time`, in whole steps, from the next task on.
+/// Stalls the current runtime for `time`, rounded down to whole steps, from the next task on.
 pub(super) fn stall(time: Duration) {
     let steps = time.as_millis() / STEP.as_millis();
     for _ in 0..steps {
@@ -31,10 +31,10 @@ pub(super) fn stall(time: Duration) {
     }
 }
 
-/// Moves the time of this runtime on by one step, at once.
+/// Advances the current runtime's clock by one step, without yielding.
 fn move_on() {
     let advance = pin!(tokio::time::advance(STEP));
-    // The first poll moves the clock; the rest of it would only yield.
+    // The first poll advances the clock; the rest of the future only yields.
     let moved = advance.poll(&mut Context::from_waker(Waker::noop()));
     assert!(moved.is_pending());
 }
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
     use std::sync::{Arc, Mutex};
 
-    /// When a task that wants to run every 10 ms did so, on a host that stalls from 100 ms on.
+    /// The times at which a task with a 10 ms period ran, on a host that stalls at 100 ms.
     fn runs(stalled: Duration) -> Vec<u128> {
         let ran = Arc::new(Mutex::new(Vec::new()));
         let mut sim = turmoil::Builder::new()

@@ -3,13 +3,13 @@
 //! A claim that was sent once, by one client, existed nowhere before. So the answer is 201 and not
 //! 200, even if the placement table changed during the write.
 //!
-//! Source: the design, 5 (`POST /v1/assert`: 201 `created`, or 200 `exists`).
+//! `POST /v1/assert` promises 201 `created` for a new claim, and 200 `exists` for a known one.
 
 use super::{Invariant, InvariantVerdict};
 use crate::run::{RunFailure, SimRun};
 use std::collections::BTreeMap;
 
-/// See the module.
+/// Checks that a claim sent only once is acknowledged as created.
 #[derive(Debug, Default)]
 pub struct ANewClaimIsCreated;
 

@@ -1,10 +1,10 @@
 //! A read of all owners misses nothing.
 //!
-//! The answer to a read with `consistency=all`, if there is one, has every record that was
-//! acknowledged before the read began. This holds even if every owner of the home was down during
-//! the write, and only other nodes have the record, as a hint.
+//! A successful read with `consistency=all` includes every record that was acknowledged before the
+//! read began. This holds even if every owner of the partition was down during the write, so that
+//! the record exists only as a hint on other nodes.
 //!
-//! Source: the design, 4.4 (`all`: every owner and possible hint holder, united, repaired).
+//! Such a read merges the records of every owner and every node that may hold a hint.
 
 use super::reading::{AnsweredRead, PeriodicReader, subject_of};
 use super::{Invariant, InvariantVerdict};
@@ -15,10 +15,10 @@ use model::RecordId;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The least time between two reads.
+/// Minimum interval between reads.
 const EVERY: Duration = Duration::from_millis(10);
 
-/// See the module.
+/// Checks that reads with `consistency=all` include every earlier acknowledged write.
 #[derive(Debug)]
 pub struct AReadOfAllMissesNothing {
     reading: PeriodicReader,

@@ -1,11 +1,9 @@
 //! A read of all owners repairs them.
 //!
-//! While every node is up and the network works, each claim in the answer to a read with
-//! `consistency=all` is on the disk of every owner of its home when the answer arrives, even if an
-//! owner lacked it before. This is checked only now and then, since each check reads the logs of
-//! the owners.
+//! While every node is up and the network works, a read with `consistency=all` returns only after
+//! each of its claims is on the disk of every owner of the partition, even an owner that lacked it.
 //!
-//! Source: the design, 4.4 (`all`: every owner and possible hint holder, united, repaired).
+//! The check runs only occasionally, because it reads the owners' logs.
 
 use super::reading::{AnsweredRead, PeriodicReader, subject_of};
 use super::standing::PlacedNodes;
@@ -19,10 +17,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use storage::store::IdLookup;
 
-/// The least time between two reads.
+/// Minimum interval between reads.
 const EVERY: Duration = Duration::from_millis(200);
 
-/// See the module. For scenarios without network faults.
+/// Checks read repair under `consistency=all`. Only for scenarios without network faults.
 #[derive(Debug)]
 pub struct AReadOfAllRepairsItsOwners {
     reading: PeriodicReader,

@@ -1,7 +1,7 @@
 //! A read with a write token shows the token's writes, at any node, or says that it cannot.
 //!
-//! Each node is asked at once about a write that was just acknowledged, and with the joined tokens
-//! of all writes about earlier ones.
+//! Right after an acknowledgement, every node is queried, either with that write's token or with
+//! the joined tokens of all writes so far.
 //!
 //! Source: Terry et al., "Session Guarantees for Weakly Consistent Replicated Data", 1994.
 
@@ -16,12 +16,12 @@ use model::{Record, RecordBody, RecordId};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long an answer may take.
+/// Timeout of a read.
 const DEADLINE: Duration = Duration::from_secs(2);
-/// One claim in so many is read.
+/// One in this many claims is read back.
 const READ_ONE_IN: usize = 5;
 
-/// See the module.
+/// Checks that reads with a write token include the token's writes.
 #[derive(Debug, Default)]
 pub struct AReadWithATokenSeesItsWrites {
     tokens: JoinedTokens,
@@ -33,7 +33,7 @@ pub struct AReadWithATokenSeesItsWrites {
     declined: usize,
 }
 
-/// A read under way.
+/// A read in flight, with the record ids that it must return.
 #[derive(Debug)]
 struct TokenRead {
     node: usize,
@@ -87,13 +87,14 @@ impl Invariant for AReadWithATokenSeesItsWrites {
 }
 
 impl AReadWithATokenSeesItsWrites {
-    /// The read that follows a write, if one does, and the ids that its answer must name.
+    /// The read to send after writing `record`, and the ids that its response must contain. Returns
+    /// `None` if this write is not read back.
     fn read_after(&mut self, record: &Record, token: &str) -> Option<(HttpRequest, Vec<RecordId>)> {
         let get = |path: String, token: &str| HttpRequest {
             write_token: Some(token.to_owned()),
             ..HttpRequest::get(path)
         };
-        // A node takes the withdrawals of a source from its own copy of the global home.
+        // A node reads a source's retractions from its own copy of the global partition.
         if let RecordBody::Retraction(withdrawal) = record.body()
             && withdrawal.subject().is_none()
         {
@@ -107,7 +108,8 @@ impl AReadWithATokenSeesItsWrites {
         if !self.claims_in_all.is_multiple_of(READ_ONE_IN) {
             return None;
         }
-        // A relayed or cached answer, one from an owner's claims, and a list.
+        // Alternate between three read paths: relayed or cached, gathered from an owner, and a
+        // prefix listing.
         let path = match self.claims_in_all % 3 {
             0 => format!("/v1/query?lens=none&subject={subject}&predicate=says"),
             1 => format!("/v1/query?lens=none&subject={subject}"),

@@ -1,19 +1,18 @@
 //! A write that was answered with two copies is on two disks at that moment.
 //!
 //! When an acknowledgement reaches its client, the record is durable on at least as many disks as
-//! it names, as an owner's record or as a hint. On each of them the sync of the record has ended by
-//! then, its duration included. Every simulated disk notes that time itself. A disk that was lost
-//! since, with the node that synced, still counts.
+//! it reports, as an owner's record or as a hint. Each of these syncs has completed by then,
+//! including its latency; the simulated disks record that time. A disk that was lost after the sync
+//! still counts.
 //!
-//! Source: the design, 4.1 ("an acknowledgement always comes after `fdatasync`") and 4.2 (it comes
-//! when `ack` different nodes have synced).
+//! Nodes acknowledge a write only after `ack` different nodes have called `fdatasync`.
 
 use super::{Invariant, InvariantVerdict};
 use crate::cluster::SimCluster;
 use crate::history::WrittenRecord;
 use crate::run::{RunFailure, SimRun};
 
-/// See the module.
+/// Checks that each acknowledged write is durable on as many disks as its response reports.
 #[derive(Debug)]
 pub struct AWriteAnsweredWithTwoCopiesIsOnTwoDisks;
 

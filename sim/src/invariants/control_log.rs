@@ -13,13 +13,13 @@ use std::sync::Arc;
 use storage::control::HeldControl;
 use storage::disk::DiskCrash;
 
-/// Its folder in the data of a node.
+/// The folder of a node's control log.
 const FOLDER: &str = "/data/control";
 
 /// The content of a control log.
 #[derive(Debug, Default)]
 pub(crate) struct ControlView {
-    /// Its entries.
+    /// The log's entries.
     pub(crate) kept: KeptControlLog,
     /// The states that the cluster went through, as far as the log knows.
     pub(crate) states: Vec<ControlState>,
@@ -30,7 +30,7 @@ impl ControlView {
     ///
     /// # Errors
     ///
-    /// [`UnreadableLog`] if it is not what a node writes.
+    /// [`UnreadableLog`] if the control log is malformed.
     pub(crate) fn read(disk: &HostDisk) -> Result<Option<Arc<Self>>, UnreadableLog> {
         let dir = Path::new(FOLDER);
         let copy = disk.fork_folder(dir);
@@ -48,14 +48,14 @@ impl ControlView {
         })))
     }
 
-    /// A number that grows whenever [`ControlView::read`] may return something else for a disk.
+    /// A counter that increases whenever the result of [`ControlView::read`] may have changed.
     pub(crate) fn changes(disk: &HostDisk) -> u64 {
         disk.changes(FOLDER.as_ref())
     }
 }
 
-/// Finds the control logs that have changed since the last check. That of a restored node is left
-/// out: its terms, indexes and epochs are those of another cluster.
+/// Tracks which control logs have changed since the last check. Restored nodes are skipped: their
+/// terms, indexes and epochs belong to another cluster.
 #[derive(Debug, Default)]
 pub(super) struct GrownControlLogs(BTreeMap<usize, Arc<ControlView>>);
 
@@ -69,7 +69,7 @@ impl GrownControlLogs {
     ///
     /// # Errors
     ///
-    /// The node whose log cannot be read, and why.
+    /// If a control log cannot be read; the message names the node.
     pub(super) fn look(
         &mut self,
         cluster: &SimCluster,

@@ -1,6 +1,6 @@
-//! A copy that a subscriber keeps from the changes of the table equals the table.
+//! A subscriber's copy of the table, built from the change feed, equals the table.
 //!
-//! Also, each change names the rows that the copy had before it.
+//! Also, the `before` rows of each change match the copy's rows at that point.
 
 use super::{Invariant, InvariantVerdict};
 use crate::client::{CopiedRows, HttpRequest, TABLE_TERMS};
@@ -8,10 +8,10 @@ use crate::run::{RunFailure, SimRun};
 use serde_json::Value;
 use std::time::Duration;
 
-/// For so many seconds at rest, a copy may still differ.
+/// Maximum comparisons, one per second, before a differing copy fails the run.
 const LOOKS_MAX: usize = 30;
 
-/// See the module.
+/// Checks that each subscriber's copy of the resolved table converges to the table.
 #[derive(Debug, Default)]
 pub struct EveryCopyEqualsTheTable;
 

@@ -5,7 +5,7 @@
 //! which a client got 200 or 201. It may receive a record again, and also records that were never
 //! acknowledged.
 //!
-//! Source: the design, 5 (`GET /v1/feed`: "resumable from a cursor, at least once").
+//! `GET /v1/feed` promises this: it resumes from a cursor, with at-least-once delivery.
 
 use super::{Invariant, InvariantVerdict};
 use crate::run::{RunFailure, SimRun};
@@ -13,12 +13,12 @@ use model::RecordId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long it may take at rest until every subscriber has received the last record.
+/// Timeout for all subscribers to receive the last record, once the cluster is at rest.
 const DELIVERY_MAX: Duration = Duration::from_secs(30);
-/// How many missing records a failure names.
+/// Maximum missing records listed in a failure message.
 const NAMED_MAX: usize = 3;
 
-/// See the module.
+/// Checks that every feed subscriber receives every acknowledged record.
 #[derive(Debug, Default)]
 pub struct EverySubscriberReceivesEveryRecord;
 
@@ -38,7 +38,7 @@ impl Invariant for EverySubscriberReceivesEveryRecord {
     }
 }
 
-/// A subscriber that lacks records, and which ones.
+/// Describes the first subscriber that lacks any of `written`; `None` if all are complete.
 fn lacking(run: &SimRun, written: &BTreeSet<RecordId>) -> Option<String> {
     run.cluster
         .subscriptions()

@@ -15,8 +15,8 @@ impl<T> Default for DiskLooks<T> {
 }
 
 impl<T: Clone> DiskLooks<T> {
-    /// Returns `read` for the disk of node `number`, whose count of changes is `changes`. As long
-    /// as that count stays the same, the last value is returned.
+    /// Returns the cached value for node `number`, and calls `read` only if the disk's change
+    /// counter `changes` differs from the cached one.
     ///
     /// # Errors
     ///

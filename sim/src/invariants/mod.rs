@@ -1,5 +1,4 @@
-//! The invariants, one file each. The module documentation of each states the invariant and its
-//! source.
+//! The invariants, one file each. Each module's documentation states its invariant.
 //!
 //! An invariant is checked on disks and public answers, never on the internal state of a node.
 
@@ -65,12 +64,12 @@ use crate::cluster::SimCluster;
 use crate::history::WrittenRecord;
 use crate::run::{RunFailure, SimRun};
 
-/// Whether an invariant holds; if not, what was found.
+/// `Ok` if an invariant holds; otherwise a description of the violation.
 pub type InvariantVerdict = Result<(), String>;
 
-/// Something that must hold. One value watches one run.
+/// A property that must hold in a run. Each instance watches one run.
 pub trait Invariant: std::fmt::Debug {
-    /// Its name, that of its file.
+    /// The invariant's name, which is also its module's name.
     fn name(&self) -> &'static str;
 
     /// Runs after every step of the simulation. `news` are the writes whose acknowledgement reached

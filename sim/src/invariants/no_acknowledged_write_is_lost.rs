@@ -8,8 +8,8 @@
 //! A record that was not acknowledged may exist or not. If a body was signed twice, either envelope
 //! is accepted here: the owners decide which one stays.
 //!
-//! Source: the design, 4.1 ("an acknowledgement always comes after `fdatasync`") and 7 (RPO: 0
-//! acknowledged records).
+//! The recovery point objective is zero records, since a write is acknowledged only after
+//! `fdatasync`.
 
 use super::{Invariant, InvariantVerdict, UnreadableLog};
 use crate::client::{HttpAnswer, HttpRequest, NoAnswer};
@@ -24,10 +24,10 @@ use storage::store::IdLookup;
 const QUESTIONS_AT_ONCE: usize = 256;
 /// A node is asked for one in this many of the records that it does not have.
 const ONE_IN: usize = 4;
-/// How many lost records a failure names.
+/// Maximum lost records listed in a failure message.
 const NAMED_MAX: usize = 3;
 
-/// See the module.
+/// Checks that every acknowledged record is still on a disk, and readable through the API.
 #[derive(Debug, Default)]
 pub struct NoAcknowledgedWriteIsLost;
 
@@ -142,7 +142,7 @@ struct RecordHolders {
     found: Vec<&'static str>,
 }
 
-/// The nodes that have each written record, of those that stay.
+/// For each written record, the remaining nodes that have it on disk.
 fn holders(run: &SimRun, writes: &[WrittenRecord]) -> Result<Vec<RecordHolders>, UnreadableLog> {
     let disks = run
         .staying()

@@ -1,11 +1,10 @@
-//! A node drops the records of a home only after every owner has them.
+//! A node drops the records of a partition only after every owner has them.
 //!
-//! When a `home dropped` frame becomes durable on a disk, every record that the node held there as
-//! an owner has been durable on the disk of each owner. Owners are those of the table that the
-//! frame names. Owners that never come back are skipped.
+//! When the frame that drops a partition becomes durable on a disk, every record that the node held
+//! there as an owner has been durable on the disk of each owner. Owners are those of the table that
+//! the frame names. Owners that never come back are skipped.
 //!
-//! Source: the design, 4.3: a former owner keeps a record until every current owner has confirmed
-//! it.
+//! This holds because a former owner keeps a record until every current owner has confirmed it.
 
 use super::control_log::GrownControlLogs;
 use super::standing::PlacedNodes;
@@ -22,7 +21,7 @@ use std::time::Duration;
 /// How often the control logs are checked.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// See the module.
+/// Checks that a former owner drops a record only after all current owners have it.
 #[derive(Debug, Default)]
 pub struct NoNodeDropsWhatOwnersLack {
     next: Duration,

@@ -1,11 +1,11 @@
 //! A drained node leaves no record behind that an owner lacks.
 //!
 //! This is checked as soon as a control log shows that a draining node is no longer a member. Every
-//! record on its disk, as an owner's record or as a hint, is then durable on each owner of its home
-//! by the newest table. Owners that never come back are skipped.
+//! record on its disk, as an owner's record or as a hint, is then durable on each owner of its
+//! partition in the newest table. Owners that never come back are skipped.
 //!
-//! Source: the design, 4.3: drain empties hints first, and a former owner keeps a record until
-//! every current owner has confirmed it.
+//! This holds because a draining node first delivers its hints, and keeps a record until every
+//! current owner has confirmed it.
 
 use super::control_log::GrownControlLogs;
 use super::standing::{PlacedNodes, node_on};
@@ -22,7 +22,7 @@ use std::time::Duration;
 /// How often the control logs are checked.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
-/// See the module.
+/// Checks that a drained node leaves only after the owners have all its records.
 #[derive(Debug, Default)]
 pub struct NoNodeLeavesWithWhatOwnersLack {
     next: Duration,

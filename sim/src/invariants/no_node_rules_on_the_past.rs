@@ -1,11 +1,11 @@
-//! No ruling on curators or tiers ever counts as of a time that was already reported as stable.
+//! A new ruling on curators or tiers never takes effect at a time already reported as stable.
 //!
-//! Now and then a node gets a query, and then a request for all rulings that it knows. The rulings
-//! at or before the `stable_at` of the query's answer are kept: no others may count up to then. At
-//! the end every node has the same rulings, and up to each of these times exactly the kept ones.
+//! Periodically a node is queried, and then asked for all its rulings. The rulings up to the
+//! answer's `stable_at` are saved. At the end all nodes must have the same rulings, and up to each
+//! saved time these must be exactly the saved ones.
 //!
-//! Source: the design, 3.3 (a node's `stable_at` is also bounded by the time of the last
-//! control-plane entry it applied).
+//! This holds because a node's `stable_at` is bounded by the time of the last control-plane entry
+//! that it applied.
 
 use super::{Invariant, InvariantVerdict};
 use crate::client::{HttpAnswer, HttpRequest};
@@ -16,15 +16,15 @@ use model::Stamp;
 use serde_json::Value;
 use std::time::Duration;
 
-/// The least time between two queries.
+/// Minimum interval between queries.
 const EVERY: Duration = Duration::from_millis(100);
-/// How long an answer may take.
+/// Timeout of a request.
 const DEADLINE: Duration = Duration::from_secs(2);
-/// How long it may take at rest until all nodes have the same rulings.
+/// Timeout for all nodes to agree on the rulings, once the cluster is at rest.
 const REST_MAX: Duration = Duration::from_secs(30);
 const RULINGS: &str = "/v1/admin/authorities";
 
-/// The promise of a node: all rulings that count as of a time.
+/// The rulings that node `by` reported up to `stable_at`. This list must never change.
 #[derive(Debug)]
 struct StablePromise {
     by: usize,
@@ -32,7 +32,8 @@ struct StablePromise {
     rulings: Vec<Value>,
 }
 
-/// An open request to a node, and the `stable_at` that the node reported, once it has.
+/// A pending request to a node: first a query, then, once `stable_at` is known, a request for the
+/// rulings.
 #[derive(Debug)]
 struct StableQuestion {
     node: usize,
@@ -40,7 +41,7 @@ struct StableQuestion {
     asking: OpenQuestion,
 }
 
-/// See the module.
+/// Checks that no ruling appears at or before a time already reported as stable.
 #[derive(Debug, Default)]
 pub struct NoNodeRulesOnThePast {
     next: Duration,
@@ -153,8 +154,8 @@ impl NoNodeRulesOnThePast {
         self.next = cluster.elapsed() + EVERY;
         self.asked += 1;
         let node = up.get(self.asked % up.len()).copied().unwrap_or_default();
-        // A query on an unknown subject, each time in another home: its answer has a `stable_at`
-        // all the same.
+        // Query a new subject each time to vary the partition. Even an empty answer has a
+        // `stable_at`.
         let question = format!("/v1/query?subject=ruled://{}&lens=none", self.asked);
         let asking = cluster.put(node, HttpRequest::get(question), DEADLINE);
         self.under_way = Some(StableQuestion {
@@ -175,7 +176,7 @@ fn stable_in(answer: &HttpAnswer) -> Option<Stamp> {
         .ok()
 }
 
-/// The rulings of an answer that count as of a time.
+/// The rulings in a response that took effect at or before `as_of`.
 fn rulings_until(answer: &HttpAnswer, as_of: Stamp) -> Vec<Value> {
     let since = |ruled: &Value| ruled.get("since")?.as_str()?.parse::<Stamp>().ok();
     let history = answer

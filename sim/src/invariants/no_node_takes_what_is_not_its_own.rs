@@ -1,16 +1,15 @@
-//! A node never stores a record as an owner if it knows that it does not own the record's home.
+//! A node never stores a record as an owner if it knows that it does not own the partition.
 //!
 //! This is checked for every record that a disk ever held as an owner's record, even if it was
-//! dropped since. When the record became durable, the node owned its home by the table that its
-//! disk had already known for [`SLACK`], or by a later one. [`SLACK`] is the time that a record may
-//! take from the last check of the table to the end of its sync.
+//! dropped since. The node must own the partition in the table that was on its disk [`SLACK`]
+//! before the record became durable, or in a later table.
 //!
 //! A node may lag behind the others, and use an old table together with other nodes that lag. It
 //! must not use a table that it knows to be replaced. Hints are not checked, and neither is the
-//! global home, of which every node keeps a copy.
+//! global partition, which every node stores.
 //!
-//! Source: the design, 4.2: every data message carries the epoch of its table, and a node that is
-//! behind fetches the newer one first.
+//! This holds because every data message carries its table's epoch, and a node that is behind
+//! fetches the newer table first.
 
 use super::control_log::GrownControlLogs;
 use super::standing::PlacedNodes;
@@ -27,10 +26,10 @@ use std::time::Duration;
 
 /// How often the control logs are checked.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
-/// See the module.
+/// Time allowed between a node's last check of the placement table and the end of a record's sync.
 const SLACK: Duration = Duration::from_millis(500);
 
-/// See the module.
+/// Checks that nodes store records as owners only in partitions that they own.
 #[derive(Debug, Default)]
 pub struct NoNodeTakesWhatIsNotItsOwn {
     next: Duration,
@@ -106,7 +105,7 @@ impl NoNodeTakesWhatIsNotItsOwn {
         Ok(())
     }
 
-    /// The epoch that a disk knew at that time.
+    /// The newest placement epoch on a node's disk at `time`.
     fn known_at(&self, node: usize, time: Duration) -> u64 {
         let known = self.known.get(&node).into_iter().flatten();
         known
@@ -116,7 +115,7 @@ impl NoNodeTakesWhatIsNotItsOwn {
             .unwrap_or(0)
     }
 
-    /// Whether a node owns a home by a table of that epoch or a later one.
+    /// Whether a node holds the partition in the table of `epoch` or in a later one.
     fn may_take(&self, id: NodeId, home: Home, epoch: u64) -> bool {
         self.tables
             .range(epoch..)

@@ -5,8 +5,8 @@
 //! may differ, since a promise founds nothing. Once all faults are over, the nodes on that list
 //! become ready within [`READY_MAX`].
 //!
-//! Source: the design, 4.5 (each node syncs a promise to one exact list before the cluster starts,
-//! and never promises two).
+//! This holds because each node durably promises one exact list before the cluster starts, and
+//! never promises two.
 
 use super::standing::{kept_on, node_on};
 use super::{Invariant, InvariantVerdict};
@@ -22,7 +22,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// How long the founders may take until they are ready.
 const READY_MAX: Duration = Duration::from_secs(30);
 
-/// See the module.
+/// Checks that only one cluster is ever founded, and that its founders become ready.
 #[derive(Debug, Default)]
 pub struct NoSecondFounding {
     next: Duration,

@@ -45,7 +45,7 @@ impl OnDisk {
     ///
     /// # Errors
     ///
-    /// [`UnreadableLog`].
+    /// [`UnreadableLog`] if the store cannot be opened.
     pub fn read(disk: &HostDisk) -> Result<Self, UnreadableLog> {
         let copy = disk.fork();
         copy.crash(DiskCrash::DropUnsynced);
@@ -71,27 +71,27 @@ impl OnDisk {
         })
     }
 
-    /// A number that grows whenever [`OnDisk::read`] may return something else for a disk.
+    /// A counter that increases whenever the result of [`OnDisk::read`] may have changed.
     pub(crate) fn changes(disk: &HostDisk) -> u64 {
         disk.changes(WAL_DIR.as_ref())
     }
 
-    /// The record of that id.
+    /// Looks up a record by its id.
     ///
     /// # Errors
     ///
-    /// [`UnreadableLog`].
+    /// [`UnreadableLog`] if the store cannot be read.
     pub fn get(&self, id: &RecordId) -> Result<IdLookup, UnreadableLog> {
         self.reader
             .get(id)
             .map_err(|error| UnreadableLog(error.to_string()))
     }
 
-    /// Whether the record of that id is kept as a hint.
+    /// Whether the disk holds the record `id` as a hint.
     ///
     /// # Errors
     ///
-    /// [`UnreadableLog`].
+    /// [`UnreadableLog`] if the store cannot be read.
     pub fn hint(&self, id: &RecordId) -> Result<bool, UnreadableLog> {
         self.reader
             .hint(id)
@@ -103,7 +103,8 @@ impl OnDisk {
     ///
     /// # Errors
     ///
-    /// [`UnreadableLog`], also if a part of the log is damaged although no fault changed the disk.
+    /// [`UnreadableLog`] if the log cannot be read, or is damaged although no corruption was
+    /// injected.
     pub fn records(&self) -> Result<Vec<StoredRecord>, UnreadableLog> {
         let mut records = Vec::new();
         let exported = self.reader.export(LogPosition::START, &mut |record| {
@@ -118,22 +119,22 @@ impl OnDisk {
         }
     }
 
-    /// The elements of a home's set, in the order of stamp and id.
+    /// The elements of a partition's record set, ordered by stamp and id.
     ///
     /// # Errors
     ///
-    /// [`UnreadableLog`].
+    /// [`UnreadableLog`] if the store cannot be read.
     pub fn elements(&self, home: Home) -> Result<Vec<HomeElement>, UnreadableLog> {
         self.reader
             .elements(home, None, Stamp::MAX, usize::MAX)
             .map_err(|error| UnreadableLog(error.to_string()))
     }
 
-    /// The hints for the owners of a home.
+    /// The hints kept for the owners of a partition.
     ///
     /// # Errors
     ///
-    /// [`UnreadableLog`], also if one of them is damaged.
+    /// [`UnreadableLog`] if the store cannot be read or a hint is damaged.
     pub fn hints(&self, home: Home) -> Result<Vec<StoredRecord>, UnreadableLog> {
         let mut records = Vec::new();
         let mut after = None;
@@ -164,7 +165,7 @@ impl OnDisk {
 ///
 /// # Errors
 ///
-/// [`UnreadableLog`], also if a part of the log is damaged although no fault changed the disk.
+/// [`UnreadableLog`] if the log cannot be read, or is damaged although no corruption was injected.
 pub(super) fn frames_on(
     disk: &HostDisk,
     visit: &mut dyn FnMut(Frame<'_>),
@@ -172,12 +173,12 @@ pub(super) fn frames_on(
     frames_with_places(disk, &mut |_, frame| visit(frame))
 }
 
-/// Where the durable records of a disk lie, in the order of the log: the file, and a byte of it
-/// that belongs to the record. Compacted segments are left out.
+/// Locates a disk's durable records, in log order: for each, its id, its file and the offset of one
+/// of its bytes. Compacted segments are not covered.
 ///
 /// # Errors
 ///
-/// As [`OnDisk::read`].
+/// If the log cannot be read, like [`OnDisk::read`].
 pub fn places_on(disk: &HostDisk) -> Result<Vec<(RecordId, PathBuf, usize)>, UnreadableLog> {
     places(disk, |frame| {
         if let Frame::Record(record) = frame {
@@ -188,11 +189,12 @@ pub fn places_on(disk: &HostDisk) -> Result<Vec<(RecordId, PathBuf, usize)>, Unr
     })
 }
 
-/// The same for hints.
+/// Locates a disk's durable hints, in log order: for each, its id, its file and the offset of one
+/// of its bytes.
 ///
 /// # Errors
 ///
-/// As [`OnDisk::read`].
+/// If the log cannot be read, like [`OnDisk::read`].
 pub fn hint_places_on(disk: &HostDisk) -> Result<Vec<(RecordId, PathBuf, usize)>, UnreadableLog> {
     places(disk, |frame| {
         if let Frame::Hint(record) = frame {

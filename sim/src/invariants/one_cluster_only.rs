@@ -4,8 +4,8 @@
 //! faults happened, and the disk's own node is on it. The disks of all founders may be lost in
 //! time. Then the nodes that joined have all joined the same cluster.
 //!
-//! Source: the design, 4.5 (a node promises once in its life, and a founded cluster's list is the
-//! one that all of it promised).
+//! This holds because a node promises only one list, and a cluster is founded only once every node
+//! on the list has promised it.
 
 use super::standing::{kept_on, node_on};
 use super::{Invariant, InvariantVerdict};
@@ -13,7 +13,7 @@ use crate::run::{RunFailure, SimRun};
 use cluster::founding::FoundingPromise;
 use std::collections::BTreeSet;
 
-/// See the module.
+/// Checks that all disks belong to the same cluster.
 #[derive(Debug, Default)]
 pub struct OneClusterOnly;
 

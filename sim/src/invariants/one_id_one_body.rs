@@ -4,12 +4,12 @@
 //! an owner's record or as a hint. So no two disks can hold two bodies of one id. Signatures may
 //! differ until owners have compared them.
 //!
-//! Source: the design, 3.1 (an id is BLAKE3 of the canonical bytes of the body).
+//! An id is the BLAKE3 hash of the body's canonical bytes.
 
 use super::{Invariant, InvariantVerdict};
 use crate::run::{RunFailure, SimRun};
 
-/// See the module.
+/// Checks that every stored record's body hashes to its id.
 #[derive(Debug, Default)]
 pub struct OneIdOneBody;
 

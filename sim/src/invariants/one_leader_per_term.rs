@@ -4,14 +4,14 @@
 //! does not promise one leader per number. It promises the following, which is checked on all disks
 //! during the whole run:
 //!
-//! - For one leader and one index there is one entry, on whatever disk it ever was. So no other
-//!   node wrote in the leader's name.
+//! - All disks hold the same entry for a given leader and index, so no other node wrote in the
+//!   leader's name.
 //! - The committed entry at an index is the same on all disks, and never changes.
-//! - Leaders only rise along a log. The committed index and the vote on a disk never go back.
+//! - Leader ids never decrease along a log, nor do the committed index and the vote on a disk.
 //! - At rest all nodes name one leader, within [`REST_MAX`].
 //!
 //! Source: Ongaro and Ousterhout, 2014, figure 3 (election safety, log matching, state machine
-//! safety), with the leader's id of openraft 0.9; the design, 2 and 4.5.
+//! safety), with the leader id of openraft 0.9.
 
 use super::control_log::GrownControlLogs;
 use super::{Invariant, InvariantVerdict};
@@ -25,19 +25,19 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How often the disks are checked: entries stay there for longer.
+/// Interval between checks of the disks. Entries stay in the log for longer than this.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
 /// How long nodes may take at rest to agree on the leader.
 const REST_MAX: Duration = Duration::from_secs(30);
 
-/// See the module.
+/// Checks Raft's safety properties on the control logs of all nodes.
 #[derive(Debug, Default)]
 pub struct OneLeaderPerTerm {
     next: Duration,
     grown: GrownControlLogs,
     /// The entry of each leader at each index, and the node on whose disk it was seen first.
     written: BTreeMap<(Leadership, u64), (usize, Vec<u8>)>,
-    /// The committed entry at each index, likewise.
+    /// For each committed index, the node on whose disk it was seen first, and the entry's leader.
     committed: BTreeMap<u64, (usize, Leadership)>,
     /// The last vote and the last committed index on each disk.
     last: BTreeMap<usize, (Option<Leadership>, Option<u64>)>,
@@ -81,7 +81,7 @@ impl Invariant for OneLeaderPerTerm {
     }
 }
 
-/// The leaders that the staying nodes name; `None` for a node that names none.
+/// The leaders that the remaining nodes report; `None` stands for a node that reports none.
 pub(crate) fn leaders_named(run: &mut SimRun) -> Result<BTreeSet<Option<String>>, RunFailure> {
     let answers = run.ask_operators(&run.staying(), &HttpRequest::get(CLUSTER))?;
     Ok(answers.iter().map(leader_in).collect())

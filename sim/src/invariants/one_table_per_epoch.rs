@@ -1,11 +1,10 @@
 //! Two nodes never use different placement tables of one epoch.
 //!
-//! During the whole run the control logs on all disks lead to one table per epoch, and along a log
-//! epochs rise by one. Nodes report to operators the epoch of the table that they use, and how many
-//! homes it gives to each member. These reports must match that one table. One node after the other
-//! is asked during the whole run.
+//! Throughout the run, the control logs on all disks yield one table per epoch, and epochs rise by
+//! one along a log.
 //!
-//! Source: the design, 4.2 (every table has an epoch), and 4.5.
+//! Nodes are also polled in turn for the epoch of their table and the number of partitions that it
+//! gives each member. These reports must match that epoch's table.
 
 use super::control_log::GrownControlLogs;
 use super::{Invariant, InvariantVerdict};
@@ -19,25 +18,25 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The least time between two checks of the disks, and between two requests to nodes. It grows with
-/// the length of the run.
+/// Minimum interval between checks of the disks, and between requests to nodes. The interval grows
+/// with the length of the run.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
-/// The pause is this part of the time that has passed, but at least [`LOOK_EVERY`].
+/// The interval between checks is the elapsed time divided by this, but at least [`LOOK_EVERY`].
 const PAUSE_PART: u32 = 512;
-/// How long an answer may take.
+/// Timeout of a request.
 const DEADLINE: Duration = Duration::from_secs(2);
 
-/// How many homes each node has, by its name.
+/// Number of partitions that each node owns, by node id.
 type HomeShares = BTreeMap<String, u64>;
 
-/// See the module.
+/// Checks that all nodes agree on the placement table of each epoch.
 #[derive(Debug, Default)]
 pub struct OneTablePerEpoch {
     next: Duration,
     grown: GrownControlLogs,
     /// The table of each epoch, and the node on whose disk it was seen first.
     tables: BTreeMap<u64, (usize, PlacementTable)>,
-    /// The homes of each node as reported for each epoch, and the node that reported them first.
+    /// For each epoch, the first node that reported it, and the partition counts in that report.
     reported: BTreeMap<u64, (usize, HomeShares)>,
     asked: usize,
     under_way: Option<(usize, OpenQuestion)>,
@@ -101,7 +100,7 @@ impl OneTablePerEpoch {
         })
     }
 
-    /// Checks the tables that one log leads to.
+    /// Checks the placement tables from one node's control log.
     fn take<'a>(
         &mut self,
         node: usize,
@@ -149,7 +148,7 @@ impl OneTablePerEpoch {
                 member.get("homes")?.as_u64()?,
             ))
         };
-        // Nodes without homes are left out: a table does not say whether they are members.
+        // Skip nodes without partitions: a table does not say whether they are members.
         let shares: HomeShares = members
             .filter_map(share)
             .filter(|(_, homes)| *homes > 0)

@@ -1,16 +1,15 @@
-//! At rest the owners of a home hold equal sets of (id, stamp, signatures), and no node holds a
-//! record that it should not.
+//! At rest the owners of a partition hold equal sets of (id, stamp, signatures), and no node holds
+//! a record that it should not.
 //!
-//! Owners are those of the newest placement table. A node should not hold records of a home that it
-//! does not own, even if it did before. It should not hold hints either, unless an owner of their
-//! home never comes back. Even then every owner that is up has the records that are kept as hints.
-//! The cluster gets [`REST_MAX`] of simulated time to come to rest.
+//! Owners are those of the newest placement table. A node must not hold records of a partition that
+//! it does not own, even if it once did. It must not hold hints either, unless an owner of their
+//! partition never comes back. Even then, every owner that is up has the hinted records. The
+//! cluster gets [`REST_MAX`] of simulated time to converge.
 //!
-//! Every node keeps the global home: nodes that do not own it hold the same records as its owners.
+//! Every node stores the global partition, and holds the same records in it as its owners.
 //!
-//! Source: the design, 4.2 (writes, hints, homes that move) and 4.4 (reconciliation): a record that
-//! is acknowledged anywhere reaches every owner, and owners merge by one rule, smaller stamp and
-//! smaller signatures.
+//! This holds because an acknowledged record reaches every owner, and all owners merge by one rule:
+//! the smaller stamp and the smaller signatures win.
 
 use super::standing::PlacedNodes;
 use super::{Invariant, InvariantVerdict, OnDisk};
@@ -23,12 +22,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::store::HomeElement;
 
-/// How long coming to rest may take.
+/// Timeout for the owners to converge.
 const REST_MAX: Duration = Duration::from_secs(30);
-/// How often the disks are checked meanwhile.
+/// Interval between checks of the disks.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// See the module.
+/// Checks that each partition's owners converge, and that other nodes drop their copies.
 #[derive(Debug, Default)]
 pub struct OwnersAgreeAtRest;
 
@@ -88,7 +87,7 @@ fn look_at(
         }
         kept.extend(hints.into_iter().map(|hint| (*id, hint.id())));
         if !owners.contains(id) && home != Home::GLOBAL {
-            // Erased ids stay taken, also where their home was before.
+            // A former owner keeps the tombstones of erased records.
             let records = elements.iter().filter(|element| !element.erased).count();
             if records > 0 {
                 return Err(format!(

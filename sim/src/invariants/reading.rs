@@ -7,11 +7,11 @@ use model::{Record, RecordId};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// How long an answer may take.
+/// Timeout of a read.
 const DEADLINE: Duration = Duration::from_secs(2);
 
-/// The time between two reads is at least this part of the time that has passed. It grows after the
-/// first minute, or a simulated hour would consist of reads.
+/// The interval between reads is at least the elapsed time divided by this. Otherwise reads would
+/// dominate the cost of long runs.
 const PAUSE_PART: u32 = 6_000;
 
 /// A read that was answered.
@@ -21,7 +21,7 @@ pub(super) struct AnsweredRead {
     pub(super) node: usize,
     /// The subject of the read.
     pub(super) subject: String,
-    /// When it was sent, since the start of the simulation.
+    /// When the read was sent, in time since the simulation began.
     pub(super) began: Duration,
     /// The claims in the answer.
     pub(super) claims: BTreeSet<RecordId>,
@@ -40,7 +40,7 @@ pub(super) struct PeriodicReader {
 }
 
 impl PeriodicReader {
-    /// A reader with this consistency, and at least the time `every` between two reads.
+    /// Creates a reader that uses `consistency`, with at least `every` between reads.
     pub(super) fn new(consistency: &'static str, every: Duration) -> Self {
         Self {
             consistency,
@@ -51,8 +51,8 @@ impl PeriodicReader {
         }
     }
 
-    /// Returns the answer of the open read, if it has come. Without an open read it sends the next
-    /// one, if it is time: on one of `subjects`, to one of the nodes that listen.
+    /// Polls the pending read, and returns it once it has succeeded. If none is pending and the
+    /// next is due, queries one of `subjects` on a node that is up.
     pub(super) fn go_on<'a>(
         &mut self,
         cluster: &SimCluster,

@@ -7,8 +7,8 @@
 //! reach any other. There must be none in scenarios that leave another owner in reach of every
 //! owner.
 //!
-//! Source: the design, 4.4 (an owner is not chosen until it was compared with another one up to a
-//! cutoff, unless none can be reached; freshness is the age of that cutoff).
+//! This holds because an owner serves reads only after comparing its records with another owner's
+//! up to a cutoff, unless it can reach none. `freshness_ms` is the age of that cutoff.
 
 use super::reading::{AnsweredRead, PeriodicReader, subject_of};
 use super::{Invariant, InvariantVerdict};
@@ -19,26 +19,26 @@ use model::RecordId;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The least time between two reads.
+/// Minimum interval between reads.
 const EVERY: Duration = Duration::from_millis(10);
 
-/// See the module.
+/// Checks that no answer is staler than its `freshness_ms`.
 #[derive(Debug)]
 pub struct ReadsAreAsFreshAsTheySay {
     reading: PeriodicReader,
     /// The acknowledged records of each subject, and when they were acknowledged.
     acknowledged: BTreeMap<String, Vec<(Duration, RecordId)>>,
-    /// Whether an owner may be left without any other in reach.
+    /// Whether the scenario may cut an owner off from all other owners.
     may_be_alone: bool,
-    /// How far an answer may lag behind at most, even if its `freshness_ms` is greater.
+    /// Maximum staleness of an answer, even if its `freshness_ms` is greater; `None` for no limit.
     behind_max: Option<Duration>,
     /// When each stall began, and how long it lasted.
     stalls: BTreeMap<Duration, Duration>,
 }
 
 impl ReadsAreAsFreshAsTheySay {
-    /// For scenarios whose faults may leave an owner without any other in reach. Its answers
-    /// promise nothing then.
+    /// Also accepts answers without `freshness_ms`. For scenarios that may cut an owner off from
+    /// all other owners.
     pub fn or_promise_nothing() -> Self {
         Self {
             may_be_alone: true,
@@ -46,9 +46,9 @@ impl ReadsAreAsFreshAsTheySay {
         }
     }
 
-    /// For scenarios whose only faults are stalls. Answers may then lack only records that were
-    /// acknowledged within this time. A stall that begins within that time does not count towards
-    /// it: it may hold up the one owner that has the record.
+    /// Limits the staleness of answers to `behind_max`, for scenarios whose only faults are stalls.
+    /// A stall that begins within that time extends it, because it may block the only owner that
+    /// has the record.
     #[must_use]
     pub fn behind_at_most(self, behind_max: Duration) -> Self {
         Self {
@@ -98,7 +98,8 @@ impl Invariant for ReadsAreAsFreshAsTheySay {
 }
 
 impl ReadsAreAsFreshAsTheySay {
-    /// Whether a read must have a record, however old it says that its answer is.
+    /// Whether `behind_max` requires a read at time `read` to include a record acknowledged at
+    /// `acknowledged`, regardless of `freshness_ms`.
     fn is_overdue(&self, acknowledged: Duration, read: Duration) -> bool {
         self.behind_max.is_some_and(|behind_max| {
             let mut due = acknowledged + behind_max;

@@ -1,11 +1,9 @@
 //! Stamps stay close to the true time.
 //!
-//! No disk of a node whose clock is right holds a record, as its own or as a hint, with a stamp
-//! more than `clock_offset_max` ahead of the true time, nor a ceiling further ahead than a node
-//! reserves.
+//! A node with a correct clock holds no record or hint whose stamp is more than `clock_offset_max`
+//! ahead of the true time. Its ceiling exceeds that bound by at most the ceiling's reserve.
 //!
-//! Source: the design, 3.3 (a stamp more than `clock_offset_max` ahead is refused by peers and
-//! never adopted).
+//! This holds because peers refuse such a stamp, and never adopt it.
 
 use super::on_disk::frames_on;
 use super::{Invariant, InvariantVerdict};
@@ -15,7 +13,7 @@ use model::Stamp;
 use model::clock::{CEILING_RESERVE_MS_MAX, OFFSET_MS_MAX};
 use storage::log::Frame;
 
-/// See the module.
+/// Checks that no stored stamp is too far ahead of the true time.
 #[derive(Debug, Default)]
 pub struct StampsKeepToTheTime;
 

@@ -1,4 +1,4 @@
-//! The stamps that a node gives never go back.
+//! The stamps that a node issues never decrease.
 //!
 //! If a write begins on a node after that node has answered another one, it gets the greater stamp,
 //! whatever happened to the node's clock or process in between. No stamp in an answer lies above
@@ -8,7 +8,7 @@
 //! For others the answer has the smallest known stamp. That one may come from another node, for
 //! example from a hint of a failed attempt.
 //!
-//! Source: the design, 3.3 (stamps are given below a durable ceiling, and only rise).
+//! This holds across restarts because a node issues no stamp above its durable ceiling.
 
 use super::on_disk::frames_on;
 use super::{Invariant, InvariantVerdict};
@@ -19,7 +19,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use storage::log::Frame;
 
-/// See the module.
+/// Checks that each node issues increasing stamps, none above its durable ceiling.
 #[derive(Debug, Default)]
 pub struct StampsNeverGoBack;
 

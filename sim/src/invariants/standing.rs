@@ -1,8 +1,6 @@
-//! The id of a disk's node, the cluster that the disk belongs to, and the placement of homes on
-//! nodes.
+//! Reads a node's id, its cluster and the placement table from its disk.
 //!
-//! It is read from the files that a node keeps beside its log, as far as they are durable. No
-//! request is sent to a node.
+//! Only the durable content of the files beside the log is used. No request is sent to a node.
 
 use super::UnreadableLog;
 use crate::cluster::{DATA_DIR, SimCluster, WAL_DIR};
@@ -16,10 +14,10 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use storage::disk::{Disk, DiskCrash, MemoryDisk};
 
-/// The length of the checksum at the beginning of the file of the founding.
+/// Length of the checksum at the start of the `cluster` file.
 const CHECKSUM: usize = 32;
 
-/// The id of the node of a disk; `None` if the disk was never used.
+/// The node id stored on a disk; `None` if the disk was never used.
 pub(crate) fn node_on(disk: &HostDisk) -> Option<NodeId> {
     let disk = durable(disk);
     disk.file_length(&Path::new(DATA_DIR).join(node_transport::identity::FILE))
@@ -29,11 +27,11 @@ pub(crate) fn node_on(disk: &HostDisk) -> Option<NodeId> {
     u64::from_str_radix(&identity.name(), 16).ok().map(NodeId)
 }
 
-/// The state of the founding on a disk.
+/// Reads from a disk which cluster its node has promised to found, founded or joined.
 ///
 /// # Errors
 ///
-/// [`UnreadableLog`] if the file is not what a node writes.
+/// [`UnreadableLog`] if the `cluster` file is unreadable or malformed.
 pub(crate) fn kept_on(disk: &HostDisk) -> Result<FoundingPromise, UnreadableLog> {
     let Ok(file) = durable(disk).open(&Path::new(DATA_DIR).join("cluster")) else {
         return Ok(FoundingPromise::Nothing);
@@ -48,7 +46,7 @@ pub(crate) fn kept_on(disk: &HostDisk) -> Result<FoundingPromise, UnreadableLog>
         .map_err(|error| unreadable(&error))
 }
 
-/// The newest placement table in the control logs, and the node of each disk.
+/// The newest placement table in the control logs, with a map from node ids to node numbers.
 #[derive(Debug)]
 pub(crate) struct PlacedNodes {
     /// The newest table of the cluster.
@@ -62,7 +60,7 @@ impl PlacedNodes {
     ///
     /// # Errors
     ///
-    /// What is missing.
+    /// If a control log cannot be read, or none holds a placement table.
     pub(crate) fn of(cluster: &SimCluster, staying: &[usize]) -> Result<Self, String> {
         let nodes = staying
             .iter()

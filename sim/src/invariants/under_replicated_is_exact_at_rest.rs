@@ -1,12 +1,12 @@
 //! `under_replicated` is exact at rest.
 //!
 //! The number in `GET /v1/admin/status` of any node is compared with the disks. A record is
-//! under-replicated if an owner of its home or a hint holds it, and some owner does not. If all
-//! nodes are up, the number must become exact within [`REST_MAX`]. If a node never comes back, the
-//! number may be marked as a lower bound, and must be one. It is never 0 while a record is
+//! under-replicated if an owner of its partition or a hint holds it, and some owner does not. If
+//! all nodes are up, the number must become exact within [`REST_MAX`]. If a node never comes back,
+//! the number may be marked as a lower bound, and must be one. It is never 0 while a record is
 //! under-replicated.
 //!
-//! Source: the definition in `cluster::accounting`, and the design, 4.4.
+//! `cluster::accounting` defines the number.
 
 use super::standing::PlacedNodes;
 use super::{Invariant, InvariantVerdict};
@@ -17,12 +17,12 @@ use cluster::placement::homes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How long it may take until the number is exact.
+/// Timeout for `under_replicated` to become exact.
 const REST_MAX: Duration = Duration::from_secs(30);
-/// How often it is requested.
+/// Interval between status requests.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// See the module.
+/// Checks the reported number of under-replicated records against the disks.
 #[derive(Debug, Default)]
 pub struct UnderReplicatedIsExactAtRest;
 
@@ -74,7 +74,7 @@ fn is_right(status: &HttpAnswer, counted: u64, all_there: bool) -> InvariantVerd
     }
 }
 
-/// How many records are under-replicated, by the disks.
+/// Counts the under-replicated records by reading the disks.
 fn counted(run: &SimRun) -> Result<u64, String> {
     let placed = PlacedNodes::of(&run.cluster, &run.staying())?;
     let read = |(id, node): (&NodeId, &usize)| {

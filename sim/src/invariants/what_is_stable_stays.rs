@@ -1,14 +1,11 @@
 //! The result of a query never changes once it is stable.
 //!
-//! Now and then a node gets a query on a subject, each time with another lens, and then the same
-//! query as of the `stable_at` in its answer. The second answer is kept, and so are the records at
-//! or below that time on the disks of the home's owners. At the end every node must return the same
-//! bytes of `result`, and the disk of every owner must hold the same records at or below that time:
-//! none was added, moved or signed again.
+//! Periodically a node is queried on a subject, each time with another lens, and then again as of
+//! the `stable_at` in its answer. The second answer is saved, and so are the records up to that
+//! time on the disks of the partition's owners.
 //!
-//! Source: the design, 3.3 (nothing at or below `stable_at` is added, moved or re-signed; the
-//! `result` of an answer as of a time at or before its `stable_at` never changes again, on any
-//! node).
+//! At the end every node must return the same bytes of `result`, and every owner's disk must hold
+//! the same records up to that time: none was added, restamped or signed again.
 
 use super::reading::subject_of;
 use super::standing::PlacedNodes;
@@ -24,23 +21,23 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use storage::store::HomeElement;
 
-/// The least time between two queries. It grows with the length of the run.
+/// Minimum interval between queries. The interval grows with the length of the run.
 const EVERY: Duration = Duration::from_millis(100);
-/// The pause is this part of the time that has passed, but at least [`EVERY`].
+/// The interval between queries is the elapsed time divided by this, but at least [`EVERY`].
 const PAUSE_PART: u32 = 64;
-/// The most answers that are kept, spread over the run.
+/// Maximum answers saved, spread over the run.
 const ANSWERS_MAX: usize = 96;
 /// How often the disks are checked.
 const LOOK_EVERY: Duration = Duration::from_secs(2);
-/// The most checks of the disks.
+/// Maximum disk checks per run.
 const LOOKS_MAX: usize = 6;
-/// How long an answer may take.
+/// Timeout of a query.
 const DEADLINE: Duration = Duration::from_secs(2);
-/// How often a query is repeated at the end, and the time between two attempts.
+/// Maximum attempts to repeat a saved query at the end of the run.
 const TRIES_MAX: usize = 20;
 const TRY_AGAIN_AFTER: Duration = Duration::from_millis(500);
 
-/// An open query.
+/// A query in flight.
 #[derive(Debug)]
 struct OpenRead {
     node: usize,
@@ -62,7 +59,7 @@ struct StableAnswer {
     result: String,
 }
 
-/// The records that the owners of a home held at or below a time that was reported as stable.
+/// The records that a partition's owners held up to a time that was reported as stable.
 #[derive(Debug)]
 struct StableHolding {
     at: Duration,
@@ -71,7 +68,7 @@ struct StableHolding {
     elements: BTreeSet<HomeElement>,
 }
 
-/// See the module.
+/// Checks that answers and records up to a stable time never change.
 #[derive(Debug, Default)]
 pub struct WhatIsStableStays {
     subjects: BTreeSet<String>,
@@ -81,12 +78,13 @@ pub struct WhatIsStableStays {
     under_way: Option<OpenRead>,
     kept: Vec<StableAnswer>,
     held: Vec<StableHolding>,
-    /// If fewer answers are kept, the run has shown nothing and fails.
+    /// Minimum number of saved answers. With fewer, the run has proved nothing and fails.
     kept_min: usize,
 }
 
 impl WhatIsStableStays {
-    /// For scenarios in which nothing keeps answers from becoming stable: at least this many must.
+    /// Also requires at least `kept_min` stable answers. For scenarios in which nothing blocks the
+    /// stable time.
     pub fn of_at_least(kept_min: usize) -> Self {
         Self {
             kept_min,
@@ -247,9 +245,9 @@ impl WhatIsStableStays {
         self.kept.push(kept);
     }
 
-    /// Checks now and then that the disks of the owners of a subject's home hold the same records
-    /// at or below the stable time. An owner that an attacker controlled, or whose disk was
-    /// corrupted, is left out until the end.
+    /// Occasionally checks that the owners of a subject's partition hold the same records up to the
+    /// stable time. An owner that an attacker controlled, or whose disk was corrupted, is skipped
+    /// until the end.
     fn look(&mut self, cluster: &SimCluster, subject: &str, stable_at: Stamp) -> InvariantVerdict {
         let Ok(subject) = Subject::new(subject) else {
             return Ok(());
@@ -309,8 +307,8 @@ impl WhatIsStableStays {
     }
 }
 
-/// The records at or below a time on the disk of each reader of a home, among `nodes`. Readers are
-/// those of the newest table that a disk knows; owners that are still joining are none.
+/// The records stamped up to `until` on the disk of each of a partition's readers among `nodes`.
+/// Readers come from the newest placement table, and exclude joining owners.
 fn held_by_readers(
     cluster: &SimCluster,
     nodes: &[usize],

@@ -12,8 +12,7 @@ use std::thread::available_parallelism;
 #[derive(Debug, Parser)]
 #[command(name = "sim", after_help = list())]
 pub(super) struct SimArguments {
-    /// Which scenario; may be given several times. Without it: all but those that take minutes a
-    /// seed.
+    /// Scenario to run; repeatable. Default: all except those that take minutes per seed.
     #[arg(
         long = "scenario",
         value_name = "NAME",
@@ -21,10 +20,10 @@ pub(super) struct SimArguments {
         hide_possible_values = true
     )]
     names: Vec<String>,
-    /// Which seeds: one, or a range whose end is not in it.
+    /// Seeds to run: a number, or a range that excludes its end.
     #[arg(long, value_name = "SEEDS", default_value = "0..20")]
     pub(super) seeds: SeedRange,
-    /// Prints one JSON object a scenario.
+    /// Prints one JSON object per scenario.
     #[arg(long)]
     pub(super) json: bool,
     /// Runs the first of the seeds only, and writes its full log to a file.
@@ -33,20 +32,20 @@ pub(super) struct SimArguments {
     /// Runs each seed in two processes and compares their full logs, byte for byte.
     #[arg(long, conflicts_with = "trace")]
     pub(super) twice: bool,
-    /// Fails also if a kind of fault, or a decision that only faults lead to, occurred in no seed.
+    /// Also fails if no seed covered some kind of fault or fault-handling decision.
     #[arg(long, conflicts_with_all = ["trace", "twice"])]
     pub(super) coverage: bool,
-    /// Plants bugs, all or those of these names, and looks for the first seed that finds each.
+    /// Plants the named bug, or `all` in turn, and finds the first seed that detects each.
     #[cfg(feature = "planted")]
     #[arg(long, value_name = "BUG", value_parser = bugs(), conflicts_with_all = ["names", "twice"])]
     pub(super) planted: Vec<String>,
-    /// How many seeds run at once. Without it: as many as there are cores.
+    /// Number of seeds to run in parallel. Default: the number of cores.
     #[arg(long, value_name = "NUMBER")]
     jobs: Option<NonZeroUsize>,
 }
 
 impl SimArguments {
-    /// The scenarios that are asked for.
+    /// The scenarios selected on the command line.
     pub(super) fn scenarios(&self) -> Vec<&'static Scenario> {
         if self.names.is_empty() {
             return ALL.iter().collect();
@@ -56,7 +55,7 @@ impl SimArguments {
             .collect()
     }
 
-    /// The bugs that are asked for.
+    /// The planted bugs selected on the command line.
     #[cfg(feature = "planted")]
     pub(super) fn planted(&self) -> Vec<planted::PlantedBug> {
         let wanted = |bug: &planted::PlantedBug| {

@@ -4,12 +4,12 @@ use super::report::ScenarioReport;
 use crate::coverage::sites;
 use comfy_table::Table;
 
-/// In how many seeds each kind of fault, and each decision that only faults lead to, occurred.
+/// For each kind of fault and each fault-handling decision, the number of seeds that covered it.
 #[derive(Debug)]
 pub(super) struct SiteCoverage(Vec<(&'static str, usize)>);
 
 impl SiteCoverage {
-    /// Of all seeds in these reports.
+    /// Sums the coverage of all seeds in `reports`.
     pub(super) fn of(reports: &[ScenarioReport]) -> Self {
         let seeds = |site: &'static str| reports.iter().map(|report| report.reached(site)).sum();
         Self(
@@ -20,12 +20,12 @@ impl SiteCoverage {
         )
     }
 
-    /// Whether each occurred.
+    /// Whether every fault and decision occurred in at least one seed.
     pub(super) fn is_whole(&self) -> bool {
         self.0.iter().all(|(_, seeds)| *seeds > 0)
     }
 
-    /// For people: the rarest first.
+    /// Formats the coverage as a table, rarest first.
     pub(super) fn table(&self) -> String {
         let mut sites = self.0.clone();
         sites.sort_by_key(|(_, seeds)| *seeds);

@@ -35,11 +35,11 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// The stack of a seed's thread: what the main thread of a program has.
+/// Stack size of a seed's thread, equal to that of a main thread.
 const STACK_BYTES: usize = 8 << 20;
 
-/// Runs the program `sim`. Exits with 0 if everything held, 1 if something did not, 2 if it was
-/// asked wrongly.
+/// Runs the program `sim`. Exits with 0 if all checks pass, 1 if one fails, and 2 on a usage or I/O
+/// error.
 pub fn main() -> ExitCode {
     let arguments = SimArguments::parse();
     remember_panics();
@@ -50,7 +50,7 @@ pub fn main() -> ExitCode {
     exit_code(run_all(&arguments))
 }
 
-/// Runs the scenarios that are asked for; whether all held.
+/// Runs the selected scenarios, and returns whether all passed.
 fn run_all(arguments: &SimArguments) -> io::Result<bool> {
     let scenarios = arguments.scenarios();
     if arguments.twice {
@@ -105,7 +105,7 @@ fn exit_code(held: io::Result<bool>) -> ExitCode {
     }
 }
 
-/// What came of the seeds of one scenario so far.
+/// The results of one scenario's seeds so far.
 struct SeedBatch {
     scenario: &'static Scenario,
     outcomes: Vec<(u64, RunOutcome)>,
@@ -187,7 +187,7 @@ fn print(report: &ScenarioReport, arguments: &SimArguments) {
     );
 }
 
-/// Does something, and how long it took on this machine.
+/// Runs `work`, and returns its result with the real time that it took.
 #[expect(
     clippy::disallowed_methods,
     reason = "how fast the machine was is said to people only"
@@ -223,11 +223,11 @@ fn alone(seed: impl FnOnce() -> RunOutcome + Send) -> RunOutcome {
 }
 
 thread_local! {
-    /// What the first panic of this thread said, and where it was.
+    /// The message and location of this thread's first panic.
     static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Makes panics say what they say in the outcome of their seed and nowhere else.
+/// Installs a panic hook that saves the message for the seed's outcome instead of printing it.
 fn remember_panics() {
     panic::set_hook(Box::new(|panic| {
         PANIC.with_borrow_mut(|first| {
@@ -236,7 +236,7 @@ fn remember_panics() {
     }));
 }
 
-/// Runs a seed; a panic of a node is its outcome.
+/// Runs a seed, and turns a panic into a failed outcome.
 fn guarded(seed: impl FnOnce() -> RunOutcome) -> RunOutcome {
     PANIC.set(None);
     catch_unwind(AssertUnwindSafe(seed)).unwrap_or_else(|_| {

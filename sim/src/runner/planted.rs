@@ -15,7 +15,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 
-/// The longest part of what was found that the table shows, in characters.
+/// Maximum characters of a failure's detail in a progress line.
 const SHOWN_MAX: usize = 160;
 
 /// The scenario that must find a bug.
@@ -59,15 +59,16 @@ fn scenario_for(bug: PlantedBug) -> &'static str {
     }
 }
 
-/// What became of one bug.
+/// The result of the search for one planted bug.
 struct FoundBug {
     bug: PlantedBug,
     scenario: &'static Scenario,
-    /// The first seed that failed, and why.
+    /// The first failing seed and its failure; `None` if no seed detected the bug.
     caught: Option<(u64, RunFailure)>,
 }
 
-/// Plants each bug that was asked for, and prints what found it; whether all were found.
+/// Plants each selected bug in turn, and prints the check that caught it. Returns whether all were
+/// caught.
 pub(super) fn hunt(arguments: &SimArguments) -> io::Result<bool> {
     let mut all = Vec::new();
     for bug in arguments.planted() {
@@ -111,8 +112,8 @@ fn trace(bug: PlantedBug, scenario: &'static Scenario, seed: u64, file: &Path) -
     Ok(outcome.failure.is_some())
 }
 
-/// The first seed that finds a bug. Several are tried at once; each before the one that is returned
-/// was tried as well.
+/// Finds the lowest seed that detects `bug`, if any. Seeds run in parallel, but none below the
+/// result is skipped.
 fn first(
     bug: PlantedBug,
     scenario: &'static Scenario,
@@ -148,14 +149,14 @@ fn first(
     })
 }
 
-/// Runs a seed with a bug, in a thread that ends after it.
+/// Runs a seed with `bug` planted. The bug stays planted, so the thread must not be reused.
 fn with(bug: PlantedBug, seed: impl FnOnce() -> RunOutcome) -> RunOutcome {
     planted::plant(Some(bug));
     seed()
 }
 
 impl FoundBug {
-    /// What caught it, in a word, and the rest of what was found.
+    /// The invariant or kind of failure that caught the bug, and the failure's detail.
     fn catcher(&self) -> (&str, String) {
         match &self.caught {
             None => ("nothing", String::new()),
@@ -189,7 +190,7 @@ impl FoundBug {
     }
 }
 
-/// For people.
+/// Formats the results as a table.
 fn as_table(all: &[FoundBug], arguments: &SimArguments) -> String {
     let mut table = Table::new();
     table.load_style(comfy_table::presets::NOTHING).set_header([
@@ -216,7 +217,7 @@ fn as_table(all: &[FoundBug], arguments: &SimArguments) -> String {
     table.to_string()
 }
 
-/// For programs: one object a bug and line.
+/// Formats the results as JSON lines, one per bug.
 fn as_json(all: &[FoundBug], arguments: &SimArguments) -> String {
     let lines = all.iter().map(|found| {
         let (catcher, detail) = found.catcher();

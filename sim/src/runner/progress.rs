@@ -6,14 +6,14 @@ use crate::scenario::Scenario;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::time::Duration;
 
-/// How long nothing is said where there is no bar.
+/// Interval between progress lines when no progress bar is shown.
 const SILENT_MAX: Duration = Duration::from_secs(30);
 
-/// How far the seeds of all scenarios are.
+/// Progress over the seeds of all scenarios.
 #[derive(Debug)]
 pub(super) struct SeedProgress {
     bar: ProgressBar,
-    /// How often [`SILENT_MAX`] had passed when something was last said.
+    /// Number of [`SILENT_MAX`] intervals that had elapsed at the last progress line.
     said: u64,
 }
 
@@ -27,7 +27,7 @@ impl SeedProgress {
         }
     }
 
-    /// One more seed has ended, by a failure if there is one.
+    /// Counts a finished seed, and prints its failure, if any.
     pub(super) fn ended(&mut self, scenario: &Scenario, seed: u64, failure: Option<&RunFailure>) {
         self.bar.set_message(scenario.name);
         self.bar.inc(1);
@@ -52,7 +52,7 @@ impl SeedProgress {
         }
     }
 
-    /// Has something printed where the bar is not.
+    /// Hides the progress bar while `print` runs.
     pub(super) fn aside(&self, print: impl FnOnce()) {
         self.bar.suspend(print);
     }

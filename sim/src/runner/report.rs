@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The most failures that are named.
+/// Maximum failures listed in a report.
 const NAMED_MAX: usize = 10;
-/// The longest time that is told apart from longer ones.
+/// Upper bound of the histogram; longer durations are clamped to it.
 const LONGEST: Duration = Duration::from_secs(3600);
 
 /// The outcomes of a scenario, summed up.
@@ -21,7 +21,7 @@ pub(super) struct ScenarioReport {
     seeds: usize,
     failures: Vec<(u64, String)>,
     sum: RunFigures,
-    /// In how many seeds something occurred of all that runs can come to.
+    /// For each fault and decision, the number of seeds that covered it.
     reached: BTreeMap<&'static str, usize>,
     /// The seed with the longest recovery.
     slowest: Option<(Duration, u64)>,
@@ -30,7 +30,8 @@ pub(super) struct ScenarioReport {
 }
 
 impl ScenarioReport {
-    /// Sums up outcomes that took so long on one core of this machine.
+    /// Aggregates the outcomes of a scenario's seeds. `took` is the sum of their real running
+    /// times.
     pub(super) fn of(
         scenario: &'static Scenario,
         outcomes: &[(u64, RunOutcome)],
@@ -75,17 +76,17 @@ impl ScenarioReport {
         self.scenario.name
     }
 
-    /// Whether everything held in every seed.
+    /// Whether every seed passed.
     pub(super) fn held(&self) -> bool {
         self.failures.is_empty()
     }
 
-    /// In how many seeds this occurred, by its name.
+    /// Number of seeds that covered the fault or decision named `site`.
     pub(super) fn reached(&self, site: &str) -> usize {
         self.reached.get(site).copied().unwrap_or_default()
     }
 
-    /// For people.
+    /// Formats the report as a table.
     pub(super) fn table(&self) -> String {
         let mut table = Table::new();
         table.load_style(comfy_table::presets::NOTHING);
@@ -136,7 +137,7 @@ impl ScenarioReport {
         format!("{}\n{table}{}", self.scenario.name, self.failures())
     }
 
-    /// Each failure with the command that runs it again, for people, on lines of their own.
+    /// Lists the first failures, each with the command that replays it.
     pub(super) fn failures(&self) -> String {
         let mut text = String::new();
         for (seed, failure) in self.failures.iter().take(NAMED_MAX) {
@@ -151,7 +152,7 @@ impl ScenarioReport {
         text
     }
 
-    /// For programs. Times are in milliseconds.
+    /// Formats the report as JSON. A field's suffix gives its unit of time.
     pub(super) fn json(&self) -> String {
         let failures = self
             .failures
@@ -179,7 +180,7 @@ impl ScenarioReport {
     }
 }
 
-/// How times are spread.
+/// Percentiles of a set of durations, in milliseconds.
 #[derive(Clone, Copy, Debug)]
 struct TimeSpread {
     count: u64,
@@ -190,7 +191,7 @@ struct TimeSpread {
 }
 
 impl TimeSpread {
-    /// Of some times, in whole milliseconds; `None` of none.
+    /// Computes the percentiles of `times`; `None` if it is empty.
     fn of(times: &[Duration]) -> Option<Self> {
         let ms = |time: &Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let mut histogram = Histogram::<u64>::new_with_bounds(1, ms(&LONGEST), 3).ok()?;

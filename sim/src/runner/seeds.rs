@@ -3,22 +3,22 @@
 use std::ops::Range;
 use std::str::FromStr;
 
-/// Some seeds, at least one.
+/// A non-empty range of seeds.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SeedRange(Range<u64>);
 
-/// Text that names no seeds.
+/// The text is neither a seed nor a non-empty range of seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("a seed is a number, a range of seeds two of them: 17 or 0..200")]
 pub struct NoSeeds;
 
 impl SeedRange {
-    /// The first.
+    /// The lowest seed.
     pub fn first(&self) -> u64 {
         self.0.start
     }
 
-    /// All of them, ascending.
+    /// Iterates over the seeds in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = u64> + use<> {
         self.0.clone()
     }

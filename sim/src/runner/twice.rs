@@ -11,8 +11,8 @@ use std::process::{Child, Command, Stdio};
 /// The longest part of a differing line that is shown, in characters.
 const SHOWN_MAX: usize = 400;
 
-/// Compares the logs of two runs of each seed; whether all were the same. Says of the first that
-/// differ where they do, and leaves their logs in the folder for temporary files.
+/// Runs each seed twice, and returns whether the logs always matched. At the first mismatch it
+/// prints the differing line, and leaves both logs in the temporary folder.
 pub(super) fn compare(scenario: &Scenario, arguments: &SimArguments) -> io::Result<bool> {
     for seed in arguments.seeds.iter() {
         let files = [1, 2].map(|run| log_of(scenario, seed, run));
