@@ -1,4 +1,4 @@
-//! The clocks of a node. The only module that reads the machine's own; everything else takes a
+//! A node's clocks. This is the only module that reads the system clocks; all other code takes a
 //! [`NodeClock`].
 
 use rustix::time::{ClockId, clock_gettime};
@@ -6,12 +6,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// A node's source of time.
 pub trait NodeClock: Send + Sync + std::fmt::Debug + 'static {
-    /// Milliseconds since the Unix epoch, as the wall clock has them. May jump either way.
+    /// Wall-clock time in milliseconds since the Unix epoch. May jump forwards or backwards.
     fn wall_ms(&self) -> u64;
 
-    /// Time since some moment before the node started. It never goes back, and goes on while the
-    /// machine sleeps, as the wall clock does. Only then can a wall clock that was set be told from
-    /// a machine that was suspended.
+    /// Time elapsed since some moment before the node started. It never goes backwards and, like
+    /// the wall clock, keeps running while the machine is suspended. Otherwise a suspension would
+    /// look like a jump of the wall clock.
     fn monotonic(&self) -> Duration;
 }
 
@@ -22,7 +22,7 @@ const STEADY: ClockId = ClockId::Boottime;
 #[cfg(not(target_os = "linux"))]
 const STEADY: ClockId = ClockId::Monotonic;
 
-/// The machine's own clocks.
+/// The operating system's clocks.
 #[derive(Debug)]
 pub struct SystemClock {
     started: Duration,

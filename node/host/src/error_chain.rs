@@ -1,8 +1,8 @@
-//! Errors as people read them.
+//! Formats errors for display.
 
 use std::error::Error;
 
-/// An error and its causes in one line.
+/// Formats an error and its causes as one line.
 pub fn chain(error: &dyn Error) -> String {
     let causes =
         std::iter::successors(Some(error), |error| (*error).source()).map(ToString::to_string);

@@ -1,6 +1,6 @@
-//! What a process takes from its host: clocks, signals, variables and text that people saved.
+//! Access to the host: clocks, signals, environment variables and user-supplied text files.
 //!
-//! The daemon and the commands share it. It knows nothing of claims or clusters.
+//! This crate is shared by the daemon and the commands. It knows nothing of claims or clusters.
 
 pub mod clock;
 pub mod outside;

@@ -1,9 +1,8 @@
-//! Locking that ignores panics of earlier holders: the guarded values are consistent after each
-//! statement.
+//! Locking that ignores poisoning, for guarded values that are consistent after every statement.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Locks, even if the last holder panicked.
+/// Locks the mutex, even if its last holder panicked.
 pub fn lock<T>(held: &Mutex<T>) -> MutexGuard<'_, T> {
     held.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,7 +1,8 @@
-//! Ctrl-C, SIGTERM and a closed terminal, as a value that long-running work checks and waits on.
+//! Turns Ctrl-C, SIGTERM and a closed terminal into a stop flag that long-running work can poll or
+//! wait on.
 //!
-//! It only asks the work to stop: the work itself finishes or abandons its current step. A second
-//! signal ends the process at once.
+//! Stopping is cooperative: the work itself finishes or abandons its current step. A second signal
+//! ends the process immediately.
 
 use crate::lock;
 use std::fs;
@@ -12,9 +13,9 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// How many parts of this process handle stop signals by themselves.
+/// Number of components in this process that handle stop signals themselves.
 static HEEDED: AtomicUsize = AtomicUsize::new(0);
-/// Added to the number of a signal, this is the exit code of a command that the signal ended.
+/// A command that is ended by a signal exits with this code plus the signal number.
 const SIGNALLED: i32 = 128;
 
 /// While this value exists, the process handles stop signals by itself, and [`end_by_signals`] does
@@ -23,7 +24,7 @@ const SIGNALLED: i32 = 128;
 pub struct HeededSignals(());
 
 impl HeededSignals {
-    /// To be called once a handler listens to the signals.
+    /// Creates the guard. Call this once a signal handler is installed.
     pub fn from_now_on() -> Self {
         HEEDED.fetch_add(1, Ordering::SeqCst);
         Self(())
@@ -36,12 +37,12 @@ impl Drop for HeededSignals {
     }
 }
 
-/// Lets SIGINT and SIGTERM end the first process of a container, as they end any other process. The
-/// system delivers to the first process only signals that it listens to. Source: pid_namespaces(7).
+/// Makes SIGINT and SIGTERM end the process even if it is PID 1 of a container. The kernel delivers
+/// a signal to PID 1 only if it has a handler; see pid_namespaces(7).
 ///
 /// # Errors
 ///
-/// Errors of the system.
+/// Fails if the signal handlers or their thread cannot be set up.
 pub fn end_by_signals() -> io::Result<()> {
     if std::process::id() != 1 {
         return Ok(());
@@ -61,7 +62,7 @@ pub fn end_by_signals() -> io::Result<()> {
         .map(drop)
 }
 
-/// Whether work was asked to stop.
+/// A flag that asks long-running work to stop.
 #[derive(Debug, Default)]
 pub struct StopRequest {
     asked: Mutex<bool>,
@@ -80,7 +81,8 @@ impl StopRequest {
         *lock(&self.asked)
     }
 
-    /// Waits for `time`, or until the work is asked to stop. Returns whether to go on.
+    /// Waits for `time`, or until the work is asked to stop. Returns `true` if the work should
+    /// continue.
     pub fn wait(&self, time: Duration) -> bool {
         let asked = lock(&self.asked);
         let (asked, _) = self
@@ -90,8 +92,8 @@ impl StopRequest {
         !*asked
     }
 
-    /// Runs `work`, which is asked to stop at Ctrl-C, at SIGTERM, and when its terminal is closed.
-    /// If the process cannot listen to these signals, they end it.
+    /// Runs `work`, and sets the stop flag on Ctrl-C, on SIGTERM or when the terminal is closed. If
+    /// the handlers cannot be installed, these signals end the process as usual.
     pub fn on_interrupt<T>(&self, work: impl FnOnce() -> T) -> T {
         let Ok((runtime, signals)) = StopSignals::listen() else {
             return work();
@@ -120,8 +122,8 @@ impl StopRequest {
         }
     }
 
-    /// Handles a signal: the first asks the work to stop, the second ends the process. A closed
-    /// terminal sends several SIGHUPs, so these only ask.
+    /// Handles a signal: the first asks the work to stop, the second ends the process. SIGHUP never
+    /// ends the process, because a closed terminal sends several.
     fn ask_or_exit(&self, kind: SignalKind) {
         if self.is_asked() && kind != SignalKind::hangup() {
             std::process::exit(SIGNALLED + kind.as_raw_value());
@@ -138,8 +140,8 @@ struct StopSignals {
 }
 
 impl StopSignals {
-    /// Listens to the signals, which no longer end the process from now on. They arrive on the
-    /// runtime that is returned with them.
+    /// Installs the signal handlers, so the signals no longer end the process. They are delivered
+    /// on the returned runtime.
     fn listen() -> io::Result<(Runtime, Self)> {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let entered = runtime.enter();
@@ -180,7 +182,7 @@ impl StopSignals {
 /// Whether this process was started to ignore SIGHUP, as under nohup(1).
 fn outlives_its_terminal() -> bool {
     let Ok(status) = fs::read_to_string("/proc/self/status") else {
-        // macOS does not list it, but nohup leaves neither output on the terminal.
+        // macOS has no `/proc`, but nohup redirects both stdout and stderr away from the terminal.
         return !io::stdout().is_terminal() && !io::stderr().is_terminal();
     };
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

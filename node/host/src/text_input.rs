@@ -1,4 +1,4 @@
-//! Reads text that people saved or typed, in one normal form.
+//! Reads and normalises text that users saved or typed.
 //!
 //! Programs on Windows put a byte order mark before UTF-8, or save UTF-16; macOS decomposes the
 //! letters of file names. This module never changes signed records.
@@ -10,11 +10,11 @@ use std::path::Path;
 const UTF_8_MARK: &[u8] = b"\xef\xbb\xbf";
 const UTF_16_MARKS: [&[u8]; 2] = [b"\xff\xfe", b"\xfe\xff"];
 
-/// The beginning of a UTF-8 text without its byte order mark.
+/// Strips the byte order mark, if any, from the start of UTF-8 text.
 ///
 /// # Errors
 ///
-/// [`io::ErrorKind::InvalidData`] if it is UTF-16.
+/// [`io::ErrorKind::InvalidData`] if the text starts with a UTF-16 byte order mark.
 pub fn without_mark(text: &[u8]) -> io::Result<&[u8]> {
     if UTF_16_MARKS.iter().any(|mark| text.starts_with(mark)) {
         return Err(io::Error::new(
@@ -25,11 +25,11 @@ pub fn without_mark(text: &[u8]) -> io::Result<&[u8]> {
     Ok(text.strip_prefix(UTF_8_MARK).unwrap_or(text))
 }
 
-/// Reads a file of text, without its byte order mark.
+/// Reads a text file, stripping any byte order mark.
 ///
 /// # Errors
 ///
-/// Errors of the disk; [`io::ErrorKind::InvalidData`] if it is not UTF-8.
+/// Fails if the file cannot be read, or with [`io::ErrorKind::InvalidData`] if it is not UTF-8.
 pub fn read(path: &Path) -> io::Result<String> {
     let bytes = std::fs::read(path)?;
     let text = std::str::from_utf8(without_mark(&bytes)?);
@@ -37,8 +37,7 @@ pub fn read(path: &Path) -> io::Result<String> {
         .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error))
 }
 
-/// `text` with its letters composed: Unicode's normalization form C, which never changes between
-/// versions of Unicode.
+/// Converts `text` to Unicode normalisation form C (NFC), which is stable across Unicode versions.
 pub fn composed(text: &str) -> String {
     if text.is_ascii() {
         return text.to_owned();

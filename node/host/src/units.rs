@@ -1,6 +1,6 @@
 //! Numbers with a unit, as people type them in settings and flags.
 
-/// The units of a duration, each with its milliseconds.
+/// Duration units, each with its length in milliseconds.
 pub const MILLI_UNITS: &[(&str, u64)] = &[
     ("", 1),
     ("ms", 1),
@@ -10,7 +10,8 @@ pub const MILLI_UNITS: &[(&str, u64)] = &[
     ("h", 3_600_000),
 ];
 
-/// Reads a whole number and one of `units`, such as `30s`, and multiplies them.
+/// Parses an integer followed by one of `units`, such as `30s`, and scales it by the unit. Returns
+/// `None` on malformed input or overflow.
 pub fn read_scaled(text: &str, units: &[(&str, u64)]) -> Option<u64> {
     let end = text
         .find(|character: char| !character.is_ascii_digit() && character != '_')

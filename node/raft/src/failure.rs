@@ -1,7 +1,7 @@
 //! Why the control plane of this node stopped.
 //!
-//! openraft stops for good at the first error of its storage and keeps only the text. The error
-//! itself is kept here.
+//! openraft stops permanently at the first storage error and keeps only its message. This module
+//! preserves the typed error.
 
 use super::types::StorageError;
 use super::wire::WireError;
@@ -33,12 +33,12 @@ pub enum ControlFailure {
     Panicked,
 }
 
-/// The first failure. Clones share it.
+/// Holds the first failure of the control plane. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FirstFailure(Arc<OnceLock<Arc<ControlFailure>>>);
 
 impl FirstFailure {
-    /// Keeps the failure if it is the first, and converts it for openraft.
+    /// Records the failure if it is the first, and converts it to an openraft error.
     pub(super) fn note(
         &self,
         subject: ErrorSubject<u64>,
@@ -50,7 +50,8 @@ impl FirstFailure {
         StorageError::IO { source: error }
     }
 
-    /// The failure behind an error of openraft.
+    /// Returns the recorded failure that caused a fatal openraft error, or `Panicked` if none was
+    /// recorded.
     pub(super) fn cause(&self, fatal: &Fatal<u64>) -> Arc<ControlFailure> {
         self.0.get().cloned().unwrap_or_else(|| {
             tracing::error!(%fatal, "the control plane stopped");

@@ -1,6 +1,6 @@
 //! The contents of a node's control log, for code that compares the logs of several nodes.
 //!
-//! It only reads: it takes no part in Raft and changes no log.
+//! This module is read-only: it takes no part in Raft and modifies no log.
 
 use super::failure::ControlFailure;
 use super::types::{Entry, LogId, Vote};
@@ -11,26 +11,27 @@ use openraft::{EmptyNode, EntryPayload};
 use std::collections::{BTreeMap, BTreeSet};
 use storage::control::HeldControl;
 
-/// What Raft calls a leader: at most one node leads under it, and a greater one outranks it. One
-/// term may have several.
+/// A Raft leader id: a term and a node. At most one node leads under each id, and a greater id
+/// supersedes a smaller one. One term may have several.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Leadership {
-    /// The term.
+    /// The Raft term.
     pub term: u64,
     /// The node that leads.
     pub node: NodeId,
 }
 
-/// An entry of the log.
+/// An entry of the control log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeptEntry {
-    /// The leadership under which it was written.
+    /// The leader that wrote the entry.
     pub under: Leadership,
     /// The encoded entry, as it is on disk.
     pub bytes: Vec<u8>,
-    /// The command, if the entry holds one and is not Raft's own.
+    /// The entry's command; `None` for Raft's own blank and membership entries.
     pub command: Option<ControlCommand>,
-    /// The voters from this entry on, if it changes them; two sets in the middle of a change.
+    /// The new voters, if the entry changes the membership; otherwise empty. Joint consensus has
+    /// two sets.
     pub voters: Vec<BTreeSet<NodeId>>,
 }
 
@@ -41,14 +42,14 @@ pub struct KeptControlLog {
     pub vote: Option<Leadership>,
     /// The entries that are still in the log, by index.
     pub entries: BTreeMap<u64, KeptEntry>,
-    /// The last entry that this node knows to be committed; other nodes may know of more.
+    /// Index of the last entry that this node knows to be committed; other nodes may know of more.
     pub committed: Option<u64>,
-    /// The snapshot: the last entry that it includes, and the state after that one.
+    /// The snapshot, if any: the index of its last entry, and the state after that entry.
     pub snapshot: Option<(u64, ControlState)>,
 }
 
 impl KeptControlLog {
-    /// Reads all of a log.
+    /// Decodes an entire control log.
     ///
     /// # Errors
     ///
@@ -101,7 +102,8 @@ impl KeptControlLog {
         state
     }
 
-    /// The high-water mark of the log, for other nodes to keep.
+    /// Returns the log's last vote and commit index. Other nodes remember them to detect a rollback
+    /// of this node's disk.
     pub fn high_water(&self) -> HighWater {
         let vote = self
             .vote
@@ -112,9 +114,8 @@ impl KeptControlLog {
         }
     }
 
-    /// The states that the cluster went through, from that of the snapshot to that after the last
-    /// entry known to be committed. States that only a time mark led to are left out: there is one
-    /// a second.
+    /// Returns each state from the snapshot up to the last entry known to be committed. Skips
+    /// states produced by time marks, which occur every second.
     pub fn states(&self) -> Vec<ControlState> {
         let (from, mut state) = self.snapshot.clone().unwrap_or_default();
         let mut states = vec![state.clone()];
@@ -156,7 +157,7 @@ fn entry(bytes: &[u8]) -> Result<KeptEntry, ControlFailure> {
     })
 }
 
-/// Sets of voters: a decision needs more than half of each.
+/// Returns the voter sets of a membership. A commit needs a majority of each set.
 pub(super) fn sets_of_voters(
     members: &openraft::Membership<u64, EmptyNode>,
 ) -> Vec<BTreeSet<NodeId>> {

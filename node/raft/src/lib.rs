@@ -1,23 +1,23 @@
-//! The control plane of a node: openraft 0.9 around [`ControlState`]. Only this module knows
-//! openraft.
+//! The control plane of a node: [`ControlState`], replicated with openraft 0.9. Only this crate
+//! uses openraft.
 //!
 //! [`cluster::control`] decides what a command means. Clients never wait for the control plane:
 //! without a leader, reads and writes go on with the last state that each node knew.
 //!
-//! - **Elections** are off until [`ControlPlane::allow_elections`] says that this node sees a
-//!   quorum and misses its leader. openraft 0.9 has no pre-vote. A node that is cut off or paused
-//!   would stand for election again and again, and its high term would depose a healthy leader. A
-//!   cut that is too short for membership to notice still costs one such election, about half a
-//!   second without a leader.
+//! - **Elections** are disabled until [`ControlPlane::allow_elections`] reports that this node can
+//!   reach a quorum but not its leader. openraft 0.9 has no pre-vote, so an isolated or paused node
+//!   would keep standing for election, and its high term would depose a healthy leader. An outage
+//!   too short for membership to notice still costs one such election: about half a second without
+//!   a leader.
 //! - **A leader is identified by its vote**, the pair of term and node. openraft draws the election
 //!   timeout once per process. Two nodes that drew nearly the same one would split the votes for
 //!   ever. So within a term, a candidate with a higher id may still win after another one has. At
 //!   most one node leads under one vote, and a later vote outranks an earlier one.
 //! - **A former leader** may believe for a moment that it still leads. [`ControlPlane::state`] is
 //!   what this node knows; [`ControlPlane::confirmed_state`] asks a quorum first.
-//! - **Voters** are at first the first five nodes of a founding list, and later those that
-//!   [`cluster::control::voters`] names. The other members follow without a vote, and removed nodes
-//!   receive nothing any more.
+//! - **Voters** are initially the first five nodes of the founding list, and later the nodes that
+//!   [`cluster::control::voters`] selects. The other members are learners, and removed nodes
+//!   receive no more entries.
 //!
 //! Large futures are boxed: the body of an `async fn` is compiled into each crate that awaits it.
 
@@ -69,7 +69,7 @@ use wire::{decode, encode};
 #[derive(Debug)]
 pub struct OpenedControlLog {
     settings: RaftSettings,
-    /// How long a sync took.
+    /// Duration of one disk sync, estimated while opening the log.
     sync: Duration,
     store: ControlStore,
     snapshots: SnapshotKeeper,
@@ -83,21 +83,22 @@ pub struct OpenedControlLog {
 pub struct ControlPlane {
     id: NodeId,
     raft: Raft,
-    /// The log, until this node stops taking part.
+    /// The log store; `None` after shutdown.
     store: Arc<Mutex<Option<ControlStore>>>,
     state: watch::Receiver<Arc<ControlState>>,
     failures: FirstFailure,
     released: Arc<watch::Sender<()>>,
-    /// The heartbeat interval on an ordinary disk, and how many times longer it is here.
+    /// The heartbeat interval for an ordinary disk. It is multiplied by `slowness` to suit this
+    /// node's disk.
     heartbeat: Duration,
     slowness: u32,
 }
 
-/// How many syncs it takes to open the log: one for its new file, one for the folder.
+/// Number of syncs needed to open the log: one for its new file, one for the folder.
 const SYNCS_OF_AN_OPENING: u32 = 2;
 /// How often to check whether syncs take as long as they did at the start.
 const PACE_EVERY: Duration = Duration::from_secs(5);
-/// How long a stop waits for calls of other nodes that are in progress.
+/// How long shutdown waits for in-flight calls from other nodes.
 const STOP_DEADLINE: Duration = Duration::from_secs(5);
 
 impl std::fmt::Debug for ControlPlane {
@@ -109,7 +110,7 @@ impl std::fmt::Debug for ControlPlane {
     }
 }
 
-/// Why the control plane does not start.
+/// Why the control plane failed to start.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// The settings contradict each other. Correct them.
@@ -126,33 +127,34 @@ pub enum StartError {
     Failed(#[source] Arc<ControlFailure>),
 }
 
-/// Why a command was not carried out.
+/// Why proposing a command failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// Another node leads, or none does. Nothing was done. Ask that node, or try again later.
+    /// This node is not the leader, and the command was not applied. Send it to the given leader,
+    /// or retry later if none is known.
     #[error(
         "this node does not lead: {}",
         .0.map_or_else(|| "no node does".to_owned(), |leader| format!("{leader} does"))
     )]
     NotLeader(Option<NodeId>),
-    /// The command is longer than [`COMMAND_BYTES_MAX`]. Nothing was done. Refuse it.
+    /// The command exceeds [`COMMAND_BYTES_MAX`] and was not applied. Reject the request.
     #[error("a command of {0} bytes, but {COMMAND_BYTES_MAX} is the limit")]
     TooLarge(usize),
-    /// No quorum agreed in time. The command may still be carried out; asking again is harmless.
+    /// No quorum agreed before the timeout. The command may still be applied; retrying is safe.
     #[error("no quorum in time: it may still be carried out")]
     Deadline,
-    /// The control plane of this node has stopped. The command may still be carried out.
+    /// The control plane of this node has stopped. The command may still be applied.
     #[error("the control plane of this node has stopped")]
     Stopped,
 }
 
-/// Why a message of Raft gets no answer.
+/// Why an incoming Raft message could not be handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandleError {
-    /// The bytes are no message of Raft, or one of a release that this one does not know.
+    /// The bytes are not a Raft message, or come from an unknown release.
     #[error("not a Raft message")]
     Malformed(#[from] WireError),
-    /// The message is for the node and not for its Raft. This is a bug of the caller.
+    /// This kind of message must be handled by the node, not by Raft. This is a bug in the caller.
     #[error("an unknown Raft message")]
     NotRaft,
     /// The control plane of this node has stopped.
@@ -167,20 +169,20 @@ pub struct RaftMetrics {
     pub term: u64,
     /// The leader, as far as this node knows.
     pub leader: Option<NodeId>,
-    /// Whether this node believes that it leads.
+    /// Whether this node believes that it is the leader.
     pub is_leader: bool,
-    /// The index of the last entry in its log.
+    /// Index of the last entry in this node's log.
     pub last_index: Option<u64>,
-    /// The index of the last entry that its state includes.
+    /// Index of the last entry applied to this node's state.
     pub applied_index: Option<u64>,
-    /// The index of the last entry that its snapshot includes.
+    /// Index of the last entry in this node's snapshot.
     pub snapshot_index: Option<u64>,
     /// The nodes with a vote.
     pub voters: BTreeSet<NodeId>,
-    /// Sets of voters: a decision needs more than half of each. There are two sets during a change
-    /// of voters, and none before the founding.
+    /// The voter sets; a commit needs a majority of each. There are two during a change of voters,
+    /// and none before the cluster is founded.
     pub quorums_of: Vec<BTreeSet<NodeId>>,
-    /// The nodes that follow without a vote.
+    /// The nodes that replicate the log but do not vote.
     pub learners: BTreeSet<NodeId>,
 }
 
@@ -189,7 +191,7 @@ impl OpenedControlLog {
     ///
     /// # Errors
     ///
-    /// [`StartError`].
+    /// [`StartError`] if the log cannot be opened or decoded.
     pub fn open(world: &World, settings: RaftSettings) -> BoxFuture<'_, Result<Self, StartError>> {
         Box::pin(async move {
             let disk = Arc::clone(&world.disk);
@@ -232,11 +234,11 @@ impl OpenedControlLog {
     ///
     /// # Errors
     ///
-    /// [`StartError`].
+    /// [`StartError`] if the settings are invalid or the log cannot be read.
     ///
     /// # Panics
     ///
-    /// Outside a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     pub fn start(
         self,
         world: &World,
@@ -304,11 +306,11 @@ impl ControlPlane {
     ///
     /// # Errors
     ///
-    /// [`StartError`].
+    /// [`StartError`] if the settings are invalid or the log cannot be opened or read.
     ///
     /// # Panics
     ///
-    /// Outside a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     #[inline(never)] // and boxed: else each crate that calls it compiles openraft again
     pub fn start(
         world: &World,
@@ -322,8 +324,8 @@ impl ControlPlane {
         })
     }
 
-    /// The high-water mark of this node's log, all of it durable. `None` if the log can no longer
-    /// be read.
+    /// Returns the durable vote and commit index of this node's log, or `None` if the log can no
+    /// longer be read.
     pub async fn high_water(&self) -> Option<HighWater> {
         self.store()?.high_water().await.ok()
     }
@@ -332,8 +334,9 @@ impl ControlPlane {
         lock(&self.store).clone()
     }
 
-    /// Waits until the log's disk has become so much slower or faster that other timeouts fit it.
-    /// Then restart the control plane with the returned time as [`RaftSettings::sync`].
+    /// Waits until disk latency has changed so much that Raft's timeouts no longer suit it, and
+    /// returns the typical write time. The caller should restart the control plane with that as
+    /// [`RaftSettings::sync`].
     pub async fn paced_wrongly(&self) -> Duration {
         loop {
             tokio::time::sleep(PACE_EVERY).await;
@@ -347,12 +350,12 @@ impl ControlPlane {
         }
     }
 
-    /// Founds the Raft group of exactly `members`. Every founder may call it, any number of times,
-    /// and all must give the same list. Once the group exists, nothing happens.
+    /// Creates the Raft group from `members`. Every founding node may call this any number of
+    /// times, but all must pass the same list. Does nothing once the group exists.
     ///
     /// # Errors
     ///
-    /// [`ProposeError::Stopped`].
+    /// [`ProposeError::Stopped`] if the control plane has stopped.
     pub async fn initialize(&self, members: &BTreeSet<NodeId>) -> Result<(), ProposeError> {
         let voters: BTreeSet<u64> = members.iter().take(VOTERS_MAX).map(|node| node.0).collect();
         if !voters.contains(&self.id.0) {
@@ -374,11 +377,12 @@ impl ControlPlane {
         }
     }
 
-    /// Has the cluster carry out a command, and waits until this node has applied it.
+    /// Proposes a command to the cluster, and waits until this node has applied it.
     ///
     /// # Errors
     ///
-    /// [`ProposeError`].
+    /// [`ProposeError`] if this node is not the leader or has stopped, the command is too large, or
+    /// `deadline` passes.
     pub fn propose<'a>(
         &'a self,
         command: &'a ControlCommand,
@@ -403,17 +407,19 @@ impl ControlPlane {
         })
     }
 
-    /// The control state as this node knows it. It never goes back while the node runs.
+    /// Subscribes to this node's copy of the control state. It never reverts to an older state
+    /// while the node runs.
     pub fn state(&self) -> watch::Receiver<Arc<ControlState>> {
         self.state.clone()
     }
 
-    /// The control state with every command that was carried out before the call. Only the leader
-    /// can tell.
+    /// Performs a linearisable read: the returned state includes every command committed before the
+    /// call. Works only on the leader.
     ///
     /// # Errors
     ///
-    /// [`ProposeError`]; nothing was done.
+    /// [`ProposeError`] if this node has stopped or cannot confirm its leadership within
+    /// `deadline`. The state is unchanged.
     pub fn confirmed_state(
         &self,
         deadline: Duration,
@@ -435,18 +441,20 @@ impl ControlPlane {
         self.metrics().leader
     }
 
-    /// The interval of a leader's heartbeats, as it fits the disk.
+    /// The leader's heartbeat interval, adjusted for the disk's latency.
     pub fn heartbeat(&self) -> Duration {
         self.heartbeat * self.slowness
     }
 
-    /// How long ago a quorum last answered this node; `None` unless it leads and one did.
+    /// Time since a quorum last acknowledged this leader. `None` if this node is not the leader or
+    /// has not been acknowledged yet.
     pub fn since_quorum_answered(&self) -> Option<Duration> {
         let millis = self.raft.metrics().borrow().millis_since_quorum_ack;
         millis.map(Duration::from_millis)
     }
 
-    /// Sets whether a leader sends heartbeats by itself, or only by [`ControlPlane::beat`].
+    /// Sets whether a leader sends heartbeats automatically, or only when [`ControlPlane::beat`] is
+    /// called.
     pub fn beat_by_itself(&self, by_itself: bool) {
         self.raft.runtime_config().heartbeat(by_itself);
     }
@@ -456,16 +464,18 @@ impl ControlPlane {
         self.raft.trigger().heartbeat().await.ok(); // `failed` tells why it has stopped
     }
 
-    /// Sets whether this node may stand for election. Off at the start.
+    /// Sets whether this node may stand for election. Initially it may not.
     pub fn allow_elections(&self, allowed: bool) {
         self.raft.runtime_config().elect(allowed);
     }
 
-    /// Answers a message of another node's Raft. The answer waits for this node's disk.
+    /// Handles a Raft message from another node and returns the encoded response. Waits for this
+    /// node's disk.
     ///
     /// # Errors
     ///
-    /// [`HandleError`].
+    /// [`HandleError`] if the message is malformed or not meant for Raft, or the control plane has
+    /// stopped.
     pub fn handle_raft<'a>(
         &'a self,
         kind: RaftKind,
@@ -520,7 +530,7 @@ impl ControlPlane {
         }
     }
 
-    /// Waits until this node believes that it leads.
+    /// Waits until this node believes that it is the leader.
     pub async fn leads(&self) {
         let mut raft = self.raft.metrics();
         if raft

@@ -1,7 +1,7 @@
 //! Raft's state machine: it applies commands to [`ControlState`], and saves and loads snapshots.
 //!
-//! The state is in memory. At a start it is rebuilt from the last snapshot and the entries that
-//! were known to be committed.
+//! The state lives in memory. On startup it is rebuilt from the last snapshot and the entries known
+//! to be committed.
 
 use super::failure::{ControlFailure, FirstFailure};
 use super::store::{ControlStore, SnapshotKeeper};
@@ -14,7 +14,7 @@ use std::sync::Arc;
 use storage::control::ControlSnapshot as KeptSnapshot;
 use tokio::sync::watch;
 
-/// The state machine.
+/// Applies committed Raft entries to the control state, and publishes the result.
 #[derive(Debug)]
 pub(super) struct ControlStateMachine {
     store: ControlStore,
@@ -25,7 +25,7 @@ pub(super) struct ControlStateMachine {
     membership: StoredMembership,
 }
 
-/// Builds one snapshot of the state as it was.
+/// Builds a snapshot of the state as it was when the builder was created.
 #[derive(Debug)]
 pub(super) struct StateSnapshotBuilder {
     snapshots: SnapshotKeeper,

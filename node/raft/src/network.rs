@@ -1,7 +1,7 @@
 //! Sends Raft's messages to other nodes, over any [`RaftPeers`].
 //!
-//! It never retries: openraft does. All errors of the transport are reported to openraft as
-//! "unreachable". It then waits for a heartbeat before it tries again.
+//! This module never retries; openraft does. Every transport error is reported to openraft as
+//! "unreachable", so it waits for one heartbeat interval before retrying.
 
 use super::types::Types;
 use super::wire::{WireError, decode, encode};
@@ -22,13 +22,13 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The future answer to a message of Raft.
+/// A future that resolves to the response to a Raft message.
 pub type RaftAnswer<'a> = Pin<Box<dyn Future<Output = Result<Vec<u8>, CallError>> + Send + 'a>>;
 
-/// The other nodes, as Raft reaches them.
+/// The transport over which Raft reaches other nodes.
 pub trait RaftPeers: Send + Sync + 'static {
-    /// Carries a message to a node, where [`super::ControlPlane::handle_raft`] answers it, and
-    /// returns the answer.
+    /// Sends a message to node `to`, where [`super::ControlPlane::handle_raft`] handles it, and
+    /// returns the response.
     fn raft(
         &self,
         to: NodeId,

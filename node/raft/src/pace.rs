@@ -1,4 +1,4 @@
-//! Fits Raft's timeouts to the disk that its log is on.
+//! Adapts Raft's timeouts to the latency of the disk that holds its log.
 //!
 //! A leader sends no heartbeats while it syncs, and a follower receives none. The ordinary timeouts
 //! allow for syncs of up to 75 ms. On a slower disk the heartbeat interval is two syncs, and all
@@ -7,15 +7,14 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// How many of the last writes the typical one is taken from: about a quarter of a minute of time
-/// marks.
+/// Number of recent writes over which the median is taken: about 15 seconds of time marks.
 const WRITES: usize = 32;
-/// How many times longer the timeouts must become for a change to be worth it.
+/// Smallest timeout multiplier worth applying; below it, the ordinary timeouts are used.
 const SLOWNESS_MIN: u128 = 4;
-/// The most times longer: the heartbeat interval is a second then.
+/// Largest timeout multiplier. It gives a heartbeat interval of one second.
 const SLOWNESS_MAX: u128 = 20;
 
-/// How long the last writes to the log took, each with one sync.
+/// Durations of the most recent log writes, each including one sync.
 #[derive(Debug, Default)]
 pub(super) struct SyncTimes(VecDeque<Duration>);
 
@@ -28,7 +27,7 @@ impl SyncTimes {
         self.0.push_back(took);
     }
 
-    /// The median of these times, once there are enough.
+    /// Returns the median write duration, or `None` until there are enough samples.
     pub(super) fn typical(&self) -> Option<Duration> {
         let mut sorted: Vec<_> = self.0.iter().copied().collect();
         sorted.sort_unstable();
@@ -39,8 +38,8 @@ impl SyncTimes {
     }
 }
 
-/// By how much to multiply `heartbeat`, and every timeout that depends on it, if a write takes this
-/// long.
+/// Returns the multiplier for `heartbeat` and all dependent timeouts, given that a log write takes
+/// `write`.
 pub(super) fn slowness(write: Duration, heartbeat: Duration) -> u32 {
     let times = (2 * write.as_nanos()).div_ceil(heartbeat.as_nanos().max(1));
     if times < SLOWNESS_MIN {
@@ -50,8 +49,8 @@ pub(super) fn slowness(write: Duration, heartbeat: Duration) -> u32 {
     }
 }
 
-/// Whether the timeouts for the slowness `chosen` do not suit the one that was `found` any more. A
-/// new choice costs an election, so small changes do not count.
+/// Whether the multiplier in use (`chosen`) is too far from the measured one (`found`). Changing it
+/// costs an election, so small differences are ignored.
 pub(super) fn is_off(chosen: u32, found: u32) -> bool {
     found >= 2 * chosen || 8 * found <= chosen
 }

@@ -16,7 +16,7 @@ tokio::task_local! {
     static ENTROPY: Arc<dyn Entropy>;
 }
 
-/// Runs `work`. openraft draws from `entropy` meanwhile.
+/// Runs `work` with `entropy` as openraft's source of randomness.
 pub(super) async fn with_entropy<T>(entropy: Arc<dyn Entropy>, work: impl Future<Output = T>) -> T {
     ENTROPY.scope(entropy, work).await
 }
@@ -88,8 +88,11 @@ impl AsyncRuntime for RaftRuntime {
         TokioRuntime::sleep_until(deadline)
     }
 
-    /// openraft gives an append one heartbeat and a vote one election timeout, whatever the peer.
-    /// The transport gets that time too, adds the peer's distance, and so ends the call first.
+    /// Extends openraft's timeouts by the allowance for the longest round trip.
+    ///
+    /// openraft allows one heartbeat interval for an append and one election timeout for a vote,
+    /// however distant the peer is. The transport gets the same timeout and adds an allowance for
+    /// that peer's round trip, so the transport times out first.
     fn timeout<R, F: Future<Output = R> + OptionalSend>(
         duration: Duration,
         future: F,

@@ -1,10 +1,9 @@
 //! Raft's log for openraft, on top of [`ControlLog`].
 //!
-//! Each write is durable before openraft learns that it is done. Blocking work runs on the world's
-//! [`BlockingWorkers`]. On a machine that is a thread of the blocking pool, so a slow sync stops
-//! Raft but not the thread on which everything else runs. In a simulation the work runs in place,
-//! and then waits for as long as the disk would have taken. openraft has one write in progress at a
-//! time, besides a snapshot.
+//! Each write is durable before openraft is told that it is done. Blocking work runs on the world's
+//! [`BlockingWorkers`]. In production that is the blocking pool, so a slow sync stalls Raft but not
+//! the async runtime. In a simulation the work runs inline, and then waits for the simulated disk
+//! latency. openraft has at most one write and one snapshot in progress at a time.
 //!
 //! **Nothing is purged unless a saved snapshot holds it.** openraft drops the entries that a
 //! snapshot of the leader covers while that snapshot is still being written to disk. A node that is
@@ -30,21 +29,21 @@ use storage::control::{ControlLog, ControlLogError, ControlSnapshot};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// The store of the log. Clones share it.
+/// openraft's log storage, backed by the control log. Clones share it.
 #[derive(Clone, Debug)]
 pub(super) struct ControlStore {
     log: Arc<Mutex<ControlLog>>,
     workers: BlockingWorkers,
     failures: FirstFailure,
     saved: watch::Receiver<Option<u64>>,
-    /// How long writes take.
+    /// Durations of recent writes.
     writes: Arc<Mutex<SyncTimes>>,
     /// Every user of the log holds a clone. Once all are dropped, the log may be opened again.
     open: watch::Receiver<()>,
 }
 
-/// Saves snapshots in the store, and publishes up to which entry the newest one covers the log.
-/// Clones share it; once all are gone, no more snapshots are saved.
+/// Saves snapshots in the store, and publishes the last log index that the newest one covers.
+/// Clones share it; once all are dropped, no more snapshots are saved.
 #[derive(Clone, Debug)]
 pub(super) struct SnapshotKeeper {
     store: ControlStore,
@@ -77,8 +76,8 @@ impl SnapshotKeeper {
 }
 
 impl ControlStore {
-    /// The store on `log`, the keeper of its snapshots, and a sender that closes once the log is no
-    /// longer in use.
+    /// Returns a store backed by `log`, its snapshot keeper, and a sender that closes once the log
+    /// is no longer in use.
     pub(super) fn new(
         log: ControlLog,
         workers: BlockingWorkers,
@@ -104,7 +103,7 @@ impl ControlStore {
         )
     }
 
-    /// Runs `act` on the log, where it may block.
+    /// Runs `act` with the locked log on a blocking worker.
     pub(super) async fn with<T: Send + 'static>(
         &self,
         subject: ErrorSubject<u64>,
@@ -117,7 +116,8 @@ impl ControlStore {
         let began = Instant::now();
         let act = move || {
             let done = act(&mut lock(&log));
-            // Drop them here and in this order: the caller may no longer wait for the end of this.
+            // Release the log here, before `open` signals that it is free: the caller may have
+            // stopped waiting for this closure.
             drop(log);
             drop(open);
             done
@@ -134,12 +134,12 @@ impl ControlStore {
         Err(self.failures.note(subject, verb, failure))
     }
 
-    /// How long a write typically takes; none before there were enough.
+    /// Returns the median write duration, or `None` until there are enough samples.
     pub(super) fn typical_write(&self) -> Option<Duration> {
         lock(&self.writes).typical()
     }
 
-    /// The high-water mark of the log, all of it durable.
+    /// Returns the durable vote and commit index of the log.
     pub(super) async fn high_water(&self) -> Result<HighWater, StorageError> {
         let read = |log: &mut ControlLog| {
             let held = log.held();
@@ -168,7 +168,7 @@ impl ControlStore {
         })
     }
 
-    /// Decodes what this store wrote.
+    /// Decodes a value that this store wrote.
     pub(super) fn decode<T: DeserializeOwned>(
         &self,
         subject: ErrorSubject<u64>,
@@ -329,7 +329,8 @@ impl RaftLogStorage<Types> for ControlStore {
             .await
             .is_ok();
         if !is_saved {
-            // The failure that ended the saving of snapshots is noted already, and stays the first.
+            // The failure that stopped snapshots from being saved is already recorded, and this one
+            // does not replace it.
             return Err(self.failures.note(
                 ErrorSubject::Log(upto),
                 ErrorVerb::Delete,

@@ -17,7 +17,7 @@ const DIR: &str = "/node/control";
 const SOON: Duration = Duration::from_secs(30);
 const ALONE: NodeId = NodeId(7);
 
-/// A disk on which nothing takes time.
+/// A disk without latency.
 #[derive(Debug)]
 struct ImmediateDisk;
 
@@ -27,7 +27,7 @@ impl DiskPace for ImmediateDisk {
     }
 }
 
-/// Peers that never answer.
+/// Peers that never respond.
 struct NoPeers;
 
 impl RaftPeers for NoPeers {
@@ -39,7 +39,7 @@ impl RaftPeers for NoPeers {
 /// Makes empty stores.
 struct TestStores<G>(fn() -> TestPlace<G>);
 
-/// The place of a store, and the guard that keeps it there.
+/// The location of a test store, and the guard that keeps the location alive.
 struct TestPlace<G>(G, Arc<dyn Disk>, PathBuf, BlockingWorkers);
 
 impl<G: Send + Sync + 'static> StoreBuilder<Types, ControlStore, ControlStateMachine, G>
@@ -76,8 +76,8 @@ macro_rules! conform {
     };
 }
 
-/// All tests but `get_initial_state_membership_from_log_and_sm`. That one appends an entry that
-/// does not follow the last one: openraft never does so, and here it is an error.
+/// Runs all of openraft's storage tests except `get_initial_state_membership_from_log_and_sm`. That
+/// test appends an entry out of sequence, which openraft never does and this store rejects.
 async fn check<G: Send + Sync + 'static>(stores: TestStores<G>) {
     conform!(stores, G: 
         last_membership_in_log_initial
@@ -415,8 +415,8 @@ fn unfinished_change_of_voters_is_finished_by_the_next_leader() {
     );
 }
 
-/// The snapshot that a leader sends to a node without the beginning of the log: all of the state,
-/// as of entry 100.
+/// Encodes the snapshot that a leader sends to a node that lacks the start of the log: the full
+/// state as of entry 100.
 fn snapshot_of_the_leader() -> Vec<u8> {
     let vote = types::Vote::new_committed(3, 1);
     let last_log_id = Some(types::LogId::new(

@@ -9,10 +9,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 openraft::declare_raft_types!(
-    /// An entry is an encoded [`cluster::control::ControlCommand`]. Entries of Raft itself have no
-    /// outcome.
+    /// openraft's type configuration. An entry is an encoded [`cluster::control::ControlCommand`];
+    /// Raft's own entries have no outcome.
     ///
-    /// In Raft's own membership a node is only an id. Its address is found as for every other call.
+    /// Raft's membership stores only node ids. Addresses are looked up as for any other RPC.
     pub(super) Types:
         D = Vec<u8>,
         R = Option<CommandOutcome>,
@@ -31,12 +31,12 @@ pub(super) type StorageError = openraft::StorageError<u64>;
 pub(super) type SnapshotMeta = openraft::SnapshotMeta<u64, EmptyNode>;
 pub(super) type StoredMembership = openraft::StoredMembership<u64, EmptyNode>;
 
-/// The longest encoded command, in bytes: a founding with as many rulings as there can be. It fits
-/// in a message to another node, with room for what Raft adds.
+/// Maximum size of an encoded command, in bytes: enough for a founding command with the maximum
+/// number of rulings. It fits in one message between nodes, including Raft's overhead.
 pub const COMMAND_BYTES_MAX: usize = 768 << 10;
-/// How many bytes of entries are sent in one message, unless the first entry alone is longer.
+/// Maximum bytes of entries per message. A single larger entry is still sent.
 pub(super) const ENTRIES_BYTES_MAX: usize = 512 << 10;
-/// How many bytes of a snapshot are sent in one message.
+/// Maximum bytes of a snapshot per message.
 const CHUNK_BYTES: u64 = 512 << 10;
 
 /// The settings of the control plane.
@@ -44,16 +44,16 @@ const CHUNK_BYTES: u64 = 512 << 10;
 pub struct RaftSettings {
     /// The folder of the control log.
     pub dir: PathBuf,
-    /// The interval of a leader's heartbeats. 50 ms; on a disk that syncs slowly it is longer, and
-    /// so are the times below.
+    /// The leader's heartbeat interval; 50 ms by default. On a slow disk, it and the election
+    /// timeout are scaled up.
     pub heartbeat: Duration,
-    /// The shortest and the longest election timeout, which is drawn once per process. After that
-    /// time without a heartbeat, a node stands for election. The longest is added once more while
-    /// the leader's lease lasts. 150 to 300 ms.
+    /// The range of the election timeout, which is drawn once per process; 150 to 300 ms by
+    /// default. A node stands for election after that long without a heartbeat. While the leader's
+    /// lease lasts, the upper bound is added to the wait.
     pub election: (Duration, Duration),
-    /// After how many commands a snapshot is made, and the entries before it are dropped. 500.
+    /// Number of commands between snapshots, after which older entries are dropped; 500 by default.
     pub snapshot_every: u64,
-    /// How long a sync of the log takes, if that is known; otherwise it is measured at the start.
+    /// How long a sync of the log takes. If `None`, it is measured on startup.
     pub sync: Option<Duration>,
 }
 
@@ -69,7 +69,7 @@ impl RaftSettings {
         }
     }
 
-    /// The same for a disk that is `times` slower than an ordinary one.
+    /// Scales the heartbeat interval and the election timeout by `times`, for a slow disk.
     pub(super) fn slowed(self, times: u32) -> Self {
         let (shortest, longest) = self.election;
         Self {
@@ -79,7 +79,7 @@ impl RaftSettings {
         }
     }
 
-    /// The same for openraft. Elections are off until they are allowed.
+    /// Converts the settings to an openraft configuration, with elections initially disabled.
     pub(super) fn config(&self) -> Config {
         let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
         Config {

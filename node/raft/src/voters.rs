@@ -1,5 +1,4 @@
-//! The nodes that take part in Raft, with or without a vote. The leader keeps them in step with the
-//! members of the cluster.
+//! Raft's voters and learners, which the leader keeps in step with the members of the cluster.
 //!
 //! A change of voters takes two entries. Between them it is **joint**: both the old and the new set
 //! must agree to everything. If the leader dies there, the change stays joint, and the cluster
@@ -17,12 +16,12 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-/// How many entries a follower may lack when it becomes a voter.
+/// Maximum number of entries by which a learner may lag when it is promoted to voter.
 const LAG_OF_A_VOTER_MAX: u64 = 64;
-/// How often to check whether a follower has caught up, and to retry what failed.
+/// How often to check whether a learner has caught up, and to retry a failed change.
 const VOTERS_EVERY: Duration = Duration::from_millis(500);
 
-/// While this node leads, makes every member of the cluster a follower or a voter, and removes
+/// While this node is the leader, makes every cluster member a learner or a voter, and removes
 /// nodes that are no longer members.
 pub(crate) async fn keep(raft: Raft, mut state: watch::Receiver<Arc<ControlState>>) {
     let mut metrics = raft.server_metrics();
@@ -60,7 +59,7 @@ pub(crate) enum VoterChange {
     Leave(BTreeSet<u64>),
 }
 
-/// The next change, if this node leads and one is due.
+/// Returns the next membership change, or `None` if none is needed or this node is not the leader.
 pub(crate) fn due(
     metrics: &RaftMetrics<u64, EmptyNode>,
     state: &ControlState,
@@ -85,8 +84,8 @@ pub(crate) fn due(
     };
     let now: BTreeSet<_> = seated.voter_ids().map(NodeId).collect();
     let wanted = voters(state, &now, has_log);
-    // During a joint change, `now` is the union of both sets. That it equals the wanted voters does
-    // not mean that the change is finished.
+    // During a joint change, `now` is the union of both sets. It can equal `wanted` although the
+    // change is unfinished.
     let is_joint = seated.get_joint_config().len() > 1;
     #[cfg(feature = "planted")]
     let is_joint = is_joint && !planted::is(planted::PlantedBug::VotersLeftHalfChanged);

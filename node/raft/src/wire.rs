@@ -6,13 +6,13 @@ use serde::de::DeserializeOwned;
 
 const VERSION: u8 = 1;
 
-/// Why bytes are neither a message nor an entry of Raft.
+/// Why a Raft message or entry could not be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// Written by a release that this one does not know. Upgrade this node.
+    /// The data was written by an unknown release. Upgrade this node.
     #[error("version {0} is not known here")]
     Version(u8),
-    /// The bytes end early or go on too long.
+    /// The data is truncated or malformed, or has trailing bytes.
     #[error("damaged or not of this kind")]
     Bytes,
 }

@@ -1,4 +1,4 @@
-//! Counting claims by a name that they have in common.
+//! Counts claims, grouped by subject, subject prefix, predicate, agent or source.
 
 use crate::find::ClaimFinder;
 use crate::index::SearchError;
@@ -10,12 +10,12 @@ use std::ops::Bound;
 use tantivy::{DocId, SegmentReader};
 
 impl ClaimFinder {
-    /// The first `max` names behind `after` in the order of their bytes, each with the number of
-    /// its claims that have every word of the search. Cost: a pass over those claims.
+    /// Counts the claims that match every search word, grouped by `field`. Returns the first `max`
+    /// names after `after`, in byte order. Costs one pass over the matching claims.
     ///
     /// # Errors
     ///
-    /// [`SearchError`].
+    /// [`SearchError`] if the index cannot be read, or has too many vectors for a vector search.
     pub fn count(
         &self,
         search: (&ClaimSearch, Option<&SearchWeights>),
@@ -29,7 +29,8 @@ impl ClaimFinder {
                     .walk(part.segment, true)?
                     .map(|claim| claim.document);
                 let claims = claims.filter(|document| part.has(*document));
-                // Each part names its first ones: so the first of all are whole.
+                // Each segment returns its first `max` names, so the counts of the first `max`
+                // names overall are complete.
                 for (name, count) in count_in(&part.segment.reader, claims, (field, after, max))? {
                     *all.entry(name).or_default() += count;
                 }
@@ -85,7 +86,7 @@ fn count_in(
             && let Some(length) = level_length(&name, bytes.into())
         {
             name.truncate(length);
-            // No text has this byte.
+            // 0xff never occurs in UTF-8, so this skips every name with the prefix.
             from = from.max(ordinal_behind(&[name.as_bytes(), &[0xff]].concat())?);
         }
         if name.as_str() > after {
@@ -95,7 +96,8 @@ fn count_in(
     Ok(first)
 }
 
-/// How long a subject is up to the first `/` or `://` behind so many bytes, if it has one.
+/// Returns the length of `subject` up to and including the first `/` or `://` from offset `bytes`
+/// on, or `None` if there is no such separator.
 fn level_length(subject: &str, bytes: usize) -> Option<usize> {
     let end = bytes + subject.get(bytes..)?.find('/')? + 1;
     let (level, rest) = subject.split_at_checked(end)?;

@@ -1,10 +1,11 @@
-//! Values that are a day or a time.
+//! Recognises text values that are dates or times.
 
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
 
-/// When the day or time begins that a text is, in milliseconds since the Unix epoch: as in ISO
-/// 8601, a year alone only with its month. A time without a zone counts as UTC.
+/// Parses an ISO 8601 month, date or time, and returns its start in milliseconds since the Unix
+/// epoch. Returns `None` for other text, including a bare year. A time without a zone is taken as
+/// UTC.
 pub(crate) fn begins_at(text: &str) -> Option<i64> {
     let has_year = |year: &str| year.bytes().all(|byte| byte.is_ascii_digit());
     if !text.get(..4).is_some_and(has_year) || text.get(4..5) != Some("-") {

@@ -6,7 +6,8 @@ use crate::vectors;
 use model::{AgentId, Home, RecordId, Stamp};
 use tantivy::TantivyDocument;
 
-/// The predicates whose values name their subject, without case, namespace, language and `_`.
+/// Predicates whose value is a name of the subject. Matching ignores case, namespace, language
+/// suffix and `_`.
 const LABELS: [&str; 11] = [
     "name",
     "label",
@@ -20,13 +21,13 @@ const LABELS: [&str; 11] = [
     "nickname",
     "alsoknownas",
 ];
-/// A longer value is no name.
+/// Maximum length of a value that is indexed as a name of its subject.
 const LABEL_BYTES_MAX: usize = 200;
 
 /// The value of a claim.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum TextValue<'a> {
-    /// A text, or another subject.
+    /// Text, or a reference to another subject.
     Text(&'a str),
     /// A number.
     Number(f64),
@@ -34,47 +35,47 @@ pub enum TextValue<'a> {
     Boolean(bool),
 }
 
-/// A claim, as far as it can be searched.
+/// The searchable parts of a claim.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClaimText<'a> {
-    /// Its id.
+    /// The claim's id.
     pub id: RecordId,
-    /// The home of its subject.
+    /// The partition of the claim's subject.
     pub home: Home,
-    /// When it was accepted.
+    /// When the claim was accepted.
     pub accepted: Stamp,
-    /// The time that it gives itself, in milliseconds.
+    /// The timestamp that the claim itself states, in milliseconds.
     pub stated_ms: u64,
-    /// What it is about.
+    /// The claim's subject.
     pub subject: &'a str,
-    /// Which property.
+    /// The claim's predicate.
     pub predicate: &'a str,
-    /// The value.
+    /// The claim's value.
     pub value: TextValue<'a>,
-    /// Names and texts of its notes.
+    /// The claim's notes, as pairs of name and text.
     pub notes: Vec<(&'a str, &'a str)>,
-    /// Its authors.
+    /// The claim's authors.
     pub agents: Vec<AgentId>,
-    /// What it rests on.
+    /// The source that the claim cites, if any.
     pub source: Option<RecordId>,
-    /// Its vector; empty if it has none.
+    /// The claim's embedding vector; empty if it has none.
     pub vector: Vec<f32>,
-    /// The hash of its image.
+    /// The perceptual hash of the claim's image, if any.
     pub image: Option<[u8; 8]>,
 }
 
-/// A source, as far as it can be searched.
+/// The searchable parts of a source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SourceText<'a> {
-    /// Its id.
+    /// The source's id.
     pub id: RecordId,
-    /// Its title.
+    /// The source's title.
     pub title: &'a str,
-    /// Where it was found.
+    /// The address at which the source was found.
     pub address: &'a str,
-    /// What it says: as much as is to be found.
+    /// The part of the source's content to index.
     pub content: &'a str,
-    /// Its authors.
+    /// The source's authors.
     pub agents: &'a [AgentId],
 }
 

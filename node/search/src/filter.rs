@@ -1,4 +1,4 @@
-//! The conditions of a search that have to hold, and add nothing to a score.
+//! Search filters: conditions that a claim must meet, and that do not affect its score.
 
 use crate::schema::{ClaimLink, Fields, key};
 use model::Stamp;
@@ -10,7 +10,7 @@ use tantivy::schema::{Field, IndexRecordOption};
 
 type AnyQuery = Box<dyn Query>;
 
-/// The claims that meet all conditions; nothing if there are none.
+/// Builds a query for the claims that pass all filters, or `None` if the search has no filters.
 pub(crate) fn conditions(fields: &Fields, search: &ClaimSearch) -> Option<AnyQuery> {
     let ids = search.ids.iter().map(|ends| -> AnyQuery {
         let [first, last] = ends.map(|id| Term::from_field_u64(fields.key, key(&id)));
@@ -40,7 +40,7 @@ pub(crate) fn conditions(fields: &Fields, search: &ClaimSearch) -> Option<AnyQue
     (!all.is_empty()).then(|| -> AnyQuery { Box::new(BooleanQuery::intersection(all)) })
 }
 
-/// The claims on the subjects that a search names.
+/// Builds a query for the claims on the search's subjects and subject prefixes.
 pub(crate) fn subjects(fields: &Fields, search: &ClaimSearch) -> AnyQuery {
     any_of(search.subjects.iter().map(|part| match part {
         SubjectPart::One(subject) => linked(fields, ClaimLink::Subject(subject.as_str())),

@@ -1,4 +1,4 @@
-//! Finding claims, the best first.
+//! Finds matching claims and ranks them.
 
 use crate::index::SearchError;
 use crate::ranking::{RankedClaim, SCORE_ONE, TopQuestions, shown};
@@ -14,17 +14,17 @@ use std::fmt;
 use std::sync::Arc;
 use tantivy::Searcher;
 
-/// How many matches of a segment are gathered before they are ranked.
+/// Number of matches in a segment that are collected and ranked as one batch.
 const MATCHES_AT_ONCE: usize = 2_048;
-/// The most memory that the copies of vectors take, but for those of one segment.
+/// Memory limit for the in-memory copies of vectors. It may be exceeded by one segment's vectors.
 const VECTOR_BYTES_MAX: usize = 4 << 30;
 
-/// One state of an index. Cheap to clone.
+/// A searchable snapshot of the index. Cheap to clone.
 #[derive(Clone)]
 pub struct ClaimFinder {
     pub(crate) searcher: Searcher,
     pub(crate) fields: Fields,
-    /// The one with the latest claim first.
+    /// The segments, ordered by their newest claim, newest first.
     pub(crate) segments: Arc<[Arc<OpenSegment>]>,
     pub(crate) has_too_many_vectors: bool,
 }
@@ -44,7 +44,7 @@ impl fmt::Debug for ClaimFinder {
 }
 
 impl ClaimFinder {
-    /// Opens the segments that the state `before` does not have.
+    /// Creates a snapshot, reusing the unchanged segments of the previous snapshot `before`.
     pub(crate) fn new(
         searcher: Searcher,
         fields: Fields,
@@ -76,12 +76,12 @@ impl ClaimFinder {
         })
     }
 
-    /// How many documents there are.
+    /// Returns the number of documents in the index.
     pub fn documents(&self) -> u64 {
         self.searcher.num_docs()
     }
 
-    /// No claim has a later stamp.
+    /// Returns an upper bound on the stamps of all indexed claims.
     pub fn latest(&self) -> Stamp {
         let first = self.segments.first();
         first.map_or(Stamp::ZERO, |first| {
@@ -89,12 +89,12 @@ impl ClaimFinder {
         })
     }
 
-    /// How many elements the vectors on the subjects of a search have. If no vector of the index
-    /// has another length than that of the search, its subjects are not looked at.
+    /// Returns the distinct dimensions of the vectors on the search's subjects. If every indexed
+    /// vector has the dimension of the search's vector, the subjects are not checked.
     ///
     /// # Errors
     ///
-    /// [`SearchError`].
+    /// [`SearchError`] if the index cannot be read.
     pub fn vector_lengths(
         &self,
         search: &ClaimSearch,
@@ -121,12 +121,12 @@ impl ClaimFinder {
         Ok(lengths)
     }
 
-    /// The `wanted` questions with the claims that fit best: with every word before others. Without
-    /// words or a vector the latest come first.
+    /// Finds up to `wanted` questions, each with its best-matching claim. Claims that match every
+    /// word rank above partial matches. Without words or a vector, the newest come first.
     ///
     /// # Errors
     ///
-    /// [`SearchError`].
+    /// [`SearchError`] if the index cannot be read, or has too many vectors for a vector search.
     pub fn find(
         &self,
         (search, weights): (&ClaimSearch, Option<&SearchWeights>),
@@ -175,8 +175,8 @@ impl ClaimFinder {
 }
 
 impl SegmentRanking<'_> {
-    /// Of equal claims the latest wins. So batches of matches are gone over backwards: else each
-    /// claim would take the place of the one before.
+    /// Offers the segment's matches to `top`. The newest claim wins a tie, so each batch is
+    /// processed in reverse; otherwise every claim would displace the previous one.
     #[expect(clippy::cast_possible_truncation, reason = "it was a whole number")]
     fn offer_all(&self, mut walk: SegmentWalk<'_>, top: &mut TopQuestions) {
         let mut matches = Vec::new();

@@ -1,5 +1,5 @@
-//! The folder of an index's files. They are never synced: a start checks them, and after a loss of
-//! power the log has all to make them anew.
+//! The folder that holds the index files. They are never synced: they are verified on startup, and
+//! can be rebuilt from the claim log after a power loss.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, BufWriter, Write};
@@ -12,8 +12,7 @@ use tantivy::directory::{
     WatchHandle, WritePtr,
 };
 
-/// A [`MmapDirectory`] that leaves to the system when its files reach the disk: a sync would hold
-/// up those of the claim log.
+/// A [`MmapDirectory`] that never syncs its files, because that would delay syncs of the claim log.
 #[derive(Clone, Debug)]
 pub(crate) struct UnsyncedFolder {
     files: MmapDirectory,
@@ -23,8 +22,8 @@ pub(crate) struct UnsyncedFolder {
 struct UnsyncedFile(File);
 
 impl UnsyncedFolder {
-    /// An empty folder in the place of whatever is there. Of the folders above it, only the nearest
-    /// is made: if the data folder has gone, it stays gone.
+    /// Creates an empty folder at `path`, deleting any existing one. Creates the parent but no
+    /// higher ancestor, so a deleted data folder is not recreated.
     pub(crate) fn create(path: &Path) -> tantivy::Result<Self> {
         match fs::remove_dir_all(path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error.into()),

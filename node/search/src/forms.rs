@@ -1,13 +1,13 @@
-//! Tells which words are forms of one another.
+//! Decides which words are inflected forms of one another.
 //!
-//! The index holds words as they are written, since no claim names its language. A search looks up
-//! the forms of its words in the dictionary instead.
+//! The index stores words unstemmed, since claims do not state their language. Instead, a search
+//! looks up the forms of its words in the term dictionary.
 
 use crate::words::{SIGNS, SUFFIXES, unsigned};
 use frostem::{Algorithm, Stemmer};
 use std::borrow::Cow;
 
-/// The most bytes by which a form is longer than its stem.
+/// Maximum number of bytes by which an inflected form may be longer than its stem.
 const ENDING_BYTES_MAX: usize = 12;
 /// The particles that Korean joins to a noun, the longer ones first.
 const PARTICLES: &str = "에서는 에서도 에게는 으로는 입니다 이었다 에서 에게 한테 으로 부터 \
@@ -26,7 +26,7 @@ const IRREGULAR: &str = "become became,begin began begun,break broke broken,brin
     take took taken,teach taught,tell told,think thought,throw threw thrown,tooth teeth,\
     wear wore worn,wife wives,win won,woman women,write wrote written";
 
-/// A word of a search, and what tells its forms.
+/// A search word, with the stem and the irregular forms needed to recognise its inflections.
 pub(crate) struct WordForms<'a> {
     pub(crate) word: &'a str,
     stem: Cow<'a, str>,
@@ -36,7 +36,7 @@ pub(crate) struct WordForms<'a> {
 impl<'a> WordForms<'a> {
     pub(crate) fn of(word: &'a str) -> Self {
         let stem = stem(word);
-        // Groups hold few words with an ending, so few stems are needed to tell.
+        // Few irregular forms take an ending, so only the base form of each group is stemmed.
         let has_word = |forms: &&str| {
             let mut forms = forms.split(' ');
             let is_base = |base: &str| base.get(..1) == word.get(..1) && self::stem(base) == stem;
@@ -50,7 +50,8 @@ impl<'a> WordForms<'a> {
         }
     }
 
-    /// How the word and its regular forms begin; nothing if it has no such forms.
+    /// Returns the prefix that the word shares with its regular forms, or `None` if it has no such
+    /// forms.
     pub(crate) fn beginning(&self) -> Option<&str> {
         let is_short = self.word.is_ascii() && self.word.len() < 2;
         // The stem of `allergy` is `allergi`, and that of `making` is `make`.
@@ -81,7 +82,8 @@ impl<'a> WordForms<'a> {
         other_stem == self.stem || is_korean && (other_stem == self.word || other == self.stem)
     }
 
-    /// The forms that begin otherwise.
+    /// Returns the forms that a prefix lookup would miss: irregular English forms, and an Arabic
+    /// noun with or without its article.
     pub(crate) fn irregular(&self) -> Vec<String> {
         let mut forms: Vec<_> = self
             .irregular
@@ -96,7 +98,8 @@ impl<'a> WordForms<'a> {
         forms
     }
 
-    /// The word with each sign that it may have.
+    /// Returns the variants of the word with each possible sign or suffix, such as `-5` for `5` and
+    /// `c++` for `c`.
     pub(crate) fn signed(&self) -> Vec<String> {
         let word = self.word;
         let is_number = word.starts_with(|first: char| first.is_ascii_digit());
@@ -111,7 +114,8 @@ impl<'a> WordForms<'a> {
             .collect()
     }
 
-    /// Whether it has no digit and no sign. Only such a word has forms, or may be misspelt.
+    /// Whether the word has no digits or punctuation. Only such words are inflected or corrected
+    /// for typos.
     pub(crate) fn is_plain(&self) -> bool {
         is_plain(self.word)
     }
@@ -121,7 +125,7 @@ fn is_plain(word: &str) -> bool {
     !word.contains(|one: char| one.is_numeric() || one.is_ascii_punctuation())
 }
 
-/// The stem by the language that is most likely in the word's script.
+/// Stems a word, using the most likely language for its script.
 fn stem(word: &str) -> Cow<'_, str> {
     let language = match word.chars().next().filter(|_| is_plain(word)) {
         Some('a'..='z') if word.is_ascii() => Algorithm::English,

@@ -12,23 +12,24 @@ use std::path::{Path, PathBuf};
 use tantivy::indexer::{IndexWriterOptions, LogMergePolicy};
 use tantivy::{Directory as _, Index, IndexReader, IndexWriter, ReloadPolicy, Term};
 
-/// How much memory new documents take until they are written to a file, in bytes.
+/// Memory budget for new documents before they are flushed to a file, in bytes.
 const MEMORY_BYTES: usize = 32 << 20;
-/// Parts of the index with so many documents are not merged any more.
+/// Segments with more documents than this are no longer merged.
 const MERGED_DOCUMENTS_MAX: usize = 5_000_000;
-/// Parts with up to so many documents are merged as equals. At tantivy's 10,000 the result of one
-/// merge is written again by each of the next, since a commit adds a small part every second.
+/// Segments with up to this many documents form the lowest merge level. A commit adds a small
+/// segment every second, so with tantivy's default of 10,000 each merge would rewrite the result of
+/// the previous one.
 const SMALLEST_TIER_DOCUMENTS: u32 = 1_000;
-/// How many parts of the index are written anew at most for one commit.
+/// Maximum number of segments rewritten for one commit.
 const MERGES_MAX: usize = 256;
 
-/// Why the index gives no answer.
+/// Why an operation on the search index failed.
 #[derive(Debug, thiserror::Error)]
 pub enum SearchError {
-    /// It cannot be written or read. Make it anew.
+    /// The index cannot be read or written. Rebuild it.
     #[error("the text index does not work")]
     Broken(#[from] tantivy::TantivyError),
-    /// Its vectors take more memory than it has for them. Words are still found.
+    /// The indexed vectors exceed their memory limit. Text search still works.
     #[error("the claims of a node have more vectors than it can search; add nodes to spread them")]
     TooManyVectors,
 }
@@ -39,17 +40,17 @@ impl From<std::io::Error> for SearchError {
     }
 }
 
-/// The one writer of an index.
+/// The single writer of a search index.
 pub struct ClaimIndex {
     writer: IndexWriter,
     reader: IndexReader,
     fields: Fields,
-    /// As of the last commit.
+    /// The snapshot as of the last commit.
     finder: ClaimFinder,
     recent: RecentClaims,
-    /// Whether something was erased since the last commit.
+    /// Whether a record was erased since the last commit.
     has_erased: bool,
-    /// Whether files may hold words of what was erased before that.
+    /// Whether files may still hold words of records that were erased before the last commit.
     is_unswept: bool,
 }
 
@@ -60,19 +61,20 @@ impl fmt::Debug for ClaimIndex {
 }
 
 impl ClaimIndex {
-    /// Begins an index in this folder; its contents are deleted. It starts threads, which end with
-    /// it and have the priority of the caller's.
+    /// Creates an empty index in `folder`, deleting the folder's contents. Starts threads that
+    /// inherit the caller's priority and end when the index is dropped.
     ///
     /// # Errors
     ///
-    /// [`SearchError`].
+    /// [`SearchError`] if the folder or the index cannot be created.
     pub fn create(folder: &Path) -> Result<Self, SearchError> {
         let builder = Index::builder().schema(schema().0);
         Self::of(&builder.open_or_create(UnsyncedFolder::create(folder)?)?)
     }
 
-    /// Opens the index in a folder as of its last commit, with the note of that. Nothing if there
-    /// is none, or one of another version, or if a file is damaged. Cost: a read of all its files.
+    /// Opens the index in `folder` as of its last commit, and returns it with that commit's note.
+    /// Returns `None` if the index is missing, damaged or of another version. Reads every file to
+    /// verify its checksum.
     pub fn open(folder: &Path) -> Option<(Self, String)> {
         let index = Index::open(UnsyncedFolder::open(folder).ok()?).ok()?;
         let committed = index.load_metas().ok()?;
@@ -86,7 +88,7 @@ impl ClaimIndex {
         for entry in std::fs::read_dir(folder).ok()? {
             let name = PathBuf::from(entry.ok()?.file_name());
             if is_stray(&name, &segments) {
-                // A later erasure would not find it.
+                // Delete the stray file now, because a later erasure would miss it.
                 index.directory().delete(&name).ok()?;
             } else if is_of_a_segment(&name) {
                 let is_whole = index.directory().validate_checksum(&name);
@@ -125,62 +127,63 @@ impl ClaimIndex {
         })
     }
 
-    /// Adds a claim that the index does not have. It is found after the next commit.
+    /// Adds a claim that is not yet in the index. It becomes searchable after the next commit.
     ///
     /// # Errors
     ///
-    /// [`SearchError`].
+    /// [`SearchError`] if the index writer has failed.
     pub fn add(&mut self, claim: &ClaimText<'_>) -> Result<(), SearchError> {
         self.recent.note(key(&claim.id), claim.accepted);
         self.writer.add_document(claim.document(&self.fields))?;
         Ok(())
     }
 
-    /// Whether a claim may have been added before, under this stamp or a later one. To remove each
-    /// claim before it is added would cost a look-up in every segment.
+    /// Whether the claim may already have been added, with this stamp or a later one. This avoids
+    /// removing every claim before adding it, which costs a lookup in every segment.
     pub fn may_have(&self, id: &RecordId, accepted: Stamp) -> bool {
         self.recent.may_have(key(id), accepted)
     }
 
-    /// Adds a source that the index does not have.
+    /// Adds a source that is not yet in the index.
     ///
     /// # Errors
     ///
-    /// [`SearchError`].
+    /// [`SearchError`] if the index writer has failed.
     pub fn add_source(&mut self, source: &SourceText<'_>) -> Result<(), SearchError> {
         self.writer.add_document(source.document(&self.fields))?;
         Ok(())
     }
 
-    /// Removes a record; a record that is added later stays. Its words may stay in a file.
+    /// Removes a record, without affecting a copy that is added later. The record's words may
+    /// remain in the files.
     pub fn remove(&mut self, id: &RecordId) {
         self.writer
             .delete_term(Term::from_field_u64(self.fields.key, key(id)));
     }
 
-    /// Removes a record for good: from the next commit on [`ClaimIndex::sweep`] says when none of
-    /// its words is in any file.
+    /// Removes a record and marks its words for purging. After the next commit,
+    /// [`ClaimIndex::sweep`] reports when they are gone from all files.
     pub fn erase(&mut self, id: &RecordId) {
         self.remove(id);
         self.has_erased = true;
     }
 
-    /// Treats all that was ever removed as erased.
+    /// Treats every record removed so far as erased, so that its words are purged too.
     pub fn erase_removed(&mut self) {
         self.has_erased = true;
     }
 
-    /// What was committed last.
+    /// Returns a searchable snapshot as of the last commit.
     pub fn finder(&self) -> ClaimFinder {
         self.finder.clone()
     }
 
-    /// Has everything found that was added, and nothing that was removed. [`ClaimIndex::open`]
-    /// gives the note back.
+    /// Makes all additions and removals visible to searches. Stores `note` with the commit, for
+    /// [`ClaimIndex::open`] to return.
     ///
     /// # Errors
     ///
-    /// [`SearchError`].
+    /// [`SearchError`] if the index cannot be written or reloaded.
     pub fn commit(&mut self, note: &str) -> Result<ClaimFinder, SearchError> {
         let mut commit = self.writer.prepare_commit()?;
         commit.set_payload(&format!("{VERSION} {note}"));
@@ -194,7 +197,7 @@ impl ClaimIndex {
         Ok(self.finder())
     }
 
-    /// Writes each part of the index that has removed documents without them.
+    /// Rewrites each segment that has removed documents, leaving them out.
     fn write_anew(&mut self) -> Result<(), SearchError> {
         let mut last = Ok(());
         for _ in 0..MERGES_MAX {
@@ -202,18 +205,19 @@ impl ClaimIndex {
             let Some(part) = parts.iter().find(|part| part.has_deletes()) else {
                 return Ok(());
             };
-            // This fails if the part is being merged with others just now: then that does it.
+            // This fails if the segment is already being merged; that merge then drops the removed
+            // documents.
             last = self.writer.merge(&[part.id()]).wait().map(drop);
         }
         Ok(last?)
     }
 
-    /// Deletes the files that hold words of erased records. Returns whether none is left: one that
-    /// is being merged stays until that is done.
+    /// Deletes the files that hold words of erased records, and returns `true` once none is left. A
+    /// file that is being merged stays until the merge ends.
     ///
     /// # Errors
     ///
-    /// [`SearchError`].
+    /// [`SearchError`] if garbage collection fails or the segment list cannot be read.
     pub fn sweep(&mut self) -> Result<bool, SearchError> {
         if self.is_unswept {
             self.writer.garbage_collect_files().wait()?;
@@ -227,7 +231,7 @@ impl ClaimIndex {
     }
 }
 
-/// Each file of a segment is called after it.
+/// Whether a file belongs to a segment. Such a file's name starts with the segment's id, in hex.
 fn is_of_a_segment(file: &Path) -> bool {
     file.to_string_lossy()
         .bytes()
@@ -235,7 +239,7 @@ fn is_of_a_segment(file: &Path) -> bool {
         .all(|byte| byte.is_ascii_hexdigit())
 }
 
-/// Whether a file is of another segment than these.
+/// Whether a file belongs to a segment that is not in `segments`.
 fn is_stray(file: &Path, segments: &[String]) -> bool {
     let name = file.to_string_lossy();
     is_of_a_segment(file) && !segments.iter().any(|segment| name.starts_with(segment))

@@ -1,8 +1,8 @@
 //! An index of the words and vectors of one node's claims.
 //!
-//! Claims go in with [`ClaimIndex`], and [`ClaimFinder`] finds them by words, vectors and ranges of
-//! values, and counts them by name. The index is derived: the node feeds it from the log. It never
-//! decides which claims count, and knows no other node.
+//! [`ClaimIndex`] adds claims. [`ClaimFinder`] finds them by words, vectors and value ranges, and
+//! counts them by field. The index is derived data, which the node feeds from its log. It never
+//! decides which claims are in force, and knows nothing of other nodes.
 //!
 //! Invariant: a claim's rank depends only on the claim, the names of its subject, its source, and
 //! the [weights](model::search::SearchWeights) of the search. The weights come from the sum of all

@@ -1,5 +1,5 @@
-//! The claims that one word of a search finds: by their own text, by a name of their subject, or by
-//! their source.
+//! Finds the claims that match one search word: in their own text, in a name of their subject, or
+//! in their source.
 
 use crate::index::SearchError;
 use crate::schema::ClaimLink;
@@ -12,29 +12,30 @@ use tantivy::postings::{Postings as _, SegmentPostings};
 use tantivy::schema::{Field, IndexRecordOption};
 use tantivy::{DocId, DocSet as _, TERMINATED};
 
-/// What a word counts in a claim's own text, a note, a name of its subject and its source, in
-/// hundredths.
+/// Weight of a match, in percent, by where it occurs: in the claim's own text, a note, a name of
+/// its subject or its source.
 const IN_TEXT: u32 = 100;
 const IN_NOTE: u32 = 50;
 const IN_LABEL: u32 = 100;
 const IN_SOURCE: u32 = 15;
-/// The frequency of a word that a claim's own text has once, as it was typed.
+/// The weighted term frequency of one exact match in a claim's own text.
 pub(crate) const ONCE: u32 = 100 * IN_TEXT;
 
-/// A word of a search, with the subjects and sources that it leads to.
+/// A search word, with the subjects and sources whose names or text contain it.
 pub(crate) struct SearchWord<'a> {
     pub(crate) variants: WordVariants<'a>,
-    /// The links of their claims, by the variant that led there and what that place counts.
+    /// Link hashes of the matching subjects and sources, keyed by the kind of variant that matched
+    /// and the weight of the field.
     links: BTreeMap<(VariantKind, u32), Vec<u64>>,
 }
 
-/// Goes over the claims of one segment that have a word, by ascending document.
+/// A cursor over the claims of one segment that match a word, in ascending document order.
 pub(crate) struct WordCursor {
     lists: Vec<WordOccurrences>,
     document: DocId,
 }
 
-/// The documents in which a word occurs in one way.
+/// The documents that match a word through one kind of variant in one field.
 struct WordOccurrences {
     documents: OccurrenceList,
     frequency: u32,
@@ -42,14 +43,15 @@ struct WordOccurrences {
 }
 
 enum OccurrenceList {
-    /// Those of one term, with its frequency in each.
+    /// The postings of a single term, with its frequency in each document.
     Term(Box<SegmentPostings>),
-    /// Those of many terms, of which any number counts once; and the place among them.
+    /// The merged documents of several terms, and the cursor's index in them. Each document counts
+    /// once, however many terms it has.
     Merged(Vec<DocId>, usize),
 }
 
 impl<'a> SearchWord<'a> {
-    /// A word that leads to no subject or source yet.
+    /// Creates a search word that is not yet linked to any subject or source.
     pub(crate) fn new(word: &'a str, matching: WordMatching) -> Self {
         Self {
             variants: WordVariants::new(word, matching),
@@ -57,8 +59,9 @@ impl<'a> SearchWord<'a> {
         }
     }
 
-    /// Adds the sources that have the word. A confined search finds only claims of a source's own
-    /// authors by it, since anyone can cite a source that they may not read.
+    /// Links the word to the sources that contain it, so that it matches the claims that cite them.
+    /// In a confined search this applies only to claims by the source's own authors, since anyone
+    /// can cite a source that they may not read.
     pub(crate) fn add_sources(
         &mut self,
         parts: &[VisiblePart<'_>],
@@ -83,7 +86,8 @@ impl<'a> SearchWord<'a> {
         Ok(())
     }
 
-    /// Adds the subjects that have the word in a name.
+    /// Links the word to the subjects that have it in an unretracted name, so that it matches their
+    /// claims.
     pub(crate) fn add_subjects(
         &mut self,
         parts: &[VisiblePart<'_>],
@@ -104,7 +108,8 @@ impl<'a> SearchWord<'a> {
         Ok(())
     }
 
-    /// The visible claims that name their subject with the word.
+    /// Returns the visible claims that give their subject a name containing the word, grouped by
+    /// kind of variant.
     pub(crate) fn labels(
         &self,
         part: &VisiblePart<'_>,
@@ -116,12 +121,12 @@ impl<'a> SearchWord<'a> {
         Ok(labels)
     }
 
-    /// Whether it leads to a subject or a source.
+    /// Whether the word is linked to any subject or source.
     pub(crate) fn has_links(&self) -> bool {
         self.links.values().any(|links| !links.is_empty())
     }
 
-    /// The claims that have a variant of a `wanted` kind.
+    /// Returns a cursor over the claims that match the word through a `wanted` kind of variant.
     pub(crate) fn cursor(
         &self,
         segment: &OpenSegment,
@@ -194,7 +199,8 @@ fn ascending(mut documents: Vec<DocId>) -> Vec<DocId> {
 }
 
 impl WordCursor {
-    /// Goes on to the first document from `target` on; [`TERMINATED`] if there is none.
+    /// Advances to the first document at or after `target`. Returns [`TERMINATED`] if there is
+    /// none.
     pub(crate) fn seek(&mut self, target: DocId) -> DocId {
         if self.document < target {
             let next = self
@@ -206,8 +212,8 @@ impl WordCursor {
         self.document
     }
 
-    /// How often the present document has the word, in parts of [`ONCE`], and whether only by a
-    /// guess.
+    /// Returns the word's weighted frequency in the current document, where one exact match is
+    /// [`ONCE`], and whether all matches are guesses (prefix or typo matches).
     pub(crate) fn frequency(&self) -> (u32, bool) {
         let here = self
             .lists
@@ -223,7 +229,7 @@ impl WordCursor {
         })
     }
 
-    /// All further documents.
+    /// Iterates over the remaining documents, starting with the current one.
     pub(crate) fn documents(mut self) -> impl Iterator<Item = DocId> {
         let first = Some(self.document);
         let all = std::iter::successors(first, move |last| Some(self.seek(last + 1)));
@@ -255,7 +261,7 @@ impl OccurrenceList {
     }
 }
 
-/// The place of the first document from `target` on, which is at `from` or later.
+/// Returns the index of the first document at or after `target`, searching from index `from`.
 pub(crate) fn place_from(documents: &[DocId], from: usize, target: DocId) -> usize {
     let rest = documents.get(from..).unwrap_or_default();
     let near = rest.iter().take(2).position(|document| *document >= target);

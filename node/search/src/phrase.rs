@@ -1,20 +1,20 @@
-//! Chooses the words of a search: those that say what it is about.
+//! Extracts the significant words from the text of a search.
 
 use crate::forms::WordForms;
 use crate::words::{unsigned, words};
 use model::search::SearchWeights;
 
-/// English words that carry a question, and not its topic. The index has them all the same.
+/// Common English words that are dropped from searches. They are still indexed.
 const STOP_WORDS: &str = "a about after all also am an and any are as at be because been before \
     being between both but by can could did do does doing during each for from had has have having \
     he her here hers him his how i if in into is it its me my of on or our s she should so some \
     such t than that the their them then there these they this those through to was we were what \
     when where which while who whom whose why will with would you your";
 
-/// The words that are looked for, each once and in its order.
+/// Returns the words to search for, in order and without duplicates.
 ///
-/// Stop words are left out, unless there are no others or they are written in capitals: `WHO`,
-/// `vitamin A`. A word with a sign is followed by itself without it, so `C++` also finds `C`.
+/// Stop words are dropped, unless there are no other words or they are capitalised, as in `WHO` and
+/// `vitamin A`. A word with a sign is also searched without it, so `C++` also finds `C`.
 pub fn search_words(text: &str) -> Vec<String> {
     let is_shouted = !text.contains(char::is_lowercase);
     let is_name = |(at, word): &(usize, &str)| {

@@ -1,7 +1,7 @@
-//! Scores, and the best questions of a search, each by its best claim.
+//! Scores claims, and keeps the top questions of a search, each ranked by its best claim.
 //!
-//! Scores are integers, so that their sums do not depend on an order. Claims are collapsed by
-//! question while they are scored: a question with a million claims takes one place.
+//! Scores are integers, so their sums do not depend on the order of addition. Claims are collapsed
+//! by question during scoring: a question with a million claims takes one slot.
 
 use crate::matches::ONCE;
 use model::search::SearchRank;
@@ -9,16 +9,16 @@ use std::collections::BTreeMap;
 use tantivy::DocId;
 use tantivy::fieldnorm::FieldNormReader;
 
-/// The score that is shown as 1. Any score up to 1,024 is exact as a float.
+/// The fixed-point representation of a score of 1. Any score up to 1,024 converts exactly to `f32`.
 pub(crate) const SCORE_ONE: u32 = 1 << 14;
-/// The parameters of BM25, as Anserini has them: how fast repetitions stop to count, and how much
-/// the length of a claim does.
+/// BM25's `k1` (term frequency saturation) and `b` (length normalisation), with Anserini's
+/// defaults.
 const SATURATION: f32 = 0.9;
 const LENGTH_SHARE: f32 = 0.4;
 
-/// BM25 for claims of a mean length.
+/// A BM25 scorer for a given mean claim length.
 pub(crate) struct Bm25Scorer {
-    /// By the code of a claim's length.
+    /// Length normalisation terms, indexed by the one-byte code of a claim's length.
     norms: Vec<f32>,
 }
 
@@ -33,7 +33,7 @@ impl Bm25Scorer {
         }
     }
 
-    /// What a word of this weight adds to the score of a claim. It is below [`score_max`].
+    /// Returns one word's contribution to a claim's score. It is always below [`score_max`].
     pub(crate) fn score(&self, weight: u32, frequency: u32, length_code: u8) -> u32 {
         let norm = self
             .norms
@@ -49,12 +49,12 @@ pub(crate) fn score_max(weight: u32) -> u32 {
     whole(weight as f32 * (SATURATION + 1.0)).saturating_add(1)
 }
 
-/// What a cosine adds to a score.
+/// Converts a similarity to its contribution to a score.
 pub(crate) fn likeness_score(likeness: f32) -> u32 {
     whole(likeness.clamp(0.0, 1.0) * SCORE_ONE as f32)
 }
 
-/// A score as nodes exchange it.
+/// Converts a fixed-point score to the float that nodes exchange.
 pub(crate) fn shown(score: u32) -> f32 {
     score as f32 / SCORE_ONE as f32
 }
@@ -67,21 +67,21 @@ fn whole(number: f32) -> u32 {
     number as u32
 }
 
-/// A claim among the best.
+/// A claim in the top results.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RankedClaim {
     pub(crate) question_hash: u64,
-    /// Its segment's place in the finder, and its document.
+    /// The index of the claim's segment in the finder, and its document id there.
     pub(crate) at: (usize, DocId),
     pub(crate) is_guess: bool,
 }
 
-/// The best questions so far.
+/// The highest-ranked questions seen so far.
 pub(crate) struct TopQuestions {
     wanted: usize,
     by_rank: BTreeMap<SearchRank, RankedClaim>,
     by_question: BTreeMap<u64, SearchRank>,
-    /// The last of all, once there are enough.
+    /// The lowest rank kept; `None` until there are `wanted` questions.
     worst: Option<SearchRank>,
 }
 
@@ -95,12 +95,12 @@ impl TopQuestions {
         }
     }
 
-    /// The rank that a claim has to beat; none while there is room.
+    /// Returns the rank that a claim has to beat, or `None` while there are free slots.
     pub(crate) fn worst(&self) -> Option<&SearchRank> {
         self.worst.as_ref()
     }
 
-    /// Takes a claim if it is the best of its question, and that is among the best.
+    /// Keeps a claim if it is the best one for its question and ranks among the top results.
     pub(crate) fn offer(&mut self, rank: SearchRank, claim: RankedClaim) {
         if self.by_question.get(&claim.question_hash).max(self.worst()) >= Some(&rank) {
             return;

@@ -1,20 +1,21 @@
-//! Tells that an index cannot have a claim yet, without asking the index.
+//! Rules out that a claim is already indexed, without querying the index.
 //!
-//! A claim comes again under the same stamp or an earlier one. So it is new if it is not among the
-//! claims added last, and its stamp is later than those of all others.
+//! A duplicate claim always arrives with the same stamp or an earlier one. So a claim is new if it
+//! is not among the recently added claims, and its stamp is later than that of every other claim.
 
 use model::Stamp;
 use std::collections::BTreeSet;
 
-/// How many claims are forgotten at once. Twice as many are remembered at most.
+/// Number of claims per generation. Two generations are kept, and the older one is dropped as a
+/// whole.
 const GENERATION_CLAIMS: usize = 16_384;
 
-/// The keys of the claims that were added last.
+/// The keys of the most recently added claims.
 #[derive(Default)]
 pub(crate) struct RecentClaims {
     newer: ClaimGeneration,
     older: ClaimGeneration,
-    /// The latest stamp of a claim that is in neither.
+    /// The latest stamp of any indexed claim that is in neither generation.
     forgotten_to: Stamp,
 }
 
@@ -25,7 +26,7 @@ struct ClaimGeneration {
 }
 
 impl RecentClaims {
-    /// For an index that has claims up to this stamp.
+    /// Starts tracking for an index that already holds claims with stamps up to `forgotten_to`.
     pub(crate) fn after(forgotten_to: Stamp) -> Self {
         Self {
             forgotten_to,

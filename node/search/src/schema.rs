@@ -6,10 +6,11 @@ use tantivy::schema::{
     FAST, Field, INDEXED, IndexRecordOption, STORED, STRING, Schema, TextFieldIndexing, TextOptions,
 };
 
-/// Changes with the fields and with what a word is. An index of another version is made anew.
+/// The index format version. Raise it when the fields or the tokenisation change; an index of
+/// another version is rebuilt.
 pub(crate) const VERSION: &str = "2";
 
-/// Names of columns, by which they are read.
+/// Names of the columns (fast fields), which are opened by name.
 pub(crate) const ID_PARTS: [&str; 4] = ["id_0", "id_1", "id_2", "id_3"];
 pub(crate) const SUBJECT: &str = "subject";
 pub(crate) const PREDICATE: &str = "predicate";
@@ -20,59 +21,61 @@ pub(crate) const HOME: &str = "home";
 pub(crate) const ACCEPTED: &str = "accepted";
 pub(crate) const STATED: &str = "stated";
 
-/// A document is a claim, or a source: that has only `id`, `key`, `agent` and `source_words`.
+/// The fields of a document, which is a claim or a source. A source has only `id`, `key`, `agent`
+/// and `source_words`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fields {
-    /// The id of the record, eight bytes in each.
+    /// The record id, split over four fields of eight bytes.
     pub(crate) id: [Field; 4],
-    /// Its first 8 bytes, by which records are removed: whole ids cost three times as much.
+    /// The first 8 bytes of the record id, used to remove records. Indexing whole ids costs three
+    /// times as much.
     pub(crate) key: Field,
-    /// Subject, predicate and value, as words.
+    /// The subject, predicate and value, tokenised.
     pub(crate) words: Field,
-    /// What else the claim says, as words.
+    /// The claim's notes, tokenised.
     pub(crate) notes: Field,
-    /// A value that names the subject, as words.
+    /// The tokenised value, if it is a name of the subject.
     pub(crate) label: Field,
-    /// Each [`ClaimLink`] of the claim.
+    /// The hash of each [`ClaimLink`] of the claim.
     pub(crate) links: Field,
-    /// The whole subject.
+    /// The subject, untokenised.
     pub(crate) subject: Field,
-    /// The whole predicate.
+    /// The predicate, untokenised.
     pub(crate) predicate: Field,
-    /// A hash of both, by which claims are collapsed.
+    /// The hash of subject and predicate, used to collapse claims by question.
     pub(crate) question: Field,
     /// The id of each author.
     pub(crate) agent: Field,
     /// The id of the source.
     pub(crate) source: Field,
-    /// What a source is called, where it is and what it says, as words.
+    /// A source's title, address and content, tokenised.
     pub(crate) source_words: Field,
-    /// The home of the subject.
+    /// The partition of the subject.
     pub(crate) home: Field,
     /// The stamp of the record.
     pub(crate) accepted: Field,
-    /// The time that the claim gives itself.
+    /// The timestamp that the claim itself states.
     pub(crate) stated: Field,
-    /// A value that is a number.
+    /// The claim's value, if it is a number.
     pub(crate) number: Field,
-    /// When a value that is a day or a time begins.
+    /// The claim's value in Unix milliseconds, if it is a date or a time.
     pub(crate) date: Field,
-    /// A small copy of the vector.
+    /// The claim's vector, quantised to one byte per element.
     pub(crate) vector: Field,
     /// The hash of the image.
     pub(crate) image: Field,
 }
 
-/// What claims have in common, and are looked up by.
+/// A key for looking up all claims that share an attribute.
 #[derive(Clone, Copy)]
 pub(crate) enum ClaimLink<'a> {
-    /// They are about this subject.
+    /// Claims about this subject.
     Subject(&'a str),
-    /// They cite this source.
+    /// Claims that cite this source.
     Source(&'a RecordId),
-    /// They cite it, and have this author.
+    /// Claims that cite this source and have this author.
     Citation(&'a RecordId, &'a AgentId),
-    /// They have a vector or an image.
+    /// Claims that have a vector or an image hash.
     Likeness,
 }
 
@@ -95,15 +98,15 @@ impl ClaimLink<'_> {
     }
 }
 
-/// The key of a record.
+/// Returns a record's key in the index: the first 8 bytes of its id.
 pub(crate) fn key(id: &RecordId) -> u64 {
     shortened(&id.0)
 }
 
-/// The hash of a question.
+/// Hashes a subject and a predicate to 64 bits.
 pub(crate) fn question_hash(subject: &str, predicate: &str) -> u64 {
     let mut hash = blake3::Hasher::new();
-    // No subject has a control character.
+    // NUL is a safe separator: subjects contain no control characters.
     hash.update(subject.as_bytes()).update(&[0]);
     shortened(hash.update(predicate.as_bytes()).finalize().as_bytes())
 }
@@ -118,7 +121,7 @@ pub(crate) fn schema() -> (Schema, Fields) {
         .set_tokenizer(words::NAME)
         .set_index_option(IndexRecordOption::WithFreqs);
     let text = TextOptions::default().set_indexing_options(indexing.clone());
-    // Only the length of `words` counts for a score.
+    // Only the length of `words` affects scores, so the other fields need no field norms.
     let other_text = TextOptions::default().set_indexing_options(indexing.set_fieldnorms(false));
     let fields = Fields {
         id: ID_PARTS.map(|name| schema.add_u64_field(name, FAST)),

@@ -16,10 +16,10 @@ use tantivy::postings::TermInfo;
 use tantivy::schema::IndexRecordOption;
 use tantivy::{DocId, SegmentReader, Term};
 
-/// A number for each home.
+/// One count per partition.
 pub(crate) type HomeCounts = [u64; Home::COUNT as usize];
 
-/// A segment with its columns. A source has no values but its id and its authors.
+/// A segment with its columns opened. For a source, only the id and author columns have values.
 pub(crate) struct OpenSegment {
     pub(crate) reader: SegmentReader,
     pub(crate) fields: Fields,
@@ -29,9 +29,9 @@ pub(crate) struct OpenSegment {
     /// How many words each claim has.
     pub(crate) lengths: FieldNormReader,
     pub(crate) vectors: Arc<SegmentVectors>,
-    /// By home, how many claims there are, and how many words these have.
+    /// Per partition, the number of claims and their total number of words.
     pub(crate) totals: [HomeCounts; 2],
-    /// By home, how many claims have a word, for some of the frequent ones.
+    /// Cache for frequent words: the number of claims that contain the word, per partition.
     pub(crate) frequent: Mutex<BTreeMap<String, Arc<HomeCounts>>>,
     id: Vec<Column<u64>>,
     home: Column<u64>,
@@ -41,7 +41,8 @@ pub(crate) struct OpenSegment {
 }
 
 impl OpenSegment {
-    /// Cost: a pass over its documents, and a read of its vectors unless they are `known`.
+    /// Opens a segment. Makes one pass over its documents, and loads its vectors unless `known`
+    /// provides them.
     pub(crate) fn open(
         reader: &SegmentReader,
         fields: Fields,
@@ -73,7 +74,7 @@ impl OpenSegment {
         Ok(segment)
     }
 
-    /// As [`OpenSegment::totals`], of these documents.
+    /// Counts the claims and words of `documents` per partition, as in [`OpenSegment::totals`].
     pub(crate) fn totals_of(&self, documents: impl Iterator<Item = DocId>) -> [HomeCounts; 2] {
         let [mut claims, mut words]: [HomeCounts; 2] = [[0; _]; 2];
         for document in documents {
@@ -87,7 +88,7 @@ impl OpenSegment {
         [claims, words]
     }
 
-    /// The documents with any of these links, ascending.
+    /// Returns the documents that have any of these link hashes, in ascending order.
     pub(crate) fn linked(&self, links: &[u64]) -> Result<Vec<DocId>, SearchError> {
         let index = self.reader.inverted_index(self.fields.links)?;
         let mut documents = Vec::new();
@@ -102,7 +103,7 @@ impl OpenSegment {
         Ok(documents)
     }
 
-    /// The number of a claim's home.
+    /// Returns the number of a claim's partition, or `None` if the document is a source.
     pub(crate) fn home(&self, document: DocId) -> Option<usize> {
         self.home.first(document)?.try_into().ok()
     }

@@ -1,4 +1,4 @@
-//! How many claims have the words of a search, and the weights that follow from that.
+//! Counts the claims that contain each search word, and derives the words' weights.
 
 use crate::find::ClaimFinder;
 use crate::index::SearchError;
@@ -13,20 +13,21 @@ use model::search::{
 };
 use std::sync::{Arc, PoisonError};
 
-/// A word in more names than this does not stand for their subjects: it tells little, and each
-/// name costs a look-up in every segment.
+/// A word that occurs in more subject names than this is not expanded to those subjects' claims. It
+/// is not selective, and each name costs a lookup in every segment.
 const LABELS_MAX: u64 = 1_000;
-/// A segment keeps the counts of words that so many of its claims have,
+/// A segment caches a word's counts if at least this many of its claims contain the word.
 const FREQUENT_FROM: u64 = 2_048;
-/// and of at most so many words.
+/// Maximum number of words whose counts a segment caches.
 const FREQUENT_WORDS_MAX: usize = 1_024;
 
 impl ClaimFinder {
-    /// This node's part of the statistics of a search. Its filters do not change them.
+    /// Computes this node's share of the word statistics for a search. The search's filters do not
+    /// affect them.
     ///
     /// # Errors
     ///
-    /// [`SearchError`].
+    /// [`SearchError`] if the index cannot be read.
     pub fn statistics(
         &self,
         search: &ClaimSearch,
@@ -52,7 +53,8 @@ impl ClaimFinder {
     }
 }
 
-/// What a word finds if it is matched in this way; nothing if that is no claim.
+/// Counts the claims and subject names that match `word` in the given mode. Returns `None` if no
+/// claim matches, not even through its source.
 fn count(
     word: &str,
     matching: WordMatching,
@@ -94,7 +96,7 @@ fn is_counted(kind: VariantKind, matching: WordMatching) -> bool {
     !kind.is_guess() || matching != WordMatching::Forms
 }
 
-/// By home, how many claims have a word in their own text.
+/// Counts, per partition, the claims that contain a word in their own text or notes.
 fn by_home(
     word: &SearchWord<'_>,
     matching: WordMatching,
@@ -126,10 +128,10 @@ fn by_home(
     Ok(claims)
 }
 
-/// The weights of BM25 for the statistics of all homes.
+/// Computes the BM25 word weights from the combined statistics of all partitions.
 ///
-/// Beside a vector the weights add up to one, so that having each word once counts as much as a
-/// cosine of one.
+/// If the search also has a vector, the weights are scaled to sum to one. Matching each word once
+/// then scores as much as a cosine similarity of one.
 #[expect(
     clippy::cast_possible_truncation,
     reason = "weights and lengths are small"
@@ -140,7 +142,7 @@ pub fn weights(search: &ClaimSearch, statistics: &SearchStatistics) -> SearchWei
         let with_word = count.map_or(0.0, |count| count.claims as f64).min(all);
         ((all - with_word + 0.5) / (with_word + 0.5)).ln_1p()
     };
-    // A node of an earlier release counts no words.
+    // A node running an earlier release sends no word counts.
     let counts = (0..search_words(&search.words).len()).map(|at| *statistics.words.get(at)?);
     let counts: Vec<_> = counts.collect();
     let total: f64 = counts

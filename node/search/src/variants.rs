@@ -1,6 +1,6 @@
-//! The words of a dictionary that may stand for a word of a search, and how much each counts.
+//! Finds and weights the indexed terms that are variants of a search word.
 //!
-//! Whether a word stands for another never depends on what else the dictionary has.
+//! Whether a term is a variant of a word never depends on the other terms in the dictionary.
 
 use crate::forms::WordForms;
 use crate::words::is_unspaced;
@@ -12,28 +12,29 @@ use tantivy::schema::Field;
 use tantivy::termdict::TermDictionary;
 use tantivy::{Result, Term};
 
-/// From so many characters on, a word may have an ending that no stemmer here knows,
+/// Minimum length, in characters, for a word to also match terms with an ending that the stemmers
+/// do not know.
 const LENGTHENED_FROM: usize = 4;
-/// of at most so many.
+/// Maximum length, in characters, of an ending that the stemmers do not know.
 const ENDING_MAX: usize = 3;
-/// From so many characters on, a word may be misspelt in one place, and in two.
+/// Minimum word lengths, in characters, for tolerating one typo and two typos.
 const MISSPELT_FROM: [usize; 2] = [4, 8];
 
-/// How a word of the index is related to the one that was asked for.
+/// How an indexed term relates to the search word.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum VariantKind {
     Same,
-    /// `allergy` for `allergies`.
+    /// An inflected form, such as `allergy` for `allergies`.
     Form,
-    /// `c++` for `c`.
+    /// The word with a sign or suffix, such as `c++` for `c`.
     Signed,
-    /// It begins with the word. This and the next one are guesses.
+    /// A term that starts with the search word. Like `Misspelt`, it counts as a guess.
     Longer,
     Misspelt,
 }
 
 impl VariantKind {
-    /// What one occurrence counts, in hundredths.
+    /// Returns the weight of one occurrence, as a percentage of an exact match.
     pub(crate) fn frequency(self) -> u32 {
         match self {
             Self::Same => 100,
@@ -48,16 +49,17 @@ impl VariantKind {
     }
 }
 
-/// Adds the words of a dictionary that an automaton accepts.
+/// A function that returns the terms of a dictionary that a typo-matching automaton accepts.
 type MisspeltWords = Box<dyn Fn(&TermDictionary) -> Result<Vec<TermInfo>>>;
 
-/// A word of a search, and how freely it is matched.
+/// A search word and its matching mode, from which its variants are found.
 pub(crate) struct WordVariants<'a> {
     forms: WordForms<'a>,
     matching: WordMatching,
     /// The variants that are looked up one by one.
     listed: Vec<(String, VariantKind)>,
-    /// The automaton is costly to build, and the same for all fields and segments.
+    /// The typo matcher. It is costly to build, so it is built lazily and shared by all fields and
+    /// segments.
     misspelt: OnceCell<Option<MisspeltWords>>,
 }
 
@@ -80,7 +82,7 @@ impl<'a> WordVariants<'a> {
         self.forms.word
     }
 
-    /// Whether this way of matching applies to the word. A number is never guessed at.
+    /// Whether the matching mode applies to this word. Numbers never match by prefix or with typos.
     pub(crate) fn is_possible(&self) -> bool {
         let word = self.word();
         let may_be_misspelt = |from| self.forms.is_plain() && word.chars().count() >= from;
@@ -96,7 +98,7 @@ impl<'a> WordVariants<'a> {
         }
     }
 
-    /// The variants that a dictionary has, each once.
+    /// Returns the word's variants that occur in the dictionary, without duplicates.
     pub(crate) fn among(&self, words: &TermDictionary) -> Result<Vec<(TermInfo, VariantKind)>> {
         let mut found = Vec::new();
         if words.num_terms() == 0 {
@@ -128,7 +130,7 @@ impl<'a> WordVariants<'a> {
         Ok(found)
     }
 
-    /// How a word that begins like this one is related to it.
+    /// Classifies a term that shares a prefix with the word. Returns `None` if it is not a variant.
     fn kind_of(&self, other: &str) -> Option<VariantKind> {
         if self.forms.inflects_to(other) {
             return Some(VariantKind::Form);

@@ -1,7 +1,7 @@
-//! Small copies of vectors, a byte an element, and the hashes of images.
+//! Quantised copies of vectors (one byte per element), and image hashes.
 //!
-//! A segment's copies are read into memory once, and a search compares its vector with all of them.
-//! The products are of integers, so every node gets the same cosine.
+//! A segment's copies are loaded into memory once, and a search compares its vector with all of
+//! them. Dot products use integers, so every node computes the same cosine.
 
 use crate::index::SearchError;
 use crate::schema::Fields;
@@ -11,18 +11,19 @@ use std::collections::BTreeMap;
 use tantivy::schema::Value as _;
 use tantivy::{DocId, SegmentReader, TantivyDocument};
 
-/// How much less alike a copy may seem than its vector is.
+/// How much quantisation may lower a similarity. The threshold of a search is relaxed by this
+/// amount.
 const COPY_ERROR: Millionths = 20_000;
 
 /// The vectors and images of one segment.
 #[derive(Default)]
 pub(crate) struct SegmentVectors {
-    /// By the number of elements.
+    /// The quantised vectors, grouped by dimension.
     vectors: BTreeMap<usize, CopiedVectors>,
     images: CopiedVectors,
 }
 
-/// Copies of one length, by ascending document.
+/// Quantised vectors of one dimension, or image hashes, in ascending document order.
 #[derive(Default)]
 struct CopiedVectors {
     documents: Vec<DocId>,
@@ -30,24 +31,26 @@ struct CopiedVectors {
     elements: Vec<u8>,
 }
 
-/// What claims are compared with.
+/// The vector or image hash that a similarity search compares claims with.
 pub(crate) struct WantedLikeness {
-    /// A copy, or the hash of an image.
+    /// The quantised vector, or the image hash.
     elements: Vec<u8>,
-    /// That of the copy; nothing for an image.
+    /// The Euclidean norm of the quantised vector; `None` for an image.
     length: Option<f32>,
-    /// The least likeness of a match.
+    /// The minimum similarity for a match.
     pub(crate) least: f32,
 }
 
-/// The claims of a segment that can be compared with a vector or an image, in their order.
+/// The claims of a segment that are comparable with the search's vector or image, in document
+/// order.
 pub(crate) struct ComparedClaims<'a> {
     pub(crate) documents: &'a [DocId],
     copies: &'a CopiedVectors,
     wanted: &'a WantedLikeness,
 }
 
-/// The copy of a vector; nothing if it has no direction.
+/// Quantises a vector to one signed byte per element. Returns `None` if it has no direction, like a
+/// zero vector.
 #[expect(
     clippy::cast_possible_truncation,
     reason = "elements are at most 127 by then"
@@ -72,7 +75,7 @@ fn product(one: &[u8], other: &[u8]) -> f32 {
 }
 
 impl SegmentVectors {
-    /// Reads those of these documents, which ascend.
+    /// Loads the vectors and image hashes of `documents`, which must be in ascending order.
     pub(crate) fn read(
         segment: &SegmentReader,
         fields: &Fields,
@@ -99,7 +102,7 @@ impl SegmentVectors {
         Ok(all)
     }
 
-    /// The memory that the elements take.
+    /// Returns the memory used by the vectors' elements, in bytes.
     pub(crate) fn bytes(&self) -> usize {
         self.vectors
             .values()
@@ -107,7 +110,7 @@ impl SegmentVectors {
             .sum()
     }
 
-    /// The documents with vectors, by the number of their elements.
+    /// Iterates over the documents that have vectors, grouped by dimension.
     pub(crate) fn by_length(&self) -> impl Iterator<Item = (usize, &[DocId])> {
         self.vectors
             .iter()
@@ -136,7 +139,8 @@ impl CopiedVectors {
 }
 
 impl WantedLikeness {
-    /// Nothing for a vector without a direction.
+    /// Prepares a similarity query. Returns `None` if its vector has no direction, like a zero
+    /// vector.
     pub(crate) fn of(near: &SimilarityQuery) -> Option<Self> {
         Some(match near {
             SimilarityQuery::Image { hash, bits_max } => Self {
@@ -157,7 +161,8 @@ impl WantedLikeness {
 }
 
 impl ComparedClaims<'_> {
-    /// Of the claim at this place among the documents: the cosine, or the share of equal bits.
+    /// Returns the similarity of the claim at index `place` in `documents`: the cosine for vectors,
+    /// or the fraction of equal bits for images.
     pub(crate) fn likeness(&self, place: usize) -> Option<f32> {
         let wanted = self.wanted.elements.as_slice();
         let elements = self

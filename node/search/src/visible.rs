@@ -1,8 +1,8 @@
-//! The part of an index that a search may depend on: the claims of the homes that were asked for,
-//! up to the time of the search, and for a confined search only those on its subjects.
+//! The claims that are visible to a search: those in the requested partitions, up to the time of
+//! the search. A confined search sees only the claims on its subjects.
 //!
-//! Statistics and guesses follow from this part alone. Otherwise a cluster would count claims
-//! twice, and hits and scores would tell which words other claims have.
+//! Statistics and guesses use only the visible claims. Otherwise a cluster would count claims
+//! twice, and hits and scores would leak the words of other claims.
 
 use crate::filter;
 use crate::find::ClaimFinder;
@@ -14,12 +14,12 @@ use std::fmt;
 use tantivy::DocId;
 use tantivy::query::EnableScoring;
 
-/// What the node knows and the index does not.
+/// Callbacks through which a search gets facts that the node has and the index lacks.
 #[derive(Clone, Copy)]
 pub struct SearchScope<'a> {
-    /// Whether this node is to answer for a home.
+    /// Whether this node should search the given partition.
     pub homes: &'a dyn Fn(Home) -> bool,
-    /// Whether a claim was retracted. It is asked only of names of subjects.
+    /// Whether a claim was retracted. Called only for claims that name their subject.
     pub is_retracted: &'a dyn Fn(&RecordId) -> bool,
 }
 
@@ -32,16 +32,17 @@ impl fmt::Debug for SearchScope<'_> {
 /// The visible claims of one segment.
 pub(crate) struct VisiblePart<'a> {
     pub(crate) segment: &'a OpenSegment,
-    /// By the number of a home.
+    /// Whether each partition is searched, indexed by partition number.
     homes: Vec<bool>,
-    /// The bits of the last visible stamp, if the segment has later ones.
+    /// The last visible stamp, as bits; `None` if no claim in the segment is too recent.
     until: Option<u64>,
-    /// For a confined search, whether each document is on its subjects.
+    /// For a confined search, whether each document is on one of the search's subjects.
     subjects: Option<Vec<bool>>,
 }
 
 impl ClaimFinder {
-    /// A part for each segment. Cost: for a confined search, a pass over all documents.
+    /// Returns the visible part of each segment. For a confined search, this costs a pass over all
+    /// documents.
     pub(crate) fn visible(
         &self,
         search: &ClaimSearch,
@@ -87,7 +88,7 @@ impl VisiblePart<'_> {
         self.has_in_any_home(document) && self.segment.home(document).is_some_and(is_asked)
     }
 
-    /// The same, whichever home a claim has.
+    /// Whether a document is visible, ignoring its partition.
     pub(crate) fn has_in_any_home(&self, document: DocId) -> bool {
         let segment = self.segment;
         (self.subjects.as_ref()).is_none_or(|all| all.get(place(document)) == Some(&true))
@@ -95,12 +96,13 @@ impl VisiblePart<'_> {
             && (self.until).is_none_or(|until| segment.accepted.first(document) <= Some(until))
     }
 
-    /// Whether only homes decide what is visible, so that counts by home hold for other searches.
+    /// Whether visibility depends only on the partition, so that per-partition counts can be shared
+    /// with other searches.
     pub(crate) fn is_by_homes(&self) -> bool {
         self.until.is_none() && self.subjects.is_none()
     }
 
-    /// The sum over the homes that were asked for.
+    /// Sums `counts` over the requested partitions.
     pub(crate) fn sum(&self, counts: &HomeCounts) -> u64 {
         let asked = counts
             .iter()

@@ -1,8 +1,8 @@
-//! Goes over the claims of one segment that fit a search, by ascending document, and scores them.
+//! Iterates over a segment's matching claims in ascending document order, and scores them.
 //!
-//! Claims with only some words are found by MaxScore (Turtle and Flood, 1995): once the best claims
-//! so far score more than the most common words can, these are only looked up in claims that have a
-//! rarer one.
+//! Partial matches are found with MaxScore (Turtle and Flood, 1995). Once the top claims score more
+//! than the most common words alone can reach, those words are only checked in claims that contain
+//! a rarer word.
 
 use crate::filter;
 use crate::find::ClaimFinder;
@@ -17,42 +17,45 @@ use model::search::{ClaimSearch, SearchWeights};
 use tantivy::query::{EnableScoring, Scorer, Weight};
 use tantivy::{DocId, DocSet as _, TERMINATED};
 
-/// A search, ready for all segments.
+/// A search that is ready to run on every segment.
 pub(crate) struct PreparedSearch<'a> {
     pub(crate) parts: Vec<VisiblePart<'a>>,
-    /// With their weights, the lightest first.
+    /// The search words with their weights, lowest weight first.
     words: Vec<(SearchWord<'a>, u32)>,
     likeness: Option<WantedLikeness>,
     conditions: Option<Box<dyn Weight>>,
     scorer: Bm25Scorer,
 }
 
-/// A claim that fits, though it may not be visible.
+/// A matching claim with its score. Its visibility has not been checked yet.
 #[derive(Clone, Copy)]
 pub(crate) struct ScoredClaim {
     pub(crate) document: DocId,
     pub(crate) score: u32,
-    /// Whether it has a word only by a guess.
+    /// Whether some search word matched only by a guess (a prefix or typo match).
     pub(crate) is_guess: bool,
 }
 
-/// One pass over a segment: over the claims with every word, or over the others.
+/// One pass over a segment: over the claims that match every word if `is_whole`, otherwise over the
+/// partial matches.
 pub(crate) struct SegmentWalk<'a> {
     search: &'a PreparedSearch<'a>,
     segment: &'a OpenSegment,
     is_whole: bool,
     words: Vec<(WordCursor, u32)>,
-    /// Claims with only the first so many words cannot be among the best.
+    /// Number of leading entries in `words` that cannot, on their own, put a claim in the top
+    /// results.
     weak_words: usize,
-    /// With the place that was reached among them.
+    /// The claims with a comparable vector or image, and the current index in them.
     compared: Option<(ComparedClaims<'a>, usize)>,
     conditions: Option<Box<dyn Scorer>>,
     next: DocId,
 }
 
 impl ClaimFinder {
-    /// Has `act` look at a search, unless that has neither a usable word nor a usable vector where
-    /// it asks for some. Without weights those of this index are taken.
+    /// Prepares a search and passes it to `act`. Returns `T::default()` instead if a scored search
+    /// has neither a usable word nor a usable vector. Without `weights`, they are computed from
+    /// this index alone.
     pub(crate) fn prepare<T: Default>(
         &self,
         (search, weights): (&ClaimSearch, Option<&SearchWeights>),
@@ -96,7 +99,7 @@ impl ClaimFinder {
 }
 
 impl PreparedSearch<'_> {
-    /// Whether a claim can fit without having every word.
+    /// Whether a claim can match without containing every word.
     pub(crate) fn has_partial_matches(&self) -> bool {
         self.words.len() > usize::from(self.likeness.is_none())
     }
@@ -139,7 +142,7 @@ impl PreparedSearch<'_> {
 }
 
 impl SegmentWalk<'_> {
-    /// Allows the walk to pass over claims that score less.
+    /// Allows the walk to skip claims that score below `score`.
     pub(crate) fn skip_below(&mut self, score: u32) {
         let mut most = if self.compared.is_some() {
             SCORE_ONE
@@ -153,8 +156,8 @@ impl SegmentWalk<'_> {
         self.weak_words = weak.count();
     }
 
-    /// The first document from `target` on that may fit by words or vector. With every word, it has
-    /// them only if it is `target`.
+    /// Returns the first document at or after `target` that may match by words or vector. When
+    /// every word is required, only a result equal to `target` is known to contain them all.
     fn candidate(&mut self, target: DocId) -> DocId {
         let words = self.words.iter_mut();
         if self.is_whole && words.len() > 0 {
@@ -177,7 +180,7 @@ impl SegmentWalk<'_> {
             .unwrap_or(TERMINATED)
     }
 
-    /// The first document from `target` on that has a vector.
+    /// Advances to the first document at or after `target` that has a comparable vector or image.
     fn compared_from(&mut self, target: DocId) -> Option<DocId> {
         let (claims, at) = self.compared.as_mut()?;
         *at = place_from(claims.documents, *at, target);

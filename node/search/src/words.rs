@@ -1,38 +1,39 @@
-//! Splits text into words, ignoring capitals, accents and vowel marks.
+//! Splits text into words, ignoring case, accents and vowel marks.
 //!
-//! Chinese, Japanese, Thai and others write no spaces between words. There each two characters that
-//! follow each other are a word. Signs are kept where they carry meaning: `c++`, `-40`, and beside
-//! their parts `373.15` and `ann@example.org`.
+//! In scripts without spaces, such as Chinese, Japanese and Thai, each pair of adjacent characters
+//! is a word. Signs are kept where they carry meaning, as in `c++` and `-40`. Tokens like `373.15`
+//! and `ann@example.org` are indexed both whole and in parts.
 
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 use std::str::Lines;
 use tantivy::tokenizer::{AsciiFoldingFilter, TextAnalyzer, Token, TokenStream, Tokenizer};
 use unicode_segmentation::UnicodeSegmentation as _;
 
-/// Under this name the index knows [`analyzer`].
+/// The name under which [`analyzer`] is registered with the index.
 pub(crate) const NAME: &str = "words";
 /// The longest word that is kept whole, in bytes. A hash of 512 bits fits.
 const BYTES_MAX: usize = 160;
-/// A longer one is encoded data, and each byte of it would cost a node in the term dictionary. So
-/// many bytes of its beginning stand for it, with the hash of the whole.
+/// Number of leading bytes kept of an overlong word, followed by a hash of the whole word. Such
+/// words are encoded data, and each byte would cost a node in the term dictionary.
 const BEGINNING_BYTES: usize = 16;
-/// What may stand behind a word, and before a number, as a part of it.
+/// Suffixes that count as part of a word, as in `c++`. Likewise, leading `SIGNS` are part of a
+/// number.
 pub(crate) const SUFFIXES: [&str; 4] = ["++", "+", "#", "-"];
 pub(crate) const SIGNS: [char; 2] = ['-', '+'];
-/// What joins the parts of a number, a version, a date or an address.
+/// Characters that join the parts of a number, a version, a date or an address.
 const JOINERS: [char; 4] = ['.', '-', '_', '@'];
 
-/// Splits the text of a claim into words.
+/// Returns the analyser that splits the text of a claim into words.
 pub(crate) fn analyzer() -> TextAnalyzer {
     analyzer_of(WordSplitter::new(true))
 }
 
-/// The words of a search, in their order.
+/// Splits the text of a search into words, in order.
 pub(crate) fn words(text: &str) -> Vec<String> {
     tokens(analyzer_of(WordSplitter::new(false)), text)
 }
 
-/// A word without the sign before or behind it.
+/// Strips leading and trailing signs from a word.
 pub(crate) fn unsigned(word: &str) -> &str {
     word.trim_start_matches(SIGNS)
         .trim_end_matches(['+', '#', '-'])
@@ -51,12 +52,13 @@ fn tokens(mut analyzer: TextAnalyzer, text: &str) -> Vec<String> {
     words
 }
 
-/// Its buffers serve one text after the other.
+/// The tokeniser. It reuses its buffers from one text to the next.
 #[derive(Clone, Debug)]
 struct WordSplitter {
-    /// In a claim each Chinese character is a word too, so that it is found alone.
+    /// Whether the text is a claim rather than a search. In a claim, each Chinese character is also
+    /// a word, so that a one-character search finds it.
     is_claim: bool,
-    /// The words of the present text, one a line. No word has a line break in it.
+    /// The words of the current text, one per line. Words never contain line breaks.
     words: String,
     token: Token,
 }
@@ -114,7 +116,7 @@ impl WordSplitter {
         }
     }
 
-    /// Replaces the words by those of `text`.
+    /// Splits `text` into the word buffer, replacing its contents.
     fn split(&mut self, text: &str) {
         let words = &mut self.words;
         words.clear();
@@ -144,7 +146,7 @@ impl WordSplitter {
     }
 }
 
-/// Adds the word that these pieces make.
+/// Joins `pieces` into one word and appends it to `words`.
 fn push_word(pieces: &[&str], words: &mut String) {
     words.extend(pieces.iter().copied());
     words.push('\n');
@@ -179,7 +181,7 @@ fn split_chunk(chunk: &str, words: &mut String) {
     let (before, behind) = (chunk.strip_suffix(rest), rest.strip_prefix(body));
     let is_number = body.starts_with(|first: char| first.is_ascii_digit());
     let sign = before.filter(|sign| is_number && sign.len() == 1 && sign.starts_with(SIGNS));
-    // A hyphen behind a longer word stands for a part that is left out: `pre- and post-war`.
+    // A hyphen after a longer word marks an omission, not a suffix: `pre- and post-war`.
     let is_suffix = |suffix: &&str| SUFFIXES.contains(suffix) && (*suffix != "-" || body.len() < 3);
     let (sign, suffix) = (sign.unwrap_or(""), behind.filter(is_suffix).unwrap_or(""));
     let mut parts = body.split(|letter| !is_letter(letter)).peekable();
@@ -197,7 +199,8 @@ fn split_chunk(chunk: &str, words: &mut String) {
     }
 }
 
-/// The viramas of Indic scripts and the joiner of Persian are no letters, but stand within words.
+/// Whether a character can be part of a word. Includes Indic viramas and the zero-width joiners of
+/// Persian, which are not letters but occur inside words.
 fn is_letter(letter: char) -> bool {
     if letter.is_ascii() {
         return letter.is_ascii_alphanumeric();
@@ -206,8 +209,8 @@ fn is_letter(letter: char) -> bool {
     letter.is_alphanumeric() || is_indic_mark || matches!(letter, '\u{200c}' | '\u{200d}')
 }
 
-/// The text in small letters, without accents and optional vowel marks, and with all forms of a
-/// character as one.
+/// Lowercases text, strips accents and optional vowel marks, and unifies equivalent forms of a
+/// character.
 fn folded(text: &str) -> String {
     let parts = DecomposingNormalizerBorrowed::new_nfkd().normalize(text);
     let unify = |letter| match letter {
@@ -222,7 +225,8 @@ fn folded(text: &str) -> String {
         .into_owned()
 }
 
-/// The accents of European scripts, the points of Hebrew, and the vowels and tatweel of Arabic.
+/// Whether a character is a mark that searches ignore: a European accent, a Hebrew point, or an
+/// Arabic vowel or tatweel.
 fn is_optional_mark(letter: char) -> bool {
     matches!(
         u32::from(letter),
@@ -239,7 +243,8 @@ fn is_optional_mark(letter: char) -> bool {
     )
 }
 
-/// The letters of Thai, Lao, Burmese, Khmer, Japanese and Chinese.
+/// Whether a letter belongs to a script without spaces: Thai, Lao, Burmese, Khmer, Japanese or
+/// Chinese.
 pub(crate) fn is_unspaced(letter: char) -> bool {
     let is_of_script = matches!(
         u32::from(letter),

@@ -27,11 +27,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinSet;
 use tower::Service as _;
 
-/// How long accepting pauses after the system refused a connection, for example for lack of file
-/// descriptors.
+/// How long to pause after `accept` fails, for example for lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// While the limit is reached and a new connection waits, one more idle connection is asked to
-/// close at this interval.
+/// Interval at which idle connections are asked to close while a new connection waits for a free
+/// slot.
 const ROOM_PAUSE: Duration = Duration::from_millis(100);
 /// How long a client may take to show which version of HTTP it speaks.
 const FIRST_WORDS_MAX: Duration = Duration::from_secs(10);
@@ -45,9 +44,9 @@ pub trait ConnectionFilter: Clone + Send + 'static {
 /// An admitted connection.
 #[expect(missing_debug_implementations, reason = "it holds a future")]
 pub struct TakenConnection {
-    /// The bytes in both directions.
+    /// The connection's byte stream.
     pub stream: ByteStream,
-    /// The routes that are served on it.
+    /// The routes to serve on the connection.
     pub router: Router,
     /// Completes when the connection must be closed. Dropped once it is closed.
     pub leave: Pin<Box<dyn Future<Output = ()> + Send>>,
@@ -64,13 +63,14 @@ impl ConnectionFilter for Router {
     }
 }
 
-/// Accepts connections until `stop`, then waits until the open ones have answered their requests.
-/// Dropping this future closes all of them. At the limit, the connection that was idle for longest
-/// is closed to make room, and one whose client takes nothing of an answer for `untaken_max` in any
-/// case.
+/// Accepts connections until `stop` is set, then waits for the open ones to finish their requests.
+/// Dropping this future closes them all.
 ///
-/// While the node `is_leaving`, each request is the last of its connection, and the client is told
-/// so. A connection that is closed without a word may have a request on its way.
+/// At `connections_max`, the longest-idle connection is closed to make room. A connection is also
+/// closed if its client reads nothing of a response for `untaken_max`.
+///
+/// While `is_leaving` returns `true`, each response tells the client that the connection is
+/// closing. Closing it silently could drop a request in flight.
 pub async fn run(
     mut listener: Box<dyn StreamListener>,
     http: auto::Builder<TokioExecutor>,
@@ -163,8 +163,8 @@ pub async fn run(
     while tasks.join_next().await.is_some() {}
 }
 
-/// Routes a request, and sees to what either side leaves unread. This is no layer of the router:
-/// each of those costs every request a copy of the layers below it.
+/// Routes a request, and handles request or response bodies that are left unread. This is not a
+/// router layer, because each layer clones the layers below it for every request.
 pub(crate) fn respond(
     mut router: Router,
     mut request: Request,
@@ -185,8 +185,8 @@ pub(crate) fn respond(
     }
 }
 
-/// Serves a connection to its end; after `dismissed` it answers only the requests that it had
-/// already received.
+/// Serves a connection until it ends. Once `dismissed` completes, only requests that were already
+/// received are served.
 async fn answered<C: GracefulConnection>(
     connection: C,
     dismissed: impl Future<Output = ()>,
@@ -200,7 +200,7 @@ async fn answered<C: GracefulConnection>(
     connection.await
 }
 
-/// Waits for room for one more connection, and asks idle ones to close.
+/// Waits for a free connection slot, asking idle connections to close meanwhile.
 async fn room(
     free: &Arc<Semaphore>,
     connections: &Connections,
@@ -219,6 +219,6 @@ async fn room(
 
 /// Returns when the node stops.
 async fn stopped(stop: &mut watch::Receiver<bool>) {
-    // An error means that the node itself is gone, which is a stop too.
+    // An error means that the node was dropped, which also counts as stopping.
     stop.wait_for(|stop| *stop).await.ok();
 }

@@ -1,5 +1,5 @@
-//! The open connections of a listener: finds the one that was idle for longest, and closes a
-//! connection so that its client can still read the last answer.
+//! Tracks a listener's open connections: finds the longest-idle one, and closes connections so that
+//! the client can still read the last response.
 //!
 //! This module does not know what is served on them.
 
@@ -19,16 +19,17 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
 use tokio::time::{Sleep, sleep};
 
-/// How long a connection is kept at most while its client still sends a request that was already
-/// answered.
+/// Maximum time to keep a closing connection open while its client is still sending a request that
+/// already has a response.
 const CLOSING_MAX: Duration = Duration::from_secs(10);
-/// How many unwanted bytes are read at once.
+/// Size of the buffer for reading and discarding the rest of a request.
 const DROPPED_BYTES: usize = 16 * 1024;
 
 /// All connections of one listener.
 #[derive(Debug, Default)]
 pub(crate) struct Connections {
-    /// Counts the reads and writes on all connections, so that they can be ordered.
+    /// Counts the reads and writes on all connections: a logical clock that orders connections by
+    /// last use.
     uses: AtomicU64,
     open: Mutex<BTreeMap<u64, Arc<ConnectionState>>>,
 }
@@ -38,9 +39,9 @@ pub(crate) struct Connections {
 struct ConnectionState {
     client: ClientNetwork,
     last_use: AtomicU64,
-    /// Whether a request was answered before all of it was read.
+    /// Whether part of the current request's body is still unread.
     unread: AtomicBool,
-    /// Whether it was asked to close.
+    /// Whether the connection was asked to close.
     dismissed: AtomicBool,
     leave: Notify,
 }
@@ -71,9 +72,9 @@ impl Connections {
         }
     }
 
-    /// Asks the connection that was idle for longest to close, passing over those that were asked
-    /// before. It answers its pending requests first. Of a client that has more than a quarter of
-    /// all, it is one of that client.
+    /// Asks the longest-idle connection to close after its pending requests, skipping connections
+    /// that were already asked. If the client with the most connections holds over a quarter of
+    /// them, one of its connections is chosen.
     pub(crate) fn dismiss_the_quietest(&self) {
         let open = self.open();
         let staying = || {
@@ -100,7 +101,7 @@ impl Connections {
     }
 }
 
-/// One connection. Dropped when it has ended.
+/// A handle to a registered connection. Dropping it unregisters the connection.
 #[derive(Debug)]
 pub(crate) struct OpenConnection {
     all: Arc<Connections>,
@@ -115,21 +116,22 @@ impl Drop for OpenConnection {
 }
 
 impl OpenConnection {
-    /// Asks the connection to close once it has answered the requests that it has.
+    /// Asks the connection to close once its pending requests are served.
     pub(crate) fn dismiss(&self) {
         self.conduct.dismiss();
     }
 
-    /// Returns when the connection is to close.
+    /// Waits until the connection is asked to close.
     pub(crate) async fn dismissed(&self) {
         self.conduct.leave.notified().await;
     }
 
-    /// Wraps the stream of the connection. If the client is still sending a request that was
-    /// answered, the rest is read and dropped for up to [`CLOSING_MAX`] before the stream closes.
-    /// Otherwise the client's system would discard the answer (RFC 9112, section 9.6). A client
-    /// that takes nothing of an answer for `untaken_max` is cut off: the answer would stay in
-    /// memory.
+    /// Wraps the connection's stream to track its activity and to close it gracefully.
+    ///
+    /// If the client is still sending a request that already has a response, the rest is read and
+    /// discarded for up to [`CLOSING_MAX`] before closing. Otherwise the client's TCP stack would
+    /// discard the response (RFC 9112, section 9.6). A client that reads nothing of a response for
+    /// `untaken_max` is disconnected, to free the response's memory.
     pub(crate) fn watch<S>(&self, stream: S, untaken_max: Duration) -> WatchedStream<S> {
         WatchedStream {
             stream,
@@ -156,15 +158,16 @@ impl OpenConnection {
     }
 }
 
-/// See [`OpenConnection::watch`].
+/// A stream that tracks activity, times out stalled writes and closes gracefully; see
+/// [`OpenConnection::watch`].
 pub(crate) struct WatchedStream<S> {
     stream: S,
     all: Arc<Connections>,
     conduct: Arc<ConnectionState>,
     untaken_max: Duration,
-    /// While the client takes nothing: until when it may.
+    /// The timeout of a write that is stalled because the client is not reading.
     untaken: Option<Pin<Box<Sleep>>>,
-    /// Once our side is shut down: how long data from the client is still read.
+    /// The deadline for draining the client's data, set once our side is shut down.
     closing: Option<Pin<Box<Sleep>>>,
 }
 
@@ -177,7 +180,7 @@ impl<S: Unpin> WatchedStream<S> {
 }
 
 impl<S> WatchedStream<S> {
-    /// Ends a write that has made no progress for too long.
+    /// Fails a write that has made no progress for `untaken_max`.
     fn while_taken<T>(
         &mut self,
         written: Poll<io::Result<T>>,
@@ -258,7 +261,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for WatchedStream<S> {
     }
 }
 
-/// The body of a request; see [`OpenConnection::request`].
+/// A request body that records whether it was read to the end; see [`OpenConnection::request`].
 pub(crate) struct RequestBody<B> {
     body: B,
     conduct: Option<Arc<ConnectionState>>,

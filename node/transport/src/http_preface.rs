@@ -1,9 +1,9 @@
 //! A stream with a deadline for its first bytes, which show the version of HTTP that the client
 //! speaks.
 //!
-//! Servers that speak both versions read up to the end of the HTTP/2 preface to tell them apart.
-//! They wait for it without a limit, and all their timeouts begin afterwards. So this deadline
-//! holds until the bytes that were read can only belong to one version.
+//! A server that speaks both HTTP/1 and HTTP/2 reads up to the end of the HTTP/2 preface to tell
+//! them apart. That read has no timeout, since all the server's timeouts start afterwards. This
+//! deadline therefore applies until the bytes read identify the version.
 
 use node_world::ByteStream;
 use std::future::Future;
@@ -15,10 +15,10 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// The first bytes from a client that speaks HTTP/2 (RFC 9113, section 3.4).
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/// Completes when the time of the client is up.
+/// Completes when the client has taken too long to send its first bytes.
 type FirstDeadline = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// See the module.
+/// A stream whose reads time out unless the client reveals its HTTP version before a deadline.
 pub(crate) struct FirstBytes {
     stream: ByteStream,
     /// The rest of the preface and its deadline; `None` once the version is known.
@@ -37,7 +37,8 @@ impl FirstBytes {
         }
     }
 
-    /// Examines the bytes that were read while the version is not known.
+    /// Compares newly read bytes with the HTTP/2 preface, and cancels the deadline once the version
+    /// is known.
     fn received(&mut self, words: &[u8]) {
         if let Some((left, _)) = &mut self.awaited {
             match left.strip_prefix(words) {

@@ -1,7 +1,7 @@
-//! The identity of a node: a key of its own, made on the first start and kept beside the log.
+//! A node's identity: its own key pair, generated on first start and stored beside the log.
 //!
-//! A log without its node's key is refused, so that a node that lost its identity never appears as
-//! a new one with old records. The key leaves the process only for its file.
+//! A log without its node's key is refused, so a node that lost its identity never appears as a new
+//! node with old records. The secret key is never written anywhere but its file.
 
 use cluster::NodeKey;
 use ed25519_dalek::SigningKey;
@@ -10,13 +10,13 @@ use std::io;
 use std::path::{Path, PathBuf};
 use storage::disk::Disk;
 
-/// The file below the data folder: the secret key, 64 hex digits and a line feed, readable by its
-/// owner only.
+/// Name of the key file in the data folder. It holds the secret key as 64 hex digits and a line
+/// feed, and is readable only by its owner.
 pub const FILE: &str = "node.key";
 /// The longest key file that is read, in bytes; a key takes 65.
 const FILE_BYTES_MAX: u64 = 1024;
 
-/// The context for deriving the secret of operators on the machine.
+/// The key derivation context for the secret that authenticates operators on the node's machine.
 const MACHINE_SECRET: &str = "stemedb-v1 operators on the machine of a node";
 
 /// The bytes before an Ed25519 secret key in PKCS #8.
@@ -24,13 +24,13 @@ const PKCS8_ED25519: [u8; 16] = [
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
 ];
 
-/// A node's identity.
+/// The Ed25519 secret key that identifies a node.
 #[derive(Debug, Clone)]
 pub struct NodeSecret {
     key: SigningKey,
 }
 
-/// Why the identity cannot be read or made.
+/// Why the node's identity cannot be read or created.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     /// There is a log but no key. Put the key file back, or restore the node under a new identity.
@@ -41,29 +41,30 @@ pub enum IdentityError {
         /// The file that is missing.
         key: PathBuf,
     },
-    /// The file is not 64 hex digits. Put the right one back.
+    /// The key file does not contain 64 hex digits. Restore the correct file.
     #[error("{0} is not a node key of 64 hex digits: put the key file of this node back")]
     Malformed(PathBuf),
-    /// The file cannot be read or written. Check the folder and its permissions.
+    /// The key file cannot be read or written. Check the folder and its permissions.
     #[error("cannot {doing} {path}")]
     Io {
-        /// What was tried.
+        /// The operation that failed: `read` or `write`.
         doing: &'static str,
-        /// The file.
+        /// The path of the key file.
         path: PathBuf,
-        /// The error of the disk.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
 }
 
 impl NodeSecret {
-    /// Reads the identity below `data_dir` on `disk`, or makes one with `secret` if neither it nor
-    /// a log exists yet.
+    /// Loads the identity from `data_dir`, or creates one from `secret` if neither a key file nor a
+    /// log exists yet.
     ///
     /// # Errors
     ///
-    /// [`IdentityError`]; then nothing was changed, but folders may have been made.
+    /// [`IdentityError`] if a log exists without a key, or the key file is malformed or cannot be
+    /// read or written. Existing data is unchanged, but folders may have been created.
     pub fn load_or_create(
         disk: &dyn Disk,
         data_dir: &Path,
@@ -86,11 +87,11 @@ impl NodeSecret {
         }
     }
 
-    /// Reads the identity below `data_dir`; none if there is none.
+    /// Loads the identity from `data_dir`. Returns `None` if there is no key file.
     ///
     /// # Errors
     ///
-    /// [`IdentityError`].
+    /// [`IdentityError`] if the key file is unreadable or malformed.
     pub fn load(disk: &dyn Disk, data_dir: &Path) -> Result<Option<Self>, IdentityError> {
         let path = data_dir.join(FILE);
         let Some(text) = read(disk, &path)? else {
@@ -100,14 +101,14 @@ impl NodeSecret {
         Ok(Some(Self::new(secret)))
     }
 
-    /// An identity that is not on disk yet.
+    /// Creates an identity from `secret` without saving it.
     pub fn new(secret: [u8; 32]) -> Self {
         Self {
             key: SigningKey::from_bytes(&secret),
         }
     }
 
-    /// Writes it below `data_dir`, which must hold none.
+    /// Saves the key in `data_dir`, which must not hold a key file yet.
     ///
     /// # Errors
     ///
@@ -116,7 +117,8 @@ impl NodeSecret {
         create(disk, data_dir, &data_dir.join(FILE), self.key.as_bytes())
     }
 
-    /// The public key as an agent: the eraser in erasures that this node's operator asked for.
+    /// Returns the public key as an agent id. Erasures requested by this node's operator name it as
+    /// the eraser.
     pub fn agent(&self) -> AgentId {
         AgentId(self.key.verifying_key().to_bytes())
     }
@@ -136,14 +138,14 @@ impl NodeSecret {
         [PKCS8_ED25519.as_slice(), self.key.as_bytes()].concat()
     }
 
-    /// A key derived from the secret key for a single purpose. `context` names that purpose, and no
-    /// other caller may use it.
+    /// Derives a single-purpose key from the secret key. `context` names the purpose and must be
+    /// unique to the caller.
     pub fn derived_key(&self, context: &str) -> [u8; 32] {
         blake3::derive_key(context, self.key.as_bytes())
     }
 
-    /// The secret by which the node knows operators on its own machine: any user who can read the
-    /// key file has it.
+    /// Derives the secret that authenticates operators on the node's own machine. Any user who can
+    /// read the key file can compute it.
     pub fn machine_secret(&self) -> [u8; 32] {
         self.derived_key(MACHINE_SECRET)
     }
@@ -196,7 +198,7 @@ fn create(
     })
 }
 
-/// Whether a log was ever begun there: not if the folder is empty or missing.
+/// Whether `dir` exists and is not empty, which means that a log was started there.
 fn holds_files(disk: &dyn Disk, dir: &Path) -> bool {
     disk.list(dir).is_ok_and(|names| !names.is_empty())
 }

@@ -1,6 +1,7 @@
-//! The connections of a node: it accepts those of clients and peers, and calls other nodes by gRPC.
+//! A node's network transport: accepts connections from clients and peers, and calls other nodes
+//! over gRPC.
 //!
-//! It knows identities, limits and deadlines, and never what a call means.
+//! This crate handles identities, limits and timeouts, but never interprets a call.
 
 pub mod accept;
 pub mod batching;

@@ -8,30 +8,31 @@ use std::fs::File;
 use std::io::{self, Read as _};
 use std::path::Path;
 
-/// The longest secret: a token with hundreds of groups fits.
+/// Maximum size of a secret; enough for a token that lists hundreds of groups.
 const SECRET_BYTES_MAX: u64 = 64 << 10;
-/// The longest bundle: twenty times that of a Linux distribution.
+/// Maximum size of a CA bundle; twenty times that of a Linux distribution.
 const BUNDLE_BYTES_MAX: u64 = 4 << 20;
 
-/// The secret in a file, without a byte order mark and the white space around it.
+/// Reads a secret from a file, stripping any byte order mark and surrounding whitespace.
 ///
 /// # Errors
 ///
-/// Errors of the disk, and if the file is too long or not UTF-8.
+/// Fails if the file cannot be read, is too long or is not UTF-8.
 pub fn read_secret(path: &Path) -> io::Result<String> {
     read_trimmed(path, SECRET_BYTES_MAX)
 }
 
-/// Certificate authorities. The default has none.
+/// A set of CA certificates, empty by default.
 #[derive(Clone, Debug, Default)]
 pub struct AuthorityBundle(Vec<CertificateDer<'static>>);
 
 impl AuthorityBundle {
-    /// Reads the PEM file that the variable or flag `name` gives, if it gives one.
+    /// Reads the PEM file at `path`, or returns an empty bundle for `None`. `name` is the variable
+    /// or flag to mention in errors.
     ///
     /// # Errors
     ///
-    /// [`OutsideError::Authorities`], also for a file without a certificate.
+    /// [`OutsideError::Authorities`] if the file is unreadable or malformed, or has no certificate.
     pub fn read(name: &str, path: Option<&Path>) -> Result<Self, OutsideError> {
         let Some(path) = path else {
             return Ok(Self::default());
@@ -44,16 +45,16 @@ impl AuthorityBundle {
         })
     }
 
-    /// Each certificate, in DER.
+    /// Iterates over the DER-encoded certificates.
     pub fn iter(&self) -> impl Iterator<Item = &[u8]> {
         self.0.iter().map(|certificate| &**certificate)
     }
 
-    /// The certificates for the HTTP library.
+    /// Converts the certificates for `reqwest`.
     ///
     /// # Errors
     ///
-    /// [`OutsideError::Client`].
+    /// [`OutsideError::Client`] if `reqwest` rejects a certificate.
     pub fn certificates(&self) -> Result<Vec<reqwest::Certificate>, OutsideError> {
         let convert = |der| reqwest::Certificate::from_der(der).map_err(OutsideError::Client);
         self.iter().map(convert).collect()

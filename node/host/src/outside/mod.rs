@@ -1,7 +1,8 @@
-//! What a platform hands to a process: variables, secrets, proxies and certificate authorities.
+//! Configuration that the platform gives a process: environment variables, secrets, proxies and
+//! certificate authorities.
 //!
-//! Every client of a server that is not a node is set up from here. No error repeats the value of a
-//! variable, which may be a secret.
+//! All clients of external servers (those that are not nodes) are configured here. Errors never
+//! include a variable's value, which may be a secret.
 
 mod files;
 mod proxy;
@@ -20,9 +21,9 @@ pub enum OutsideError {
     /// A variable has a value of the wrong form.
     #[error("{name} is not {expected}")]
     Malformed {
-        /// The variable.
+        /// The name of the variable.
         name: String,
-        /// The form that it must have.
+        /// A description of the expected format.
         expected: &'static str,
     },
     /// A file of certificate authorities cannot be used.
@@ -30,18 +31,18 @@ pub enum OutsideError {
     Authorities {
         /// The variable or flag that names the file.
         name: String,
-        /// The file.
+        /// The path of the file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The error from reading or parsing the file.
         source: io::Error,
     },
-    /// The HTTP library refuses.
+    /// The HTTP library rejected the configuration.
     #[error("cannot set up an HTTP client")]
     Client(#[source] reqwest::Error),
 }
 
 impl OutsideError {
-    /// The variable `name` is not what is `expected`.
+    /// Creates the error for a variable `name` that does not have the `expected` format.
     pub fn malformed(name: &str, expected: &'static str) -> Self {
         let name = name.to_owned();
         Self::Malformed { name, expected }

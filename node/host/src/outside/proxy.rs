@@ -1,4 +1,4 @@
-//! The one rule on proxies, for every HTTP client of a node or a command.
+//! Proxy selection for every HTTP client of a node or a command.
 //!
 //! Nodes, loopback addresses and the Kubernetes API are always reached directly. Any other server,
 //! such as an object store, a login issuer or the origin of an imported file, is reached through
@@ -9,10 +9,10 @@ use super::{AuthorityBundle, OutsideError, OutsideVariables};
 use reqwest::{Client, ClientBuilder, NoProxy, Proxy};
 
 const LOOPBACK: &str = "localhost,127.0.0.0/8,::1";
-/// `*` covers only names for the HTTP library.
+/// A `no_proxy` list that matches every host. In `reqwest`, `*` matches names but not IP addresses.
 const EVERY_HOST: &str = "*,0.0.0.0/0,::/0";
 
-/// Which proxies lead to servers that are not nodes.
+/// The proxies to use for servers that are not nodes.
 #[derive(Clone)]
 pub struct ProxyRule {
     http: Option<String>,
@@ -22,7 +22,7 @@ pub struct ProxyRule {
 }
 
 impl ProxyRule {
-    /// The rule that these variables give.
+    /// Reads the proxy configuration from environment variables.
     pub fn of(variables: &OutsideVariables) -> Self {
         let set = |name: &str| {
             let value = variables.get(name).or(variables.get(&name.to_uppercase()));
@@ -45,7 +45,7 @@ impl ProxyRule {
         self.http.is_some() || self.https.is_some()
     }
 
-    /// A client that uses no proxy.
+    /// Returns a builder for a client that uses no proxy.
     pub fn direct() -> ClientBuilder {
         // The client needs a cryptography provider for the whole process; a second call changes
         // nothing.
@@ -57,8 +57,8 @@ impl ProxyRule {
             .user_agent(concat!("stemedb/", env!("CARGO_PKG_VERSION")))
     }
 
-    /// A client that follows the rule, for each redirect anew, and trusts `authorities` besides
-    /// those of the system. `tune` sets its deadlines and the like.
+    /// Builds a client that applies the proxy rule to every request and redirect, and trusts
+    /// `authorities` in addition to the system's. `tune` sets timeouts and other options.
     ///
     /// # Errors
     ///
@@ -97,7 +97,7 @@ impl ProxyRule {
         Ok(client)
     }
 
-    /// Adds the rule to the options of an object store, unless they name a proxy themselves.
+    /// Adds the proxy settings to an object store's options, unless these already name a proxy.
     pub fn add_to_store_options(&self, options: &mut Vec<(String, String)>) {
         let is_plain = options
             .iter()

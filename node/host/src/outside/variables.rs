@@ -1,4 +1,4 @@
-//! The environment as a value.
+//! A snapshot of the environment variables.
 
 use super::{AuthorityBundle, OutsideError};
 use std::collections::BTreeMap;
@@ -6,18 +6,18 @@ use std::ffi::OsStr;
 use std::fmt;
 use std::path::Path;
 
-/// Variables without the white space around their values, such as the line end that `echo` leaves
-/// in a Kubernetes Secret. An empty one is not set.
+/// Environment variables with trimmed values. Trimming removes, for example, the newline that
+/// `echo` leaves in a Kubernetes Secret. An empty variable counts as unset.
 #[derive(Clone)]
 pub struct OutsideVariables(BTreeMap<String, String>);
 
 impl OutsideVariables {
-    /// Those of this process.
+    /// Reads the environment of this process.
     pub fn of_process() -> Self {
         Self::of(std::env::vars_os())
     }
 
-    /// These names and values. Bytes that are not UTF-8 are replaced.
+    /// Builds an environment from names and values. Invalid UTF-8 is converted lossily.
     pub fn of<T: AsRef<OsStr>>(all: impl IntoIterator<Item = (T, T)>) -> Self {
         let text = |text: T| {
             let text = text.as_ref().to_string_lossy();
@@ -29,21 +29,22 @@ impl OutsideVariables {
         Self(texts.filter(|(_, value)| !value.is_empty()).collect())
     }
 
-    /// The value of one.
+    /// Returns the value of a variable, or `None` if it is unset or empty.
     pub fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(String::as_str)
     }
 
-    /// Names and values, in the order of the names.
+    /// Iterates over names and values, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, value)| (&**name, &**value))
     }
 
-    /// The authorities in the file that a variable names; none if it is not set.
+    /// Reads the CA bundle whose path is in the variable `name`. The bundle is empty if the
+    /// variable is unset.
     ///
     /// # Errors
     ///
-    /// [`OutsideError::Authorities`].
+    /// [`OutsideError::Authorities`] if the file is unreadable or malformed, or has no certificate.
     pub fn authorities(&self, name: &str) -> Result<AuthorityBundle, OutsideError> {
         AuthorityBundle::read(name, self.get(name).map(Path::new))
     }

@@ -1,4 +1,4 @@
-//! Indexes that share the claims between them rank as one index with all claims.
+//! Tests that claims spread over several indexes rank as they would in a single index.
 
 use super::{ALL, claim, words};
 use crate::{ClaimFinder, ClaimIndex, SearchScope, TextValue, weights};
@@ -20,12 +20,12 @@ const STORED: [&str; 9] = [
     "-40",
     "40",
 ];
-/// As they are stored, in another form, begun, misspelt, and absent.
+/// Search words: exact, inflected, incomplete, misspelt and absent ones.
 const ASKED: [&str; 9] = [
     "alder", "birch", "cedars", "elder", "40", "birchw", "hazle", "aldxr", "oak",
 ];
 
-/// A subject's number, a predicate and words.
+/// A generated claim: the number of its subject, its predicate and the words of its value.
 type DrawnClaim = (u8, &'static str, Vec<&'static str>);
 
 fn index_of(claims: &[DrawnClaim], has: impl Fn(Home) -> bool, segment: u8) -> ClaimFinder {
@@ -45,7 +45,7 @@ fn index_of(claims: &[DrawnClaim], has: impl Fn(Home) -> bool, segment: u8) -> C
     index.commit("").unwrap()
 }
 
-/// The first owner of a home among three nodes, or the second while the first is down.
+/// Returns a partition's first owner among three nodes, or its second if the first is down.
 fn asked_owner(home: Home, down: u16) -> u16 {
     let first = home.number() % 3;
     (first + u16::from(first == down)) % 3

@@ -1,4 +1,4 @@
-//! What words, names and vectors find.
+//! Tests of matching by words, subject names and vectors.
 
 use super::{ALL, claim, found, id, words};
 use crate::{ClaimFinder, ClaimIndex, ClaimText, SearchScope, TextValue};
@@ -13,7 +13,8 @@ fn finder_of(claims: &[ClaimText<'_>]) -> (tempfile::TempDir, ClaimFinder) {
     (folder, index.commit("").unwrap())
 }
 
-/// The values that a search finds, the best first; a guess is marked with `?`.
+/// Indexes the values in `all` and returns those that match `asked`, best first. Guesses are marked
+/// with `?`.
 fn values(all: &[&str], asked: &str) -> String {
     let subjects: Vec<_> = (0..all.len()).map(|at| format!("s://v{at}")).collect();
     let claims = (0..).zip(all.iter().zip(&subjects));

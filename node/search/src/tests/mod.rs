@@ -77,7 +77,7 @@ fn filled(folder: &Path) -> (ClaimIndex, ClaimFinder) {
     (index, finder)
 }
 
-/// The questions that are found, the best first.
+/// Runs a search and returns the matching questions, best first.
 fn found(finder: &ClaimFinder, search: &ClaimSearch) -> Vec<String> {
     let found = finder.find((search, None), ALL, 10).unwrap();
     let question = |found: &FoundClaim| {
@@ -314,7 +314,7 @@ fn claims_are_counted_by_name() {
     let both = format!("{}=7 {}=1", AgentId([1; 32]), AgentId([2; 32]));
     assert_eq!(counted(&finder, &all, CountedField::Agent, "", 9), both);
 
-    // More parts, with names in several of them.
+    // Add more segments, so that some names occur in several.
     index
         .add(&claim(
             8,
@@ -360,7 +360,7 @@ fn a_search_finds_the_same_claims_as_a_scan() {
     ];
     let folder = tempfile::tempdir().unwrap();
     let mut index = ClaimIndex::create(folder.path()).unwrap();
-    // Each claim has some of the words, by the digits of its number.
+    // Each claim has a subset of the words, determined by its number.
     let has = |number: usize, word: usize| (number * 7 + word * word).is_multiple_of(word + 3);
     let text = |number: usize| {
         let words = (0..WORDS.len()).filter(|word| has(number, *word));

@@ -1,4 +1,4 @@
-//! An index over a restart.
+//! Tests of reopening an index after a restart.
 
 use super::{claim, filled, found, id, words};
 use crate::{ClaimIndex, TextValue};

@@ -14,11 +14,11 @@ use tokio::sync::{mpsc, oneshot};
 /// Collects requests into batches of at most `MAX`. It has no task of its own: each batch gets one.
 #[derive(Debug)]
 pub struct RequestBatcher<Request, Reply, const MAX: usize> {
-    /// Adds to the newest batch, until that is full or closed.
+    /// The sender for the newest batch, used until that batch is full or closed.
     newest: Mutex<Option<mpsc::Sender<BatchedRequest<Request, Reply>>>>,
 }
 
-/// A request, and where its reply goes.
+/// A request and the channel for its reply.
 pub(crate) type BatchedRequest<Request, Reply> = (Request, oneshot::Sender<Reply>);
 
 /// A batch that still takes requests.
@@ -26,12 +26,12 @@ pub(crate) type BatchedRequest<Request, Reply> = (Request, oneshot::Sender<Reply
 pub struct OpenBatch<Request, Reply>(mpsc::Receiver<BatchedRequest<Request, Reply>>);
 
 impl<Request, Reply, const MAX: usize> RequestBatcher<Request, Reply, MAX> {
-    /// Adds a request to the open batch. If there is none, it begins one, and `serve` makes the
-    /// task for that. The reply is an error if the task ends without it.
+    /// Adds a request to the open batch. If there is none, starts a batch and spawns the task that
+    /// `serve` returns for it. The receiver yields an error if that task ends without replying.
     ///
     /// # Panics
     ///
-    /// Outside a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     pub fn call<Task: Future<Output = ()> + Send + 'static>(
         &self,
         request: Request,
@@ -63,12 +63,13 @@ impl<Request, Reply, const MAX: usize> Default for RequestBatcher<Request, Reply
 }
 
 impl<Request, Reply> OpenBatch<Request, Reply> {
-    /// How many requests it has so far.
+    /// Returns the number of requests in the batch so far.
     pub(crate) fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Lets the batch grow, and returns the requests whose callers still wait.
+    /// Lets ready tasks add to the batch, then closes it and returns the requests whose callers are
+    /// still waiting.
     pub async fn close(mut self) -> Vec<BatchedRequest<Request, Reply>> {
         let_batch_grow(|| self.len()).await;
         self.0.close();
@@ -79,8 +80,8 @@ impl<Request, Reply> OpenBatch<Request, Reply> {
     }
 }
 
-/// Lets all other tasks that are ready run, and again as long as that adds to the `size` of a
-/// batch, which has a limit. At rest this takes microseconds.
+/// Yields to other ready tasks until the batch's `size`, which is bounded, stops growing. On an
+/// idle node this takes microseconds.
 pub(crate) async fn let_batch_grow(size: impl Fn() -> usize) {
     loop {
         let before = size();

@@ -1,8 +1,8 @@
-//! Lets the batches of a busy node take turns, so that they are larger.
+//! Runs the batches of a busy node one at a time, so that they grow larger.
 //!
-//! The next batch grows until the last one is answered, and then lingers for the clients that were
-//! just answered. A sync or a message costs as much as several requests, so this shortens the queue
-//! that all clients wait in. A full batch never waits, nor does a lone request.
+//! The next batch grows until the previous one completes, and then lingers so that the previous
+//! batch's clients can join it. A sync or a message costs as much as several requests, so this
+//! shortens the queue for all clients. A full batch never waits, nor does a lone request.
 
 use super::{BatchedRequest, OpenBatch};
 use std::sync::Arc;
@@ -11,26 +11,28 @@ use std::time::Duration;
 use tokio::sync::{Mutex, MutexGuard, Notify};
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// A smaller batch does not hold the next one back: the node has time to spare.
+/// Minimum size at which a batch makes the next one wait. Smaller batches mean that the node is not
+/// busy.
 const BUSY_REQUESTS_MIN: usize = 3;
-/// A batch lingers for at most such a part of the time that the last one took.
+/// A batch lingers for at most the previous batch's duration divided by this.
 const LINGER_PART: u32 = 3;
 
 /// Decides when a batch closes.
 #[derive(Debug)]
 pub struct BatchPace {
-    /// How long a batch waits for the last one at most.
+    /// Maximum time that a batch waits for the previous one.
     turn_wait_max: Duration,
-    /// Held by a batch until it is answered. It has the time until which the next one lingers.
+    /// Locked by a batch until it completes. The value is the time until which the next batch may
+    /// linger.
     turn: Mutex<Option<Instant>>,
-    /// Each request in progress holds a clone.
+    /// Counts the requests in flight: each holds a clone.
     callers: Arc<()>,
-    /// The most that were in progress since the last batch closed.
+    /// Peak number of requests in flight since the last batch closed.
     callers_peak: AtomicUsize,
     arrivals: Notify,
 }
 
-/// The turn of a batch, which ends when this is dropped.
+/// A guard for the running batch. The next batch waits for it to be dropped.
 #[derive(Debug)]
 pub struct BatchTurn<'a> {
     linger_until: MutexGuard<'a, Option<Instant>>,
@@ -38,7 +40,7 @@ pub struct BatchTurn<'a> {
 }
 
 impl BatchPace {
-    /// A pace at which no batch waits longer than this for its turn.
+    /// Creates a pace at which no batch waits longer than `turn_wait_max` for its turn.
     pub fn new(turn_wait_max: Duration) -> Self {
         Self {
             turn_wait_max,
@@ -49,7 +51,8 @@ impl BatchPace {
         }
     }
 
-    /// Notes that a request was added to a batch. It is in progress until the result is dropped.
+    /// Records that a request was added to a batch. It counts as in flight until the returned guard
+    /// is dropped.
     pub fn note_arrival(&self) -> Arc<()> {
         let callers = Arc::strong_count(&self.callers);
         self.callers_peak.fetch_max(callers, Ordering::Relaxed);
@@ -57,7 +60,8 @@ impl BatchPace {
         Arc::clone(&self.callers)
     }
 
-    /// Closes a batch once it is due. If the node is busy, the batch also gets the turn.
+    /// Waits until the batch is full or its turn has come, then closes it and returns its requests.
+    /// If the node is busy, also returns a guard that holds back the next batch.
     pub async fn close<Request, Reply>(
         &self,
         batch: OpenBatch<Request, Reply>,
@@ -110,8 +114,8 @@ mod tests {
 
     const FULL: usize = 32;
 
-    /// Clients that start at these times and write twenty times, a millisecond after each answer.
-    /// Returns the size of the batch and the milliseconds of each write.
+    /// Simulates clients that start at `starts_ms` and write twenty times, pausing 1 ms after each
+    /// response. Returns the batch size and the latency in milliseconds of each write.
     async fn writes(starts_ms: &[u64], commit_ms: u64) -> Vec<Vec<(usize, u128)>> {
         let pause = |ms| sleep(Duration::from_millis(ms));
         let batcher = RequestBatcher::<(), usize, FULL>::default();

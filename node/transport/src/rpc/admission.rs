@@ -1,5 +1,5 @@
-//! Admission of calls: checks the header, opens the message, calls the service, and seals its
-//! answer.
+//! Admission of incoming RPCs: checks the header, decodes the request, calls the service and
+//! encodes the response.
 //!
 //! Every header is checked here, and nothing else is decided here.
 
@@ -25,26 +25,28 @@ use tokio::time::timeout;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status, Streaming};
 
-/// The most concurrent calls of Raft.
+/// Maximum number of concurrent Raft calls.
 const RAFT_CALLS_MAX: usize = 64;
-/// The most concurrent calls for control.
+/// Maximum number of concurrent control calls.
 const CONTROL_CALLS_MAX: usize = 128;
-/// The most concurrent calls for data. Together with the longest message, it limits their memory.
+/// Maximum number of concurrent data calls. Together with the message size limit, this bounds their
+/// memory.
 const DATA_CALLS_MAX: usize = 256;
-/// The most concurrent streams.
+/// Maximum number of concurrent `scan`, `bodies` and `rows` calls.
 const STREAMS_MAX: usize = 64;
-/// The most open streams for comparisons: one or two with each peer.
+/// Maximum number of open anti-entropy comparison streams. Each peer uses one or two.
 const CONVERSATIONS_MAX: usize = 512;
-/// The most callers that follow what this node stores: a few from each node.
+/// Maximum number of streams that follow this node's newly stored records. Each node uses a few.
 const FOLLOWERS_MAX: usize = 256;
-/// The most concurrent calls of removed nodes.
+/// Maximum number of concurrent salvage calls from removed nodes.
 const SALVAGES_MAX: usize = 2;
-/// The most unknown callers at once for which this node looks for a newer control state.
+/// Maximum number of unknown callers for which this node fetches a newer control state
+/// concurrently.
 const STRANGERS_MAX: usize = 4;
-/// After how many milliseconds a caller may try again if this node was overloaded.
+/// The retry delay sent to callers when this node is overloaded, in milliseconds.
 const RETRY_AFTER_MS: u64 = 50;
 
-/// Admits the calls to one node. Clones share its limits.
+/// Authenticates and limits a node's incoming calls. Clones share the limits.
 #[derive(Clone)]
 pub(crate) struct CallAdmission(Arc<AdmittedCalls>);
 
@@ -60,7 +62,8 @@ struct AdmittedCalls {
     followers: Arc<Semaphore>,
     salvages: Arc<Semaphore>,
     strangers: Semaphore,
-    /// Set when the node stops. Comparisons end then: their callers would go on for ever.
+    /// Set when the node stops. This ends comparison streams, which their callers would keep open
+    /// indefinitely.
     stop: watch::Receiver<bool>,
 }
 
@@ -68,7 +71,7 @@ struct AdmittedCalls {
 struct AdmittedCall<Q> {
     caller: CallingNode,
     request: Q,
-    /// The header of its answer.
+    /// The header to send with the response.
     header: MessageHeader,
     place: OwnedSemaphorePermit,
 }
@@ -96,7 +99,7 @@ impl CallAdmission {
         }))
     }
 
-    /// Checks a request and opens it.
+    /// Authorises a request, takes a concurrency slot from `places`, and decodes the request.
     async fn admit<Q: Message>(
         &self,
         request: Request<Q::Wire>,
@@ -110,8 +113,8 @@ impl CallAdmission {
         let header = Q::header(&request).map_err(malformed);
         let from = match header.and_then(|header| credentials.admit(&header, demand, key)) {
             Ok(caller) => caller,
-            // A caller that did not prove that it holds the key learns nothing: a header with a
-            // proof would show how to make one.
+            // A caller that has not proved that it holds the cluster key gets a blank header: a
+            // real one would give it a valid proof.
             Err(
                 refusal @ (CallRefusal::Malformed(_)
                 | CallRefusal::WrongKey
@@ -151,13 +154,12 @@ impl CallAdmission {
         })
     }
 
-    /// Whether the caller is a member, by the newest control state that this node knows. If the
-    /// caller names a newer one, this node tries to fetch that first.
+    /// Whether the caller is a member according to this node's control state. If an unknown caller
+    /// has a newer epoch, first tries to fetch the newer state.
     async fn knows(&self, caller: CallingNode) -> bool {
         let credentials = &self.0.credentials;
         if !credentials.belongs(caller.node, caller.key) && caller.epoch > credentials.epoch() {
-            // While the state is fetched for some callers, other unknown ones are refused: they try
-            // again.
+            // If too many fetches are already running, refuse this caller; it will retry.
             let Ok(_place) = self.0.strangers.try_acquire() else {
                 return false;
             };
@@ -166,7 +168,7 @@ impl CallAdmission {
         credentials.belongs(caller.node, caller.key)
     }
 
-    /// [`CallAdmission::admit`] for a call that needs the same placement table on both sides.
+    /// Like [`CallAdmission::admit`], but also requires both nodes to use the same placement table.
     async fn admit_to_data<Q: Message>(
         &self,
         request: Request<Q::Wire>,
@@ -198,7 +200,7 @@ impl CallAdmission {
         Err(status(refusal, &credentials.header(Some(call.caller.node))))
     }
 
-    /// Answers a call with one message.
+    /// Serves a call that has a single response.
     async fn answer<'a, Q, R, F>(
         &'a self,
         call: AdmittedCall<Q>,
@@ -223,7 +225,8 @@ impl CallAdmission {
         }
     }
 
-    /// Answers a call with a stream. The task that makes the stream ends with it.
+    /// Serves a call with a streamed response. Dropping the stream aborts the task that produces
+    /// it.
     fn stream<Q, P, F>(
         &self,
         call: AdmittedCall<Q>,
@@ -258,7 +261,8 @@ impl CallAdmission {
 }
 
 impl CallAdmission {
-    /// Answers questions, one after the other, until the caller has no more, or one is refused.
+    /// Serves the requests of a comparison stream in order, until the caller closes it, a request
+    /// is refused or the node stops.
     async fn converse(
         self,
         call: AdmittedCall<CompareRequest>,
@@ -294,8 +298,8 @@ impl CallAdmission {
         drop(place);
     }
 
-    /// Answers one question, if both sides still use the placement table with which the stream
-    /// began.
+    /// Serves one comparison request, provided that the caller is still a member and the placement
+    /// table has not changed since the stream opened.
     async fn answer_one(
         &self,
         caller: CallingNode,
@@ -318,15 +322,15 @@ impl CallAdmission {
     }
 }
 
-/// Takes the answers of a comparison.
+/// The channel for the responses on a comparison stream.
 type SyncReplies = mpsc::Sender<Result<wire::Tell, Status>>;
 
-/// The sender of a refused message, whose header was read before.
+/// Returns the sender named in a request's header, or `None` if the header is malformed.
 fn sender<Q: Message>(request: &Q::Wire) -> Option<NodeId> {
     Q::header(request).ok().map(|header| NodeId(header.from))
 }
 
-/// The messages of an outgoing stream. Dropping it ends the task that makes them.
+/// An outgoing stream of messages. Dropping it aborts the task that produces them.
 pub(crate) struct OutgoingMessages<M: Message> {
     pages: mpsc::Receiver<Result<M::Wire, Status>>,
     _maker: JoinSet<()>,
@@ -431,7 +435,7 @@ impl Data for CallAdmission {
         &self,
         request: Request<wire::SupplyRequest>,
     ) -> CallResponse<wire::SupplyReply> {
-        // Not among the places of `confirm` and `store`, for which it waits.
+        // `supply` waits for `confirm` and `store` calls, so it must not share their slots.
         let call = self.admit_to_data(request, &self.0.supplies).await?;
         self.answer(call, RpcService::supply).await
     }

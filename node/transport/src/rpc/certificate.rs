@@ -1,9 +1,9 @@
-//! The certificates by which nodes know each other: TLS 1.3, with a certificate on both sides.
+//! The certificates with which nodes authenticate each other, using mutual TLS 1.3.
 //!
-//! Only the key in the certificate counts, and that the other side signs the handshake with it.
-//! Names, dates and the certificate's own signature are ignored. No authority vouches for a node:
-//! the control state says which key is whose. So nothing expires, and a new certificate is made at
-//! every start. No session is resumed, since a resumed one shows no key.
+//! Only the certificate's public key and the peer's handshake signature are checked. Names, dates
+//! and the certificate's own signature are ignored. There is no certificate authority: the control
+//! state maps keys to nodes. So nothing expires, and a new certificate is generated on every start.
+//! Session resumption is disabled, since a resumed session presents no key.
 
 use crate::identity::NodeSecret;
 use crate::rpc::member_keys::MemberKeys;
@@ -24,7 +24,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The protocol that both sides announce.
+/// The ALPN protocol that both sides announce.
 const HTTP_2: &[u8] = b"h2";
 /// The bytes before an Ed25519 key in an X.509 certificate (RFC 8410).
 const ED25519_KEY: [u8; 12] = [
@@ -39,10 +39,10 @@ pub struct NodeCertificate {
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-/// Why there is no certificate. This is a bug of a library; report it.
+/// Why the node's certificate could not be created. This indicates a bug in a library; report it.
 #[derive(Debug, thiserror::Error)]
 pub enum NoCertificate {
-    /// No certificate can be made of the node's key.
+    /// Generating a certificate from the node's key failed.
     #[error("cannot create a certificate from the key")]
     Make(#[from] rcgen::Error),
     /// TLS does not accept the certificate.
@@ -50,31 +50,31 @@ pub enum NoCertificate {
     Use(#[from] rustls::Error),
 }
 
-/// Why a certificate is refused.
+/// Why a peer's certificate is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum UnfitCertificate {
-    /// A node shows one certificate, without any that vouch for it.
+    /// The peer presented a certificate chain instead of a single certificate.
     #[error("more than one certificate")]
     Chain,
-    /// The certificate has a key of another kind.
+    /// The certificate's key is not an Ed25519 key.
     #[error("no Ed25519 key in the certificate")]
     Kind,
-    /// The key belongs to another node than the one that was called.
+    /// The key belongs to a different node from the one that was called.
     #[error("the key of node {theirs} where node {wanted} was called")]
     Node {
         /// The node that was called.
         wanted: NodeId,
-        /// The node that answered.
+        /// The node that responded.
         theirs: NodeId,
     },
 }
 
 impl NodeCertificate {
-    /// Makes the certificate of a node.
+    /// Generates a node's certificate from its key.
     ///
     /// # Errors
     ///
-    /// [`NoCertificate`].
+    /// [`NoCertificate`] if the certificate cannot be generated, or the TLS library rejects it.
     pub fn of(identity: &NodeSecret, clock: &Arc<dyn NodeClock>) -> Result<Self, NoCertificate> {
         let provider = Arc::new(ring::default_provider());
         let algorithms = provider.signature_verification_algorithms;
