@@ -11,14 +11,15 @@ use model::timeline::undated_moment;
 use model::{Question, ValidTime};
 use std::sync::Arc;
 
-/// From the skeptic's answers on the periods of a question; nothing if no claims differ.
+/// Picks the worst conflict from the `skeptic` answers for each period of a question. Returns
+/// `None` if no claims differ.
 pub(super) fn worst_among(periods: &[Arc<ResolvedQuestion>]) -> Option<WorstConflict> {
     let undated = undated_moment(periods.iter().filter_map(|answer| answer.period));
     let conflict =
         |it: &Arc<ResolvedQuestion>| conflict_in(it, it.period.map_or(undated, Validity::moment));
     let conflicts: Vec<_> = periods.iter().filter_map(conflict).collect();
     let contested = conflicts.iter().filter(|it| is_contested(it)).count();
-    // Of equally contested periods, the latest.
+    // The latest period wins a tie.
     let worst = (conflicts.into_iter()).max_by_key(|it| (is_contested(it), it.weight));
     worst.map(|worst| WorstConflict {
         other_periods: contested.saturating_sub(1),
@@ -47,7 +48,7 @@ fn conflict_in(answer: &ResolvedQuestion, moment: Option<ValidTime>) -> Option<W
     })
 }
 
-/// Whether, in the skeptic's answer, just one of several authors states some value.
+/// Whether a `skeptic` answer has several authors, and a value that only one of them states.
 pub(super) fn has_a_value_of_one_author(answer: &ResolvedQuestion) -> bool {
     let LensOutcome::Conflict(conflict) = &answer.resolution.outcome else {
         return false;
@@ -60,13 +61,13 @@ fn is_contested(conflict: &WorstConflict) -> bool {
     conflict.verdict == ConflictVerdict::Contested && !conflict.is_settled
 }
 
-/// Whether it waits for a curator, among the conflicts of a kind or among all.
+/// Whether a conflict awaits a curator, and so belongs in the list for `kind` (`None`: all kinds).
 pub(crate) fn is_listed(conflict: &WorstConflict, kind: Option<ConflictKind>) -> bool {
     kind.is_none_or(|kind| kind == conflict.kind)
         && (is_contested(conflict) || needs_no_verdict(kind) && !conflict.is_settled)
 }
 
-/// One question under all its names, at a moment or else now.
+/// Plans a query for one question, following aliases, at the valid time `at` (default: now).
 pub(crate) fn about(question: &Question, lens: Option<Lens>, at: Option<ValidTime>) -> QueryPlan {
     let mut plan = QueryPlan {
         valid_at: at.map_or(ValidAt::AsOf, ValidAt::Moment),

@@ -1,7 +1,7 @@
-//! What a survey knows: the disputed questions, and the authors.
+//! The results of a survey: the disputed questions, and a tally for each author.
 //!
-//! A pass replaces entries as it goes, so the ledger can be read at any time. At its end it drops
-//! those that it has not met.
+//! A pass over all questions replaces entries as it goes, so the ledger can be read at any time.
+//! Entries that the pass did not visit are dropped at its end.
 
 use super::conflict::{has_a_value_of_one_author, worst_among};
 use api::database::{AuthorOverlap, AuthorTally, ResolvedQuestion, WorstConflict};
@@ -11,21 +11,21 @@ use model::{AgentId, Question, RecordId, ValidTime};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// About the most memory that the disputes take; further ones are left out.
+/// Approximate memory limit for the disputes. Further disputes are left out.
 const DISPUTE_BYTES_MAX: usize = 64 << 20;
-/// What a dispute takes beside the names of its question, with a few sides.
+/// Estimated size of a dispute with a few sides, excluding its subject and predicate.
 const DISPUTE_BYTES: usize = 320;
-/// The most authors, and the most questions with a single one.
+/// Maximum number of authors in a ledger.
 const AUTHORS_MAX: usize = 20_000;
 const LONE_ANSWERS_MAX: usize = 2_000_000;
-/// What each of them takes.
+/// Estimated size of an author's entry.
 const AUTHOR_BYTES: usize = 400;
 const LONE_ANSWER_BYTES: usize = 24;
 
-/// The place of an author in a ledger.
+/// An author's index in a ledger.
 pub(crate) type AuthorNumber = u16;
 
-/// See the module.
+/// The disputes and author tallies that a survey has found so far.
 #[derive(Debug, Default)]
 pub(crate) struct DisputeLedger {
     disputes: BTreeMap<Question, Dispute>,
@@ -33,9 +33,9 @@ pub(crate) struct DisputeLedger {
     without_sides: BTreeSet<Question>,
     authors: Vec<KnownAuthor>,
     numbers: BTreeMap<AgentId, AuthorNumber>,
-    /// Authors whose learned record is still to be read, each with a question that it answers.
+    /// Authors whose learned reliability is not loaded yet, each with a question that it answers.
     unrated: BTreeMap<AgentId, Question>,
-    /// By a hash of the question, its only author and the pass that found it.
+    /// Maps the hash of each single-author question to its author and the pass that found it.
     lone_answers: BTreeMap<u64, (AuthorNumber, u16)>,
     pass: u16,
     checked: u64,
@@ -54,13 +54,13 @@ pub(crate) struct Dispute {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct FoundSide<A = AgentId> {
     pub(crate) author: A,
-    /// Authors with the same number agree.
+    /// Identifies the author's value: authors with the same number agree.
     pub(super) value: u16,
-    /// Whether its value holds.
+    /// Whether the author's value is part of the answer.
     pub(super) holds: bool,
-    /// Whether its value weighs the same as an opposing one, and none weighs more.
+    /// Whether the author's value ties with an opposing value for the greatest weight.
     pub(super) is_tied: bool,
-    /// Whether the answer would be another without it.
+    /// Whether the answer would change without this author.
     pub(crate) decides: bool,
 }
 
@@ -77,7 +77,7 @@ impl<A> FoundSide<A> {
 }
 
 impl Dispute {
-    /// Authors who only add values to one list win nothing.
+    /// Whether some author's value is rejected. Authors who only add values to a list win nothing.
     fn has_opponent(&self) -> bool {
         self.sides.iter().any(|side| !side.holds)
     }
@@ -89,12 +89,12 @@ impl DisputeLedger {
         self.disputes.iter()
     }
 
-    /// The number of an author, if it has a claim.
+    /// Returns an author's index, or `None` if the ledger has seen no claim by that author.
     pub(crate) fn number(&self, author: &AgentId) -> Option<AuthorNumber> {
         self.numbers.get(author).copied()
     }
 
-    /// All authors, by their numbers. Cost: a pass over the disputes.
+    /// Returns every author's tally, by author number. Scans all disputes.
     pub(crate) fn tallies(&self) -> BTreeMap<AuthorNumber, AuthorTally> {
         let tallies = self.numbers.values().filter_map(|number| {
             let author = self.authors.get(usize::from(*number))?;
@@ -115,7 +115,7 @@ impl DisputeLedger {
         tallies
     }
 
-    /// The authors that meet this one in a dispute.
+    /// Counts how often each other author shares a dispute with `author`, and how often they agree.
     pub(crate) fn overlaps(&self, author: AuthorNumber) -> BTreeMap<AuthorNumber, AuthorOverlap> {
         let mut overlaps = BTreeMap::<_, AuthorOverlap>::new();
         for Dispute { sides, .. } in self.disputes.values().filter(|it| it.has_opponent()) {
@@ -132,17 +132,17 @@ impl DisputeLedger {
         overlaps
     }
 
-    /// How many questions were entered since the last pass began.
+    /// Number of questions checked since the latest pass began.
     pub(super) fn checked(&self) -> u64 {
         self.checked
     }
 
-    /// Whether a limit has kept something out.
+    /// Whether some questions or authors were left out, for example because of a size limit.
     pub(super) fn is_truncated(&self) -> bool {
         self.is_truncated
     }
 
-    /// About how much memory it takes.
+    /// Estimates the ledger's memory use.
     pub(super) fn bytes(&self) -> usize {
         self.dispute_bytes
             + self.authors.len() * AUTHOR_BYTES
@@ -175,7 +175,7 @@ impl DisputeLedger {
         self.unrated.retain(|id, _| self.numbers.contains_key(id));
     }
 
-    /// Enters a question by the answers on its periods, in the place of what was known of it.
+    /// Adds or replaces the entry of a question, given the answers for its periods.
     pub(super) fn note(&mut self, periods: &[Arc<ResolvedQuestion>]) {
         let Some(question) = periods.first().map(|first| &first.question) else {
             return;
@@ -226,7 +226,7 @@ impl DisputeLedger {
         self.disputes.insert(question.clone(), dispute);
     }
 
-    /// The number of an author of a claim; nothing if there is no room for it.
+    /// Registers a claim's author and returns its number, or `None` if the ledger is full.
     fn meet(
         &mut self,
         id: AgentId,
@@ -284,12 +284,13 @@ impl DisputeLedger {
         }
     }
 
-    /// Whether some disputes or authors are not complete.
+    /// Whether the sides of a dispute or the reliability of an author remain to be loaded.
     pub(super) fn lacks_sides(&self) -> bool {
         !(self.without_sides.is_empty() && self.unrated.is_empty())
     }
 
-    /// Some authors whose learned record is due, each with a question that it answers.
+    /// Returns up to `count` authors whose learned reliability is not loaded yet, each with a
+    /// question that it answers.
     pub(super) fn unrated_authors(&self, count: usize) -> Vec<(AgentId, Question)> {
         let first = self.unrated.iter().take(count);
         first
@@ -305,7 +306,8 @@ impl DisputeLedger {
         }
     }
 
-    /// Some disputes whose sides are due, each with a moment of its period.
+    /// Returns up to `count` disputes whose sides must be computed, each with a valid time within
+    /// its disputed period.
     pub(super) fn disputes_without_sides(
         &self,
         count: usize,
@@ -355,7 +357,7 @@ mod tests {
         other_periods: 0,
     };
 
-    /// Its subject is long, so that few fill a ledger.
+    /// A question with a long subject, so that a few of them fill a ledger.
     fn question(number: usize) -> Question {
         Question {
             subject: Subject::new(format!("{number:06}{}", "x".repeat(1_000)).as_str()).unwrap(),

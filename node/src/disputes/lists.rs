@@ -1,4 +1,4 @@
-//! The lists that a survey gives: the contested questions, and the authors.
+//! Lists the contested questions and the authors that a survey found.
 
 use super::conflict::{about, is_listed};
 use super::ledger::Dispute;
@@ -15,7 +15,7 @@ use model::comparison::ConflictKind;
 use model::lens::Rule;
 use std::cmp::Reverse;
 
-/// The most authors that a profile names beside its own.
+/// Maximum number of similar authors in an author's profile.
 const RESEMBLING_MAX: usize = 10;
 
 impl DisputeSurveys {
@@ -84,7 +84,7 @@ impl DisputeSurveys {
             is_wanted(dispute, plan.kind)
                 && Some((Reverse(dispute.conflict.weight), *question)) > after
         });
-        // Stable, so that equal ones stay in the order of their questions.
+        // The sort is stable, so disputes of equal weight stay in question order.
         rows.sort_by_key(|(_, dispute)| Reverse(dispute.conflict.weight));
         let has_more = rows.len() > plan.limit;
         rows.truncate(plan.limit);
@@ -107,7 +107,7 @@ impl DisputeSurveys {
         })
     }
 
-    /// All authors, by learned weight and then by the share of disputes that they win.
+    /// Lists all authors, sorted by learned weight and then by the share of disputes that they win.
     pub(crate) async fn authors(
         &self,
         reads: SurveyReads<'_>,
@@ -124,7 +124,7 @@ impl DisputeSurveys {
         resembling.truncate(RESEMBLING_MAX);
         let mut tallies = Vec::from_iter(tallies.into_values());
         tallies.sort_by_key(|it| {
-            // By Laplace's rule of succession, in millionths.
+            // The win rate in millionths, smoothed by Laplace's rule of succession.
             let won = (it.wins + 1) * 1_000_000 / (it.wins + it.losses + 2);
             (Reverse((it.record.map(|it| it.weight), won)), it.id)
         });

@@ -1,9 +1,10 @@
-//! A summary of all disputes, so that they are sorted and counted without reading all claims again.
+//! Surveys: summaries that let disputes be sorted and counted without reading all claims again.
 //!
-//! A survey goes over all questions once, and then follows the feed: it asks again about each
-//! subject that got a record. A record that may change any answer, such as an alias, starts another
-//! pass. Requests do this work, each for a limited time and with its own rights, so a node that
-//! nobody asks keeps nothing and does nothing. Keys that read the same subjects share a survey.
+//! A survey makes one pass over all questions, then follows the feed and queries each subject that
+//! receives a record again. A record that may change any answer, such as an alias, starts another
+//! pass. There is no background task: each request does some of the work, for a limited time and
+//! with its own permissions, so surveys cost nothing until they are used. Access keys that may read
+//! the same subjects share a survey.
 //!
 //! A survey only says which questions to show. Their answers are read when they are shown.
 
@@ -32,52 +33,54 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::OwnedMutexGuard;
 
-/// The most surveys that a node keeps, and the most memory of all but the one in use.
+/// Maximum number of surveys that a node caches. `IDLE_BYTES_MAX` limits the total memory of the
+/// idle ones.
 const SURVEYS_MAX: usize = 64;
 const IDLE_BYTES_MAX: usize = 64 << 20;
 /// How many questions are read at once.
 const PAGE_QUESTIONS: NonZeroUsize = NonZeroUsize::new(1_000).unwrap();
-/// How many follow-up queries are under way at once.
+/// Maximum number of concurrent follow-up queries.
 const IN_FLIGHT_MAX: usize = 16;
-/// A pass is repeated so often, for records that arrived long after their stamps.
+/// Interval between full passes, which pick up records that arrived long after their stamps.
 const PASS_EVERY_MS: u64 = 3_600_000;
 
-/// The surveys of a node, the one that was used last at the end.
+/// A node's cached surveys, most recently used last.
 #[derive(Debug, Default)]
 pub(crate) struct DisputeSurveys(Mutex<Vec<(SubjectScope, SharedSurvey)>>);
 
 type SharedSurvey = Arc<tokio::sync::Mutex<DisputeSurvey>>;
 
-/// How much a request needs to know.
+/// The level of detail that a request needs from a survey.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SurveyDepth {
-    /// Which questions are disputed.
+    /// Only find which questions are disputed.
     Conflicts,
-    /// Also who is on which side.
+    /// Also find which author is on which side.
     Sides,
 }
 
-/// The disputes on the subjects of one scope. Each step leaves it valid, so a request may be
-/// dropped at any await.
+/// A summary of the disputes within one subject scope. It is consistent after each step, so a
+/// request may be cancelled at any `await`.
 #[derive(Debug, Default)]
 pub(crate) struct DisputeSurvey {
     pub(crate) ledger: DisputeLedger,
     news: SurveyNews,
     pass: Option<SurveyPass>,
     passes: u32,
-    /// When the last pass began, and on which basis and under which lenses.
+    /// The start time of the latest pass, with the rulings, erasures and lens settings at that
+    /// time.
     began: Option<(Stamp, SurveyBasis, LensSettings)>,
 }
 
-/// How far a pass has come.
+/// The progress of a pass over all questions.
 #[derive(Debug, Default)]
 struct SurveyPass {
     after: Option<Question>,
 }
 
 impl DisputeSurveys {
-    /// The survey of what a request may read, once it is complete or `wait` has passed. It takes
-    /// one step at least.
+    /// Advances the survey of the request's scope until it is complete or `wait` has elapsed, and
+    /// returns it locked. Takes at least one step if there is work.
     pub(crate) async fn advanced(
         &self,
         reads: SurveyReads<'_>,
@@ -93,7 +96,7 @@ impl DisputeSurveys {
             if reads.monotonic() >= deadline {
                 break;
             }
-            // Requests take turns, so that a long wait of one does not hold up another.
+            // Release the lock between steps, so that a long request does not block the others.
             drop(survey);
             survey = Arc::clone(&shared).lock_owned().await;
         }
@@ -122,7 +125,7 @@ impl DisputeSurveys {
 }
 
 impl DisputeSurvey {
-    /// Finds out what is to be done. Returns whether the feed was read to its end.
+    /// Reads the feed to find outdated entries. Returns whether it reached the end of the feed.
     async fn read_news(&mut self, reads: SurveyReads<'_>) -> Result<bool, ReadError> {
         let now = reads.present()?;
         let is_outdated = |(began, basis, lenses): (Stamp, SurveyBasis, LensSettings)| {
@@ -143,7 +146,7 @@ impl DisputeSurvey {
         depth == SurveyDepth::Sides && self.ledger.lacks_sides()
     }
 
-    /// Does a bounded part of the work.
+    /// Performs one bounded step of the survey's pending work.
     async fn step(&mut self, reads: SurveyReads<'_>, depth: SurveyDepth) -> Result<(), ReadError> {
         if self.news.has_subjects() {
             return self.revisit(reads).await;
@@ -161,7 +164,7 @@ impl DisputeSurvey {
         self.scan(reads).await
     }
 
-    /// Goes over the next page of all questions.
+    /// Reads the next page of the current pass into the ledger.
     async fn scan(&mut self, reads: SurveyReads<'_>) -> Result<(), ReadError> {
         let after = self.pass.as_ref().and_then(|pass| pass.after.clone());
         let page = reads
@@ -176,7 +179,7 @@ impl DisputeSurvey {
         Ok(())
     }
 
-    /// Asks again about some of the subjects that got a record.
+    /// Queries some of the subjects with new records again, and updates the ledger.
     async fn revisit(&mut self, reads: SurveyReads<'_>) -> Result<(), ReadError> {
         let due = self.news.subjects(IN_FLIGHT_MAX);
         let pages = try_join_all(due.iter().map(|subject| listed(reads, subject))).await?;
@@ -204,7 +207,7 @@ impl DisputeSurvey {
     }
 }
 
-/// All questions under their preferred names, period by period.
+/// Plans a query for all periods of all questions, under their preferred names.
 fn listing() -> QueryPlan {
     let mut plan = QueryPlan {
         limit: PAGE_QUESTIONS,
@@ -215,7 +218,7 @@ fn listing() -> QueryPlan {
     plan
 }
 
-/// The part of the [`listing`] that has the claims on a subject.
+/// Reads the part of the [`listing`] that holds the claims on `subject`.
 async fn listed(reads: SurveyReads<'_>, subject: &Subject) -> Result<AnswerPage, ReadError> {
     let under = |name: &Subject, part_of| {
         let mut plan = QueryPlan {

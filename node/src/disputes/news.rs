@@ -1,4 +1,4 @@
-//! What a survey has yet to take in of the records that the cluster accepted.
+//! Tracks newly accepted records that a survey has not processed yet.
 
 use super::SurveyReads;
 use crate::feed::RecordReach;
@@ -11,13 +11,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// With more subjects to revisit, or more records since the last cursor, a pass is begun instead.
+/// Maximum number of subjects to revisit individually; more start a full pass. Also bounds the set
+/// of records already seen.
 const RECORDS_MAX: usize = 10_000;
-/// How long one request reads the feed.
+/// Maximum time that one request spends reading the feed.
 const READING_MAX: Duration = Duration::from_secs(1);
-/// A record is in the answers of every node so long after its stamp: one on a subject,
+/// Time after its stamp by which a record on a subject is visible on every node.
 const READABLE_AFTER_MS: u64 = 1_000;
-/// and one that each node reads from its own copy, like an alias.
+/// Time after its stamp by which a global record, such as an alias, has reached every node.
 const EVERYWHERE_AFTER_MS: u64 = 3_000;
 
 /// The subjects that got records, and whether all questions must be read again.
@@ -27,15 +28,16 @@ pub(super) struct SurveyNews {
     /// When the last pass began, in milliseconds since the Unix epoch.
     began_ms: u64,
     subjects: BTreeSet<Subject>,
-    /// The latest records come again at each reading. `true` for the erasure of one.
+    /// Records already processed, since each read of the feed repeats the latest ones. The flag is
+    /// `true` for an erasure.
     seen: BTreeSet<(RecordId, bool)>,
     needs_pass: bool,
-    /// When another pass is due, since the last may have begun too early for a record.
+    /// When to repeat the pass, because the last one may have begun before a record was visible.
     repeat_at_ms: Option<u64>,
 }
 
 impl SurveyNews {
-    /// Takes in what the feed has. Returns whether that was all.
+    /// Processes the available feed items. Returns whether it reached the end of the feed.
     pub(super) async fn read(
         &mut self,
         reads: SurveyReads<'_>,
@@ -43,7 +45,8 @@ impl SurveyNews {
     ) -> Result<bool, ReadError> {
         self.needs_pass |= self.repeat_at_ms.take_if(|at| *at <= now.ms()).is_some();
         if reads.queries.gatherer.has_recent_gaps() {
-            // Another request may have revisited their subjects at a node that lacked them.
+            // Process the records again: an earlier request may have queried a node that lacked
+            // them.
             self.seen.retain(|(_, is_erasure)| *is_erasure);
         }
         let scope = reads.within;
@@ -117,7 +120,7 @@ impl SurveyNews {
         self.needs_pass = true;
     }
 
-    /// Forgets what a pass that begins now will find.
+    /// Clears the pending work that a pass starting at `now` will cover.
     pub(super) fn begin_pass(&mut self, now: Stamp) {
         let from_ms = now.ms().saturating_sub(EVERYWHERE_AFTER_MS);
         self.from = FeedStart::After(Stamp::end_of_ms(from_ms));
@@ -127,17 +130,17 @@ impl SurveyNews {
         self.repeat_at_ms.take_if(|at| *at <= now.ms());
     }
 
-    /// Whether there is anything to do.
+    /// Whether a pass is needed, or any subject must be revisited.
     pub(super) fn has_any(&self) -> bool {
         self.needs_pass || !self.subjects.is_empty()
     }
 
-    /// Whether there are subjects that no pass is going to find.
+    /// Whether there are subjects to revisit, and no upcoming pass that would cover them.
     pub(super) fn has_subjects(&self) -> bool {
         !self.needs_pass && !self.subjects.is_empty()
     }
 
-    /// The first so many subjects that got a record.
+    /// Returns the first `count` subjects that have new records.
     pub(super) fn subjects(&self, count: usize) -> Vec<Subject> {
         self.subjects.iter().take(count).cloned().collect()
     }

@@ -1,4 +1,4 @@
-//! What a survey reads, on behalf of one request.
+//! The reads that a survey makes on behalf of one request.
 
 use crate::erasure::mark::ErasureMark;
 use crate::read::curation::aliases::FollowedAliases;
@@ -11,7 +11,7 @@ use model::Stamp;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Reads within the subjects of a key.
+/// Runs a survey's queries, restricted to the subjects that the request's access key may read.
 #[derive(Clone, Copy)]
 pub(crate) struct SurveyReads<'a> {
     pub(crate) queries: &'a Arc<QueryCoordinator>,
@@ -19,8 +19,8 @@ pub(crate) struct SurveyReads<'a> {
     pub(crate) within: &'a SubjectScope,
 }
 
-/// What changes answers without a word in the feed, which tells an erasure at the time of its
-/// record.
+/// State that can change answers without a new feed item: rulings and erasures. The feed places an
+/// erasure at the time of the erased record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct SurveyBasis {
     rulings: usize,
@@ -28,7 +28,7 @@ pub(super) struct SurveyBasis {
 }
 
 impl SurveyReads<'_> {
-    /// A subject that the plan names must be one of the key's.
+    /// Runs a query within the access key's scope. A subject in `plan` must be in that scope.
     pub(super) async fn query(self, mut plan: QueryPlan) -> Result<AnswerPage, ReadError> {
         plan.selection.within = self.within.clone();
         Box::pin(answer_page(self.queries, plan)).await
@@ -42,14 +42,14 @@ impl SurveyReads<'_> {
         whole_timelines(self.queries, plan).await
     }
 
-    /// The aliases that count now.
+    /// Returns the aliases currently in force.
     pub(super) async fn aliases(self) -> Result<FollowedAliases, ReadError> {
         let gatherer = &self.queries.gatherer;
         gatherer.replica.must_answer()?;
         gatherer.aliases_within(self.within, Stamp::MAX).await
     }
 
-    /// An empty page, for its time and its lenses.
+    /// Returns an empty page, which carries the current `as_of` and lens settings.
     pub(super) fn present(self) -> Result<AnswerPage, ReadError> {
         let gatherer = &self.queries.gatherer;
         gatherer.replica.must_answer()?;
@@ -67,7 +67,7 @@ impl SurveyReads<'_> {
         }
     }
 
-    /// All records since a time, on any subject; nothing if there is no feed now.
+    /// Subscribes to the feed for all subjects. Returns `None` if the feed is unavailable.
     pub(super) async fn all_records(self, from: FeedStart) -> Option<Box<dyn Feed>> {
         self.feeds
             .feed(FeedPlan {

@@ -1,4 +1,4 @@
-//! Who wins and who loses a dispute, on whom its answer depends, and what was learned of each.
+//! Finds the authors who win, lose or decide a dispute, and loads their learned reliability.
 
 use super::IN_FLIGHT_MAX;
 use super::SurveyReads;
@@ -11,12 +11,12 @@ use model::learning::AuthorRecord;
 use model::lens::{LensOutcome, Rule};
 use model::{AgentId, Question, ValidTime};
 
-/// The most authors that are noted of one dispute, the strongest first.
+/// Maximum number of authors kept per dispute, strongest first.
 const SIDES_MAX: usize = 64;
-/// The answer is tried without each of so many of its supporters, the strongest first.
+/// Number of an answer's strongest supporters that are left out in turn, to see if it changes.
 const TRIED_WITHOUT_MAX: usize = 4;
 
-/// Completes some authors, or else some disputes.
+/// Fills in the reliability of one batch of authors, and the sides of one batch of disputes.
 pub(super) async fn find_some(
     reads: SurveyReads<'_>,
     ledger: &mut DisputeLedger,
@@ -34,7 +34,7 @@ pub(super) async fn find_some(
     Ok(())
 }
 
-/// The learned record of an author, as a question that it answers shows it.
+/// Reads an author's learned reliability, by querying a question that the author answers.
 async fn record(
     reads: SurveyReads<'_>,
     author: AgentId,
@@ -50,7 +50,7 @@ async fn record(
     })
 }
 
-/// Nothing if the answer is one value that no claim opposes.
+/// Finds each author's side in a dispute. Empty if the answer is a single unopposed value.
 async fn sides(
     reads: SurveyReads<'_>,
     question: &Question,
@@ -78,7 +78,7 @@ async fn sides(
     Ok(sides)
 }
 
-/// Each author with its best claim.
+/// Derives each author's side from its highest-ranked claim in `answer`.
 fn sides_in(answer: &ResolvedQuestion) -> Option<Vec<FoundSide>> {
     let LensOutcome::Decision(Some(decision)) = &answer.resolution.outcome else {
         return None;

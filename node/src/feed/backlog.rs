@@ -1,4 +1,4 @@
-//! The stored records of some homes between two marks, merged in the order of their stamps.
+//! Reads the stored records of some partitions between two marks, merged in stamp order.
 //!
 //! This is roughly the order of the log, so it is read from front to back. Records that arrive
 //! meanwhile may be missed or come twice. So a reader that goes beyond the stable time must also
@@ -12,21 +12,21 @@ use proto::{FoundRecord, FoundState, HeldRecord};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use storage::store::{HomeElement, IdLookup, ReadError, StoreReader};
 
-/// How many elements of a home are read at once.
+/// Number of index entries read from a partition at once.
 const ELEMENTS_AT_ONCE: usize = 64;
-/// How many elements are examined for one page: most of them may belong to erased records.
+/// Maximum number of index entries examined per page; most may belong to erased records.
 const LOOKS_MAX: usize = PAGE_RECORDS_MAX;
 
-/// See the module.
+/// Pages through the stored records of some partitions, in stamp order.
 #[derive(Debug)]
 pub(super) struct FeedBacklog {
     until: FeedMarks,
     homes: BTreeMap<Home, HomeQueue>,
-    /// The next element of each home that has one.
+    /// The next entry of each partition that is not exhausted.
     next: BTreeSet<(Stamp, RecordId, Home)>,
 }
 
-/// The next elements of a home.
+/// The buffered index entries of one partition.
 #[derive(Debug)]
 struct HomeQueue {
     read: VecDeque<HomeElement>,
@@ -38,7 +38,7 @@ struct HomeQueue {
 #[derive(Debug, Default)]
 pub(super) struct QueuePortion {
     pub(super) found: Vec<FoundRecord>,
-    /// The home and stamp of the last element that was examined.
+    /// The partition and stamp of the last entry examined.
     pub(super) last: Option<(Home, Stamp)>,
     /// Whether this is the last page.
     pub(super) is_last: bool,
@@ -71,7 +71,7 @@ impl FeedBacklog {
     ///
     /// # Errors
     ///
-    /// Errors of the store.
+    /// Fails if the store cannot be read.
     pub(super) fn page(&mut self, reader: &StoreReader) -> Result<QueuePortion, ReadError> {
         let waiting: Vec<_> = self
             .homes
@@ -102,7 +102,7 @@ impl FeedBacklog {
         Ok(portion)
     }
 
-    /// Moves the next element of a home to `next`.
+    /// Moves a partition's next entry to `next`, refilling its buffer if necessary.
     fn queue(&mut self, reader: &StoreReader, home: Home) -> Result<(), ReadError> {
         let Some(queue) = self.homes.get_mut(&home) else {
             return Ok(());
@@ -129,7 +129,7 @@ impl FeedBacklog {
 }
 
 impl HomeQueue {
-    /// Whether nothing was read of this home yet.
+    /// Whether this partition has not been read yet.
     fn is_fresh(&self) -> bool {
         self.read.is_empty()
             && !self.is_last
@@ -137,7 +137,7 @@ impl HomeQueue {
     }
 }
 
-/// A record as the store has it, or a note that it is damaged; `None` if it was erased.
+/// Loads a record, or a marker if it is damaged. Returns `None` if it is erased or absent.
 fn found(reader: &StoreReader, id: RecordId) -> Result<Option<FoundRecord>, ReadError> {
     Ok(match reader.get(&id) {
         Ok(IdLookup::Found(record)) => Some(FoundRecord {

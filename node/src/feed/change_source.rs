@@ -1,9 +1,9 @@
-//! The source of a feed: an owner sends its follower the records above some marks, and from then on
-//! each record that it stores.
+//! The sending side of a feed: an owner streams to its follower the records above the requested
+//! marks (one stamp per partition), and then each new record that it stores.
 //!
-//! It reports marks as reached only after it has sent everything up to them: the records it had
-//! when it knew them to be stable, and everything in its log at that time. If it can no longer
-//! guarantee this, it ends the stream, and the follower starts again.
+//! The owner reports marks as reached only after it has sent everything up to them: the records it
+//! had when it knew the marks to be stable, and everything in its log at that time. If it can no
+//! longer guarantee this, it ends the stream, and the follower starts again.
 
 use crate::feed::backlog::{FeedBacklog, QueuePortion};
 use crate::feed::{from_wire, to_wire};
@@ -20,20 +20,20 @@ use std::time::Duration;
 use storage::log::LogPosition;
 use storage::store::{ReadError, StoreChange, StoreReader, StoreTail, TailError};
 
-/// The stable time goes on rising while the backlog is sent. Once a pass sends no more records than
-/// this, the tail of the log can follow.
+/// Once a pass over the backlog sends at most this many records, the source starts tailing the log.
+/// It may take several passes, since the stable time advances during each.
 const BACKLOG_SHORT: usize = 4_096;
 /// How often to check the stable time, if records above it were sent.
 const SETTLE_EVERY: Duration = Duration::from_millis(250);
-/// How often to send an empty page if there are no records: a follower gives up a source that is
-/// silent for [`SILENCE_MAX`].
+/// Interval between heartbeats (empty pages) when there are no records. A follower drops a source
+/// that is silent for [`SILENCE_MAX`].
 const WORD_EVERY: Duration = Duration::from_secs(3);
-/// How long a source may be silent before its follower gives it up.
+/// How long a source may be silent before its follower drops it.
 pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// Receives the pages of a source.
 pub(crate) trait FeedListener: Send {
-    /// Takes a page; waits until there is room for it.
+    /// Accepts a page, waiting while the receiver's buffer is full.
     fn receive(&mut self, page: FollowPage) -> impl Future<Output = Result<(), ReaderGone>> + Send;
 }
 
@@ -46,13 +46,13 @@ impl FeedListener for PageSink<FollowPage> {
 /// Why a stream has ended.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FeedEnd {
-    /// The follower has gone.
+    /// The follower has disconnected.
     #[error("the follower has disconnected")]
     Gone,
-    /// Some records in between may be missing, or the store does not answer.
+    /// Continuing might skip records, or the store cannot be read.
     #[error("the log cannot be followed without a gap: {0}")]
     Tail(#[from] TailError),
-    /// The node stops.
+    /// The node is stopping.
     #[error("the node is stopping")]
     Broken(#[from] BrokenWork),
 }
@@ -69,12 +69,12 @@ impl From<ReadError> for FeedEnd {
     }
 }
 
-/// Sends the records of some homes that this node has, and then those that it stores, until the
-/// follower has gone.
+/// Streams this node's records of the requested partitions, then each new one, until the follower
+/// disconnects.
 ///
 /// # Errors
 ///
-/// [`FeedEnd`], always: it never returns `Ok`.
+/// Always ends with a [`FeedEnd`] that says why the stream stopped.
 pub(crate) async fn send_changes(
     cluster: &NodeServices,
     request: FollowRequest,
@@ -99,14 +99,14 @@ struct ChangeSource<'a, L> {
     homes: BTreeSet<Home>,
     /// The marks up to which everything was sent.
     reached: FeedMarks,
-    /// The latest stamp above `reached` that was sent, by home.
+    /// For each partition, the latest stamp above `reached` that was sent.
     above: BTreeMap<Home, Stamp>,
     to: L,
 }
 
 impl<L: FeedListener> ChangeSource<'_, L> {
-    /// Sends the records that are stable by now; these cannot change any more, however long it
-    /// takes. Returns how many there were.
+    /// Sends the records up to the current stable time, and returns their number. That set cannot
+    /// change, however long sending takes.
     async fn say_settled(&mut self) -> Result<usize, FeedEnd> {
         let stable = self.stable();
         let guard = self.reader().log_tail()?;
@@ -132,7 +132,7 @@ impl<L: FeedListener> ChangeSource<'_, L> {
         }
     }
 
-    /// Sends the records above `reached`, and returns the tail of the log from when this began.
+    /// Sends the records above `reached`. Returns a log tail positioned at the start of this call.
     async fn say_the_rest(&mut self) -> Result<StoreTail, FeedEnd> {
         let log_tail = self.reader().log_tail()?;
         let mut backlog =
@@ -234,7 +234,7 @@ impl<L: FeedListener> ChangeSource<'_, L> {
         }
     }
 
-    /// The stable time of each home; the mark already reached where it is not known.
+    /// Returns each partition's stable time or, where that is unknown, the mark already reached.
     fn stable(&self) -> FeedMarks {
         let mut stable = self.reached.clone();
         for (home, stamp) in self.cluster.replica.stable_by_home(&self.homes) {

@@ -23,7 +23,7 @@ use model::{Home, Stamp};
 use proto::{HomeMark, HomeSet};
 use std::collections::BTreeSet;
 
-/// The marks of these homes, as a message carries them.
+/// Encodes the marks of the given partitions for an RPC message.
 fn to_wire(marks: &FeedMarks, homes: &BTreeSet<Home>) -> Vec<HomeMark> {
     let groups = marks.groups().into_iter().map(|(stamp, of)| HomeMark {
         stamp,
@@ -32,7 +32,7 @@ fn to_wire(marks: &FeedMarks, homes: &BTreeSet<Home>) -> Vec<HomeMark> {
     groups.filter(|mark| !mark.homes.is_empty()).collect()
 }
 
-/// Marks from a message; for homes that it does not name, nothing was sent yet.
+/// Decodes marks from an RPC message. Partitions that it omits start at stamp zero.
 fn from_wire(marks: &[HomeMark]) -> FeedMarks {
     let mut read = FeedMarks::at(Stamp::ZERO);
     for HomeMark { stamp, homes } in marks {
@@ -41,7 +41,7 @@ fn from_wire(marks: &[HomeMark]) -> FeedMarks {
     read
 }
 
-/// Homes as a message carries them.
+/// Encodes a set of partitions for an RPC message.
 fn wire_homes(homes: &BTreeSet<Home>) -> HomeSet {
     homes.iter().copied().collect()
 }

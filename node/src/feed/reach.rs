@@ -5,19 +5,19 @@ use model::RecordBody;
 use model::lens::AuthorStanding;
 use model::record::{Edition, OpaqueKind as _, Subject};
 
-/// The answers that must be read again after a record.
+/// The answers that a new record may change, and that must therefore be read again.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum RecordReach<'a> {
     Nothing,
-    /// Those on a subject, under any of its names.
+    /// The answers on one subject, under any of its names.
     Subject(&'a Subject),
-    /// Those with claims that cite it. Mostly these come later.
+    /// The answers whose claims cite this source. Such claims usually arrive after the source.
     Citations,
     Everything,
 }
 
 impl<'a> RecordReach<'a> {
-    /// For the readers of a scope, until the next ruling.
+    /// Determines which answers within `scope` a record may change. Valid until the next ruling.
     pub(crate) fn of(
         body: &'a RecordBody,
         scope: &SubjectScope,
@@ -50,7 +50,7 @@ impl<'a> RecordReach<'a> {
     }
 }
 
-/// Whether it is an edition that may have subjects of a scope.
+/// Whether `body` is an edition that may cover subjects in `scope`.
 fn is_edition_in(body: &RecordBody, scope: &SubjectScope) -> bool {
     let RecordBody::Opaque(opaque) = body else {
         return false;

@@ -1,7 +1,8 @@
-//! One subscriber of the feed, and its position there.
+//! One subscriber of the feed, and its position.
 //!
-//! It reads the window of a relay when it is asked for more, and buffers nothing. If the relay
-//! ends, or the window has moved past its position, it continues from its cursor in another relay.
+//! A subscriber reads from a relay's window on demand, and buffers nothing. If the relay ends, or
+//! the window has moved past the subscriber's position, it resumes from its cursor in another
+//! relay.
 
 use super::relays::{FeedRelays, RelayPlace};
 use crate::feed::subscriber_slots::SubscriberSlot;
@@ -13,31 +14,31 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The most items that a subscriber gets at once; they are held in addition to what its connection
-/// buffers.
+/// Maximum number of items that a subscriber gets at once. They take memory in addition to its
+/// connection's buffer.
 const ITEMS_MAX: usize = 256;
 const BYTES_MAX: usize = 256 << 10;
-/// How many entries are examined before other tasks get their turn: a filter may skip all of them.
+/// Maximum number of entries examined before yielding to other tasks; a filter may skip them all.
 const LOOKS_MAX: usize = 4_096;
-/// How often a subscriber gets a sign of life if there are no records: proxies and people give up
-/// silent connections.
+/// Interval between heartbeats when there are no records. Proxies and users close silent
+/// connections.
 const WORD_EVERY: Duration = Duration::from_secs(10);
 
-/// See the module.
+/// One subscription to the feed, which reads from a relay's window.
 #[derive(Debug)]
 pub(super) struct FeedReader {
     relays: FeedRelays,
     plan: FeedPlan,
     homes: BTreeSet<Home>,
     place: RelayPlace,
-    /// Notices that it gets before anything else.
+    /// Notices to send before any other item.
     notices: Vec<FeedNotice>,
-    /// The last cursor that it got.
+    /// The last cursor sent to the subscriber.
     sent_cursor: Option<String>,
-    /// How many homes had no answering owner, as last reported to it.
+    /// Number of partitions without a responding owner, as last reported to the subscriber.
     waiting: u16,
     is_over: bool,
-    /// Whether it has ended with everything that there was.
+    /// Whether the feed ended because all existing records were delivered.
     is_complete: bool,
     stop: watch::Receiver<bool>,
     slot: SubscriberSlot,
@@ -48,9 +49,9 @@ enum WindowLook {
     /// All entries for this subscriber were taken. `is_level` says whether the relay had caught up
     /// with the owners by then.
     Taken { is_level: bool },
-    /// There are more entries than one look examines.
+    /// The read stopped at a limit, and more entries may remain.
     Partial,
-    /// It must continue from its cursor in another relay: it was too slow, or this relay has ended.
+    /// The subscriber must resume in another relay: it was too slow, or this relay has ended.
     Elsewhere { is_behind: bool },
 }
 
@@ -84,7 +85,7 @@ impl FeedReader {
         self.is_over |= !self.slot.keep(self.relays.monotonic());
         let mut items: Vec<_> = self.notices.drain(..).map(FeedItem::Notice).collect();
         if self.sent_cursor.is_none() {
-            // So that a client which disconnects at once can continue from here.
+            // Send a cursor first, so that a client can resume even if it disconnects at once.
             self.send_cursor(&mut items);
         }
         loop {
@@ -94,7 +95,7 @@ impl FeedReader {
             let mut updates = self.place.relay.updates.subscribe();
             match self.look(&mut items) {
                 WindowLook::Taken { .. } | WindowLook::Partial if !items.is_empty() => {}
-                // The filter has skipped all of these entries, and may take the next ones.
+                // The filter skipped all these entries, but later ones may match.
                 WindowLook::Partial => {
                     tokio::task::yield_now().await;
                     continue;
@@ -198,7 +199,7 @@ impl FeedReader {
         }
     }
 
-    /// Continues from its cursor in another relay. Returns whether there is one.
+    /// Moves the subscriber to another relay, at its cursor. Returns `false` if none is available.
     fn go_elsewhere(&mut self, is_behind: bool) -> bool {
         self.leave();
         let cursor: FeedMarks = self.place.reading.cursor().clone();

@@ -1,4 +1,4 @@
-//! A relay follows owners of some homes, and passes their records on to all its readers.
+//! A relay follows the owners of some partitions, and forwards their records to all its readers.
 //!
 //! It keeps the records in one window. Until it has caught up with the owners it waits for slow
 //! readers, up to a limit; after that it waits for none.
@@ -22,40 +22,40 @@ use std::time::Duration;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 
-/// How much a relay holds for its readers, in bytes: some seconds of a busy cluster.
+/// Size of a relay's record buffer: enough for a few seconds on a busy cluster.
 pub(super) const WINDOW_BYTES: usize = 32 << 20;
-/// How many pages from followed owners wait to be passed on.
+/// Capacity of the queue of pages received from owners.
 const PAGES_WAITING_MAX: usize = 4;
-/// How long a relay that catches up lets other readers wait for the slowest one, for each full
-/// window of records.
+/// How long the slowest reader may delay the others, per full window of records, while a relay
+/// catches up.
 const READER_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long homes may be without an owner that answers before readers are told.
+/// How long partitions may lack a responding owner before readers are notified.
 const UNANSWERED_MAX: Duration = Duration::from_secs(3);
-/// How often a follower that has an older table fetches the newer one and tries again.
+/// Maximum number of attempts to follow a node that rejects this node's placement table as stale.
 const TABLES_MAX: usize = 3;
 
-/// See the module.
+/// Buffers the records streamed by the owners of some partitions, for the feed's subscribers.
 #[derive(Debug)]
 pub(super) struct OwnerRelay {
-    /// The homes whose records it has.
+    /// The partitions that the relay covers.
     pub(super) homes: BTreeSet<Home>,
     kind: RelayKind,
     state: Mutex<RelayedHome>,
     /// Signals that there is something to read.
     pub(super) updates: watch::Sender<()>,
-    /// Signals that a reader took something.
+    /// Signals that a reader has consumed entries.
     pub(super) taken: Notify,
 }
 
-/// Whom a relay serves.
+/// Whether a relay is shared between readers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum RelayKind {
-    /// Every reader whose cursor it covers.
+    /// Serves every reader whose cursor the relay covers.
     Shared,
-    /// One reader that must get its own writes, and does not follow. A shared relay counts as
-    /// caught up while records are on their way.
+    /// Serves one reader that must see its own writes, and does not wait for new records. A shared
+    /// relay cannot ensure that: it counts as caught up while records are still in flight.
     Private {
-        /// The nodes that may lack those writes.
+        /// The nodes that may lack the reader's writes.
         avoided: BTreeSet<NodeId>,
     },
 }
@@ -64,13 +64,13 @@ pub(crate) enum RelayKind {
 #[derive(Debug)]
 pub(super) struct RelayedHome {
     pub(super) window: FeedWindow<Arc<FeedRecord>>,
-    /// The marks up to which it has everything.
+    /// The marks up to which the relay has received all records.
     pub(super) reached: FeedMarks,
-    /// Whether it has caught up with everything that the owners had when it began.
+    /// Whether the relay has received everything that the owners had when it started.
     pub(super) is_level: bool,
-    /// How many homes have had no answering owner for a while.
+    /// Number of partitions that have had no responding owner for `UNANSWERED_MAX`.
     pub(super) unanswered: u16,
-    /// Set once the relay has ended: the ids that its readers know. They continue in another relay.
+    /// Set when the relay ends: the ids that its readers have seen, and skip in their next relay.
     pub(super) over: Option<Arc<BTreeSet<RecordId>>>,
 }
 
@@ -97,7 +97,7 @@ impl OwnerRelay {
         lock(&self.state)
     }
 
-    /// Takes a reader out. A private relay ends with it.
+    /// Removes a reader. This also ends a private relay.
     pub(super) fn leave(&self, reader: u64) {
         self.held().window.leaves(reader);
         self.taken.notify_waiters();
@@ -112,7 +112,7 @@ impl OwnerRelay {
         while self.held().over.is_none() && updates.changed().await.is_ok() {}
     }
 
-    /// Ends the relay.
+    /// Ends the relay and wakes its readers.
     pub(super) fn end(&self) {
         let mut held = self.held();
         let known = Arc::new(held.window.ids().clone());
@@ -122,7 +122,7 @@ impl OwnerRelay {
     }
 }
 
-/// Follows owners for a relay, until it ends.
+/// The task that follows owners and fills a relay's window.
 pub(super) struct RelayRun {
     pub(super) cluster: NodeServices,
     pub(super) relay: Arc<OwnerRelay>,
@@ -130,7 +130,7 @@ pub(super) struct RelayRun {
     followed: BTreeMap<u64, JoinSet<()>>,
     said: mpsc::Sender<(u64, Option<FollowPage>)>,
     pages: mpsc::Receiver<(u64, Option<FollowPage>)>,
-    /// The latest stamp above `reached` that was passed on, by home.
+    /// For each partition, the latest stamp above `reached` that was forwarded.
     above: BTreeMap<Home, Stamp>,
     unanswered_since: Option<Duration>,
     /// How long readers may still wait for the slowest one, and after how many bytes this allowance
@@ -182,7 +182,7 @@ impl RelayRun {
 
     /// The next page from a followed owner; `None` if it is time to choose owners again.
     async fn next_page(&mut self) -> Option<(u64, Option<FollowPage>)> {
-        // While some homes have no answering owner, the choice is repeated from time to time.
+        // Choose owners again periodically while some partitions have none that responds.
         let wake_at = self.following.wake_at();
         tokio::select! {
             biased;
@@ -240,7 +240,7 @@ impl RelayRun {
         self.note_unanswered();
     }
 
-    /// Tells readers how many homes have no answering owner, once this has lasted for a while.
+    /// Tells readers how many partitions have no responding owner, once that has lasted a while.
     fn note_unanswered(&mut self) {
         let now = self.cluster.node.clock.monotonic();
         let homes = u16::try_from(self.following.unanswered()).unwrap_or(Home::COUNT);
@@ -329,7 +329,7 @@ impl RelayRun {
             return self.relay.held().window.missing(record.id);
         };
         let length = record.archive.len();
-        // The envelope, decoded, and its line.
+        // Allow for the decoded envelope and its rendered line.
         let bytes = length * 3;
         self.wait_for_readers(bytes).await;
         let latest = self.above.entry(record.home).or_default();

@@ -1,8 +1,9 @@
-//! The relays of a node, and the choice of a relay for each reader.
+//! A node's relays, and the assignment of readers to them.
 //!
-//! A reader gets a relay that has everything above its cursor; if there is none, one begins there.
-//! A relay that was begun for catching up hands its readers over as soon as another one covers
-//! their positions, so that up-to-date readers share one. Without readers there are no relays.
+//! A reader joins a relay that has everything above its cursor; if there is none, a new relay
+//! starts at that cursor. A relay that was started for catching up hands its readers over as soon
+//! as another one covers their positions, so that up-to-date readers share one. Without readers
+//! there are no relays.
 
 use super::reader::FeedReader;
 use super::relay::{OwnerRelay, RelayKind, RelayRun};
@@ -21,26 +22,27 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
-/// The most shared relays at once. Each has one window, so this bounds the memory that they take.
+/// Maximum number of shared relays. Each has one window, so this bounds their memory.
 const RELAYS_MAX: usize = 16;
-/// The same for private relays.
+/// Maximum number of private relays.
 const PRIVATE_RELAYS_MAX: usize = 8;
 /// How long a subscriber waits for a private relay.
 const TURN_WAIT_MAX: Duration = Duration::from_secs(5);
-/// Records that are accepted from now on have stamps later than this many milliseconds ago,
-/// whichever node gives them: twice the default limit for the difference of clocks.
+/// How far in the past the stamp of a newly accepted record can be, on any node: twice the default
+/// limit on clock offset.
 const NOW_MS: u64 = 20_000;
-/// How far below the cursor of its first reader a relay begins, in milliseconds. If a node dies,
-/// its subscribers come here together, and some of them are a little behind.
+/// How far before its first reader's cursor a relay starts. If a node dies, its subscribers
+/// reconnect together, and some of them are a little behind.
 const OVERLAP_MS: u64 = 10_000;
-/// A reader that is at most this many milliseconds behind gets a relay for all homes; others get
-/// one for the homes that they ask for.
+/// A reader that lags by at most this long gets a relay for all partitions; other readers get one
+/// for just the partitions that they request.
 const RECENT_MS: u64 = 120_000;
 /// How often to check whether a relay is still needed.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// After how many checks without readers a relay ends: they may come back.
+/// Number of consecutive checks without readers after which a relay ends. The delay lets readers
+/// reconnect.
 const IDLE_LOOKS: u32 = 10;
-/// How long a new subscriber waits at most until all records from now on are sure to reach it.
+/// Maximum time that a new subscriber waits for its relay to catch up with the owners.
 const LEVEL_MAX: Duration = Duration::from_secs(2);
 
 /// The relays of a node. Clones share them.
@@ -60,7 +62,7 @@ struct SharedRelays {
 struct OpenRelay {
     relays: Vec<Arc<OwnerRelay>>,
     runs: JoinSet<()>,
-    /// How many readers there were so far; each gets a number.
+    /// The last reader number issued.
     readers: u64,
 }
 
@@ -69,12 +71,12 @@ struct OpenRelay {
 pub(super) struct RelayPlace {
     pub(super) relay: Arc<OwnerRelay>,
     pub(super) reading: WindowReader,
-    /// The reader's number there.
+    /// Identifies the reader within the relay.
     pub(super) number: u64,
 }
 
 impl FeedRelays {
-    /// Begins without relays. At most `readers_max` subscribers read at once; `stop` ends the feed.
+    /// Creates an empty set of relays for at most `readers_max` subscribers. `stop` ends the feed.
     pub(crate) fn new(
         cluster: NodeServices,
         readers_max: usize,
@@ -94,7 +96,7 @@ impl FeedRelays {
         self.subscribe_in(plan, RelayKind::Shared).await
     }
 
-    /// The same, in a relay of this kind.
+    /// Adds a subscriber to a relay of the given kind.
     pub(crate) async fn subscribe_in(
         &self,
         plan: FeedPlan,
@@ -143,12 +145,11 @@ impl FeedRelays {
         )))
     }
 
-    /// How many subscribers there are.
+    /// Returns the number of subscribers.
     pub(crate) fn readers(&self) -> usize {
         self.0.subscriber_slots.count()
     }
 
-    /// Monotonic time.
     pub(super) fn monotonic(&self) -> Duration {
         self.0.cluster.node.clock.monotonic()
     }
@@ -165,7 +166,7 @@ impl FeedRelays {
             .inc();
     }
 
-    /// The text of a cursor.
+    /// Encodes a cursor as the string that clients receive.
     pub(super) fn print(&self, cursor: &FeedMarks) -> String {
         self.0
             .cluster
@@ -175,8 +176,8 @@ impl FeedRelays {
             .map_or_else(String::new, |cluster| cursor::print(cluster, cursor))
     }
 
-    /// A position for a reader that continues from its cursor. `known` has the ids of the records
-    /// above the cursor that it got already.
+    /// Places a reader in a shared relay at `cursor`. `known` holds the ids of the records above
+    /// the cursor that the reader has already received.
     pub(super) fn place(
         &self,
         cursor: &FeedMarks,
@@ -200,7 +201,7 @@ impl FeedRelays {
         open.enter(relay, cursor, homes, known)
     }
 
-    /// The same in a private relay, once there is room for one.
+    /// Places a reader in a new private relay at `cursor`, waiting for a free slot.
     async fn place_privately(
         &self,
         cursor: &FeedMarks,
@@ -221,8 +222,8 @@ impl FeedRelays {
         Ok(place)
     }
 
-    /// A position for a reader that begins now. Returns once all records that are accepted from now
-    /// on will reach it.
+    /// Places a reader at the present end of the feed. Returns once all records that are accepted
+    /// from now on will reach it.
     async fn place_now(&self) -> Result<RelayPlace, ReadError> {
         let now = self.now().back(NOW_MS);
         let all = homes().collect();
@@ -242,7 +243,7 @@ impl FeedRelays {
                 let mut updates = relay.updates.subscribe();
                 let level =
                     async { while !relay.held().is_level && updates.changed().await.is_ok() {} };
-                // If an owner does not answer, the records that it accepts come later.
+                // If an owner does not respond in time, its records are delivered later.
                 tokio::time::timeout(LEVEL_MAX, level).await.ok();
                 (relay, number)
             }
@@ -258,7 +259,7 @@ impl FeedRelays {
         })
     }
 
-    /// Begins a relay for a reader that is at `cursor`.
+    /// Starts a shared relay for a reader at `cursor`.
     fn begin(
         &self,
         open: &mut OpenRelay,
@@ -302,7 +303,7 @@ impl FeedRelays {
         Ok(relay)
     }
 
-    /// Runs a relay until it is `needless`, or the node stops.
+    /// Runs a relay until the future `needless` completes, or the node stops.
     fn run(
         &self,
         open: &mut OpenRelay,
@@ -396,8 +397,8 @@ impl OpenRelay {
     }
 }
 
-/// The homes of the selected records: all of them, unless a subject is named. Records about a
-/// subject other than claims, votes and retractions are in the global home.
+/// Returns the partitions that hold the selected records: all, unless a subject is named. Records
+/// about a subject other than claims, votes and retractions are in the global partition.
 fn homes_of(selection: &QuestionSelection) -> BTreeSet<Home> {
     match &selection.subject {
         Some(subject) => [Home::of(subject), Home::GLOBAL].into(),

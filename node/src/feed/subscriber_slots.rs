@@ -1,8 +1,8 @@
 //! Limits the number of subscribers, and frees the slots of those that are stuck.
 //!
 //! A subscriber is stuck if its client does not read, so that its connection stays full. It keeps
-//! its slot only until another subscriber needs one. This is a value behind a lock: time is an
-//! argument.
+//! its slot only until another subscriber needs one. This module reads no clock: callers pass in
+//! the time.
 
 use api_types::access::ClientNetwork;
 use host::lock;
@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-/// How long a subscriber may take nothing before it may lose its slot: the node has something for
-/// it at least every ten seconds.
+/// A subscriber that reads nothing for this long may lose its slot. A healthy one reads a heartbeat
+/// at least every ten seconds.
 const STUCK_AFTER: Duration = Duration::from_secs(60);
 
-/// The slots of a node.
+/// A node's limited pool of slots for feed subscribers.
 #[derive(Debug)]
 pub(crate) struct SubscriberSlots {
     max: usize,
@@ -23,21 +23,21 @@ pub(crate) struct SubscriberSlots {
 
 #[derive(Debug, Default)]
 struct TakenSlots {
-    /// How many slots were given so far; each gets a number.
+    /// The last slot number issued.
     begun: u64,
-    /// When the subscriber in each slot last took something, and who it is.
+    /// For each slot, the time of its subscriber's last read, and the client's network.
     last: BTreeMap<u64, (Duration, Option<ClientNetwork>)>,
 }
 
 impl TakenSlots {
-    /// The subscriber that took nothing for longest, if that is too long.
+    /// Returns the slot that has been idle longest, if that is at least `STUCK_AFTER`.
     fn stuck(&self, now: Duration) -> Option<u64> {
         let (stuck, (since, _)) = self.last.iter().min_by_key(|(_, (last, _))| *last)?;
         (now.saturating_sub(*since) >= STUCK_AFTER).then_some(*stuck)
     }
 
-    /// The newest subscriber of the client that has most, if it has more than its share and
-    /// `client` has less.
+    /// Picks a slot to evict: the newest of the client with the most slots, provided that it has
+    /// more than `share` and `client` has fewer.
     fn greedy(&self, client: ClientNetwork, share: usize) -> Option<u64> {
         let mut by_client = BTreeMap::<_, (usize, u64)>::new();
         for (number, (_, who)) in &self.last {
@@ -50,7 +50,7 @@ impl TakenSlots {
     }
 }
 
-/// A slot; dropping it frees it.
+/// One subscriber's slot, released on drop.
 #[derive(Debug)]
 pub(crate) struct SubscriberSlot {
     slots: Arc<SubscriberSlots>,
@@ -65,8 +65,8 @@ impl SubscriberSlots {
         })
     }
 
-    /// A free slot, or that of a stuck subscriber; or one of a client that has more than a quarter
-    /// of all, if this one has less.
+    /// Acquires a slot. If none is free, evicts a stuck subscriber, or else one whose client holds
+    /// over a quarter of all slots while `client` holds fewer. Returns `None` if neither exists.
     pub(crate) fn take(
         self: &Arc<Self>,
         client: Option<ClientNetwork>,
@@ -88,7 +88,7 @@ impl SubscriberSlots {
         })
     }
 
-    /// How many are taken.
+    /// Returns the number of slots in use.
     pub(crate) fn count(&self) -> usize {
         self.taken().last.len()
     }
@@ -99,7 +99,7 @@ impl SubscriberSlots {
 }
 
 impl SubscriberSlot {
-    /// Notes that the subscriber takes something now. Returns whether it still has the slot.
+    /// Marks the subscriber as active. Returns `false` if it has lost its slot.
     pub(crate) fn keep(&self, now: Duration) -> bool {
         self.slots
             .taken()

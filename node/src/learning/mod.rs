@@ -25,12 +25,12 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 
 /// The context for deriving the key that signs runs.
 const KEY_CONTEXT: &str = "stemedb-v1 the key by which a node signs what it learned";
-/// How long an order waits for the run before it.
+/// How long a learning request waits for the previous run to finish.
 const TURN_DEADLINE: Duration = Duration::from_secs(60);
-/// Up to so many claims are read a second time, to count the answers that change.
+/// A run over at most this many claims reads them a second time, to count the answers that change.
 const RECOUNTED_CLAIMS_MAX: u64 = 250_000;
 
-/// Makes runs of learning, one at a time.
+/// Executes learning runs, one at a time.
 #[derive(Debug)]
 pub(crate) struct LearningService {
     node: Arc<LocalNode>,
@@ -42,7 +42,7 @@ pub(crate) struct LearningService {
     turn: Arc<Mutex<()>>,
 }
 
-/// All that decides the result of a run, beside the records.
+/// The parameters that, together with the records, determine the result of a learning run.
 #[derive(Clone, Debug)]
 struct RunTerms {
     method: LearningMethod,
@@ -52,7 +52,7 @@ struct RunTerms {
 }
 
 impl LearningService {
-    /// A service whose learner keeps at most `memory_bytes_max`.
+    /// Creates a service whose learner uses at most `memory_bytes_max` of memory.
     pub(crate) fn new(
         (node, consensus): (Arc<LocalNode>, Arc<ConsensusMember>),
         (gatherer, writes): (Arc<ClaimGatherer>, Arc<WriteCoordinator>),
@@ -70,8 +70,8 @@ impl LearningService {
         }
     }
 
-    /// Carries out an order. Dropping the future ends the run; parts without their run count for
-    /// nothing.
+    /// Executes a learning request. Dropping the future cancels the run; model parts that are
+    /// already stored have no effect without the run's record.
     pub(crate) async fn learn(&self, order: LearningOrder) -> Result<LearningReport, ChangeError> {
         let turn = tokio::time::timeout(TURN_DEADLINE, Arc::clone(&self.turn).lock_owned()).await;
         let busy = "this node is still learning; ask again when that run is done";
@@ -107,7 +107,7 @@ impl LearningService {
         let before = run_in_force(&self.gatherer, terms.prefix.clone(), as_of);
         let (before, is_uniform) = before.await.map_err(ChangeError::Read)?;
         let mut report = self.report(&terms, &learned, before.as_ref()).await?;
-        // An empty run for a prefix would hide the wider one from claims that come later.
+        // An empty run for a prefix would shadow the broader run for claims written there later.
         let is_unused_prefix = terms.prefix.is_some() && learned.claims_read == 0;
         if is_unused_prefix || (before.is_none() && is_uniform && report.authors_total == 0) {
             report.status = LearningStatus::NothingToLearn;
@@ -132,7 +132,7 @@ impl LearningService {
         Ok(report)
     }
 
-    /// Repeats the run in force.
+    /// Recomputes the run in force, and reports whether the result matches the stored one.
     async fn check(
         &self,
         prefix: Option<Subject>,
@@ -201,7 +201,7 @@ impl LearningService {
             self.node.reach_rulings().await;
             return Ok(self.node.store.reader().now(self.node.clock.wall_ms()));
         }
-        // The time of queries stands still at a node that no client writes to.
+        // Take a fresh stamp: the query time does not advance on a node that receives no writes.
         let stamps = self.node.store.stamps(1).await;
         let stamps = stamps.map_err(|error| not_ready(error.to_string()))?;
         Ok(stamps.first().copied().unwrap_or(Stamp::ZERO))

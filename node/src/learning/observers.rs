@@ -1,4 +1,4 @@
-//! The two passes over the questions: one learns, one counts the answers that change by it.
+//! The two passes over the questions: one learns a model, one counts the answers that it changes.
 
 use crate::read::views::observation::QuestionObserver;
 use api_types::admin::ProposedTolerance;
@@ -10,20 +10,22 @@ use model::{AgentId, RecordId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The most authors whose source is noted, for their names. Each takes some 150 bytes.
+/// Maximum number of authors whose source is kept to name them in the report. Each takes about 150
+/// bytes.
 const NAMED_AUTHORS_MAX: usize = 50_000;
 
-/// By author, the one source that all its claims rest on, if there is one.
+/// Maps each author to the source that all its claims cite, or to `None` if there is no such
+/// source.
 type SoleSources = BTreeMap<AgentId, Option<(RecordId, SourceIdentity)>>;
 
-/// Feeds a learner.
+/// Passes each observed question to the reliability learner.
 pub(super) struct LearningObserver {
     learner: ReliabilityLearner,
     sources: SoleSources,
     claims_read: u64,
 }
 
-/// What came of that.
+/// A learned model, with statistics of the run that produced it.
 pub(super) struct FinishedLearning {
     pub(super) model: Arc<ReliabilityModel>,
     pub(super) questions: u64,
@@ -33,11 +35,11 @@ pub(super) struct FinishedLearning {
     pub(super) sampled_one_in: u64,
     pub(super) tolerances: Vec<ProposedTolerance>,
     pub(super) sources: SoleSources,
-    /// All claims, also those that nothing was learned from.
+    /// Number of claims read, including those that did not contribute to the model.
     pub(super) claims_read: u64,
 }
 
-/// Counts the questions on which a new model favours other values than the one in force.
+/// Counts the questions on which a new model and the model in force favour different values.
 pub(super) struct ChangedAnswers {
     model: Arc<ReliabilityModel>,
     pub(super) count: u64,
@@ -52,7 +54,7 @@ impl LearningObserver {
         }
     }
 
-    /// Learns, which takes long.
+    /// Computes the model from the observed questions. This can take a long time.
     pub(super) fn finish(self) -> FinishedLearning {
         let outcome = self.learner.finish();
         let tolerances = outcome.tolerances.into_iter();
@@ -83,7 +85,7 @@ impl QuestionObserver for LearningObserver {
     ) {
         self.learner.add(question);
         self.claims_read += claims.len() as u64;
-        // An agent's claim of its own name rests on no source.
+        // Skip claims in which an agent states its own name: they cite no source.
         if question.subject.starts_with("agent://") {
             return;
         }
@@ -115,7 +117,7 @@ impl QuestionObserver for ChangedAnswers {
         _claims: &[StoredClaim<'_>],
         context: &LensContext,
     ) {
-        // A curator's word wins under any model.
+        // A gold standard wins under any model.
         if question.values.len() > 1 && question.gold.is_empty() {
             let before = favoured(context.reliability.as_deref(), question);
             self.count += u64::from(before != favoured(Some(&self.model), question));
@@ -123,7 +125,7 @@ impl QuestionObserver for ChangedAnswers {
     }
 }
 
-/// For each value, whether it wins, ties for that or, in a list, stands.
+/// Returns, for each value, whether it wins or ties for first place or, in a list, is kept.
 fn favoured(model: Option<&ReliabilityModel>, question: &ObservedQuestion<'_>) -> Vec<bool> {
     let weighed = weigh(model, question);
     let most = weighed.supports.iter().max();

@@ -1,4 +1,5 @@
-//! Tells an operator what was learned: each author's record, beside its weight before.
+//! Reports a learning run to the operator: each author's accuracy, with its new and previous
+//! weight.
 
 use crate::learning::observers::FinishedLearning;
 use crate::learning::{LearningService, RunTerms};
@@ -12,11 +13,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use storage::store::{IdLookup, StoreReader};
 
-/// The most authors that a report lists.
+/// Maximum number of authors in a report.
 const AUTHORS_MAX: usize = 10_000;
 
 impl LearningService {
-    /// The report of a run that changes nothing; the caller corrects that.
+    /// Builds a run's report with the status `Unchanged`, which the caller overrides as needed.
     pub(super) async fn report(
         &self,
         terms: &RunTerms,

@@ -10,13 +10,14 @@ use model::record::{Authors, Brief, LearnedPart, LearnedRun, OpaqueKind};
 use model::{AgentId, InputRefusal, Record, RecordBody, RecordId, Stamp, Timestamp, acceptance};
 use std::time::Duration;
 
-/// How long the write of one record may take, also on a stuck disk.
+/// Timeout for writing one record, even if the disk hangs.
 const WRITE_DEADLINE: Duration = Duration::from_secs(30);
-/// How long a run that is stored waits for the other nodes to have it.
+/// How long to wait for a stored run to reach the other nodes.
 const SPREAD_DEADLINE: Duration = Duration::from_secs(10);
 
 impl LearningService {
-    /// Returns the id of the run and how many records are new, once queries here go by it.
+    /// Signs and stores a model, and waits until this node's queries use it. Returns the run's id
+    /// and the number of new records.
     pub(super) async fn store(
         &self,
         terms: &RunTerms,
@@ -54,7 +55,7 @@ impl LearningService {
         Ok((id, created))
     }
 
-    /// Has the rulings made without which this node's runs would not count.
+    /// Admits this node's signing key and appoints it curator if needed, so that its runs apply.
     async fn become_curator(&self) -> Result<(), ChangeError> {
         let agent = agent_of(&self.key);
         let standing = self.node.standing(Stamp::MAX);
@@ -89,7 +90,7 @@ impl LearningService {
     }
 }
 
-/// The parts of a model, and the run that names them.
+/// Splits a model into signed part records, and signs the run record that lists them.
 fn sign_run(
     key: &SigningKey,
     terms: RunTerms,

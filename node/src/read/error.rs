@@ -5,12 +5,12 @@ use search::SearchError;
 use std::error::Error;
 use storage::store;
 
-/// Why the context of a question is not known.
+/// Why the context of a question could not be loaded.
 #[derive(Debug)]
 pub(crate) enum ContextError {
-    /// A record that counts is damaged here, at this position.
+    /// A required record is damaged on this node, at this log position.
     Damaged(String),
-    /// The store did not answer.
+    /// Reading the store failed.
     Read(ReadError),
 }
 
@@ -33,8 +33,7 @@ impl From<ContextError> for ReadError {
     }
 }
 
-/// What a client is told of a read of this node's own store that failed; the whole story goes to
-/// the log.
+/// Converts a local store error into an error for the client, logging unexpected ones in full.
 pub(crate) fn to_client_error(error: &store::ReadError) -> ReadError {
     match error {
         store::ReadError::Rebuilding(progress) => ReadError::NotReady {
@@ -56,7 +55,7 @@ pub(crate) fn to_client_error(error: &store::ReadError) -> ReadError {
     }
 }
 
-/// The same for its text index.
+/// Converts a text index error into an error for the client, logging unexpected ones in full.
 pub(crate) fn to_search_error(error: &SearchError) -> ReadError {
     match error {
         SearchError::TooManyVectors => ReadError::NotReady {

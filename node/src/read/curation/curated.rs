@@ -1,8 +1,7 @@
-//! Reads the statements that count on sources, epochs, agents and subjects, from this node's own
-//! copy of the global home.
+//! Reads the statements in force on sources, epochs, agents and subjects from this node's copy of
+//! the global partition.
 //!
-//! Statements are looked up by their author, so no number of statements by strangers can crowd them
-//! out.
+//! Statements are looked up by author, so those of unauthorised agents cannot crowd them out.
 
 use crate::read::curation::incremental_cache::{IncrementalCache, IncrementalValue};
 use crate::read::curation::judgements::is_global;
@@ -15,20 +14,21 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{PostedRecords, PostingsEnd, ReadError, StoreReader};
 use storage::stored::StoredRecord;
 
-/// With fewer outcomes than this, reading them again costs less than keeping what they come to.
+/// Minimum number of outcomes worth caching; fewer are cheaper to read again.
 const OUTCOMES_MIN: usize = 256;
-/// The most outcomes in all that are kept; each takes some 100 bytes.
+/// Maximum total number of cached outcomes. Each takes about 100 bytes.
 const OUTCOMES_MAX: usize = 500_000;
 
-/// What curators found of agents, by [`ReferenceAnchor::by_agent`].
+/// A cache of the outcomes that curators recorded for agents, keyed by
+/// [`ReferenceAnchor::by_agent`].
 #[derive(Debug)]
 pub(crate) struct CuratedOutcomes(IncrementalCache<ReferenceAnchor, CuratorFinding>);
 
-/// What one curator found of one agent.
+/// The outcomes that one curator recorded for one agent.
 #[derive(Debug, Default)]
 struct CuratorFinding {
     findings: AgentFindings,
-    /// From where in the log on outcomes are not taken yet.
+    /// The log position at which to resume reading outcomes.
     from: LogPosition,
     damaged: BTreeSet<LogPosition>,
 }
@@ -46,14 +46,14 @@ impl Default for CuratedOutcomes {
 }
 
 impl CuratedOutcomes {
-    /// Keeps what so many outcomes and more come to.
+    /// Creates a cache that keeps only entries with at least `outcomes_min` outcomes.
     pub(crate) fn with(outcomes_min: usize) -> Self {
         Self(IncrementalCache::with(outcomes_min, OUTCOMES_MAX))
     }
 
-    /// How far an agent is trusted as of a time, if outcomes changed it; or where one lies that
-    /// cannot be read. Cost: that of reading the outcomes that are new since it was asked last, if
-    /// there are many; else of all.
+    /// Returns an agent's trust at `as_of`, or `None` if no outcome has changed it. The inner error
+    /// is the position of a damaged outcome. If the agent's outcomes are cached, only new ones are
+    /// read.
     pub(crate) fn trust(
         &self,
         reader: &StoreReader,
@@ -77,7 +77,7 @@ impl CuratedOutcomes {
                         .into_iter()
                         .for_each(|judgement| found.findings.take(&judgement));
                 };
-                // Of any time: an outcome that is too late does not count.
+                // Read outcomes of any time; those after `as_of` are ignored later.
                 let visited = reader.visit_referring(
                     signed,
                     ReferenceKind::Outcome,
@@ -113,12 +113,13 @@ impl CuratedOutcomes {
     }
 }
 
-/// How many records of one signer are gone through for one that counts, where not everybody does.
+/// Minimum number of records read per signer when admission is restricted, since some may be
+/// barred.
 const BARRED_MAX: usize = 100;
 
-/// What `signers` say of something in this relation, if their word counts, after one stamp and up
-/// to another: of each the first `limit` records, and those of one stamp with the last. In the
-/// order of stamp and id, each once.
+/// Reads the records by `signers` that refer to `to` by `relation`, stamped in `(after, as_of]` and
+/// not barred. Takes each signer's first `limit` records, plus any that share the last one's stamp.
+/// The result is deduplicated and sorted by stamp and id.
 pub(crate) fn said_by<'a>(
     (reader, standing): (&StoreReader, &AuthorStanding),
     (to, relation): (ReferenceAnchor, ReferenceKind),
@@ -155,7 +156,7 @@ pub(crate) fn said_by<'a>(
     Ok(said)
 }
 
-/// What was said, if all of it can be read: without a part of it an answer might be another one.
+/// Returns the records, or fails if any is damaged: an incomplete set might change an answer.
 pub(crate) fn whole(
     said: Result<PostedRecords, ReadError>,
 ) -> Result<Vec<StoredRecord>, api::database::ReadError> {
@@ -170,11 +171,11 @@ pub(crate) fn whole(
     Err(api::database::ReadError::NotReady { what })
 }
 
-/// How many retractions of one record by one agent are read.
+/// Maximum number of retractions read per record and agent.
 pub(crate) const RETRACTIONS_MAX: usize = 100;
 
-/// The retractions of a record of the global home, with these authors, that count up to `as_of`: no
-/// authorized agent has taken them back.
+/// Returns the retractions of a global record that are in force at `as_of`: those by its `authors`
+/// or a curator that no authorised agent has undone.
 pub(crate) fn withdrawals(
     reader: &StoreReader,
     (id, authors): (RecordId, &[AgentId]),
@@ -185,7 +186,8 @@ pub(crate) fn withdrawals(
     retractions((reader, standing), (id, authors), as_of, &counts)
 }
 
-/// The same for any record, where `is_in_place` tells the retractions that are filed with it.
+/// Returns the retractions of any record that are in force at `as_of`. `is_in_place` checks that a
+/// retraction is stored under the same subject or partition as its target.
 pub(crate) fn retractions(
     (reader, standing): (&StoreReader, &AuthorStanding),
     (id, authors): (RecordId, &[AgentId]),
@@ -217,7 +219,7 @@ pub(crate) fn retractions(
     })
 }
 
-/// What curators said, but for what they or its authors took back up to `as_of`.
+/// Filters out the records that their authors or a curator had retracted by `as_of`.
 pub(crate) fn upheld(
     reader: &StoreReader,
     said: Vec<StoredRecord>,
@@ -241,7 +243,8 @@ mod tests {
     use crate::read::resolve::answer_cache::tests::{WALL_MS, WrittenChange, agent, open, record};
     use model::lens::TRUST_AT_START;
 
-    /// More than a reader would ever hold in memory to find one among them.
+    /// More unauthorised statements than a read would ever load while looking for an authorised
+    /// one.
     const STRANGERS: usize = 10_001;
 
     #[test]

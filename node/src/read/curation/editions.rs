@@ -1,4 +1,4 @@
-//! Finds the editions of authors, in this node's copy of the global home.
+//! Finds authors' editions in this node's copy of the global partition.
 
 use crate::read::curation::curated::withdrawals;
 use crate::read::curation::signer_cache::{ParsedList, SignerCache};
@@ -17,11 +17,11 @@ pub(crate) const ALL_EDITIONS: ReferenceAnchor = ReferenceAnchor::list(Edition::
 
 pub(crate) type EditionCache = SignerCache<AuthorEditions>;
 
-/// The last editions of one author as of some time, in the order of their acceptance.
+/// One author's most recent editions, in order of acceptance.
 #[derive(Debug)]
 pub(crate) struct AuthorEditions(Vec<KnownEdition>);
 
-/// Where editions are looked up, and as of when.
+/// The store, cache and point in time used to look up editions.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct EditionView<'a> {
     pub(crate) reader: &'a StoreReader,
@@ -30,7 +30,7 @@ pub(crate) struct EditionView<'a> {
     pub(crate) as_of: Stamp,
 }
 
-/// The look-ups for one page of answers, all as of one time. Each edition is judged once.
+/// Memoises edition look-ups for one page of answers, all as of the same time.
 #[derive(Debug, Default)]
 pub(crate) struct EditionLookup {
     are_there_any: Option<bool>,
@@ -39,7 +39,7 @@ pub(crate) struct EditionLookup {
 }
 
 impl EditionLookup {
-    /// Whether anybody has an edition. Watches of the reader see every new one.
+    /// Whether any author has an edition. A new edition invalidates the reader's watches.
     pub(crate) fn are_there_any(&mut self, view: EditionView<'_>) -> Result<bool, ContextError> {
         if let Some(known) = self.are_there_any {
             return Ok(known);
@@ -49,7 +49,7 @@ impl EditionLookup {
         Ok(*self.are_there_any.insert(found))
     }
 
-    /// Those of an author.
+    /// Returns an author's editions.
     pub(crate) fn of(
         &mut self,
         view: EditionView<'_>,
@@ -63,7 +63,7 @@ impl EditionLookup {
         Ok(editions)
     }
 
-    /// Whether its authors' word counts, and nobody has taken it back.
+    /// Whether an edition is in force: its authors are not barred, and it is not retracted.
     pub(crate) fn counts(
         &mut self,
         view: EditionView<'_>,
@@ -85,7 +85,7 @@ impl EditionLookup {
 }
 
 impl AuthorEditions {
-    /// Those that were accepted by a time.
+    /// Returns the editions accepted at or before `as_of`.
     pub(crate) fn until(&self, as_of: Stamp) -> &[KnownEdition] {
         let accepted = self.0.partition_point(|it| it.received_at <= as_of);
         self.0.split_at(accepted).0

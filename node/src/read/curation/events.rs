@@ -1,6 +1,6 @@
 //! Finds when the context of a question changed, for its history.
 //!
-//! It errs on one side only: it may name a time at which nothing changed.
+//! The result is conservative: it may include times at which nothing changed, but misses none.
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::aliases::set::PREDICATE_ALIASES;
@@ -19,15 +19,15 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{IdLookup, StoreReader};
 use storage::stored::StoredRecord;
 
-/// The most records of one signer on one thing that are read: no fewer than any lens reads.
+/// Maximum number of records read per signer and target; at least as many as any lens reads.
 const RECORDS_MAX: usize = 500_000;
 
-/// Where the records are looked up, and up to when.
+/// Looks up past changes to a question's context, up to `as_of`.
 #[derive(Clone, Copy)]
 pub(crate) struct ContextPast<'a> {
     pub(crate) reader: &'a StoreReader,
     pub(crate) standing: &'a AuthorStanding,
-    /// Nothing if aliases are not followed.
+    /// `None` if aliases are not followed.
     pub(crate) aliases: Option<&'a FollowedAliases>,
     pub(crate) as_of: Stamp,
 }
@@ -48,7 +48,8 @@ impl ContextPast<'_> {
         Ok(of_predicate.max(self.subject_renamed_at(&question.subject)?))
     }
 
-    /// Adds all else that bears on these claims.
+    /// Adds to `events` the other context changes that affect `claims`, such as rules, gold
+    /// standards, outcomes and retracted sources.
     pub(crate) fn add(
         self,
         events: &mut HistoryEvents,
@@ -113,7 +114,7 @@ impl ContextPast<'_> {
         Ok(())
     }
 
-    /// The predicates whose rules have ever taken one of these questions together with theirs.
+    /// Returns the predicates whose rules have ever listed a predicate of `names` in `together`.
     fn leads(self, names: &[Question]) -> Result<BTreeSet<Predicate>, ReadError> {
         let said = self.said(ALL_RULES, ReferenceKind::Opaque, &[])?;
         let rules = said.iter().filter_map(StoredRecord::view::<PredicateRule>);
@@ -123,7 +124,8 @@ impl ContextPast<'_> {
         Ok(rules.filter(joins).map(|rule| rule.predicate).collect())
     }
 
-    /// When an author's editions with one of these questions came, or went with their source.
+    /// Returns the times at which an author's editions covering `names`, or their sources, were
+    /// accepted or retracted.
     fn edition_times(self, author: AgentId, names: &[Question]) -> Result<Vec<Stamp>, ReadError> {
         let mut said = self.said(ALL_EDITIONS, ReferenceKind::Opaque, &[author])?;
         let mut sources = BTreeSet::new();
@@ -150,7 +152,8 @@ impl ContextPast<'_> {
         Ok(times.into_iter().max())
     }
 
-    /// When curators said something of a thing, or that was retracted, or a retraction was.
+    /// Returns the times at which curators' records about `to` were accepted, retracted or
+    /// restored.
     fn times(self, to: ReferenceAnchor, relation: ReferenceKind) -> Result<Vec<Stamp>, ReadError> {
         self.with_retractions(self.said(to, relation, &[])?)
     }
@@ -200,7 +203,8 @@ impl ContextPast<'_> {
     }
 }
 
-/// The sources and epochs of claims, each with what ends one, and with when it was first named.
+/// Maps each source and epoch that `claims` cite, paired with the relation that ends it, to the
+/// time of its first citation.
 fn named_evidence(claims: &[StoredClaim<'_>]) -> BTreeMap<(RecordId, ReferenceKind), Stamp> {
     let mut named = BTreeMap::new();
     for claim in claims {

@@ -1,4 +1,4 @@
-//! Reads the curators' gold standards on a question, and shows one as a claim.
+//! Reads the curators' gold standards on a question, and converts them to claims for display.
 
 use crate::read::curation::curated::{said_by, withdrawals};
 use crate::read::error::ContextError;
@@ -10,10 +10,10 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{PostedRecords, StoreReader};
 use storage::stored::StoredRecord;
 
-/// The most gold standards of one curator on one question that are read.
+/// Maximum number of gold standards read per curator and question.
 const GOLD_MAX: usize = 1_000;
 
-/// The gold standards on a question that stand as of a time, in the order of their acceptance.
+/// Returns the gold standards on a question that are in force at `as_of`, in order of acceptance.
 pub(crate) fn gold_on(
     (reader, standing): (&StoreReader, &AuthorStanding),
     question: &Question,
@@ -55,7 +55,7 @@ fn intact(said: PostedRecords) -> Result<Vec<StoredRecord>, ContextError> {
     }
 }
 
-/// A gold standard as the claim that an answer shows where nobody else states its value.
+/// Converts a gold standard to a claim, for an answer in which no other claim states its value.
 pub(crate) fn as_claim(gold: &KnownGold) -> Option<ClaimView> {
     let standard = gold.standard.clone();
     Some(ClaimView {

@@ -2,7 +2,7 @@
 //! records.
 //!
 //! Each value notes the log position up to which it has read. The store reports any change other
-//! than new records ([`storage::store::ReadWatch`]); the value is then computed anew. A query waits
+//! than new records ([`storage::store::ReadWatch`]); the value is then recomputed. A query waits
 //! while another query computes the same value.
 
 use host::lock;
@@ -14,25 +14,25 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use storage::store::{ReadError, ReadWatch, StoreReader};
 
-/// Something that records are counted into, in any order and however often each.
+/// An aggregate of records that is unaffected by their order and by duplicates.
 pub(crate) trait IncrementalValue: Default + Debug {
-    /// How much it holds.
+    /// The value's size, as counted against the cache's limits.
     fn size(&self) -> usize;
 }
 
-/// The values that are kept. The hasher is the same in every run, as the simulation wants it.
+/// An LRU cache of incrementally updated values. Its hasher is deterministic, for the simulation.
 #[derive(Debug)]
 pub(crate) struct IncrementalCache<Key: Hash + Eq, T> {
     entries: Mutex<CacheEntries<Key, T>>,
-    /// With less in it than this, counting again costs less than keeping.
+    /// Values below this size are not cached: recomputing them is cheaper.
     size_min: usize,
-    /// The most in all values together.
+    /// Maximum total size of all cached values.
     size_max: usize,
 }
 
 type CacheEntries<Key, T> = LruCache<Key, Arc<CacheSlot<T>>, BuildHasherDefault<DefaultHasher>>;
 
-/// Where a value is, or is being made.
+/// Holds one cached value, and is locked while that value is computed.
 #[derive(Debug)]
 struct CacheSlot<T> {
     entry: Mutex<Option<CacheEntry<T>>>,
@@ -55,7 +55,7 @@ impl<T> Default for CacheSlot<T> {
 }
 
 impl<Key: Hash + Eq + Clone, T: IncrementalValue> IncrementalCache<Key, T> {
-    /// Keeps values of `size_min` and more, and of no more than `size_max` together.
+    /// Creates a cache for values of at least `size_min` each, and at most `size_max` in total.
     pub(crate) fn with(size_min: usize, size_max: usize) -> Self {
         Self {
             entries: Mutex::new(LruCache::unbounded_with_hasher(
@@ -66,9 +66,11 @@ impl<Key: Hash + Eq + Clone, T: IncrementalValue> IncrementalCache<Key, T> {
         }
     }
 
-    /// What `say` makes of the value of all records that are asked for. `go_on` counts what a value
-    /// has not seen yet; one that is kept is gone on with if it `fits`, and left alone if it is
-    /// `ahead`: an earlier time is asked for than that of its last record.
+    /// Brings the value for `key` up to date, and returns the result of calling `say` on it.
+    ///
+    /// `go_on` adds the records that a value has not seen yet. A cached value is reused if it
+    /// `fits`. It is bypassed, but kept, if it is `ahead`: it includes records later than the
+    /// requested time.
     pub(crate) fn ask<Said>(
         &self,
         reader: &StoreReader,
@@ -114,8 +116,7 @@ impl<Key: Hash + Eq + Clone, T: IncrementalValue> IncrementalCache<Key, T> {
         {
             value = known;
             go_on(&mut value, &reader)?;
-            // Looked at last: the old watch has seen the earlier changes, and the new one sees
-            // those from now on.
+            // Check this last: the old watch covers earlier changes, and the new watch later ones.
             is_whole = before.has_only_grown();
         }
         if !is_whole {
@@ -131,8 +132,8 @@ impl<Key: Hash + Eq + Clone, T: IncrementalValue> IncrementalCache<Key, T> {
         Ok(said)
     }
 
-    /// Forgets a slot that stayed empty, and the values that were not needed for longest if all
-    /// are too large.
+    /// Removes the slot if it stayed empty. Otherwise evicts the least recently used values until
+    /// the total size fits.
     fn settle(&self, key: &Key, slot: &Arc<CacheSlot<T>>) {
         let mut entries = lock(&self.entries);
         let size = |slot: &Arc<CacheSlot<T>>| slot.size.load(Ordering::Relaxed);

@@ -1,7 +1,7 @@
 //! Decides whether a vote or a retraction was made under the subject of its target.
 //!
-//! A key is checked against the subject that a record names. So a record that names another subject
-//! than its target has must not count, or any key could judge any claim.
+//! An access key is checked against the subject that a record names. A record whose subject differs
+//! from its target's must therefore be ignored, or any key could judge any claim.
 
 use model::lens::{AuthorStanding, LensVersion};
 use model::record::Subject;
@@ -9,8 +9,8 @@ use model::{Home, RecordId};
 use std::collections::BTreeMap;
 use storage::stored::StoredRecord;
 
-/// Whether a vote or a retraction can count for a target on this subject. Version 4 compares only
-/// their homes.
+/// Whether a vote or retraction can apply to a target on `subject`. Lens version 4 compares only
+/// their partitions.
 pub(crate) fn is_under(
     record: &StoredRecord,
     subject: &Subject,
@@ -22,13 +22,13 @@ pub(crate) fn is_under(
     }
 }
 
-/// Whether a retraction can count for a target in the global home.
+/// Whether a retraction can apply to a target in the global partition.
 pub(crate) fn is_global(record: &StoredRecord, standing: &AuthorStanding) -> bool {
     standing.lenses.version == LensVersion::V4 || record.home() == Home::GLOBAL
 }
 
-/// Of the records on a question, the votes and retractions that can count. The records may come
-/// from hints, which no owner has sifted, and from several names of a subject.
+/// Returns the votes and retractions in `records` that name the same subject as their target. The
+/// records may come from hints, which no owner has filtered, and from several names of a subject.
 pub(crate) fn under_their_targets<'r>(
     records: impl Iterator<Item = &'r StoredRecord> + Clone,
     standing: &AuthorStanding,

@@ -1,10 +1,11 @@
-//! Finds the learned model that is in force for a subject, in this node's copy of the global home.
+//! Finds the learned model in force for a subject, in this node's copy of the global partition.
 //!
-//! A run counts as of a time if a curator signed it, nobody took it back, and it and all its parts
-//! were accepted by then. Of those whose prefix the subject begins with, the newest is in force.
+//! A learning run is valid at a given time if a curator signed it, it is not retracted, and it and
+//! all its parts were accepted by then. The newest valid run whose prefix matches the subject is in
+//! force.
 //!
-//! Each curator's runs and the decoded models are kept until the store reports a change under them.
-//! So a look-up reads no run and no part, however many runs there were.
+//! Each curator's runs and the decoded models are cached until the store reports a change to their
+//! records. A typical look-up therefore reads no run and no part, however many runs exist.
 
 use crate::read::curation::curated::withdrawals;
 use crate::read::error::ContextError;
@@ -26,15 +27,15 @@ use storage::store::{IdLookup, ReadWatch, StoreReader};
 use storage::stored::StoredRecord;
 
 pub(crate) const ALL_RUNS: ReferenceAnchor = ReferenceAnchor::list(LearnedRun::LIST.unwrap());
-/// The most curators whose runs are kept, and the most models.
+/// Maximum number of entries in each of the two caches: curators' runs, and models.
 const KEPT_MAX: NonZeroUsize = NonZeroUsize::new(1_024).expect("it is not zero");
-/// The most bytes of the kept models as they are encoded; the last one used is kept in any case.
+/// Maximum total encoded size of the cached models. The most recently used one is always kept.
 const MODEL_BYTES_MAX: usize = 64 << 20;
 
-/// The hasher is the same in every run, as the simulation wants it.
+/// An LRU cache with a deterministic hasher, as the simulation requires.
 type KeptValues<Key, T> = Mutex<LruCache<Key, Arc<T>, BuildHasherDefault<DefaultHasher>>>;
 
-/// What is kept from one query to the next.
+/// Caches learning runs and decoded models across queries.
 #[derive(Debug)]
 pub(crate) struct LearnedCache {
     runs: KeptValues<AgentId, CuratorRuns>,
@@ -50,7 +51,7 @@ pub(crate) struct RunInForce {
     pub(crate) model: Arc<ReliabilityModel>,
 }
 
-/// A run, and how it came here.
+/// A stored learning run, with its record id and stamp.
 #[derive(Debug)]
 pub(crate) struct ListedRun {
     pub(crate) id: RecordId,
@@ -58,14 +59,14 @@ pub(crate) struct ListedRun {
     received_at: Stamp,
 }
 
-/// The look-ups for one page of answers, all as of one time. Each run is judged once.
+/// Memoises look-ups of learning runs for one page of answers, all as of the same time.
 #[derive(Debug, Default)]
 pub(crate) struct LearnedLookup {
     curators: Option<Vec<Arc<CuratorRuns>>>,
     judged: BTreeMap<RecordId, Option<Arc<ReliabilityModel>>>,
 }
 
-/// Where runs are looked up, and as of when.
+/// The store, cache and point in time used to look up learning runs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LearnedView<'a> {
     pub(crate) reader: &'a StoreReader,
@@ -77,7 +78,7 @@ pub(crate) struct LearnedView<'a> {
 /// All runs that one agent signed.
 #[derive(Debug)]
 struct CuratorRuns {
-    /// Each list ascends by [`ListedRun::rank`].
+    /// The runs for each subject prefix, in ascending order of [`ListedRun::rank`].
     by_prefix: BTreeMap<String, Vec<Arc<ListedRun>>>,
     /// The lengths of the prefixes in bytes.
     lengths: BTreeSet<usize>,
@@ -86,15 +87,16 @@ struct CuratorRuns {
 
 #[derive(Debug)]
 struct LoadedModel {
-    /// With the time by which all its parts were accepted. None if one is missing, or if together
-    /// they are no model.
+    /// The model, and the time by which all its parts were accepted. `None` if a part is missing or
+    /// the parts do not decode.
     whole: Option<(Stamp, Arc<ReliabilityModel>)>,
     bytes: usize,
     watch: Arc<ReadWatch>,
 }
 
 impl LearnedLookup {
-    /// The run in force for a subject. Watches of the reader see whatever would change that.
+    /// Returns the run in force for a subject, if any. A record that could change the result
+    /// invalidates the reader's watches.
     pub(crate) fn in_force(
         &mut self,
         view: LearnedView<'_>,
@@ -124,7 +126,7 @@ impl LearnedLookup {
         Ok(None)
     }
 
-    /// Whether one and the same run is in force for all subjects that begin so, or none is.
+    /// Whether all subjects under `prefix` have the same run in force, or all have none.
     pub(crate) fn is_uniform(
         &mut self,
         view: LearnedView<'_>,
@@ -235,8 +237,8 @@ impl LearnedCache {
 }
 
 impl ListedRun {
-    /// The run that saw more is the newer one, also after an import has given both new stamps. A
-    /// run cannot have seen what came after it.
+    /// Orders runs by how recent their input was, so that the order survives an import that gives
+    /// them new stamps. That time is capped at the run's own stamp.
     fn rank(&self) -> (Stamp, Stamp, Reverse<RecordId>) {
         let seen = self.run.as_of.min(self.received_at);
         (seen, self.received_at, Reverse(self.id))
@@ -277,7 +279,7 @@ impl CuratorRuns {
         })
     }
 
-    /// For each prefix that the subject begins with, the runs that may be there by `as_of`.
+    /// Yields, for each prefix of `subject`, the runs that may have existed at `as_of`.
     fn covering<'r>(
         &'r self,
         subject: &'r str,
@@ -320,7 +322,7 @@ impl LoadedModel {
     }
 }
 
-/// Takes the newest run of all these lists off its end.
+/// Pops the newest run across all `lists`, each of which is sorted oldest first.
 fn take_newest<'r>(lists: &mut [&'r [Arc<ListedRun>]]) -> Option<&'r Arc<ListedRun>> {
     let lists = lists.iter_mut();
     let newest = lists.max_by_key(|list| list.last().map(|listed| listed.rank()))?;

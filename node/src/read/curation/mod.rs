@@ -1,4 +1,4 @@
-//! What curators have stated, from this node's own copy of the global home.
+//! Reads curators' statements from this node's copy of the global partition.
 
 pub(crate) mod aliases;
 pub(crate) mod curated;

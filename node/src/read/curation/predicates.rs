@@ -1,4 +1,4 @@
-//! Reads curators' descriptions of predicates: their number of values, meaning, type and unit.
+//! Reads curators' definitions of predicates: cardinality, description, type and unit.
 
 use crate::read::curation::aliases::set::AliasCache;
 use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
@@ -13,16 +13,16 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{self, StoreReader};
 use storage::stored::StoredRecord;
 
-/// The most definitions by one curator that are looked at.
+/// Maximum number of predicate definitions read per curator.
 const DEFINITIONS_MAX: usize = 10_000;
 const ALL_DEFINITIONS: ReferenceAnchor = ReferenceAnchor::list(PredicateDefinition::LIST.unwrap());
 
-/// How many values an author may hold of a predicate, how lenses resolve it, and its unit.
+/// A predicate's cardinality, resolution policy and unit.
 pub(crate) type DefinedTerms = (Cardinality, PredicatePolicy, String);
 
-/// The terms of a predicate as of a time: what curators said last.
-/// Rules for agents stand side by side unless a curator says otherwise.
-/// If it has no definition, the first of its `other_names` that has one gives them.
+/// Returns a predicate's terms at `as_of`, from the curators' latest definition. Falls back to the
+/// first of `other_names` that has a definition, then to the defaults, under which only `must_use`
+/// and `forbidden` have many values.
 pub(crate) fn defined(
     store: (&StoreReader, &AuthorStanding),
     predicate: &Predicate,
@@ -41,8 +41,8 @@ pub(crate) fn defined(
     ))
 }
 
-/// Whether a newer statement replaces older ones under each name of a predicate. An owner does not
-/// know whether the reader follows aliases.
+/// Whether a predicate has cardinality `one` under all its names. All are checked because an owner
+/// does not know whether the query follows aliases.
 pub(crate) fn has_one_value(
     reader: &StoreReader,
     aliases: &AliasCache,
@@ -99,7 +99,7 @@ fn newest_terms(
     Ok(newest.map(|(_, rules)| rules))
 }
 
-/// Of predicates that mean something to the product.
+/// Returns the default cardinality of a predicate that has no definition.
 fn by_itself(predicate: &Predicate) -> Cardinality {
     match predicate.as_str() {
         "must_use" | "forbidden" => Cardinality::Many,
@@ -107,7 +107,7 @@ fn by_itself(predicate: &Predicate) -> Cardinality {
     }
 }
 
-/// The newer counts, then the smaller id.
+/// Orders competing definitions or rules: the newer timestamp wins, then the smaller id.
 pub(super) type Rank = (Timestamp, Reverse<RecordId>);
 
 pub(super) fn rank(record: &StoredRecord, timestamp: Timestamp) -> Rank {
@@ -126,7 +126,7 @@ fn is_taken_back(
     Ok(!said.records.is_empty())
 }
 
-/// The definitions that count now, in the order of their predicates.
+/// Returns the predicate definitions currently in force, sorted by predicate.
 pub(crate) fn definitions(
     reader: &StoreReader,
     standing: &AuthorStanding,

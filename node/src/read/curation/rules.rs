@@ -1,4 +1,4 @@
-//! Finds the curators' rules for predicates, in this node's copy of the global home.
+//! Finds the curators' rules for predicates in this node's copy of the global partition.
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::curated::withdrawals;
@@ -20,11 +20,11 @@ pub(crate) const ALL_RULES: ReferenceAnchor = ReferenceAnchor::list(PredicateRul
 
 pub(crate) type RuleCache = SignerCache<CuratorRules>;
 
-/// The rules that one curator has signed, whether they count or not.
+/// All rules that one curator has signed, in force or not.
 #[derive(Debug, Default)]
 pub(crate) struct CuratorRules {
     by_predicate: BTreeMap<Predicate, Vec<SignedRule>>,
-    /// For a predicate, those whose rules have taken it together with theirs.
+    /// Maps a predicate to the predicates whose rules list it in `together`.
     leads: BTreeMap<Predicate, BTreeSet<Predicate>>,
 }
 
@@ -35,40 +35,43 @@ struct SignedRule {
     known: Arc<KnownRule>,
 }
 
-/// Where rules are looked up, and as of when.
+/// The store, cache and point in time used to look up rules.
 #[derive(Clone, Copy)]
 pub(crate) struct RuleView<'a> {
     pub(crate) reader: &'a StoreReader,
     pub(crate) cache: &'a RuleCache,
-    /// The standing on all subjects.
+    /// The cluster-wide standing of authors, not narrowed to any subject.
     pub(crate) standing: &'a AuthorStanding,
     pub(crate) aliases: Option<&'a FollowedAliases>,
-    /// Rules that count although nobody has signed them.
+    /// Unsigned rules to treat as in force, for a dry run.
     pub(crate) trial: &'a [PredicateRule],
     pub(crate) as_of: Stamp,
 }
 
-/// The rules that bear on one question.
+/// The rules that apply to one question.
 #[derive(Debug, Default)]
 pub(crate) struct QuestionRules {
-    /// That of its predicate.
+    /// The rule for the question's own predicate.
     pub(crate) own: Option<Arc<KnownRule>>,
-    /// The one that takes it together with other predicates, which may be its own.
+    /// The rule that resolves this predicate together with others. May be the same as `own`.
     pub(crate) joint: Option<Arc<KnownRule>>,
 }
 
-/// The look-ups under one view. Each rule is judged once.
+/// Memoises rule look-ups for one `RuleView`.
 #[derive(Debug, Default)]
 pub(crate) struct RuleLookup {
     curators: Option<Vec<Arc<CuratorRules>>>,
-    /// The standing on the last subject, if curators with prefixes make it differ.
+    /// The standing on the last subject looked up, if prefix curators make it differ from the
+    /// view's.
     on_subject: Option<AuthorStanding>,
-    /// By predicate: the longest prefix first, and then by the names of the predicate.
+    /// The rules in force for each predicate: longest prefix first, then in the order of the
+    /// predicate's names.
     in_force: BTreeMap<Predicate, Vec<Arc<KnownRule>>>,
 }
 
 impl RuleLookup {
-    /// The rules for a question, under any of its names. Watches of the reader see every new one.
+    /// Returns the rules for a question, under any of its names. A new rule invalidates the
+    /// reader's watches.
     pub(crate) fn on(
         &mut self,
         view: RuleView<'_>,
@@ -96,7 +99,7 @@ impl RuleLookup {
         Ok(QuestionRules { own, joint })
     }
 
-    /// All rules that count, by predicate and prefix.
+    /// Returns all rules in force, sorted by predicate and prefix.
     pub(crate) fn all(&mut self, view: RuleView<'_>) -> Result<Vec<Arc<KnownRule>>, ContextError> {
         let curators = self.curators(view)?;
         let mut all = Vec::new();
@@ -106,7 +109,7 @@ impl RuleLookup {
         Ok(all)
     }
 
-    /// Forgets which rules count, if a subject has other curators than the one before.
+    /// Clears the memoised rules if `subject` has different curators from the previous subject.
     fn turn_to(&mut self, view: RuleView<'_>, subject: &Subject) {
         let standing = view.standing.on(&[subject.as_str()]);
         if standing.curators != self.on_subject.as_ref().unwrap_or(view.standing).curators {
@@ -158,7 +161,7 @@ impl RuleLookup {
     }
 }
 
-/// Whether a signed rule could count under a standing. It reads nothing.
+/// Whether any signed rule could be in force under `standing`. Does not read the store.
 pub(crate) fn may_have_rules(standing: &AuthorStanding) -> bool {
     standing.lenses.version >= LensVersion::V6 && standing.all_curators().next().is_some()
 }
@@ -169,8 +172,8 @@ impl<'a> RuleView<'a> {
         (self.aliases).map_or(from_ref(predicate), |it| it.predicates(predicate))
     }
 
-    /// Under one name of a predicate, the newest rule that counts for each prefix. Without the
-    /// standing on a subject, each rule is judged on its prefix.
+    /// Returns the newest valid rule for each prefix, under one name of a predicate. If
+    /// `on_subject` is `None`, each rule is checked against the standing on its own prefix.
     fn in_force(
         self,
         curators: &[Arc<CuratorRules>],
@@ -189,12 +192,12 @@ impl<'a> RuleView<'a> {
                 newest.insert(prefix, Arc::clone(&rule.known));
             }
         }
-        // A rule that says nothing has only ended the one before it.
+        // An empty rule only cancels its predecessor.
         newest.retain(|_, known| known.rule.terms != RuleTerms::default());
         Ok(newest.into_values().collect())
     }
 
-    /// Whether a curator of its prefix has signed a rule, and none has retracted it.
+    /// Whether a rule was signed by a curator of its prefix, and is not retracted.
     fn counts(
         self,
         signed: &SignedRule,

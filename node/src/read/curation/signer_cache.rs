@@ -1,5 +1,5 @@
-//! Keeps the records of one kind that each signer has in the global home, parsed, until the store
-//! reports a change under them.
+//! Caches each signer's parsed global records of one kind, until the store reports a change to
+//! them.
 
 use crate::read::error::ContextError;
 use host::lock;
@@ -13,24 +13,23 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{PostingsEnd, ReadWatch, StoreReader};
 use storage::stored::StoredRecord;
 
-/// The most signers whose records are kept.
+/// Maximum number of signers in the cache.
 const SIGNERS_MAX: NonZeroUsize = NonZeroUsize::new(4_096).unwrap();
-/// The most bytes of the kept records; those of the last signer are kept in any case.
+/// Maximum total size of the cached records. The most recent signer's are always kept.
 const KEPT_BYTES_MAX: usize = 64 << 20;
 
-/// What is made of one signer's records of a kind.
+/// The parsed form of one signer's records of one kind.
 pub(crate) trait ParsedList {
-    /// The list that has all records of the kind.
+    /// The index anchor that lists all records of this kind.
     const LIST: ReferenceAnchor;
-    /// How many of a signer's records count: the last ones.
+    /// Maximum number of records read per signer; the newest are used.
     const RECORDS_MAX: usize;
 
-    /// Of records in any order.
+    /// Parses a signer's records, which may be in any order.
     fn parse(records: &[StoredRecord]) -> Self;
 }
 
-/// What is kept from one query to the next. The hasher is the same in every run, as the simulation
-/// wants it.
+/// An LRU cache of parsed records by signer. Its hasher is deterministic, for the simulation.
 #[derive(Debug)]
 pub(crate) struct SignerCache<List>(
     Mutex<LruCache<AgentId, KeptList<List>, BuildHasherDefault<DefaultHasher>>>,
@@ -39,7 +38,7 @@ pub(crate) struct SignerCache<List>(
 #[derive(Debug)]
 struct KeptList<List> {
     list: Arc<List>,
-    /// As of an earlier time than this, records count that it has no room for.
+    /// The earliest `as_of` that this list can serve. Earlier times need records that did not fit.
     whole_from: Stamp,
     bytes: usize,
     watch: Arc<ReadWatch>,
@@ -53,7 +52,7 @@ impl<List> Default for SignerCache<List> {
 }
 
 impl<List: ParsedList> SignerCache<List> {
-    /// The records of a signer that count as of a time, and perhaps later ones.
+    /// Returns a signer's records as of `as_of`. The list may also include later records.
     pub(crate) fn get(
         &self,
         reader: &StoreReader,

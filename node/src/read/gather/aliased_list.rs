@@ -1,8 +1,8 @@
-//! Pages through a list of questions in which each thing appears once, whatever its names.
+//! Pages through a list of questions in which each entity appears once, whatever its names.
 //!
-//! A stretch of the list is scanned as ever. Subjects that are shown under another name drop out of
-//! it, and those that others are shown under get the claims of all their names. So the order is
-//! that of the shown names, and a cursor needs nothing but the last question.
+//! The list is scanned in consecutive ranges ("stretches"). Subjects that are displayed under
+//! another name are dropped, and each displayed subject gets the claims of all its names. The list
+//! is therefore sorted by displayed name, and a cursor needs only the last question.
 
 use crate::read::curation::aliases::{FollowedAliases, SubjectRows};
 use crate::read::gather::ClaimGatherer;
@@ -19,47 +19,47 @@ use proto::{ScanRequest, ScanSelector, VoteForm};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The fewest questions of the first stretch of a page. Each further one is twice as long, since
-/// all of a stretch may be shown elsewhere.
+/// Minimum number of questions in a page's first scan. Each further scan is twice as long, since
+/// all of a scan's results may be displayed under other names.
 const STRETCH_QUESTIONS_MIN: u32 = 32;
-/// The most questions that a stretch grows to.
+/// Maximum number of questions to which the doubling scans grow.
 const STRETCH_QUESTIONS_MAX: u32 = 2_048;
-/// The most subjects with aliases in one stretch.
+/// Maximum number of aliased subjects in one scanned range.
 const STRETCH_ALIASES_MAX: usize = 2_048;
-/// The most things whose other names are read with one scan, and how many questions that may find
-/// for each one that the page takes.
+/// Maximum number of entities whose other names are read in one scan. That scan may return
+/// `QUESTIONS_AHEAD` times as many questions as the page needs.
 const THINGS_A_SCAN_MAX: usize = 256;
 const QUESTIONS_AHEAD: u32 = 4;
-/// How many things are read at once, where each name takes a scan.
+/// Number of entities read concurrently when each name needs its own scan.
 const THINGS_IN_FLIGHT_MAX: usize = 8;
-/// A page ends early, with a cursor, after so many questions were scanned for it.
+/// A page ends early, with a cursor, after scanning this many questions.
 const PAGE_QUESTIONS_MAX: usize = 20_000;
-/// The same for other names that were read.
+/// A page ends early, with a cursor, after reading this many alias names.
 const PAGE_NAMES_MAX: usize = 2_048;
 
-/// One page of a list, while it is gathered.
+/// The state of one page of an alias-aware list while it is being gathered.
 #[derive(Debug)]
 pub(crate) struct AliasedList {
     rows: SubjectRows,
-    /// The subjects that this page is about, of those of the list; none for all.
+    /// The subset of the list's subjects that this page covers; `None` for all.
     part: Option<SubjectPart>,
     stretch_questions: u32,
     questions_scanned: usize,
     names_read: usize,
 }
 
-/// What a scan of a stretch found, under the names that the claims have.
+/// The result of scanning one range of the list, keyed by the subjects that the claims use.
 struct ScannedStretch {
     by_subject: BTreeMap<Subject, Vec<ScannedQuestion>>,
     after: Option<Question>,
     end: Option<Question>,
-    /// Whether questions can be joined as they were found. A scan by author or source finds only
-    /// some, and votes must not be counted by name.
+    /// Whether the scanned questions can be merged without another read. False for a scan by author
+    /// or source, which is partial, and if votes were already tallied per name.
     is_joinable: bool,
 }
 
 impl AliasedList {
-    /// The list that is selected, if aliases can change it.
+    /// Starts a list for `selection`. Returns `None` if it is not a list, or no alias affects it.
     pub(crate) fn of(selection: &QuestionSelection, aliases: &FollowedAliases) -> Option<Self> {
         let prefix = selection.prefix.clone().map(SubjectPart::Beginning);
         let (listed, part) = match (&selection.part_of, &selection.subject) {
@@ -80,12 +80,13 @@ impl AliasedList {
         })
     }
 
-    /// Whether the page has taken as much work as one may.
+    /// Whether the page has used up its work budget.
     pub(crate) fn is_spent(&self) -> bool {
         self.questions_scanned >= PAGE_QUESTIONS_MAX || self.names_read >= PAGE_NAMES_MAX
     }
 
-    /// The subjects that may be shown in a stretch, and whether it had to be shortened for them.
+    /// Returns the subjects that a scanned range may display, and whether the range was shortened
+    /// because it has too many aliased subjects.
     fn subjects(&self, stretch: &ScannedStretch) -> (BTreeSet<Subject>, bool) {
         let first = stretch.after.as_ref().map(|after| &after.subject);
         let aliases = &self.rows.aliases;
@@ -99,7 +100,7 @@ impl AliasedList {
         (subjects.filter(is_due).cloned().collect(), last.is_some())
     }
 
-    /// The thing that is shown under a subject, if one is.
+    /// Returns the entity displayed as `shown`, or `None` if that is not a displayed name.
     fn thing(&mut self, shown: &Subject, stretch: &ScannedStretch) -> Option<NamedThing> {
         let names = self.rows.of(shown);
         if names.first() != Some(shown) {
@@ -137,7 +138,7 @@ impl AliasedList {
     }
 }
 
-/// The next questions of a list, each with the claims under all its names.
+/// Gathers the next questions of a list, each with the claims under all its names.
 pub(crate) async fn gather_list(
     gatherer: &Arc<ClaimGatherer>,
     list: &mut AliasedList,
@@ -176,14 +177,15 @@ pub(crate) async fn gather_list(
             }
         }
     }
-    // The subject in which the stretch ends was read to its own end.
+    // The range's last subject was read completely, possibly past the end of the range.
     let last = all.united.found.last().map(|last| last.question.clone());
     all.united.looked_to = end.and_then(|end| Some(end).max(last));
     all.united.cut(scan.limit);
     Ok(all)
 }
 
-/// Reads the names of several things together. Those of a single one need only their own owners.
+/// Prefetches the unread names of several entities in one scan. Skipped for a single entity, whose
+/// names need only their own owners.
 async fn read_ahead(
     gatherer: &Arc<ClaimGatherer>,
     things: &mut [NamedThing],
@@ -202,8 +204,8 @@ async fn read_ahead(
     read_names(gatherer, things, &predicates, wanted.consistency, &scan).await
 }
 
-/// Questions that were found in no order of names, each once and with the claims under all its
-/// names.
+/// Takes questions that were found out of name order, removes duplicates under aliases, and gathers
+/// the claims under all their names.
 pub(super) async fn gather_again(
     gatherer: &Arc<ClaimGatherer>,
     list: &mut AliasedList,
@@ -241,7 +243,7 @@ pub(super) async fn gather_again(
     Ok(all)
 }
 
-/// Scans the next stretch, once for each name of the predicate that is asked for.
+/// Scans the next range of the list, once for each name of the requested predicate.
 async fn scan_stretch(
     gatherer: &Arc<ClaimGatherer>,
     list: &mut AliasedList,
@@ -249,7 +251,7 @@ async fn scan_stretch(
     heard: &mut GatheredAnswers,
 ) -> Result<ScannedStretch, ReadError> {
     let scan = wanted.scan;
-    // Two more reach the end of a list that just fills the page.
+    // Two extra questions reveal the end of a list that exactly fills the page.
     let limit = (scan.limit + 2).max(list.stretch_questions);
     list.stretch_questions = (limit * 2).min(STRETCH_QUESTIONS_MAX);
     let is_by_origin = matches!(
@@ -286,7 +288,7 @@ async fn scan_stretch(
     Ok(stretch)
 }
 
-/// The same scan for another predicate, from the next subject on.
+/// Copies `scan` with another predicate, starting after the cursor's subject.
 fn with_predicate(scan: &ScanRequest, name: &Predicate) -> ScanRequest {
     let mut scan = scan.clone();
     if let ScanSelector::Indexed(
@@ -309,7 +311,7 @@ fn with_predicate(scan: &ScanRequest, name: &Predicate) -> ScanRequest {
     scan
 }
 
-/// A place in the list for a page that ends with a subject: the next page looks at the rest of the
+/// Returns a cursor for a page that ends with `subject`. The next page scans the rest of that
 /// subject again, and finds nothing new.
 fn somewhere_on(subject: &Subject) -> Result<Question, ReadError> {
     Ok(Question {

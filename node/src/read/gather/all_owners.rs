@@ -32,9 +32,9 @@ pub(super) async fn from_all(
         },
         None => request,
     };
-    // A node that lacks a claim of an agent does not name its question either, though others
-    // may have claims on it there. A node that lacks a retraction does not name the records
-    // that take it back.
+    // Two kinds of scan must be repeated after a repair. In a scan by origin, a node that lacks an
+    // agent's claim omits the whole question, with other agents' claims on it. A node that lacks a
+    // retraction omits the records that undo it.
     let is_by_origin = matches!(
         request.selector,
         proto::ScanSelector::Indexed(QuestionSelector::Origin(_))
@@ -53,7 +53,7 @@ pub(super) async fn from_all(
                 continue;
             }
         };
-        // Otherwise it is not known whose claims are an owner's.
+        // If the table changed, it is unclear which responses came from owners.
         if gatherer.node.epoch() != table.epoch() {
             continue;
         }
@@ -82,9 +82,8 @@ pub(super) async fn from_all(
     Err(ReadError::Overloaded)
 }
 
-/// Asks every node, for hints first: a hint that was delivered before that scan is at its
-/// owners by the time they are scanned. The inner error is a newer table's epoch: to be asked
-/// again under that.
+/// Scans every node, hints first: a hint that was delivered before that scan is at its owners by
+/// the time they are scanned. The inner error is a newer placement epoch, under which to retry.
 pub(super) async fn ask_all(
     gatherer: &Arc<ClaimGatherer>,
     request: &ScanRequest,
@@ -172,8 +171,8 @@ pub(super) async fn ask_members(
     }
 }
 
-/// Sends owners by the table of `epoch` what they lack. Records that cannot be sent now are
-/// left to anti-entropy. Returns the owners that did not take all of theirs.
+/// Read repair: sends each owner under `epoch` the records that it lacks. Returns the owners that
+/// did not accept them all, which are left to anti-entropy.
 pub(super) async fn repair(
     gatherer: &ClaimGatherer,
     united: &UnitedAnswers,

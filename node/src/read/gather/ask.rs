@@ -1,6 +1,6 @@
 //! Sends a read request to one node, through the same interface for this node and for a peer.
 //!
-//! It decides nothing: the caller chooses the node and handles failures.
+//! The caller chooses the node and handles failures.
 
 use crate::read::error::to_client_error;
 use crate::read::gather::ClaimGatherer;
@@ -19,17 +19,17 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use storage::store::{IdLookup, StoreReader};
 
-/// Why a node did not answer a question.
+/// Why a read request to a node failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum AskError {
-    /// The call came to nothing.
+    /// The RPC failed.
     Call(CallError),
-    /// This node's own store did not answer, or it could not have the other node catch up.
+    /// The local store failed, or the target could not catch up with the client's writes.
     Own(ReadError),
 }
 
 impl AskError {
-    /// What the client is told when no other node can be asked.
+    /// Converts this into the error that the client gets when no other node can be tried.
     pub(crate) fn into_read_error(self, who: NodeId) -> ReadError {
         match self {
             Self::Own(error) => error,
@@ -41,19 +41,19 @@ impl AskError {
     }
 }
 
-/// What a node scanned.
+/// A node's response to a scan request.
 #[derive(Clone, Debug)]
 pub(crate) struct ScanAnswer {
     pub(crate) scanned: ScanResult,
-    /// Milliseconds since the node was last in sync with another owner of the homes that it
-    /// answered for. `None` if it was not in sync since its start, or did not get to report it.
+    /// Milliseconds since the node was last in sync with another owner of the scanned partitions.
+    /// `None` if it has not been in sync since it started, or its response was cut short.
     pub(crate) cutoff_age_ms: Option<u64>,
-    /// Up to when nothing changes any more of what the node answered for, if it knows.
+    /// The stable time of the scanned partitions, if the node knows it.
     pub(crate) stable_at: Option<Stamp>,
 }
 
 impl ClaimGatherer {
-    /// Has a node scan whose answer is to stand alone.
+    /// Scans at `node` once it has the client's own writes, so that its response suffices alone.
     pub(super) async fn scan_caught_up(
         &self,
         node: NodeId,
@@ -65,7 +65,7 @@ impl ClaimGatherer {
         self.scan_at(node, request).await
     }
 
-    /// Has a node scan.
+    /// Runs a scan at `node`, which may be this node.
     pub(crate) async fn scan_at(
         &self,
         node: NodeId,
@@ -84,9 +84,9 @@ impl ClaimGatherer {
                 stable_at,
             });
         }
-        // The call must name the table by which the node was chosen.
+        // The RPC must carry the epoch of the placement table that was used to choose the node.
         self.node.finish_learning();
-        // A read of all nodes also asks for homes that a node does not read.
+        // `consistency=all` also requests partitions of which the node is not a reader.
         let is_reader = self.node.table().is_some_and(|table| {
             let mut homes = request.homes.iter();
             homes.all(|home| table.reads(node, home))
@@ -187,7 +187,7 @@ impl ClaimGatherer {
                         companions: Vec::new(),
                     };
                     bytes_left = bytes_left.saturating_sub(found.bytes());
-                    // A question of which nothing is known says only how far the node looked.
+                    // A question without records only marks how far the node scanned.
                     if !found.claims.is_empty() || found.damaged.is_some() {
                         scanned.found.push(found);
                     }
@@ -222,7 +222,7 @@ impl ClaimGatherer {
         }
     }
 
-    /// Asks a node for one record, and for a hint of it.
+    /// Fetches one record from a node's store or hints.
     pub(crate) async fn fetch_at(
         &self,
         node: NodeId,
@@ -275,7 +275,7 @@ fn from_wire(records: &[proto::HeldRecord]) -> Result<Vec<ScannedRecord>, CallEr
         .map_err(|error| CallError::Malformed(error.to_string()))
 }
 
-/// What this node holds of an id, a hint included.
+/// Looks up a record in this node's store, then in its hints.
 pub(crate) fn fetch(
     reader: &StoreReader,
     id: &RecordId,

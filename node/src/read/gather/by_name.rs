@@ -1,5 +1,5 @@
-//! Gathers the claims on one thing under each of its names and each name of its predicates, and
-//! treats them all as claims under one name.
+//! Gathers the claims on one entity under all its subject and predicate names, and merges them
+//! under one name.
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::gather::ClaimGatherer;
@@ -16,28 +16,28 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::{from_fn, repeat_n};
 use std::sync::Arc;
 
-/// The most bytes of claims that are read on one thing at a time, under all its names.
+/// Maximum size of the claims read for one entity at a time, across all its names.
 const THING_BYTES_MAX: u64 = 512 << 20;
 
-/// One thing, and where the claims on it are.
+/// An entity that may have several names, and the claims read for it so far.
 #[derive(Debug)]
 pub(crate) struct NamedThing {
-    /// The name under which it is answered.
+    /// The name under which answers display the entity.
     pub(crate) shown: Subject,
-    /// Its names whose claims are still to be read.
+    /// The names whose claims have not been read yet.
     pub(crate) unread: Vec<Subject>,
-    /// All claims under its other names.
+    /// All claims under the names already read.
     pub(crate) read: Vec<ScannedQuestion>,
 }
 
-/// What is wanted of a thing.
+/// The parameters for gathering the claims on one entity.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ThingRequest<'a> {
     pub(super) aliases: &'a FollowedAliases,
-    /// Only the question with this predicate, which is answered under this name.
+    /// If set, only this predicate is read, and the answer uses this name for it.
     pub(super) predicate: Option<&'a Predicate>,
     pub(super) consistency: Consistency,
-    /// All else; its selector does not count.
+    /// The remaining scan options. The selector is ignored.
     pub(super) scan: &'a ScanRequest,
 }
 
@@ -56,8 +56,8 @@ impl<'a> ThingRequest<'a> {
     }
 }
 
-/// The next questions on one thing, as if all was said under the shown name and under the
-/// preferred name of each predicate.
+/// Gathers the next questions on one entity, merged under its displayed name and each predicate's
+/// preferred name.
 pub(super) async fn gather_by(
     gatherer: &Arc<ClaimGatherer>,
     thing: NamedThing,
@@ -117,8 +117,8 @@ pub(super) async fn gather_by(
     Ok(gathered)
 }
 
-/// Reads the names of many things with one scan, as far as that goes; the other names stay unread.
-/// Without `predicates` it reads all. The selector of `scan` does not count.
+/// Reads the unread names of many entities in one scan; names beyond the scan's limits stay unread.
+/// Empty `predicates` means all predicates. The selector of `scan` is ignored.
 pub(crate) async fn read_names(
     gatherer: &Arc<ClaimGatherer>,
     things: &mut [NamedThing],
@@ -129,7 +129,7 @@ pub(crate) async fn read_names(
     if !gatherer.node.is_alone() && gatherer.node.version() < Some(TYPED_SINCE) {
         return Ok(GatheredAnswers::nothing());
     }
-    // Under the aliases of curators with prefixes, a name may belong to several things.
+    // With aliases by prefix curators, one name may belong to several entities.
     let mut places = BTreeMap::<_, Vec<_>>::new();
     for (place, thing) in things.iter().enumerate() {
         for name in &thing.unread {
@@ -163,7 +163,8 @@ pub(crate) async fn read_names(
     Ok(heard)
 }
 
-/// Questions in ascending order, as if all was said on one subject and with preferred predicates.
+/// Renames questions to the subject `shown` and to preferred predicates, then sorts and merges
+/// them.
 pub(crate) fn under_one_name(
     shown: &Subject,
     mut found: Vec<ScannedQuestion>,
@@ -188,7 +189,8 @@ pub(crate) fn under_one_name(
     joined
 }
 
-/// An agent that votes under two names has one vote: counted for each name, it would have two.
+/// Requests individual votes instead of tallies. With a tally per name, an agent that voted under
+/// two names would count twice.
 pub(crate) fn joinable_votes(votes: VoteForm) -> VoteForm {
     match votes {
         VoteForm::Counted => VoteForm::Whole,
@@ -196,11 +198,11 @@ pub(crate) fn joinable_votes(votes: VoteForm) -> VoteForm {
     }
 }
 
-/// The scans of the names of one thing.
+/// Accumulates the scans of one entity's names.
 struct ThingReading {
     scan: ScanRequest,
     consistency: Consistency,
-    /// Where the scans of whole names begin.
+    /// The predicate after which scans of all of a name's predicates resume.
     after: Option<Predicate>,
     heard: GatheredAnswers,
     found: Vec<ScannedQuestion>,
@@ -228,8 +230,8 @@ impl ThingReading {
         }
     }
 
-    /// Reads one question on a name, or the next ones. Returns the last predicate if more may
-    /// follow.
+    /// Reads one predicate of `name` or, for `None`, its next predicates. Returns the last
+    /// predicate scanned if more may follow.
     async fn read(
         &mut self,
         gatherer: &Arc<ClaimGatherer>,

@@ -1,6 +1,7 @@
-//! Has other nodes supply a node with acknowledged writes before it answers.
+//! Makes sure that a node has a client's acknowledged writes before it serves a read.
 //!
-//! [`cluster::replication::token`] says which node may lack some, and which suppliers are enough.
+//! A "gap" is a set of writes that a node may lack. [`cluster::replication::token`] tracks the
+//! gaps, and says which other nodes suffice to supply the missing writes.
 
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::ask::AskError;
@@ -20,14 +21,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
-/// Beyond so many entries, closed gaps are forgotten, and looked at again.
+/// Maximum size of the cache of closed gaps. Beyond it the cache is cleared, and gaps are checked
+/// again.
 const CLOSED_GAPS_MAX: usize = 65_536;
 
-/// Up to which stamp a node has the writes of a gap, in each home.
+/// For each node, write gap and partition, the stamp up to which the node is known to have caught
+/// up.
 #[derive(Debug, Default)]
 pub(crate) struct ClosedGaps(Mutex<BTreeMap<(NodeId, WriteGap, Home), Stamp>>);
 
-/// A gap of a token, as far as it concerns one read at one node.
+/// Writes from a write token that `target` may lack, limited to the partitions of one read.
 #[derive(Clone, Copy, Debug)]
 struct OpenGap {
     gap: WriteGap,
@@ -36,13 +39,14 @@ struct OpenGap {
     homes: HomeSet,
 }
 
-/// What came of closing a gap.
+/// The result of trying to supply a node with the writes that it missed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GapOutcome {
     ClosedForGood,
-    /// A later write may get an earlier stamp, and leave the client's token as it is.
+    /// Closed for this request only: a later write may get an earlier stamp, and so leave the
+    /// client's token unchanged.
     ClosedForNow,
-    /// Its holders do not answer, and to try again soon is of no use.
+    /// The nodes that hold the writes do not respond, and a prompt retry would not help.
     Unknown,
 }
 
@@ -50,8 +54,8 @@ enum GapOutcome {
 type SilentSuppliers = BTreeMap<NodeId, CallError>;
 
 impl ClaimGatherer {
-    /// Returns once `target` has this request's own writes in these homes and in the global one,
-    /// or the answer is marked. Without a gap at that node it does nothing.
+    /// Waits until `target` has the client's own writes in the given partitions and the global one,
+    /// or else marks the answer as possibly missing them. Does nothing if `target` missed no write.
     pub(crate) async fn catch_up(&self, target: NodeId, homes: HomeSet) -> Result<(), ReadError> {
         match self.own_writes.as_deref().zip(self.token()) {
             Some((own, token)) if token.gaps_of(target).next().is_some() => {
@@ -61,12 +65,13 @@ impl ClaimGatherer {
         }
     }
 
-    /// Returns once this node has every acknowledged record of the global home.
+    /// Waits until this node has every acknowledged record of the global partition.
     pub(crate) async fn catch_up_with_all(&self) -> Result<(), ReadError> {
         self.catch_up_with_all_but(0).await
     }
 
-    /// The same for those with more than `silent_max` copies: so many nodes need not answer.
+    /// Waits until this node has every acknowledged global record with more than `silent_max`
+    /// copies. Up to `silent_max` nodes may fail to respond.
     pub(crate) async fn catch_up_with_all_but(&self, silent_max: usize) -> Result<(), ReadError> {
         let began = self.node.stamp_now();
         let homes = HomeSet::from_iter([Home::GLOBAL]);
@@ -93,7 +98,8 @@ impl ClaimGatherer {
         Err(ReadError::Overloaded)
     }
 
-    /// Begins again if the table changes meanwhile: nodes refuse calls by an older one.
+    /// Supplies `target` with the writes that it missed. Retries if the placement table changes,
+    /// since nodes reject calls made under an older one.
     async fn close_gaps(
         &self,
         own: &OwnWrites,
@@ -152,7 +158,7 @@ impl ClaimGatherer {
             true => GapOutcome::ClosedForGood,
             false => GapOutcome::ClosedForNow,
         };
-        // First the target alone: it takes its own hints, and tells its stable time.
+        // First ask only the target: it applies its own hints, and reports its stable time.
         let mut request = SupplyRequest {
             target: open.target.0,
             homes: open.homes,
@@ -196,7 +202,7 @@ impl ClaimGatherer {
             return Ok(closed);
         }
 
-        // Clients send their tokens for ever, so only the newest writes may keep them from reading.
+        // Clients resend their tokens indefinitely, so only recent writes may make a read fail.
         let lately = self.ago(self.node.settings.write_deadline);
         let late_holders = token.holders_after(lately);
         silent.retain(|node, why| late_holders.contains(node) && !is_earlier_release(why));
@@ -208,8 +214,9 @@ impl ClaimGatherer {
         Err(unavailable(&silent))
     }
 
-    /// Asks nodes at once, until all have answered, or those that have not `are_dispensable`. Their
-    /// calls run to the end: HTTP/2 closes a connection on which many calls are cancelled.
+    /// Sends `request` to all `nodes` in parallel, and waits until all have responded or the rest
+    /// `are_dispensable`. Calls are never cancelled: HTTP/2 closes a connection with many
+    /// cancellations.
     async fn ask_suppliers(
         &self,
         nodes: BTreeSet<NodeId>,
@@ -240,7 +247,7 @@ impl ClaimGatherer {
 }
 
 impl ClosedGaps {
-    /// Takes the homes out of `open` in which it is closed.
+    /// Removes from `open` the partitions in which the gap is already closed.
     fn narrow(&self, open: &mut OpenGap) {
         let closed = lock(&self.0);
         let is_open =

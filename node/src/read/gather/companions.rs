@@ -14,11 +14,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use storage::stored::StoredRecord;
 
-/// How many companions are gathered at once, and the most bytes of those of one page.
+/// Maximum number of companion questions gathered concurrently.
 const COMPANIONS_IN_FLIGHT_MAX: usize = 16;
 const COMPANION_BYTES_MAX: u64 = 256 << 20;
 
-/// A page whose questions have their companions, as if the rules on `trial` had just been signed.
+/// Adds to each question of a page the questions that rules resolve together with it. The `trial`
+/// rules apply as if they had just been signed.
 pub(crate) async fn with_companions(
     gatherer: &Arc<ClaimGatherer>,
     gathered: GatheredPage,

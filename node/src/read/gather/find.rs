@@ -1,5 +1,4 @@
-//! Asks the text indexes of a cluster: few owners that hold all homes between them, each about
-//! homes of its own.
+//! Searches the cluster's text indexes, splitting the partitions among a few owners.
 
 use crate::read::curation::curated::retractions;
 use crate::read::curation::judgements::is_under;
@@ -24,10 +23,11 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{IdLookup, StoreReader};
 use storage::stored::StoredRecord;
 
-/// A node of an earlier release cannot go on below a rank. It is asked for so many of its best.
+/// Number of top hits requested from a node of an earlier release, which cannot resume below a
+/// rank.
 const EARLIER_RELEASE_FOUND: u32 = 1_024;
 
-/// The replies that together cover the homes of a request.
+/// Runs a search on enough owners to cover the request's partitions, and returns their responses.
 pub(crate) async fn find_everywhere(
     gatherer: &Arc<ClaimGatherer>,
     request: FindRequest,
@@ -165,7 +165,7 @@ pub(crate) async fn find_here(
     found.map_err(|error| to_search_error(&error))
 }
 
-/// Whether a claim of this store was retracted up to a time; nothing if it cannot be read.
+/// Whether a local claim was retracted at `as_of`. `None` if it cannot be read.
 fn is_retracted(
     (reader, standing): (&StoreReader, &AuthorStanding),
     id: &RecordId,

@@ -1,7 +1,7 @@
 //! Reads by id alone: from the owners if the subject is known, else from every node.
 //!
 //! A record is reported as absent only if every node that may own it, or hold a hint of it, has
-//! answered.
+//! responded.
 
 use crate::read::curation::judgements::subject_of;
 use crate::read::gather::ClaimGatherer;
@@ -19,16 +19,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::store::IdLookup;
 
-/// What is known of an id in the cluster.
+/// The result of looking up a record id across the cluster.
 pub(crate) enum KnownRecord {
     Record(proto::WireRecord),
     Erased,
     Absent,
-    /// No node that answered has it whole, and these did not answer, or hold it damaged.
+    /// No intact copy was found, and the listed nodes did not respond or hold a damaged copy.
     Unsure(Vec<String>),
 }
 
-/// The envelope of one record. `subject`, if the caller knows it, says where to look first.
+/// Fetches a record's envelope by id. The owners of `subject`, if it is given, are asked before
+/// other peers.
 pub(crate) async fn find_record(
     gatherer: &Arc<ClaimGatherer>,
     id: RecordId,
@@ -65,8 +66,9 @@ pub(crate) async fn find_record(
     }
 }
 
-/// A source from this node's copy of the global home, which is also what lenses go by. Claims
-/// may name a source that never came, and to ask for it would be to wait for the slowest node.
+/// Reads a source from this node's copy of the global partition, as lenses do. Peers are not asked:
+/// claims may cite a source that was never stored, and confirming that would wait for the slowest
+/// node.
 pub(crate) async fn find_source(gatherer: &ClaimGatherer, id: RecordId) -> Option<Source> {
     let found = gatherer
         .node
@@ -83,7 +85,7 @@ pub(crate) async fn find_source(gatherer: &ClaimGatherer, id: RecordId) -> Optio
     Some(Source::clone(source))
 }
 
-/// What is known of an id. Asks this node, then the owners of `home`, then everybody else.
+/// Looks up a record on this node, then on the owners of `home`, then on all other members.
 pub(crate) async fn look_up(
     gatherer: &Arc<ClaimGatherer>,
     id: RecordId,
@@ -120,8 +122,8 @@ async fn look_up_among(
     }
 }
 
-/// Asks some nodes at once; the first that knows it counts. The other calls run to their end,
-/// and their replies are dropped: HTTP/2 closes a connection on which many calls are cancelled.
+/// Asks `nodes` for a record in parallel, and returns the first hit. The other calls run to
+/// completion and are ignored: HTTP/2 closes a connection with many cancellations.
 async fn ask_for(
     gatherer: &Arc<ClaimGatherer>,
     id: RecordId,
@@ -150,8 +152,8 @@ async fn ask_for(
     KnownRecord::Absent
 }
 
-/// What is known of the target of a vote. A receipt waits for this, so members that left their
-/// last call unanswered are not asked.
+/// Looks up the target of a vote. A write's receipt waits for this, so members that did not respond
+/// to their last call are skipped.
 pub(crate) async fn vote_target(gatherer: &Arc<ClaimGatherer>, vote: &Vote) -> VoteTarget {
     let home = Home::of(&vote.subject);
     let mut members = gatherer.node.member_ids();

@@ -1,8 +1,7 @@
-//! Merges the records that several nodes hold on some questions: each claim appears once, in the
-//! form that counts.
+//! Merges the scan results of several nodes, so that each record appears once.
 //!
-//! It calls no node. For each id it keeps the smaller stamp and the bytewise smaller list of
-//! signatures, as every store does.
+//! This module makes no RPCs. For each id it keeps the smaller stamp and the bytewise smaller list
+//! of signatures, as every store does.
 
 use crate::read::scan::{ScanResult, ScannedQuestion, ScannedRecord};
 use ::cluster::NodeId;
@@ -15,25 +14,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use storage::reference::ReferenceAnchor;
 use storage::stored::StoredRecord;
 
-/// What one node answered.
+/// One node's scan result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct NodeAnswer {
     pub(crate) node: NodeId,
     pub(crate) scanned: ScanResult,
 }
 
-/// What all of them know together.
+/// The merged scan results of several nodes.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct UnitedAnswers {
-    /// In ascending order of the question, up to where all of them looked.
+    /// The questions in ascending order, up to the point that every node's scan reached.
     pub(crate) found: Vec<ScannedQuestion>,
-    /// Up to where all of them looked, if there may be more questions after it.
+    /// The last question that every node's scan covered. `None` if no more can follow.
     pub(crate) looked_to: Option<Question>,
-    /// Which owners are to be sent which records: they lack them, or have them in another form.
+    /// The records to send to each owner that lacks them, or has a different stamp or signatures.
     pub(crate) repairs: BTreeMap<NodeId, Vec<StoredRecord>>,
 }
 
-/// One question, as several nodes know it.
+/// The records on one question, by the node that returned them.
 #[derive(Debug, Default)]
 struct UnitedQuestion {
     claims: BTreeMap<NodeId, Vec<ScannedRecord>>,
@@ -43,7 +42,8 @@ struct UnitedQuestion {
 }
 
 impl UnitedQuestion {
-    /// Adds what was heard of its claims, and of their retractions, without their question.
+    /// Attaches the `loose` votes and retractions (returned without a question) that refer to this
+    /// question's records, transitively.
     fn join(&mut self, loose: &BTreeMap<ReferenceAnchor, Vec<(NodeId, StoredRecord)>>) {
         let records = self.claims.values().flatten();
         let mut new: BTreeSet<_> = records.map(|held| held.record.id()).collect();
@@ -61,18 +61,19 @@ impl UnitedQuestion {
     }
 }
 
-/// Up to when an answer reaches, and what of it stands fast.
+/// The time bounds of a read: its `as_of` and its stable time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct AnswerReach {
-    /// Records stamped after it are not asked for.
+    /// Records stamped after this time are excluded.
     pub(crate) as_of: Stamp,
-    /// Up to when nothing changes any more at the owners, as far as all of them know.
+    /// The lowest stable time of the owners; `None` if any of them does not know its own.
     pub(crate) stable_at: Option<Stamp>,
 }
 
 impl AnswerReach {
-    /// What others than owners hold, as it counts: at or below what stands fast no owner takes it
-    /// under its stamp any more, but under a later one.
+    /// Adjusts the stamp of a record held by a non-owner. Owners accept no new record at or below
+    /// the stable time, so such a stamp moves just above it. Returns `None` if that is after
+    /// `as_of`.
     fn loose(self, record: StoredRecord) -> Option<StoredRecord> {
         let Some(stable) = self.stable_at.filter(|stable| record.stamp() <= *stable) else {
             return Some(record);
@@ -82,8 +83,9 @@ impl AnswerReach {
     }
 }
 
-/// Unites what was heard: of the first `limit` questions. `owners` says who ought to hold all
-/// claims of a home; nothing if only owners were asked, and then none is repaired.
+/// Merges the first `limit` questions of the nodes' scan results. `owners` returns the nodes that
+/// should hold all claims of a partition, or `None` if only owners were asked, which disables read
+/// repair.
 pub(crate) fn unite(
     received: Vec<NodeAnswer>,
     limit: usize,
@@ -119,7 +121,7 @@ pub(crate) fn unite(
                 continue; // not everybody looked so far
             }
             let gathered = questions.entry(question).or_default();
-            // A node answers both for its hints and for its own homes.
+            // A node responds twice: for its hints, and for its own partitions.
             gathered.claims.entry(node).or_default().extend(claims);
             damaged.map(|position| gathered.damaged.insert(node, position));
             gathered.polls.extend(polls);
@@ -217,7 +219,7 @@ impl UnitedAnswers {
             .iter()
             .map(|(node, claims)| (*node, claims.iter().filter(owned).map(element).collect()))
             .collect();
-        // A hint is a form that somebody holds, though not one that its holder must be counted for.
+        // A non-owner's hint can be the source of a repair, but its holder needs no repair.
         for (node, claims) in claims.iter().filter(|(node, _)| !owners.contains(node)) {
             held.entry(*node)
                 .or_default()
@@ -236,7 +238,7 @@ impl UnitedAnswers {
     }
 }
 
-/// One record of two of the same id: the smaller stamp, the smaller signatures.
+/// Merges two copies of a record, keeping the smaller stamp and the smaller signatures.
 fn better(one: StoredRecord, other: StoredRecord) -> StoredRecord {
     let stamp = one.stamp().min(other.stamp());
     let smaller = if other.signatures() < one.signatures() {
@@ -273,14 +275,14 @@ mod tests {
     use storage::log;
 
     const OWNERS: [NodeId; 2] = [NodeId(1), NodeId(2)];
-    /// It keeps hints for them.
+    /// A stand-in that keeps hints for the owners.
     const OTHER: NodeId = NodeId(3);
     const REACH: AnswerReach = AnswerReach {
         as_of: Stamp::MAX,
         stable_at: None,
     };
 
-    /// A claim, a vote on one or a retraction of one.
+    /// Generates a claim, a vote or a retraction.
     fn written() -> impl Strategy<Value = WrittenChange> {
         let author = 0..4_u8;
         let back = 0..4_usize;
@@ -301,7 +303,8 @@ mod tests {
         ]
     }
 
-    /// What was written, as a node stores it; `claims` are those before it.
+    /// Builds the stored form of a generated write. `claims` lists the earlier records that it may
+    /// target.
     fn stored(
         number: usize,
         written: WrittenChange,
@@ -359,8 +362,8 @@ mod tests {
     }
 
     proptest! {
-        /// All that a lens sees are these records: so its answer is the same, too, however they are
-        /// dealt out, as copies and as hints.
+        /// A lens sees only the merged records, so its answer is also independent of how they are
+        /// spread over replicas and hints.
         #[test]
         fn a_merge_is_the_same_however_records_are_split_over_replicas(
             written in prop::collection::vec((written(), 1..8_u8, any::<bool>()), 1..20),
@@ -374,7 +377,7 @@ mod tests {
             let held = |place: usize| {
                 let of = dealt.iter().filter(|(_, (holders, _))| holders >> place & 1 == 1);
                 let form = |(record, (holders, is_late)): &(StoredRecord, (u8, bool))| {
-                    // The first holder has it under its stamp, others perhaps under a later one.
+                    // The first holder has the original stamp; the others may have a later one.
                     let is_first = holders.trailing_zeros() as usize == place;
                     let later = Stamp::new(5_000, 0).unwrap();
                     record.clone().with_stamp(if *is_late && !is_first {

@@ -1,4 +1,4 @@
-//! Gathers records from the nodes that hold them, and merges what those send. It resolves nothing.
+//! Gathers records from the nodes that hold them and merges the responses, without applying a lens.
 
 pub(crate) mod aliased_list;
 mod all_owners;
@@ -33,9 +33,9 @@ use storage::reference::ReferenceKind;
 use storage::store::StoreReader;
 use tokio::sync::Semaphore;
 
-/// The most tables that are sorted or counted at a time. Each takes up to some 100 MB.
+/// Maximum number of tables being sorted or counted at once. Each takes up to about 100 MB.
 const WHOLE_TABLES_MAX: usize = 4;
-/// The most subscribers to the changes of tables. Each takes up to some 20 MB.
+/// Maximum number of subscribers to table changes. Each takes up to about 20 MB.
 const TABLE_FEEDS_MAX: usize = 128;
 
 /// Reads from this node's store and from those of others. Clones share their caches and limits.
@@ -43,23 +43,23 @@ const TABLE_FEEDS_MAX: usize = 128;
 pub(crate) struct ClaimGatherer {
     pub(crate) node: Arc<LocalNode>,
     pub(crate) replica: Arc<LocalReplica>,
-    /// What scans of this node's store keep for the next ones.
+    /// Caches shared by all scans of this node's store.
     pub(crate) caches: Arc<ReadCaches>,
     /// One similarity scan runs at a time.
     similarity_turn: Arc<tokio::sync::Mutex<()>>,
     all_cores: ScanCores,
     all_cores_but_one: ScanCores,
-    /// One for each read that keeps rows or groups until it has seen a whole table.
+    /// Limits the number of reads that buffer rows or groups for a whole table.
     pub(crate) whole_table_turns: Arc<Semaphore>,
     pub(crate) table_feed_slots: Arc<Semaphore>,
-    /// The gaps of write tokens that are closed for good.
+    /// Remembers which missed writes, named by write tokens, each node has since received.
     closed_gaps: Arc<ClosedGaps>,
-    /// The writes that its reads must show, if it serves one request with a write token.
+    /// The writes that reads must reflect. Set only when serving a request with a write token.
     own_writes: Option<Arc<OwnWrites>>,
 }
 
 impl ClaimGatherer {
-    /// With nothing cached yet.
+    /// Creates a gatherer with empty caches.
     pub(crate) fn new(node: Arc<LocalNode>, replica: Arc<LocalReplica>) -> Self {
         let caches = ReadCaches {
             text: Some(Arc::clone(&node.store.text)),
@@ -80,13 +80,14 @@ impl ClaimGatherer {
         }
     }
 
-    /// The time of a read that names none.
+    /// Returns the default `as_of` for a read.
     pub(crate) fn now(&self) -> Stamp {
         self.node.store.reader().now(self.node.clock.wall_ms())
     }
 
-    /// The cores for the next part of a long scan. One stays free while single requests come in:
-    /// they would wait for the end of a time slice, which is longer than they take.
+    /// Returns the cores for the next part of a long scan. One core stays free while single
+    /// requests are arriving: they would otherwise wait longer for a time slice than they take to
+    /// run.
     pub(crate) fn scan_cores(&self) -> &ScanCores {
         match self.node.store.state.expects_single_requests() {
             true => &self.all_cores_but_one,
@@ -94,7 +95,7 @@ impl ClaimGatherer {
         }
     }
 
-    /// Does work on this node's store, on a thread that may block.
+    /// Runs `work` against the local store on a blocking thread.
     pub(crate) async fn read_store<T: Send + 'static>(
         &self,
         work: impl FnOnce(&StoreReader, &ReadCaches) -> Result<T, ReadError> + Send + 'static,
@@ -104,7 +105,7 @@ impl ClaimGatherer {
         read.await.or(Err(ReadError::Fault))?
     }
 
-    /// The aliases that count as of a time for a reader of these subjects.
+    /// Returns the aliases in force at `as_of`, for a read restricted to `within`.
     pub(crate) async fn aliases_within(
         &self,
         within: &SubjectScope,
@@ -117,8 +118,8 @@ impl ClaimGatherer {
         })
     }
 
-    /// The aliases between subjects that begin with `prefix`, as the curators of all such subjects
-    /// have stated them.
+    /// Returns the aliases between subjects under `prefix`, stated by curators of that whole
+    /// prefix.
     pub(crate) async fn aliases_below(
         &self,
         prefix: Option<&Subject>,

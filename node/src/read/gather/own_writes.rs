@@ -1,7 +1,8 @@
-//! Reads for a request with a write token: they show its writes, or say that they cannot.
+//! Read-your-writes: a request with a write token sees the token's writes, or is told that it may
+//! not.
 //!
-//! Such a request gets a [`ClaimGatherer`] of its own. That chooses nodes like any other, and
-//! has each of them [catch up](super::catch_up) before it is asked.
+//! Such a request gets its own [`ClaimGatherer`], which chooses nodes as usual but makes each one
+//! [catch up](super::catch_up) before reading from it.
 
 use crate::read::gather::ClaimGatherer;
 use crate::read::gather::ask::AskError;
@@ -23,15 +24,15 @@ use std::time::Duration;
 /// The writes that the answers to one request must show.
 #[derive(Debug)]
 pub(crate) struct OwnWrites {
-    /// `None` if they went to another cluster, such as the one from which this was restored.
+    /// `None` if the token is from another cluster, such as the one this cluster was restored from.
     pub(crate) token: Option<WriteToken>,
-    /// The gaps that this request has dealt with.
+    /// The token's gaps (writes that a node missed) already handled during this request.
     pub(crate) closed_gaps: ClosedGaps,
     pub(crate) may_be_missing: AtomicBool,
 }
 
 impl ClaimGatherer {
-    /// The gatherer for one request with these tokens.
+    /// Returns a gatherer for one request, whose reads reflect the writes in `tokens`.
     pub(crate) fn after_writes(&self, tokens: &JoinedTokens) -> Self {
         let cluster = self.node.credentials.cluster();
         let token = cluster.and_then(|cluster| WriteToken::from_parts(cluster, tokens.parts()));
@@ -46,7 +47,8 @@ impl ClaimGatherer {
         }
     }
 
-    /// Gets this node what every answer depends on: the token's table, and its global records.
+    /// Waits until this node has the write token's placement table and global records, on which
+    /// every answer depends.
     pub(crate) async fn await_own_writes(&self) -> Result<(), ReadError> {
         let Some(token) = self.token() else {
             return Ok(());
@@ -59,14 +61,14 @@ impl ClaimGatherer {
         self.catch_up(self.node.id, HomeSet::NONE).await
     }
 
-    /// The same for all records that this node keeps.
+    /// Waits until this node has the write token's records in all partitions that it serves.
     pub(crate) async fn await_own_writes_here(&self) -> Result<(), ReadError> {
         self.await_own_writes().await?;
         self.catch_up(self.node.id, HomeSet::all()).await
     }
 
-    /// Has every member catch up, for a read that chooses its nodes later. Returns those that have
-    /// not. Fails if they are all the readers of a home.
+    /// Makes every member catch up, for a read that chooses its nodes later. Returns the members
+    /// that could not. Fails if those include all readers of some partition.
     pub(crate) async fn catch_up_everywhere(&self) -> Result<BTreeSet<NodeId>, ReadError> {
         let down = &self.node.down();
         let has_gap = |node| {
@@ -90,28 +92,28 @@ impl ClaimGatherer {
         }
     }
 
-    /// Whether an answer so far may lack one of the writes.
+    /// Whether any read so far may have missed one of the token's writes.
     pub(crate) fn may_miss_writes(&self) -> bool {
         (self.own_writes.as_ref()).is_some_and(|own| own.may_be_missing.load(Ordering::Relaxed))
     }
 
-    /// Whether one of the writes is so new that a text index or a feed may not have it yet.
+    /// Whether one of the token's writes is so recent that a text index or feed may still lack it.
     pub(crate) fn has_recent_writes(&self) -> bool {
         self.token().is_some_and(|it| it.latest > self.settled_at())
     }
 
-    /// Whether a node missed one of the writes.
+    /// Whether any node missed one of the token's writes.
     pub(crate) fn has_gaps(&self) -> bool {
         self.token().is_some_and(|it| !it.gaps.is_empty())
     }
 
-    /// Whether a node missed one of the recent writes.
+    /// Whether any node missed one of the token's recent writes.
     pub(crate) fn has_recent_gaps(&self) -> bool {
         let mut stamps = self.token().into_iter().flat_map(|it| it.gaps.values());
         stamps.any(|stamp| *stamp > self.settled_at())
     }
 
-    /// `now`, or the time of the last write if its node's clock is ahead.
+    /// Returns `now`, or the stamp of the token's last write if a faster clock issued it.
     pub(crate) fn not_before_own_writes(&self, now: Stamp) -> Stamp {
         match self.token().filter(|_| !self.node.is_alone()) {
             Some(token) => token.latest.min(self.node.ahead_of(now)).max(now),
@@ -119,7 +121,8 @@ impl ClaimGatherer {
         }
     }
 
-    /// No write with a stamp up to this is still to be acknowledged, whichever clock gave it.
+    /// Returns a stamp at or below which no write can still await acknowledgement, on any node's
+    /// clock.
     pub(crate) fn settled_at(&self) -> Stamp {
         self.ago(self.node.settings.clock_offset_max + self.node.settings.write_deadline)
     }

@@ -1,4 +1,4 @@
-//! Gathers claims from the owners of homes: chooses the nodes to ask, and merges their answers.
+//! Gathers claims from the owners of partitions: chooses the nodes, and merges their responses.
 //!
 //! It carries out the decisions of [`cluster::replication::read`].
 
@@ -25,23 +25,23 @@ use proto::{HomeSet, ScanRequest, ValidMoments, VoteForm};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// How often a read chooses owners anew before it gives up. It does so if an owner did not answer
-/// or is not in sync, or if the table has changed.
+/// Maximum number of times that a read chooses owners. It retries if an owner does not respond or
+/// is not in sync, or if the placement table has changed.
 pub(crate) const ATTEMPTS_MAX: usize = 6;
 
-/// What was heard, and of how much weight it is.
+/// Merged scan results, with the number of copies read, their freshness and their stable time.
 pub(crate) struct GatheredAnswers {
     pub(crate) united: UnitedAnswers,
     pub(crate) copies: u16,
-    /// How old it may be, in milliseconds: the age of the oldest cutoff behind an answer; none if
-    /// one of them has not been in sync since its start.
+    /// An upper bound on staleness: the age of the oldest cutoff among the responding nodes. `None`
+    /// if one of them has not been in sync since it started.
     pub(crate) freshness_ms: Option<u64>,
-    /// Up to when nothing of it changes any more, if everybody knows.
+    /// The lowest stable time of the responding nodes; `None` if any of them does not know its own.
     pub(crate) stable_at: Option<Stamp>,
 }
 
 impl GatheredAnswers {
-    /// What has been heard before any node is asked.
+    /// Returns an empty result, the starting value for `count_in`.
     pub(crate) fn nothing() -> Self {
         Self {
             united: UnitedAnswers::default(),
@@ -51,7 +51,8 @@ impl GatheredAnswers {
         }
     }
 
-    /// Makes its weight hold for `other` too, and returns what that has found.
+    /// Keeps the worse copy count, freshness and stable time of the two, and returns `other`'s
+    /// records.
     pub(crate) fn count_in(&mut self, other: Self) -> UnitedAnswers {
         self.copies = self.copies.min(other.copies);
         self.freshness_ms = older(self.freshness_ms, other.freshness_ms);
@@ -61,7 +62,7 @@ impl GatheredAnswers {
 }
 
 impl ClaimGatherer {
-    /// What is known of the next questions, with what else the request wants of them.
+    /// Runs a scan on the nodes that `consistency` and `subject` require, and merges the results.
     pub(crate) async fn gather(
         self: &Arc<Self>,
         consistency: Consistency,
@@ -80,7 +81,7 @@ impl ClaimGatherer {
         }
     }
 
-    /// What is said on the questions of a plan, unresolved.
+    /// Gathers the records on a plan's questions without resolving them.
     pub(crate) async fn found(
         self: &Arc<Self>,
         plan: &QueryPlan,
@@ -104,7 +105,7 @@ impl ClaimGatherer {
             .found)
     }
 
-    /// From this node's own store, which holds everything.
+    /// Scans the local store of a single node, which holds all partitions.
     pub(crate) async fn from_here(
         self: &Arc<Self>,
         request: ScanRequest,
@@ -124,7 +125,7 @@ impl ClaimGatherer {
         })
     }
 
-    /// From one owner of one home, and the next if that one is slow.
+    /// Scans one partition at one owner, hedging with the next owner if that one is slow.
     pub(crate) async fn from_one(
         self: &Arc<Self>,
         home: Home,
@@ -188,8 +189,8 @@ impl ClaimGatherer {
             let input = tokio::select! {
                 biased;
                 Some((node, answer)) = calls.next() => match answer {
-                    // A record that is damaged here may be whole elsewhere: only the last owner's
-                    // answer is taken as it is.
+                    // Another owner may have an intact copy, so accept damage only from the last
+                    // one.
                     Ok(answer)
                         if is_damaged(&answer)
                             && self.candidates(home).len() > answers.len() + 1 =>
@@ -215,15 +216,14 @@ impl ClaimGatherer {
         }
     }
 
-    /// From few owners that hold all homes between them.
+    /// Scans all partitions, at a small set of owners that together hold them.
     pub(crate) async fn from_cover(
         self: &Arc<Self>,
         request: ScanRequest,
     ) -> Result<GatheredAnswers, ReadError> {
         let mut failed = BTreeSet::new();
         let mut answers = Vec::new();
-        // Answers of nodes that are not in sync, each with its homes: taken only for want of
-        // others.
+        // Responses of nodes that are not in sync, with their partitions. Used as a last resort.
         let mut not_in_sync: BTreeMap<NodeId, (BTreeSet<Home>, ScanAnswer)> = BTreeMap::new();
         let mut left: BTreeSet<Home> = homes().collect();
         let mut taken: BTreeSet<NodeId> = BTreeSet::new();
@@ -288,8 +288,9 @@ impl ClaimGatherer {
         Err(why.unwrap_or(ReadError::Overloaded))
     }
 
-    /// `table` is the placement under which all nodes were asked. Without it, each was asked as an
-    /// owner, and counts as one even if its homes have moved since.
+    /// Merges the nodes' responses. `table` is the placement under which all members were asked. If
+    /// it is `None`, each node was asked as an owner, and counts as one even if its partitions have
+    /// since moved.
     pub(crate) fn gathered(
         answers: Vec<(NodeId, ScanAnswer)>,
         request: &ScanRequest,
@@ -327,7 +328,7 @@ impl ClaimGatherer {
         }
     }
 
-    /// Who can be asked about a home, in no order.
+    /// Returns the readers of a partition, in no particular order.
     pub(crate) fn candidates(&self, home: Home) -> Vec<ReadReplica> {
         let table = self.node.table();
         let readers = table.iter().flat_map(|table| table.readers(home));
@@ -369,7 +370,7 @@ impl ClaimGatherer {
     }
 }
 
-/// How many times longer than usual the answer to a request is waited for.
+/// Returns the factor by which a request's timeouts are multiplied.
 pub(crate) fn deadline_factor(request: &ScanRequest) -> u32 {
     if request.is_large { 15 } else { 1 }
 }
@@ -389,7 +390,7 @@ pub(crate) fn is_damaged(answer: &ScanAnswer) -> bool {
         .any(|found| found.damaged.is_some())
 }
 
-/// The greater of two ages; unknown if one of them is.
+/// Returns the greater of two ages, or `None` if either is unknown.
 pub(crate) fn older(one_ms: Option<u64>, other_ms: Option<u64>) -> Option<u64> {
     Some(one_ms?.max(other_ms?))
 }

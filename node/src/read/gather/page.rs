@@ -1,4 +1,4 @@
-//! Gathers the questions of one page, under all their names, and fixes the time of its answers.
+//! Gathers the questions of one page under all their names, and determines the page's `as_of`.
 
 use crate::read::curation::aliases::FollowedAliases;
 use crate::read::curation::rules::may_have_rules;
@@ -19,27 +19,28 @@ use proto::VoteForm;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The most scans that one page takes, each going on where the one before ended.
+/// Maximum number of consecutive scans for one page.
 const ROUNDS_MAX: usize = 64;
-/// The same where a scan may read many claims and send none.
+/// Maximum number of scans per page when looking for disputes, where a scan may read many claims
+/// and return none.
 const SIFTING_ROUNDS_MAX: usize = 2;
-/// The most bytes of claims on a page of several questions; the one that exceeds them ends it.
+/// Size limit for the claims on a page. The question that exceeds it is the page's last.
 const PAGE_BYTES_MAX: u64 = 4 << 20;
 
-/// How many questions are gathered to see how many periods one has.
+/// Number of questions sampled to estimate the periods per question.
 const SAMPLE_QUESTIONS: usize = 16;
 
 /// The records on some questions, with what is needed to resolve them.
 #[derive(Debug)]
 pub(crate) struct GatheredPage {
-    /// All that the page will say, but for its answers.
+    /// The page's metadata; its answers are still empty.
     pub(crate) page: AnswerPage,
     pub(crate) found: Vec<ScannedQuestion>,
     pub(crate) aliases: FollowedAliases,
     pub(crate) standing: Arc<AuthorStanding>,
 }
 
-/// What is said on the next questions of a plan, wherever it is.
+/// Gathers the records on the next questions of a plan, from whichever nodes hold them.
 pub(crate) async fn gather_page(
     gatherer: &Arc<ClaimGatherer>,
     plan: &QueryPlan,
@@ -56,7 +57,7 @@ pub(crate) async fn gather_page(
         now = now.max(gatherer.node.store.last_stamp().min(latest));
         global_age_ms = Some(0);
     }
-    // The nearest claims of today may push out what was near at that time.
+    // A similarity search is never final: newer claims may displace the earlier nearest ones.
     let is_fixed = plan.selection.near.is_none() || plan.selection.subject.is_some();
     let stable_at = gatherer.replica.global_stable_at().filter(|_| is_fixed);
     let selection = &plan.selection;
@@ -79,7 +80,7 @@ pub(crate) async fn gather_page(
         ..empty_page(gatherer, as_of)
     };
     if plan.as_of.is_none() {
-        // As of the latest thing seen, and not before this node's own time.
+        // Use the latest stamp seen, but no earlier than this node's own time.
         let seen = found.iter().flat_map(|found| &found.claims);
         let seen = seen.map(|held| held.record.stamp());
         page.as_of = seen.fold(now.max(aliases.changed_at()), Stamp::max);
@@ -98,8 +99,8 @@ pub(crate) async fn gather_page(
     }
 }
 
-/// Elsewhere a record may bear a stamp that is ahead of this node's clock: every acknowledged write
-/// must be visible.
+/// Returns the highest stamp that a read must include to see every acknowledged write. In a
+/// cluster, other nodes' clocks may be ahead of this one.
 pub(super) fn latest_stamp(gatherer: &ClaimGatherer, now: Stamp) -> Stamp {
     match gatherer.node.is_alone() {
         true => now,
@@ -107,7 +108,7 @@ pub(super) fn latest_stamp(gatherer: &ClaimGatherer, now: Stamp) -> Stamp {
     }
 }
 
-/// The questions of one page, and the names of its subject if other names were looked for.
+/// Gathers the questions of one page. Also returns the subject's names, if aliases were considered.
 pub(super) async fn gather_questions(
     gatherer: &Arc<ClaimGatherer>,
     plan: &QueryPlan,
@@ -123,7 +124,7 @@ pub(super) async fn gather_questions(
         names.len() > 1 || aliases.concern(Some(&SubjectPart::One((*subject).clone())), predicate)
     });
     let mut list = AliasedList::of(selection, aliases);
-    // The nearest of each owner are wanted, and not the first.
+    // A ranked query needs each owner's nearest questions, not its first ones.
     let is_ranked = selection.is_ranked();
     // Only an owner that has all claims on a question can tell that they agree.
     let only_differing = selection
@@ -242,8 +243,8 @@ fn questions_left(plan: &QueryPlan, found: &[ScannedQuestion]) -> usize {
     }
 }
 
-/// Ends a page with the question by which it exceeds [`PAGE_BYTES_MAX`], if one does: the next page
-/// begins behind it.
+/// Truncates the page after the question that takes it over [`PAGE_BYTES_MAX`], and moves the
+/// cursor `after` there. Returns whether the page is full.
 fn end_page(found: &mut Vec<ScannedQuestion>, after: &mut Option<Question>) -> bool {
     let mut bytes = 0;
     let full = found.iter().position(|question| {

@@ -1,19 +1,20 @@
-//! Shares long scans out among owners, and among the cores of one.
+//! Splits long scans into shares, across owners and across the cores of one owner.
 //!
-//! A search for disputes reads many claims and sends few. Each share ends at its own question, and
-//! all beyond the first of these is dropped. So each looks only for its part of the limit.
+//! A search for disputes reads many claims and returns few. Each share stops at a different
+//! question, and results beyond the earliest stop are dropped. Each share therefore gets only a
+//! proportional part of the limit.
 
 use crate::read::scan::{ScanLimits, ScanResult};
 use proto::{HomeSet, ScanRequest};
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// The most cores for one scan. Each passes over the same entries of the index.
+/// Maximum number of cores for one scan. Every core iterates over the same index entries.
 const CORES_MAX: usize = 8;
-/// No share looks for fewer questions than this, unless the whole scan does.
+/// Minimum question limit for one share of a scan, unless the whole scan's limit is lower.
 const LIMIT_MIN: u32 = 100;
 
-/// Cores on which the shares of long scans take turns.
+/// Limits the number of cores that long scans use at once.
 #[derive(Clone, Debug)]
 pub(crate) struct ScanCores {
     count: usize,
@@ -21,7 +22,7 @@ pub(crate) struct ScanCores {
 }
 
 impl ScanCores {
-    /// So many, and at least one.
+    /// Allows `count` cores, but at least one.
     pub(super) fn new(count: usize) -> Self {
         let count = count.max(1);
         Self {
@@ -30,12 +31,12 @@ impl ScanCores {
         }
     }
 
-    /// How many of them one scan uses.
+    /// Returns the number of cores that one scan uses.
     pub(crate) fn for_one_scan(&self) -> usize {
         self.count.min(CORES_MAX)
     }
 
-    /// Some of the homes for each core.
+    /// Splits the partitions into one set per core.
     pub(crate) fn shares(&self, homes: HomeSet) -> Vec<HomeSet> {
         let shares = self.for_one_scan();
         let share = |number| homes.iter().skip(number).step_by(shares).collect();
@@ -48,7 +49,7 @@ impl ScanCores {
     }
 }
 
-/// The request for some of its homes.
+/// Restricts a request to some of its partitions. A search for disputes also gets a lower limit.
 pub(super) fn share_of(request: &ScanRequest, homes: HomeSet) -> ScanRequest {
     let [part, whole] = [homes, request.homes].map(|it| it.iter().count());
     let share = (request.limit as usize * part).div_ceil(whole.max(1));
@@ -65,7 +66,7 @@ pub(super) fn is_long(request: &ScanRequest) -> bool {
     request.only_differing && !request.hints && request.limit > LIMIT_MIN
 }
 
-/// What the shares found, as one scan within the limits of the request.
+/// Merges the results of a split scan, and applies the request's limits.
 pub(super) fn joined(request: &ScanRequest, shares: Vec<ScanResult>) -> ScanResult {
     let mut all = ScanResult::default();
     for share in shares {

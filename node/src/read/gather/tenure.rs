@@ -1,6 +1,6 @@
-//! Notices that a home left this node during a read.
+//! Detects that a partition moved away from this node during a read.
 //!
-//! The node may drop such a home at once, and the read then misses its claims without an error.
+//! The node may drop such a partition at once, and the read would then silently miss its claims.
 
 use crate::membership::LocalNode;
 use ::cluster::TableEpoch;
@@ -8,14 +8,14 @@ use ::cluster::placement::PlacementTable;
 use api::database::ReadError;
 use proto::HomeSet;
 
-/// The homes of a read, and the placement under which it began.
+/// The partitions of a read, and the placement table at its start.
 pub(crate) struct HomeTenure<'a> {
     node: &'a LocalNode,
     homes: HomeSet,
     table: Option<PlacementTable>,
 }
 
-/// A read may lack claims. It is to be repeated under the placement of this epoch.
+/// A partition moved during a read, which may lack claims. Retry under this placement epoch.
 pub(crate) struct HomeLeft(pub(crate) TableEpoch);
 
 impl<'a> HomeTenure<'a> {
@@ -24,7 +24,7 @@ impl<'a> HomeTenure<'a> {
         Self { node, homes, table }
     }
 
-    /// Call it after the store was read.
+    /// Checks that none of the partitions has left this node. Call this after reading the store.
     pub(crate) fn confirm(self) -> Result<(), HomeLeft> {
         let Some((before, now)) = self.table.zip(self.node.table()) else {
             return Ok(());

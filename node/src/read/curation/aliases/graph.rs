@@ -1,6 +1,6 @@
-//! Names that aliases link: which belong together, and which of them is preferred.
+//! The graph of names linked by aliases: which names belong together, and which is preferred.
 //!
-//! It reads nothing, and serves subjects and predicates alike.
+//! The graph does no I/O, and serves both subjects and predicates.
 
 use model::{RecordId, SubjectPrefix};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -8,17 +8,17 @@ use std::fmt::Display;
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// The most names of one thing. The aliases of a thing with more are not followed, and answers say
-/// so.
+/// Maximum number of names for one entity. Beyond that its aliases are not followed, and answers
+/// say so.
 pub(crate) const NAMES_MAX: usize = 256;
 
-/// For the answers on which names an alias counts. Curators with prefixes make a difference only
-/// under their prefixes.
+/// The queried names for which an alias applies. A curator who is limited to prefixes affects only
+/// names under those prefixes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AliasReach {
-    /// Whether it counts under each of these prefixes. The longest one decides.
+    /// Whether the alias applies under each of these prefixes. The longest match decides.
     pub(crate) under: BTreeMap<SubjectPrefix, bool>,
-    /// Whether it counts under none of them.
+    /// Whether the alias applies to names that match no prefix in `under`.
     pub(crate) elsewhere: bool,
 }
 
@@ -35,7 +35,7 @@ impl AliasReach {
     }
 }
 
-/// Which names may be looked at. An alias with any other name does not exist for the caller.
+/// Tests whether the caller may see a name. Aliases that involve a hidden name are ignored.
 pub(crate) type SeenNames<'a, Name> = &'a dyn Fn(&Name) -> bool;
 
 /// For each name, the names that an alias links it with.
@@ -66,7 +66,7 @@ impl<Name> Default for NameGraph<Name> {
 }
 
 impl<Name: Ord + Clone + Display> NameGraph<Name> {
-    /// Adds an alias that is newer than all before it.
+    /// Adds an alias. Aliases must be added oldest first.
     pub(crate) fn link(&mut self, id: RecordId, from: &Name, to: &Name, reach: &AliasReach) {
         for (name, other, prefers_other) in [(from, to, true), (to, from, false)] {
             let links = self.0.entry(name.clone()).or_default();
@@ -80,7 +80,7 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         }
     }
 
-    /// Takes an alias out, as if it had never been added.
+    /// Removes an alias, as if it had never been added.
     pub(crate) fn unlink(&mut self, id: RecordId, from: &Name, to: &Name) {
         for (name, other) in [(from, to), (to, from)] {
             if let Some(links) = self.0.get_mut(name)
@@ -97,7 +97,8 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         }
     }
 
-    /// The names that have an alias, ascending from `first` for as long as they are `wanted`.
+    /// Iterates in ascending order over the names that have an alias, from `first` until `wanted`
+    /// returns `false`.
     pub(crate) fn linked<'a>(
         &'a self,
         first: Option<&Name>,
@@ -118,13 +119,15 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         links.is_some_and(|links| links.keys().any(is_seen))
     }
 
-    /// `names`, then the other names that count for an answer on the first, nearest first. `None`
-    /// if they are more than [`NAMES_MAX`]. Aliases lead both ways.
+    /// Returns `names`, followed by their aliases that apply to a query for the first name, nearest
+    /// first. Aliases are followed in both directions. Returns `None` if the total exceeds
+    /// [`NAMES_MAX`].
     pub(crate) fn names(&self, names: &[Name], is_seen: SeenNames<'_, Name>) -> Option<Vec<Name>> {
         self.names_for(names.first()?, names, is_seen)
     }
 
-    /// The same by the aliases that count for an answer on `asked`.
+    /// Expands `names` with the aliases that apply to a query for `asked`. Returns `None` if the
+    /// total exceeds `NAMES_MAX`.
     pub(crate) fn names_for(
         &self,
         asked: &Name,
@@ -136,8 +139,9 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         (names.len() <= NAMES_MAX).then(|| names.into_iter().cloned().collect())
     }
 
-    /// How a list shows `name` and all names that aliases connect it with. Each maps to the names
-    /// of the row that holds its claims, the shown one first; or to none, if no row does.
+    /// Groups `name` and all names connected to it into the rows of a list. Maps each name to the
+    /// names of the row that holds its claims, displayed name first, or to an empty slice if no row
+    /// does.
     ///
     /// A row is shown under the most preferred name that `is_listed`.
     pub(crate) fn rows(
@@ -164,8 +168,8 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         rows
     }
 
-    /// First the names that point to no other, then those that are fewest aliases away from one,
-    /// then those in a cycle; among equals the smaller.
+    /// Sorts names by preference: first those that point to no other name, then by distance from
+    /// such a name, and last those in a cycle. The smaller name wins a tie.
     fn by_preference<'a>(
         &'a self,
         names: &[&'a Name],
@@ -192,7 +196,7 @@ impl<Name: Ord + Clone + Display> NameGraph<Name> {
         names
     }
 
-    /// Breadth first from `start`, to at most `max` names.
+    /// Collects at most `max` names, breadth first from `start`.
     fn walk<'a>(
         &'a self,
         start: &'a [Name],
@@ -227,8 +231,8 @@ mod tests {
 
     const ID: RecordId = RecordId([0; 32]);
 
-    /// The rows of a list of the lower-case names, where `?` may not be seen. An alias that is
-    /// named twice is taken out.
+    /// Renders the rows of a list of the lower-case names. The name `?` is hidden, and repeating an
+    /// alias removes it.
     fn rows(aliases: &str) -> String {
         let mut graph = NameGraph::default();
         let mut known = BTreeSet::new();

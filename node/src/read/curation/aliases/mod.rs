@@ -1,8 +1,8 @@
 //! Finds the other names of subjects and predicates: aliases that curators have stated, and the
 //! other Unicode spelling of a subject.
 //!
-//! The coordinator of a read joins the names of a subject. It asks owners about each as about any
-//! other, so an owner need not be of a release that follows aliases.
+//! The coordinator of a read combines the names of a subject. It queries each name as an ordinary
+//! subject, so owners may run a release that does not follow aliases.
 
 mod graph;
 pub(crate) mod refusals;
@@ -23,13 +23,13 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FollowedAliases {
     pub(crate) set: Arc<AliasSet>,
-    /// Other subjects do not exist for the read, and neither do their aliases.
+    /// The read ignores subjects outside this scope, and their aliases.
     pub(crate) within: SubjectScope,
-    /// The same for subjects that do not begin with this.
+    /// If set, the read ignores subjects without this prefix, and their aliases.
     pub(crate) below: Option<Subject>,
 }
 
-/// The rows of a list of subjects: one for each thing, whatever its names.
+/// Groups a list's subjects into rows: one per entity, however many names it has.
 #[derive(Debug)]
 pub(crate) struct SubjectRows {
     pub(crate) aliases: FollowedAliases,
@@ -38,7 +38,7 @@ pub(crate) struct SubjectRows {
     known: BTreeMap<Subject, Arc<[Subject]>>,
 }
 
-/// Whether what is asked for may lie under another name, too.
+/// Whether the selected claims may also be stored under an alias or another Unicode spelling.
 pub(crate) fn has_other_names(selection: &QuestionSelection) -> bool {
     selection.follow_aliases
         || selection
@@ -47,7 +47,8 @@ pub(crate) fn has_other_names(selection: &QuestionSelection) -> bool {
             .is_some_and(|subject| composed_name(subject).is_some())
 }
 
-/// The subject with its letters composed, as commands sign it, if it is another one then.
+/// Returns the subject in composed Unicode form, which commands sign. `None` if that is no
+/// different.
 pub(crate) fn composed_name(subject: &Subject) -> Option<Subject> {
     let composed = Some(subject.as_str())
         .filter(|name| !name.is_ascii())
@@ -58,7 +59,7 @@ pub(crate) fn composed_name(subject: &Subject) -> Option<Subject> {
 }
 
 impl FollowedAliases {
-    /// No aliases, for a reader of these subjects.
+    /// Creates an empty set of aliases, for a read restricted to `within`.
     pub(crate) fn none(within: &SubjectScope) -> Self {
         Self {
             within: within.clone(),
@@ -66,12 +67,12 @@ impl FollowedAliases {
         }
     }
 
-    /// The stamp of the last record that may have changed them.
+    /// The stamp of the last record that may have changed the aliases.
     pub(crate) fn changed_at(&self) -> Stamp {
         self.set.changed_at
     }
 
-    /// A subject and its other names, the composed one included.
+    /// Returns a subject and its other names, including its composed Unicode form.
     pub(crate) fn subjects(&self, subject: &Subject) -> Vec<Subject> {
         let composed = composed_name(subject).filter(|name| self.sees(name));
         let spellings = Vec::from_iter([subject.clone()].into_iter().chain(composed));
@@ -79,13 +80,13 @@ impl FollowedAliases {
         names.unwrap_or(spellings)
     }
 
-    /// Whether no alias counts, for any reader.
+    /// Whether no alias is in force, in any scope.
     pub(crate) fn is_empty(&self) -> bool {
         self.set.by_id.is_empty()
     }
 
-    /// For all names of the things that claims on `subject` refer to, the least name of the thing.
-    /// Things without an alias are left out.
+    /// Maps every name of each entity that `claims` reference to that entity's smallest name. Uses
+    /// the aliases that apply to `subject`, and omits entities without an alias.
     pub(crate) fn referents(
         &self,
         subject: &Subject,
@@ -135,7 +136,7 @@ impl FollowedAliases {
         self.set.predicates.keys()
     }
 
-    /// The subjects of a part that have an alias, ascending from `first` to `last`.
+    /// Returns up to `max` subjects in `part` that have an alias, ascending from `first` to `last`.
     pub(crate) fn aliased_subjects(
         &self,
         part: Option<&SubjectPart>,
@@ -152,15 +153,15 @@ impl FollowedAliases {
         names.take(max).cloned().collect()
     }
 
-    /// Whether an alias can change an answer on a part of all subjects, or on all, with this
-    /// predicate or with any.
+    /// Whether an alias can affect answers on the subjects in `part` and the predicate `only`.
+    /// `None` stands for all subjects, or all predicates.
     pub(crate) fn concern(&self, part: Option<&SubjectPart>, only: Option<&Predicate>) -> bool {
         let predicates = &self.set.predicates;
         only.map_or(!predicates.is_empty(), |only| predicates.contains_key(only))
             || !self.aliased_subjects(part, None, None, 1).is_empty()
     }
 
-    /// A question under each of its names, itself among them.
+    /// Returns a question under every combination of its names, including the original.
     pub(crate) fn questions(&self, question: &Question) -> Vec<Question> {
         let subjects = match self.is_aliased(&question.subject) {
             true => self.subjects(&question.subject),
@@ -176,7 +177,7 @@ impl FollowedAliases {
         subjects.into_iter().flat_map(of_subject).collect()
     }
 
-    /// The subject and the predicate of a question, as far as they have too many names to follow.
+    /// Yields the question's subject and predicate, each only if it has too many aliases to follow.
     pub(crate) fn unfollowed(&self, question: &Question) -> impl Iterator<Item = String> {
         let Question { subject, predicate } = question;
         let subject = self
@@ -186,14 +187,14 @@ impl FollowedAliases {
         subject.into_iter().chain(predicate)
     }
 
-    /// Whether the aliases of a subject are too many to follow.
+    /// Whether a subject has too many aliases to follow.
     pub(crate) fn has_too_many_names(&self, subject: &Subject) -> bool {
         let names =
             || (self.set.subjects).names(std::slice::from_ref(subject), &|it| self.sees(it));
         self.is_aliased(subject) && names().is_none()
     }
 
-    /// The same for a predicate.
+    /// Whether a predicate has too many aliases to follow.
     pub(crate) fn is_unfollowed(&self, predicate: &Predicate) -> bool {
         self.set
             .predicates
@@ -201,7 +202,7 @@ impl FollowedAliases {
             .is_some_and(|names| names.len() == 1)
     }
 
-    /// The rows of a list of these subjects, or of all if there are none.
+    /// Starts grouping the `listed` subjects into rows. An empty list means all subjects.
     pub(crate) fn rows(&self, listed: Vec<SubjectPart>) -> SubjectRows {
         SubjectRows {
             aliases: self.clone(),
@@ -210,7 +211,7 @@ impl FollowedAliases {
         }
     }
 
-    /// Whether a subject exists for the read.
+    /// Whether a subject is visible to this read.
     pub(crate) fn sees(&self, subject: &Subject) -> bool {
         let is_below = |prefix: &Subject| subject.as_str().starts_with(prefix.as_str());
         self.within.contains(subject) && self.below.as_ref().is_none_or(is_below)
@@ -223,8 +224,8 @@ impl FollowedAliases {
 }
 
 impl SubjectRows {
-    /// The names of the row that holds the claims on a subject, the shown one first; empty if no
-    /// row does.
+    /// Returns the names of the row that holds a subject's claims, displayed name first. Empty if
+    /// no row holds them.
     pub(crate) fn of(&mut self, subject: &Subject) -> Arc<[Subject]> {
         if !self.aliases.sees(subject) {
             return Arc::default();
@@ -242,8 +243,8 @@ impl SubjectRows {
         self.known.get(subject).cloned().unwrap_or_default()
     }
 
-    /// The question under which the list shows the claims on this one, if it does. A predicate
-    /// that is `asked` for keeps its name.
+    /// Returns the question under which the list displays the claims on `question`, or `None` if it
+    /// omits them. A predicate that was `asked` for by name keeps that name.
     pub(crate) fn shown(
         &mut self,
         question: &Question,
@@ -257,7 +258,7 @@ impl SubjectRows {
         })
     }
 
-    /// Whether a subject is one of the list.
+    /// Whether the list selects this subject.
     pub(crate) fn lists(&self, subject: &Subject) -> bool {
         self.listed.is_empty() || self.listed.iter().any(|part| part.contains(subject))
     }

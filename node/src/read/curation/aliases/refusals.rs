@@ -1,6 +1,7 @@
-//! Reads the refused aliases that count now, from this node's copy of the global home.
+//! Reads the alias refusals in force (a curator's statements that two names are distinct) from this
+//! node's copy of the global partition.
 //!
-//! No answer depends on them, so they are read when they are listed, and not kept.
+//! No answer depends on refusals, so they are read only for listing, and are not cached.
 
 use crate::read::curation::curated::{said_by, whole, withdrawals};
 use api::database::{AliasPlan, AliasedNames, CountingAlias, ReadError};
@@ -11,14 +12,14 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::StoreReader;
 use storage::stored::StoredRecord;
 
-/// The most that curators may have signed, of subjects and of predicates each.
+/// Maximum number of alias refusals, counted separately for subjects and predicates.
 const REFUSALS_MAX: usize = 250_000;
 pub(crate) const DISTINCT_SUBJECTS: ReferenceAnchor =
     ReferenceAnchor::list(DistinctSubjects::LIST.unwrap());
 const DISTINCT_PREDICATES: ReferenceAnchor =
     ReferenceAnchor::list(DistinctPredicates::LIST.unwrap());
 
-/// One page, in the order of ids. Cost: a read of each that a curator has signed.
+/// Returns one page of refused aliases, in id order. Reads every refusal that a curator signed.
 pub(crate) fn refused_aliases(
     reader: &StoreReader,
     standing: &AuthorStanding,

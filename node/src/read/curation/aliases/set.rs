@@ -1,6 +1,6 @@
-//! Reads all aliases that count as of a time, from this node's copy of the global home.
+//! Reads all aliases in force at a given time from this node's copy of the global partition.
 //!
-//! The result is kept until a curator's alias or opaque record arrives, or its retraction.
+//! The result is cached until a curator's alias or opaque record arrives, or a retraction of one.
 
 use crate::read::curation::aliases::graph::{AliasReach, NameGraph};
 use crate::read::curation::curated::{said_by, upheld, whole, withdrawals};
@@ -18,25 +18,25 @@ use storage::reference::{ReferenceAnchor, ReferenceKind};
 use storage::store::{self, GlobalMark, IdLookup, PostedRecords, StoreReader};
 use storage::stored::StoredRecord;
 
-/// How many sets are kept: that of now, and those of earlier times that clients page through.
+/// Number of cached alias sets: the current one, and earlier ones that clients are paging through.
 const SETS_KEPT_MAX: usize = 4;
 pub(crate) const PREDICATE_ALIASES: ReferenceAnchor =
     ReferenceAnchor::list(PredicateAlias::LIST.unwrap());
 
-/// The aliases that count at one time. By default none.
+/// The aliases in force at one time. Empty by default.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AliasSet {
     pub(crate) by_id: BTreeMap<RecordId, AliasedNames>,
     pub(crate) subjects: NameGraph<Subject>,
-    /// Of the ids of the aliases of subjects: nodes that know the same ones have the same.
+    /// Hash of all subject-alias ids; equal on nodes with the same aliases.
     pub(crate) digest: u64,
-    /// For each predicate with an alias all its names, the preferred one first.
+    /// Maps each aliased predicate to all its names, preferred name first.
     pub(crate) predicates: BTreeMap<Predicate, Arc<[Predicate]>>,
-    /// The stamp of the last record that may have changed it.
+    /// The stamp of the last record that may have changed this set.
     pub(crate) changed_at: Stamp,
 }
 
-/// A set, which holds from its last change until a time, under one standing.
+/// A cached alias set, valid under `standing` from its last change up to `until`.
 #[derive(Debug)]
 struct KeptAliasSet {
     set: Arc<AliasSet>,
@@ -44,21 +44,21 @@ struct KeptAliasSet {
     standing: Arc<AuthorStanding>,
 }
 
-/// The sets that were asked for last.
+/// A cache of the most recently used alias sets.
 #[derive(Debug, Default)]
 pub(crate) struct AliasCache(Mutex<KeptAliases>);
 
 #[derive(Debug, Default)]
 struct KeptAliases {
     mark: GlobalMark,
-    /// No record with a later stamp changes a set.
+    /// The stamp of the latest record that may affect aliases.
     settled_at: Stamp,
-    /// The last used first.
+    /// The cached sets, most recently used first.
     sets: VecDeque<KeptAliasSet>,
 }
 
 impl AliasCache {
-    /// The aliases that count as of a time. Callers wait while another one reads them.
+    /// Returns the aliases in force at `as_of`. Blocks while another caller is loading a set.
     pub(crate) fn get(
         &self,
         reader: &StoreReader,
@@ -95,8 +95,9 @@ impl AliasCache {
 }
 
 impl KeptAliases {
-    /// From the latest earlier set where that can be done: so a new or retracted alias holds up
-    /// queries for a copy of the others, and not for a read of each.
+    /// Builds the set for `as_of`, from the latest earlier cached set if possible. A new or
+    /// retracted alias then delays queries only while the set is cloned, not while every alias is
+    /// read again.
     fn make_set(
         &self,
         reader: &StoreReader,
@@ -152,8 +153,8 @@ impl KeptAliases {
 }
 
 impl AliasSet {
-    /// Adds the aliases of subjects behind an element of the global home, and reads those of
-    /// predicates anew. Cost: a look at every record from there on, and a read of each alias.
+    /// Adds the subject aliases that follow `after` in the global partition, and reloads all
+    /// predicate aliases. Visits every index entry from there on, and reads each alias.
     fn extended(
         mut self,
         reader: &StoreReader,
@@ -179,8 +180,8 @@ impl AliasSet {
         Ok(self)
     }
 
-    /// Without the alias that a retraction ends. `None` if it has another effect on aliases of
-    /// subjects, or cannot be read.
+    /// Removes the alias that the retraction `id` targets. Returns `None` if the set must be
+    /// rebuilt, because the retraction has some other effect on subject aliases or is unreadable.
     fn after_retraction(
         mut self,
         reader: &StoreReader,
@@ -203,7 +204,7 @@ impl AliasSet {
         (!reach.covers(&from)).then_some(self)
     }
 
-    /// Adds an alias of subjects, if it counts anywhere.
+    /// Adds the subject alias `id`, if it applies to any name.
     fn add_subjects(
         &mut self,
         (reader, standing): (&StoreReader, &AuthorStanding),
@@ -256,8 +257,8 @@ impl AliasSet {
     }
 }
 
-/// Where an alias counts: it changes the answers on both its names, and that on the name that was
-/// asked for. So a curator must cover all three, to state it and to retract it.
+/// Determines the queried names for which an alias applies. An alias changes the answers on both
+/// its names and on the queried name, so a curator must cover all three to state or retract it.
 fn reach_of(
     (reader, standing): (&StoreReader, &AuthorStanding),
     alias: &StoredRecord,
@@ -294,7 +295,7 @@ fn has_none(reader: &StoreReader, standing: &AuthorStanding) -> Result<bool, sto
         && !reader.may_be_referred_to(PREDICATE_ALIASES, relation, &standing.curators)?)
 }
 
-/// Whether a record is a curator's, or may take back one that is. `None` if it cannot be read.
+/// Whether a record is by a curator, or may retract one that is. `None` if it cannot be read.
 fn may_count(reader: &StoreReader, id: &RecordId, standing: &AuthorStanding) -> Option<bool> {
     let mut record = posted(reader, id).ok()?.records.pop()?;
     if let Some(retraction) = record.retraction() {
