@@ -1,9 +1,11 @@
-//! Guards what a write and a question cost on any machine: the allocations of three nodes.
+//! Regression guard for the allocations that a write and a query cause on three nodes. Unlike
+//! timings, these counts do not depend on the machine.
 //!
-//! `cargo run --example allocations`. The nodes run in this process, with default settings. Each
-//! request goes alone, and to each node in turn, since a node that is no owner has more to do. A
-//! figure is the least of many turns: on a slow machine most include background work. The guard
-//! fails if one is a tenth above `GUARDED`. After a saving, write the new figure there.
+//! Run with `cargo run --example allocations`. The nodes run in this process, with default
+//! settings. Requests are sent one at a time and to each node in turn, since a non-owner has more
+//! work to do. Each figure is the minimum of many turns, because on a slow machine most turns
+//! include background work. The guard fails if a figure is more than 10 % above `GUARDED`. After an
+//! optimisation, update that baseline.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 
@@ -23,7 +25,7 @@ use std::time::Duration;
 #[global_allocator]
 static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 
-/// The allocations for one request, and their bytes.
+/// Baseline for each kind of request: the number of allocations, and the bytes allocated.
 const GUARDED: [(&str, [usize; 2]); 3] = [
     ("a write", [445, 175_000]),
     ("a question with five rivals", [330, 98_000]),
@@ -32,7 +34,7 @@ const GUARDED: [(&str, [usize; 2]); 3] = [
 const NODES: u8 = 3;
 const RIVALS: u8 = 5;
 const TURNS: usize = 200;
-/// How often a node is asked whether it is in sync, ten times a second.
+/// Maximum number of polls, 100 ms apart, while waiting for a node to be in sync.
 const POLLS_MAX: usize = 900;
 
 /// A connection to a node. It allocates nothing once its buffer has grown.
@@ -112,8 +114,8 @@ fn start_cluster(folder: &Path) -> Vec<Daemon> {
     seeds.iter().map(|seed| start(seed).unwrap()).collect()
 }
 
-/// The allocations and their bytes for one of the requests that `request` makes for a turn and a
-/// node.
+/// Returns the allocations and allocated bytes per request. `request` builds the request for a
+/// given turn and node.
 fn measure(clients: &mut [PlainClient], request: impl Fn(usize, u8) -> Vec<u8>) -> [usize; 2] {
     let turns = (0..TURNS).map(|turn| {
         let requests: Vec<_> = (0..NODES).map(|node| request(turn, node)).collect();

@@ -9,7 +9,7 @@ use model::{AgentId, Record, RecordBody, Timestamp, acceptance};
 
 const NOW_MS: u64 = 1_785_000_000_000;
 
-/// One of ten values, in one of three tiers, by an author of its own.
+/// Builds a competing claim. `number` selects its author, one of ten values and one of three tiers.
 pub(crate) fn rival(number: u8, subject: &str, predicate: &str) -> Record {
     let key = SigningKey::from_bytes(&[number + 1; 32]);
     let tiers = [

@@ -1,11 +1,10 @@
 //! Changes a cluster of real processes under load, and measures the duration and the effect on a
 //! client.
 //!
-//! `cargo bench -p stemedb --bench changes -- --help` names the changes. Clusters are processes of
-//! the built program on loopback, with certificates and TLS as everywhere. The client sends
-//! requests in an open loop, reads and writes in turn, and nothing twice. Quiet times lie before
-//! and after each change in the same run, and ratios are taken within it. Nodes and client share
-//! the cores.
+//! `cargo bench -p stemedb --bench changes -- --help` lists the changes. The nodes are processes on
+//! loopback, with the usual certificates and TLS. The client alternates reads and writes in an open
+//! loop, and never retries. Latency during a change is compared with quiet periods before and after
+//! it in the same run. The nodes and the client share the cores.
 
 #![allow(
     clippy::unwrap_used,
@@ -35,39 +34,37 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use support::cluster::{ProcessCluster, until};
 
-/// How many of them are imported at once.
+/// Number of claims imported at a time.
 const PART: usize = 10_000;
-/// How long is quiet before and after a change.
+/// Length of the quiet period before and after a change.
 const QUIET: Duration = Duration::from_secs(15);
-/// The client's claims last for so many seconds of one change.
+/// Seconds of load for which claims are signed in advance.
 const LASTS_SECONDS: u64 = 400;
-/// The number of the first of the client's claims, beyond all others.
+/// Sequence number of the client's first claim, above those of all preloaded claims.
 const WRITTEN: u64 = 1 << 41;
-/// How often it is looked whether nothing lacks a copy any more: seldom, since each look asks every
-/// node.
+/// Interval between checks for full replication. It is long because each check contacts every node.
 const LOOK: Duration = Duration::from_millis(250);
-/// What `--timeline` tells of at a time.
+/// Time covered by one line of `--timeline` output.
 const SLICE: Duration = Duration::from_millis(500);
-/// How soon a node that was away is to have all that the others have, in seconds.
+/// Target time for a returning node to catch up, in seconds.
 const REJOIN_SECONDS_MAX: f64 = 10.0;
-/// How often backups are made once there is one, and how many.
+/// Interval between the incremental backups that follow the first backup.
 const BACKUP_EVERY: Duration = Duration::from_secs(5);
 const BACKUPS: usize = 4;
-/// How long a change at 100K records may take, in seconds, and how much slower the 99th of a
-/// hundred requests may be.
+/// Target duration of a cluster change at 100K records, in seconds.
 const CHANGE_SECONDS_MAX: f64 = 30.0;
 const SLOWER_MAX: f64 = 1.5;
 
 /// Changes clusters under load, and measures the duration and the effect on a client
 #[derive(Debug, Parser)]
 struct ChangesArguments {
-    /// One change in place of all
+    /// Measure only this change
     #[arg(long)]
     only: Option<Part>,
-    /// How often each change is made
+    /// Number of times each change is repeated
     #[arg(long, default_value_t = 3)]
     rounds: usize,
-    /// Records of the clusters that do not hold the advisories
+    /// Number of preloaded records (`grow` and `seal` ignore it)
     #[arg(long, default_value_t = 100_000)]
     records: u64,
     /// The client's requests per second
@@ -85,23 +82,22 @@ struct ChangesArguments {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// One node with the claims of `examples/advisories` becomes three; the client knows the first
-    /// one only
+    /// One node with the claims of `examples/advisories` grows to three; the client uses only the
+    /// first node
     Grow,
-    /// Of three nodes one is killed and its folder is gone; a fresh one takes its place
+    /// One of three nodes is killed and loses its data; a new node replaces it
     Replace,
     /// A fourth node joins three
     Add,
-    /// One of four hands over all that it has
+    /// One of four nodes hands over all its records
     Drain,
     /// One of four nodes is dead, and the others restore its copies
     Remove,
-    /// One of three is away while a tenth of the records is written, and comes back
+    /// One of three nodes is down while a tenth of the records are written, then returns
     Rejoin,
     /// Three nodes back up all their records to a folder, then the new ones every five seconds
     Backup,
-    /// The cost of certificates, TLS and sealed gossip, beside nodes in this process that do
-    /// without
+    /// The cost of certificates, TLS and encrypted gossip, measured on in-process nodes
     Seal,
 }
 
@@ -180,17 +176,18 @@ fn main() {
     report.print(arguments.form.json);
 }
 
-/// One change and what the client saw of it.
+/// The timing of one cluster change, and the requests that the client sent around it.
 struct Made {
     sent: Vec<SentRequest>,
     before: Range<Instant>,
     during: Range<Instant>,
     after: Range<Instant>,
-    /// From the command until it says that it is done.
+    /// Time until the command reported completion.
     command: Duration,
 }
 
-/// Quiet, the change, until nothing lacks a copy, quiet again; with a client all the time.
+/// Runs `make` under client load and waits for full replication, with a quiet period before and
+/// after.
 fn change(
     arguments: &ChangesArguments,
     cluster: &mut ProcessCluster,
@@ -223,9 +220,9 @@ fn change(
     }
 }
 
-/// Whether no record is known to lack a copy, and no hint waits. Where a client writes to every
-/// home all the time there is no certainty beyond that; but the command ends only when each owner
-/// of each home has taken all that was there.
+/// Checks that no record is known to be under-replicated and no hint is pending. The count cannot
+/// be exact while a client keeps writing to every partition, but the change command itself waits
+/// until all owners have the existing records.
 fn at_rest_but_for_the_client(cluster: &ProcessCluster) -> Result<(), String> {
     let glance = cluster.glance(0)?;
     let rests = glance["hints_pending"] == 0 && glance["under_replicated"]["records"] == 0;
@@ -292,7 +289,7 @@ fn remove(arguments: &ChangesArguments, held: &[SignedClaim], requests: &SteadyR
     leave(arguments, held, requests, "remove")
 }
 
-/// The fourth of four nodes is drained, or dead and removed.
+/// Drains the last of four nodes, or kills and removes it, depending on `how`.
 fn leave(
     arguments: &ChangesArguments,
     held: &[SignedClaim],
@@ -331,7 +328,7 @@ fn rejoin(arguments: &ChangesArguments, held: &[SignedClaim], requests: &SteadyR
     made
 }
 
-/// The first backup, and those that follow.
+/// Measures the first, full backup and then the incremental ones.
 fn back_up(
     arguments: &ChangesArguments,
     held: &[SignedClaim],
@@ -378,7 +375,7 @@ fn back_up(
     (first, later)
 }
 
-/// Places for so many nodes, with the pace that was asked for.
+/// Configures a cluster with the repair rate of `--pace`, without starting it.
 fn prepare(arguments: &ChangesArguments, nodes: usize) -> ProcessCluster {
     let mut cluster = ProcessCluster::prepare(nodes);
     if let Some(pace) = &arguments.pace {
@@ -388,8 +385,8 @@ fn prepare(arguments: &ChangesArguments, nodes: usize) -> ProcessCluster {
     cluster
 }
 
-/// Imports by way of the first node, and waits until nothing lacks a copy and there is nothing to
-/// compact: records kept for other nodes meanwhile are garbage by then.
+/// Imports `held` through the first node and waits for full replication. Then compacts every node,
+/// since the hints stored during the import are garbage by then.
 fn fill(cluster: &ProcessCluster, held: &[SignedClaim]) {
     let url = &cluster.urls()[0];
     held.chunks(PART).for_each(|part| {
@@ -397,7 +394,7 @@ fn fill(cluster: &ProcessCluster, held: &[SignedClaim]) {
     });
     until("the import has come to rest", || cluster.replicated());
     for admin in &cluster.admins {
-        // A node that is down gives no answer.
+        // The request fails on a node that is down.
         drop(admin.post("/v1/admin/compact", &[], "application/json", b""));
     }
 }
@@ -416,7 +413,7 @@ fn name_of(cluster: &ProcessCluster, node: usize) -> String {
     name.unwrap()
 }
 
-/// Starts a node that only joins, and waits until the first node has heard of it; returns its name.
+/// Starts a node that waits to join, and returns its name once the first node has discovered it.
 fn run_to_join(cluster: &mut ProcessCluster, node: usize) -> String {
     cluster.unset(node, "STEMEDB_BOOTSTRAP_EXPECT");
     cluster.run(node);
@@ -436,7 +433,7 @@ fn done(cluster: &ProcessCluster, arguments: &[&str]) {
     cluster.done(0, arguments);
 }
 
-/// Half a second at a time, from a second before the change to two after it.
+/// Prints latency for each half second, from one second before the change to two seconds after it.
 fn print_times(made: &Made) {
     let mut from = made.during.start - 2 * SLICE;
     let to = made.during.end + 4 * SLICE;

@@ -1,11 +1,12 @@
-//! The feed of a cluster of real processes: many subscribers, and a node that is killed in the
-//! middle.
+//! Benchmarks the feed of a real cluster with many subscribers, killing one node halfway through.
 //!
-//! `cargo bench -p stemedb --bench feed -- --help`. Three nodes on loopback. The subscribers are
-//! spread over them and follow everything; when half of the records are written, the first node is
-//! killed for good, and its subscribers go on at the next one from their last cursor. It ends when
-//! every subscriber has every id. Before that, one claim after the other is written at one node and
-//! awaited at each: how long an agent waits for a claim.
+//! See `cargo bench -p stemedb --bench feed -- --help`. Three nodes run on loopback. The first
+//! phase measures delivery latency: claims are written to one node, one at a time, and awaited at
+//! every node.
+//!
+//! In the second phase, subscribers spread over the nodes follow all records. Halfway through the
+//! writes the first node is killed permanently, and its subscribers resume from their last cursor
+//! at the next node. The run ends when every subscriber has every id.
 //!
 //! Nodes, writers and subscribers share the cores, and every record travels once to every
 //! subscriber.
@@ -35,22 +36,22 @@ use std::time::Duration;
 use stemedb_client::NodeClient;
 use support::cluster::ProcessCluster;
 
-/// How many claims are awaited one by one.
+/// Number of claims used to measure delivery latency.
 const AWAITED: u64 = 200;
-/// Longer than a node is ever silent.
+/// Read timeout of the feed, longer than any pause of a live node.
 const SILENCE: Duration = Duration::from_secs(20);
-/// How long a claim may take to a subscriber, as the 99th of a hundred, in milliseconds.
+/// Target p99 latency from a write to its delivery to a subscriber, in milliseconds.
 const LATENCY_MS_MAX: f64 = 100.0;
-/// What a record's line begins with, before its id.
+/// The bytes that precede the id in a record's feed line.
 const RECORD: &[u8] = b"{\"id\":\"";
 
-/// Many subscribers of a cluster of three, and a node that is killed in the middle
+/// Measures the feed of three nodes with many subscribers, killing one node halfway through
 #[derive(Debug, Parser)]
 struct FeedArguments {
-    /// How many records are written
+    /// Number of records to write
     #[arg(long, default_value_t = 20_000)]
     records: u64,
-    /// How many subscribers there are
+    /// Number of subscribers
     #[arg(long, default_value_t = 100)]
     subscribers: usize,
     #[command(flatten)]
@@ -73,7 +74,7 @@ fn main() {
     report.print(form.json);
 }
 
-/// The lines of a node's feed.
+/// Opens a node's feed as NDJSON at the cursor `from`; `None` if the request fails.
 fn lines(node: &NodeClient, from: &str) -> Option<impl BufRead + use<>> {
     let parameters = [("from", from.to_owned()), ("format", "ndjson".to_owned())];
     Some(BufReader::with_capacity(
@@ -82,19 +83,19 @@ fn lines(node: &NodeClient, from: &str) -> Option<impl BufRead + use<>> {
     ))
 }
 
-/// The id that a line names, as it is printed.
+/// Extracts the record id, in hex, from a feed line; `None` if the line is not a record.
 fn id(line: &[u8]) -> Option<&[u8]> {
     line.strip_prefix(RECORD)?.get(..64)
 }
 
-/// The id of a claim, as it is printed.
+/// Returns the id of a claim in hex.
 fn id_of(claim: &SignedClaim) -> Vec<u8> {
     let mut id = Vec::new();
     model::hex::push(&claim.id.0, &mut id);
     id
 }
 
-/// How long it takes from sending a claim to one node until subscribers of each have it.
+/// Measures the time from writing a claim at one node to its delivery by each node's feed.
 fn latencies(report: &mut BenchReport) {
     let cluster = ProcessCluster::start(3);
     let claims = claims::made(1 << 40..(1 << 40) + AWAITED);
@@ -105,7 +106,7 @@ fn latencies(report: &mut BenchReport) {
         .collect();
     let mut line = Vec::new();
     for feed in &mut feeds {
-        // The first cursor: from now on every record arrives.
+        // Once the first cursor has arrived, every later record is delivered.
         feed.read_until(b'\n', &mut line).unwrap();
     }
     let mut taken: Vec<Vec<f64>> = vec![Vec::new(); feeds.len()];
@@ -153,7 +154,7 @@ fn latencies(report: &mut BenchReport) {
     cluster.stop();
 }
 
-/// What all subscribers have heard together.
+/// Delivery counters, summed over all subscribers.
 #[derive(Default)]
 struct ReceivedCounts {
     first: AtomicU64,
@@ -163,7 +164,7 @@ struct ReceivedCounts {
 }
 
 fn fail_over(report: &mut BenchReport, claims: &[SignedClaim], subscribers: usize) {
-    // sled is for a million records at most.
+    // sled is suitable only up to a million records.
     let mut cluster = ProcessCluster::start_with(3, &[("STEMEDB_INDEX_ENGINE", "fjall")]);
     let mut ids: Vec<_> = claims.iter().map(id_of).collect();
     ids.sort_unstable();
@@ -226,7 +227,7 @@ fn fail_over(report: &mut BenchReport, claims: &[SignedClaim], subscribers: usiz
     drop(cluster);
 }
 
-/// Follows the feed until it has every id.
+/// Follows the feed until all `ids` have arrived, moving to the next node if the connection breaks.
 fn subscribe(nodes: &[NodeClient], number: usize, ids: &[Vec<u8>], received: &ReceivedCounts) {
     let mut has = vec![false; ids.len()];
     let mut left = ids.len();

@@ -1,8 +1,8 @@
-//! Measures an ordinary client's latency with and without a noisy neighbour: a client that does its
-//! worst with a limited key.
+//! Measures an ordinary client's latency with and without a noisy neighbour: a client that causes
+//! as much load as its key's limits allow.
 //!
-//! `cargo bench -p stemedb --bench neighbours -- --help`. Quiet and noisy spans take turns, so that
-//! other load on the machine affects both.
+//! See `cargo bench -p stemedb --bench neighbours -- --help`. Quiet and noisy periods alternate, so
+//! that other load on the machine affects both.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 #![allow(
@@ -30,42 +30,42 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use stemedb_client::NodeClient;
 
-/// How many claims there are before.
+/// Number of claims preloaded before measuring.
 const STORED: u64 = 20_000;
-/// How much longer others may wait.
+/// Target ratio of the ordinary client's p99 latency with noise to its p99 without.
 const LONGER_MAX: f64 = 1.2;
-/// How long a noise goes on before others are measured.
+/// Time for which the noise runs before measuring starts.
 const BEFORE: Duration = Duration::from_millis(500);
 const PERCENTILE: usize = 99;
-/// The lowest priority of a thread.
+/// The nice value of the lowest thread priority.
 const NICEST: i32 = 19;
-/// How much more a request may cost with a key, in percent.
+/// Target overhead of checking an access key, as a percentage of a request's CPU time.
 const KEY_COST_MAX: f64 = 2.0;
-/// For that: requests a second, for how long, and how often.
+/// Requests per second while the overhead of access keys is measured.
 const KEY_RATE: u32 = 2_000;
 const KEY_SPAN: Duration = Duration::from_secs(4);
 const KEY_ROUNDS: usize = 7;
 
-/// How long others wait while one client does its worst
+/// Measures how much a noisy client slows down an ordinary one
 #[derive(Debug, Parser)]
 struct NeighbourArguments {
-    /// How many requests the ordinary client sends a second
+    /// Requests per second of the ordinary client
     #[arg(long, default_value_t = 200)]
     rate: u32,
-    /// For how many seconds each span is measured
+    /// Length of each measured period, in seconds
     #[arg(long, default_value_t = 5)]
     seconds: u32,
-    /// How many quiet and noisy spans there are for each noise
+    /// Number of quiet and of noisy periods for each kind of noise
     #[arg(long, default_value_t = 3)]
     rounds: u32,
-    /// Only the noises with this in their names
+    /// Run only the kinds of noise whose name contains this text
     #[arg(long)]
     only: Option<String>,
     #[command(flatten)]
     form: BenchForm,
 }
 
-/// New claims for one span after the other, and questions to ask beside them.
+/// The well-behaved client whose latency is measured. It alternates queries and new claims.
 struct OrdinaryClient {
     url: String,
     token: String,
@@ -76,7 +76,8 @@ struct OrdinaryClient {
 }
 
 impl OrdinaryClient {
-    /// How long the slowest but one in a hundred requests takes, in milliseconds; none may fail.
+    /// Sends requests for one period, and returns their p99 latency in milliseconds. Panics if a
+    /// request fails.
     fn measure(&mut self) -> f64 {
         let wanted = usize::try_from(self.rate).unwrap() * 2;
         let wanted = wanted * usize::try_from(self.span.as_secs() + 1).unwrap();
@@ -93,7 +94,7 @@ impl OrdinaryClient {
     }
 }
 
-/// Makes a key by way of the machine itself, and returns what its holder sends.
+/// Creates an access key through the admin API, and returns its bearer token.
 fn make_key(admin: &NodeClient, name: &str, more: &Value) -> String {
     let mut body = json!({"name": name, "scopes": ["read *", "write *", "feed", "export"]});
     let fields = body.as_object_mut().unwrap();
@@ -104,7 +105,8 @@ fn make_key(admin: &NodeClient, name: &str, more: &Value) -> String {
     made.get("token").unwrap().as_str().unwrap().to_owned()
 }
 
-/// What a request costs a node with a key that has limits, over what it costs an open node.
+/// Reports the extra CPU time per request with a rate-limited key, compared with a node that
+/// requires no key.
 fn judge_key(report: &mut BenchReport) {
     let folder = tempfile::tempdir().unwrap();
     let nodes = ["open", "closed"].map(|name| {
@@ -202,7 +204,7 @@ fn main() {
             let is_over = AtomicBool::new(false);
             let waited = std::thread::scope(|scope| {
                 scope.spawn(|| {
-                    // It stands for another machine: of this one it gets what is left.
+                    // The noisy client represents another machine, so give it only spare CPU time.
                     setpriority_process(None, NICEST).unwrap();
                     (noise.make)(&noisy, &is_over);
                 });

@@ -1,10 +1,10 @@
 //! Measures the bytes that two nodes exchange to find the records that only one has. The baselines
 //! are negentropy, the information-theoretic minimum, and the list of all ids.
 //!
-//! `cargo bench -p stemedb --bench repair -- --help`. Two sets in memory, the session that nodes
-//! hold, and its messages as they travel, each framed by HTTP/2 and gRPC; bodies are counted apart,
-//! as 1 KB each. Negentropy gets the same sets and the same frames. Nothing here depends on how
-//! fast the machine is but the times.
+//! See `cargo bench -p stemedb --bench repair -- --help`. The nodes' repair session runs on two
+//! in-memory sets. Messages are counted at their wire size, with HTTP/2 and gRPC framing; record
+//! bodies are counted separately, as 1 KB each. Negentropy gets the same sets and framing. Only the
+//! timings depend on the machine.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 #![allow(clippy::cast_precision_loss, reason = "figures for people")]
@@ -33,25 +33,25 @@ use plotters::prelude::*;
 use proto::{RestingSums, SyncQuestion, SyncReply, SyncRequest, UnnamedRecord, length};
 use std::path::{Path, PathBuf};
 
-/// What frames a message: 5 bytes by gRPC, 9 by HTTP/2.
+/// Framing overhead per message: 5 bytes for gRPC and 9 for HTTP/2.
 const FRAME: usize = 14;
-/// The bytes of a body.
+/// Assumed size of a record body, in bytes.
 const BODY: usize = 1_024;
-/// How many bodies travel in one page.
+/// Number of record bodies sent per page.
 const PAGE: u64 = 48;
-/// All records came in so many milliseconds.
+/// The period over which the records' stamps are spread, in milliseconds.
 const MONTH_MS: u64 = 30 * 24 * 3_600 * 1_000;
 const START_MS: u64 = 1_785_000_000_000;
-/// How many records are missing.
+/// Numbers of missing records to measure.
 const MISSING: [u64; 6] = [0, 1, 10, 100, 1_000, 10_000];
 
 /// Measures the bytes that two nodes exchange until both have the same records
 #[derive(Debug, Parser)]
 struct RepairArguments {
-    /// The largest set
+    /// Number of records in the largest set
     #[arg(long, default_value_t = 1_000_000)]
     records: u64,
-    /// Draw the bytes of each difference into this file
+    /// Plot the bytes per missing record to this file
     #[arg(long, value_name = "SVG")]
     plot: Option<PathBuf>,
     #[command(flatten)]
@@ -82,7 +82,7 @@ fn main() {
     report.print(form.json);
 }
 
-/// Bytes a difference, for so many differences.
+/// A point of the plot: each method's bytes per missing record when `missing` records differ.
 struct Point {
     missing: u64,
     own: f64,
@@ -91,7 +91,7 @@ struct Point {
     list: f64,
 }
 
-/// Compares sets of `size` records. Returns the curves.
+/// Measures repair between sets of `size` records, and returns the points to plot.
 fn measure(report: &mut BenchReport, size: u64, judged: bool) -> Vec<Point> {
     let section = match size {
         10_000 => "10K records",
@@ -231,12 +231,12 @@ fn add(held: &mut HeldRecords, number: u64, size: u64) {
     held.merge(home, id, (stamp(number, size), 0));
 }
 
-/// What one session cost.
+/// The traffic of one repair session.
 #[derive(Default)]
 struct Cost {
-    /// Bytes of all messages without bodies and what goes with each of them.
+    /// Bytes of all messages, excluding record bodies and per-record overhead.
     metadata: usize,
-    /// What goes with each body: its name, home, stamp and lengths.
+    /// Total bytes of per-record overhead, such as the partition, stamp and lengths.
     envelopes: usize,
     moved: u64,
     needless: u64,
@@ -270,7 +270,8 @@ fn compare(me: &mut HeldRecords, peer: &mut HeldRecords) -> Cost {
     }
 }
 
-/// How many bytes a record takes beside its body: what two of them take more than one.
+/// Returns a record's wire overhead in bytes, excluding its body. It is derived from the sizes of
+/// messages with one and two records.
 fn envelope() -> usize {
     let home = Home::GLOBAL;
     let stamp = Stamp::MAX;
@@ -294,7 +295,7 @@ fn envelope() -> usize {
     of(3) - of(2) - BODY
 }
 
-/// The messages of one step as they travel, without records.
+/// Builds the requests and responses of one session step, without the records.
 fn messages(output: &Output, input: &Input) -> (Vec<SyncQuestion>, Vec<SyncReply>) {
     let compared = |whole: &CombinedRoot, with_sum: bool| RestingSums {
         sum: with_sum.then_some(whole.sum),
@@ -342,8 +343,8 @@ fn messages(output: &Output, input: &Input) -> (Vec<SyncQuestion>, Vec<SyncReply
                 .map(WantedRecords::count)
                 .sum::<u64>()
                 .div_ceil(PAGE);
-            // A question with records, less those; its answer says of each whether it is synced and
-            // whether it was there.
+            // The request is counted without its records. The response says of each record whether
+            // it is synced and whether it already existed.
             let page = |_| {
                 (
                     SyncQuestion::Give(Vec::new(), Vec::new()),
@@ -356,7 +357,7 @@ fn messages(output: &Output, input: &Input) -> (Vec<SyncQuestion>, Vec<SyncReply
     }
 }
 
-/// Questions for records, and their answers without those.
+/// Builds the requests that fetch `wants`, and their responses without the records.
 fn fetched(wants: &[WantedRecords]) -> (Vec<SyncQuestion>, Vec<SyncReply>) {
     let mut messages = (Vec::new(), Vec::new());
     let items: Vec<SketchItem> = wants
@@ -395,7 +396,7 @@ fn fetched(wants: &[WantedRecords]) -> (Vec<SyncQuestion>, Vec<SyncReply>) {
     messages
 }
 
-/// What negentropy needs for the same sets.
+/// Returns the bytes that negentropy exchanges to reconcile the two sets.
 fn negentropy(me: &HeldRecords, peer: &HeldRecords) -> usize {
     let storage = |held: &HeldRecords| {
         let mut storage = NegentropyStorageVector::new();
@@ -425,14 +426,14 @@ fn negentropy(me: &HeldRecords, peer: &HeldRecords) -> usize {
     bytes
 }
 
-/// log2 of the number of ways to choose what is missing, in bits.
+/// Returns the information-theoretic minimum in bits: log2 of `size` choose `missing`.
 fn floor(size: u64, missing: u64) -> f64 {
     (0..missing)
         .map(|nth| ((size - nth) as f64 / (missing - nth) as f64).log2())
         .sum()
 }
 
-/// Its name, its colour, and which figure it shows.
+/// A curve of the plot: its label, its colour and the function that selects its value.
 type Line = (&'static str, RGBColor, fn(&Point) -> f64);
 
 fn plot(path: &Path, size: u64, curves: &[Point]) {

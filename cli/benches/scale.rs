@@ -1,10 +1,10 @@
-//! A node as it grows: memory, disk, restart, and the cost of a write and a question, at 10K, 100K
-//! and 1M records, with both engines.
+//! Measures a node's memory, disk use, restart time and cost per write and query at 10K, 100K and
+//! 1M records, with both index engines.
 //!
-//! `cargo bench -p stemedb --bench scale -- --help`. Claims are signed a part at a time, beside the
-//! node, so rates here include nothing but sending, but the machine is warmer than in the other
-//! benchmark; only memory, disk and restarts are judged. Cost is the CPU time of the node's
-//! process, which other processes hardly affect.
+//! See `cargo bench -p stemedb --bench scale -- --help`. Claims are signed in batches on the node's
+//! machine. Rates exclude the signing time, but signing still loads the machine, so only disk use
+//! and restart times have targets. Cost is the node's CPU time, which other processes hardly
+//! affect.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 #![allow(
@@ -26,31 +26,30 @@ use std::time::Duration;
 use storage::index::IndexEngine;
 use support::{NodeServer, copy_folder};
 
-/// The sizes at which is looked.
+/// Record counts at which the node is measured.
 const SIZES: [u64; 3] = [10_000, 100_000, 1_000_000];
-/// Claims that are signed and sent at a time.
+/// Number of claims signed and sent per batch.
 const PART: u64 = 25_000;
-/// Claims that are sent right before SIGKILL, and the number of the first, beyond all others.
+/// Number of claims sent just before SIGKILL.
 const LATE_RECORDS: u64 = 5_000;
 const LATE: u64 = 1 << 40;
-/// Requests of one client, one after the other, by which the cost of each is measured; and the
-/// number of the first claim in them.
+/// Number of sequential requests over which the cost per request is averaged.
 const ALONE: u64 = 5_000;
 const ALONE_FROM: u64 = 1 << 41;
-/// A node rests once it takes less than a twentieth of a core for so long; it is waited for at most
-/// [`REST_WAIT_MAX`].
+/// A node counts as idle once it uses less than 5 % of a core for this long. The benchmark waits at
+/// most [`REST_WAIT_MAX`] for that.
 const REST: Duration = Duration::from_millis(500);
 const REST_WAIT_MAX: Duration = Duration::from_secs(120);
 /// The engines.
 const ENGINES: [IndexEngine; 2] = [IndexEngine::Sled, IndexEngine::Fjall];
 
-/// Measures a node as it grows: memory, disk, a restart, a write, a question
+/// Measures a growing node's memory, disk use, restart time, and cost per write and query
 #[derive(Debug, Parser)]
 struct ScaleArguments {
-    /// The largest size
+    /// Number of records to grow the node to
     #[arg(long, default_value_t = 1_000_000)]
     records: u64,
-    /// One engine of the index in place of both
+    /// Measure only this index engine
     #[arg(long)]
     engine: Option<IndexEngine>,
     #[command(flatten)]
@@ -71,7 +70,7 @@ fn main() {
     report.print(form.json);
 }
 
-/// Fills one node up to `most` records and looks at it at each size.
+/// Fills one node up to `most` records, and measures it at each of `SIZES` on the way.
 fn grow(report: &mut BenchReport, engine: IndexEngine, most: u64) {
     let folder = tempfile::tempdir().unwrap();
     let data = folder.path().join("data");
@@ -106,15 +105,16 @@ fn grow(report: &mut BenchReport, engine: IndexEngine, most: u64) {
     drop(node);
 }
 
-/// A node of one engine at one size.
+/// A measuring point: one index engine at one record count.
 struct Look {
     engine: IndexEngine,
     size: u64,
     canonical: u64,
     import: f64,
-    /// What a record of the last part cost the node, in core time.
+    /// The node's CPU time per record imported since the previous size.
     cost: Duration,
-    /// Whether disk use is judged: preallocated segments are most of a small node.
+    /// True at the largest size. Only there does disk use have a target, since preallocated
+    /// segments dominate a small node.
     largest: bool,
 }
 
@@ -164,8 +164,8 @@ impl Look {
                 "times",
             ),
         }
-        // Of a copy: after a kill a node compares its index with the log for a long time, which
-        // later measurements should not pay for.
+        // Use a copy: after a kill, the node spends a long time checking its index against the log,
+        // which would distort later measurements.
         let copy = data.with_extension("copy");
         copy_folder(data, &copy);
         let killed = self.killed(&copy);
@@ -195,7 +195,7 @@ impl Look {
         node
     }
 
-    /// How long a start takes after SIGKILL while claims are imported.
+    /// Measures the restart time after a SIGKILL that directly follows an import.
     fn killed(&self, data: &Path) -> Duration {
         let (node, _) = start(data, self.engine);
         let late = LATE + self.size;
@@ -204,7 +204,7 @@ impl Look {
         start(data, self.engine).1
     }
 
-    /// The cost of a write and of a question for one client that waits for each answer.
+    /// Measures the node's CPU time per write and per query, with one sequential client.
     fn alone(&self, node: &NodeServer) -> (Duration, Duration) {
         let from = ALONE_FROM + self.size;
         let writes = SteadyRequests::writes(&claims::made(from..from + ALONE), 1);
@@ -214,8 +214,8 @@ impl Look {
     }
 }
 
-/// Waits until the node has done what an import leaves behind, such as merging tables, and returns
-/// how long that took.
+/// Waits for the background work after an import, such as merging tables, and returns how long it
+/// took.
 fn rests(node: &NodeServer) -> Duration {
     let begun = now();
     while begun.elapsed() < REST_WAIT_MAX {
@@ -235,7 +235,7 @@ fn cost(node: &NodeServer, requests: &SteadyRequests) -> Duration {
     process::core_time(Some(node.pid())).saturating_sub(before) / u32::try_from(ALONE).unwrap()
 }
 
-/// Starts a node, and how long it took until it was ready.
+/// Starts a node, and returns it with the time that it took to become ready.
 fn start(data: &Path, engine: IndexEngine) -> (NodeServer, Duration) {
     let begun = now();
     (load::start_node(data, engine.as_str()), begun.elapsed())

@@ -1,8 +1,7 @@
-//! Times an answer that goes by votes, on a question with votes of 100,000 agents and on one
-//! without votes.
+//! Times a vote-aware query on a question with 100,000 votes and on one with none.
 //!
-//! `cargo bench -p stemedb --bench votes -- --help`. Each question is asked again at once, and
-//! after one more vote on it.
+//! See `cargo bench -p stemedb --bench votes -- --help`. Each query is timed both when simply
+//! repeated and after one more vote.
 
 #![allow(clippy::unwrap_used, reason = "a benchmark that cannot go on stops")]
 #![allow(
@@ -21,15 +20,15 @@ use load::report::{BenchReport, FigureTarget, median};
 use load::wire::{self, KeptConnection};
 use load::{BenchForm, now};
 
-/// How often each question is asked in each way.
+/// Number of timed queries per question and scenario.
 const ROUNDS: u64 = 50;
-/// How much longer an answer may take for all those votes: still of the same order.
+/// Target ratio of query latency with many votes to latency with few: one order of magnitude.
 const LONGER_MAX: f64 = 10.0;
 
-/// Times a question on which many agents have voted, beside one without votes
+/// Compares query latency on a question with many votes and on one with none
 #[derive(Debug, Parser)]
 struct VotesArguments {
-    /// How many agents vote
+    /// Number of agents that vote
     #[arg(long, default_value_t = 100_000)]
     votes: u64,
     #[command(flatten)]
@@ -89,10 +88,10 @@ fn main() {
     report.print(form.json);
 }
 
-/// Made claims begin here that are no crowd.
+/// Sequence number of the first generated claim outside a crowded block.
 const BLOCK: u64 = 32;
 
-/// How long an answer takes, in milliseconds.
+/// Queries `question`, and returns the latency in milliseconds.
 fn ask(url: &str, question: &LoadQuestion) -> f64 {
     let request = wire::get(url, &question.path("/v1/query?lens=vote_aware_consensus"));
     let mut connection = KeptConnection::to(url);

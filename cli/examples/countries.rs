@@ -1,9 +1,9 @@
-//! A whole example in one run: starts a node on a data folder, imports claims of four packages, and
-//! asks two questions.
+//! An end-to-end example: starts a node, imports country data from four packages, and runs two
+//! queries.
 //!
-//! `cargo run --release --example countries`. The node listens on free ports of this machine only,
-//! and is stopped at the end; its data and the keys of the sources stay in `data/countries`, so a
-//! second run creates nothing.
+//! Run with `cargo run --release --example countries`. The node listens on free loopback ports and
+//! is stopped at the end. Its data and the sources' keys stay in `data/countries`, so a second run
+//! creates no new records.
 
 use answers::{PageOptions, QueryCommand, ReadTerms, SkepticCommand};
 use importer::ImportCommand;

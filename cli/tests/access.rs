@@ -1,5 +1,5 @@
-//! Keys on a real cluster: nothing outside of a key's prefixes is ever seen, whatever is asked; and
-//! a revoked key ends within a second, open streams included.
+//! Access keys on a real cluster. No request reveals data outside a key's prefixes, and a revoked
+//! key stops working within a second, even on open streams.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, access_key, claim, key};
@@ -25,9 +25,9 @@ use stemedb_client::{AccessKey, NodeClient, NodeReply};
 
 pub(crate) const NODES: usize = 3;
 const KEYS: &str = "/v1/admin/keys";
-/// Stands in all that the key may not see, and in no question.
+/// A marker that occurs in the data hidden from the key, and in no request.
 pub(crate) const SECRET: &str = "SECRETWORD";
-/// A revocation counts within a second; a machine that runs other tests takes its time.
+/// A revocation takes effect within a second; the rest is slack for a busy machine.
 const REVOCATION_TIMEOUT: Duration = Duration::from_secs(3);
 
 fn post(client: &NodeClient, path: &str, body: &[u8]) -> NodeReply {
@@ -38,7 +38,7 @@ fn post(client: &NodeClient, path: &str, body: &[u8]) -> NodeReply {
     client.post(path, &[], kind, body).unwrap()
 }
 
-/// Makes a key by way of a node's own machine, and returns what its holder sends and its id.
+/// Creates an access key through the admin API, and returns the key and its id.
 pub(crate) fn make_key(admin: &NodeClient, scopes: &[&str]) -> (AccessKey, String) {
     static NUMBER: AtomicU32 = AtomicU32::new(0);
     let name = format!("test {}", NUMBER.fetch_add(1, Ordering::Relaxed));
@@ -51,7 +51,7 @@ pub(crate) fn make_key(admin: &NodeClient, scopes: &[&str]) -> (AccessKey, Strin
     (access_key(&file), field("id"))
 }
 
-/// A client of each node on the machine of the first one.
+/// Returns an admin client of the first node, authenticated with that node's machine key.
 pub(crate) fn operator(cluster: &ProcessCluster) -> NodeClient {
     let key = commands::machine_key(&cluster.data_dir(0));
     assert!(key.is_some());
@@ -68,8 +68,8 @@ fn subject(text: &str) -> Subject {
     Subject::new(text).unwrap()
 }
 
-/// What is stored before: of each kind something that the key may see and something that it may
-/// not. Returns the ids of the latter.
+/// Stores records of each kind, both visible to the key and hidden from it. Returns the records and
+/// the ids of the hidden ones.
 pub(crate) fn store(cluster: &ProcessCluster) -> (Vec<Record>, BTreeSet<String>) {
     let curator = key(9);
     let appoint = json!({
@@ -168,13 +168,13 @@ pub(crate) fn store(cluster: &ProcessCluster) -> (Vec<Record>, BTreeSet<String>)
     (hidden.into_iter().chain(seen).collect(), ids)
 }
 
-/// A request: the number of a route, and a choice for each of its parameters.
+/// Generates requests as a route index, a choice for each parameter, and a node.
 fn requests() -> impl Strategy<Value = (usize, Vec<Option<usize>>, usize)> {
     let choices = prop::collection::vec(prop::option::weighted(0.12, 0..64_usize), 32);
     (0..64_usize, choices, 0..NODES)
 }
 
-/// Something to ask for as a parameter.
+/// Picks a value for the request parameter `name`; `None` leaves the parameter out.
 fn value(name: &str, schema: &Value, records: &[Record], choice: usize) -> Option<String> {
     let pick = |from: &[&str]| from[choice % from.len()].to_owned();
     let words = || {
@@ -224,7 +224,7 @@ fn as_body(query: &[(String, String)]) -> Vec<u8> {
     members.collect::<Value>().to_string().into_bytes()
 }
 
-/// The ids of the claims that questions in an audit were answered with.
+/// Concatenates the claim ids that an audit response lists for its queries.
 fn shown_ids(audit: &NodeReply) -> String {
     let answer = serde_json::from_slice::<Value>(&audit.body).unwrap();
     let questions = answer["questions"].as_array().into_iter().flatten();
@@ -305,7 +305,7 @@ fn nothing_outside_of_a_keys_prefixes_is_ever_seen() {
         for (parameter, choice) in parameters.iter().zip(choices) {
             let name = parameter["name"].as_str().unwrap();
             let is_needed = parameter["required"] == true;
-            // A feed that goes on would never end.
+            // Without these parameters the feed would stream for ever.
             let is_needed =
                 is_needed || (path == "/v1/feed" && (name == "follow" || name == "from"));
             let Some(choice) = choice.or(is_needed.then_some(0)) else {
@@ -331,7 +331,8 @@ fn nothing_outside_of_a_keys_prefixes_is_ever_seen() {
         };
         let text = String::from_utf8_lossy(&reply.body);
         prop_assert!(!text.contains(SECRET), "{path} {query:?}: {text}");
-        // The audit repeats each query as it was asked.
+        // The audit echoes the parameters of earlier queries, so check only the ids in their
+        // results.
         let text = match path.as_str() {
             "/v1/audit" => shown_ids(&reply).into(),
             _ => text,
@@ -344,7 +345,7 @@ fn nothing_outside_of_a_keys_prefixes_is_ever_seen() {
             leaked.is_none(),
             "{path} {query:?} tells of {leaked:?}: {text}"
         );
-        // The same question by somebody who may see all: else the test could not fail.
+        // Repeat the request with full access, to prove that this route has something to leak.
         let whole = everything[node].get(&path, &borrowed).unwrap();
         let whole = String::from_utf8_lossy(&whole.body);
         if whole.contains(SECRET) || hidden.iter().any(|id| whole.contains(id)) {
@@ -426,7 +427,7 @@ fn a_key_learns_nothing_of_a_hidden_record_by_naming_it() {
     };
     let receipt = vote("open://a", &hidden[0]);
     assert_eq!(receipt.get("target_known"), None, "{receipt}");
-    // This vote counts, and the key cannot be told so.
+    // This vote takes effect, but saying so would reveal its hidden target.
     let receipt = vote("open://", &hidden[1]);
     assert_eq!(receipt.get("effect"), None, "{receipt}");
 

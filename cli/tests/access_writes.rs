@@ -1,5 +1,6 @@
-//! A key with prefixes learns nothing by writing. A record that names a hidden one is answered like
-//! a record that names none, and no route of operators answers at all.
+//! A key limited to prefixes learns nothing by writing. A record that refers to a hidden record
+//! gets the same response as one that refers to a missing record, and all admin routes refuse the
+//! key.
 
 use crate::access::{NODES, SECRET, make_key, operator, store};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
@@ -27,21 +28,22 @@ const KINDS: [(&str, &str); 10] = [
     ("/v1/predicates", "predicate"),
     ("/v1/rules", "predicate_rule"),
 ];
-/// An author of hidden records, a stranger, and the curator.
+/// Key numbers of an author of hidden records, an unrelated agent, and the curator.
 const SIGNERS: [u8; 3] = [1, 5, 9];
 
-/// A record that a key sends.
+/// Describes a record to submit with the access key under test.
 #[derive(Clone, Copy, Debug)]
 struct SentRecord {
     kind: &'static str,
     subject: &'static str,
     signer: u8,
-    /// Chooses among three forms of the kind.
+    /// Selects one of three forms of this record kind.
     variant: usize,
 }
 
 impl SentRecord {
-    /// Its envelope, which names `target` wherever the kind can. `number` makes it a new record.
+    /// Builds the envelope, referring to `target` wherever the kind allows. `number` makes the
+    /// record unique.
     fn naming(self, target: &str, number: u64) -> Vec<u8> {
         let Self { subject, .. } = self;
         let object = json!({"type": "Reference", "value": "hidden://a"});
@@ -82,7 +84,7 @@ impl SentRecord {
     }
 }
 
-/// The paths that a listener takes a method at.
+/// Lists the paths that accept `method`, according to the listener's `openapi.json`.
 fn paths(client: &NodeClient, method: &str) -> Vec<String> {
     let document = client
         .get("/v1/openapi.json", &[])
@@ -100,7 +102,7 @@ fn paths(client: &NodeClient, method: &str) -> Vec<String> {
     paths.map(|(path, _)| path.clone()).collect()
 }
 
-/// An answer without what differs between any two records.
+/// Returns a response's status and body, without the fields that vary between writes.
 fn comparable(reply: &NodeReply) -> (u16, Value) {
     let mut answer: Value = serde_json::from_slice(&reply.body).unwrap();
     for field in ["id", "received_at", "copies", "request_id", "write_token"] {
@@ -109,7 +111,7 @@ fn comparable(reply: &NodeReply) -> (u16, Value) {
     (reply.status, answer)
 }
 
-/// A client of each node with a new key, once all know it.
+/// Creates a key with `scopes`, waits until all nodes know it, and returns a client for each node.
 fn clients_with(cluster: &ProcessCluster, scopes: &[&str]) -> Vec<NodeClient> {
     let (key, _) = make_key(&operator(cluster), scopes);
     let clients = cluster.clients.iter();
@@ -133,15 +135,15 @@ fn clients_with(cluster: &ProcessCluster, scopes: &[&str]) -> Vec<NodeClient> {
 fn a_write_that_names_a_hidden_record_is_answered_like_one_that_names_none() {
     let cluster = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
     let (mut records, ids) = store(&cluster);
-    // A source has no subject: a claim that rests on it makes it known.
+    // Skip sources: they have no subject, and become visible through any claim that cites them.
     records.retain(|record| record.envelope().body().kind() != Some(model::RecordKind::Source));
     let hidden = records.iter().map(Record::id);
     let hidden: Vec<_> = hidden.filter(|id| ids.contains(&id.to_string())).collect();
     let root = clients_with(&cluster, &["root"]);
     let own = clients_with(&cluster, &["read open://a", "write open://"]);
     let mut routes = paths(&own[0], "post");
-    // These take no records: queries are asked in `access::`, acts in `mcp::keys`, previews in
-    // `rules::`, the rest below.
+    // These routes accept no records. Queries are tested in `access::`, acts in `mcp::keys`,
+    // previews in `rules::`, and the rest below.
     let others = [
         "/v1/query",
         "/v1/search",
@@ -197,7 +199,8 @@ fn a_write_that_names_a_hidden_record_is_answered_like_one_that_names_none() {
             !ids.iter().any(|id| reply_text.contains(id)),
             "{path} {record:?}: {reply_text}"
         );
-        // Somebody who may see all is told the difference: else the test could not fail.
+        // With full access the two responses can differ, which proves that there is something to
+        // leak.
         let [named, unnamed] = send_pair(
             node.get(&root),
             SentRecord {

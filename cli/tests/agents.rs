@@ -1,13 +1,14 @@
-//! Programs in other languages that use a node. `ISSUER_PYTHON` names a Python that has what
-//! `support/issuer.txt` lists: the official client of the Model Context Protocol, and what a
-//! notebook needs.
+//! Clients in other languages against a real node. `ISSUER_PYTHON` must name a Python with the
+//! packages in `support/issuer.txt`, including the official MCP client and the notebook
+//! dependencies.
 
 use crate::support::{NodeServer, copy_folder, program};
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::Command;
 
-/// Nothing where there is no Python for it.
+/// Returns the interpreter in `ISSUER_PYTHON`, or `None` to skip the test. Panics if it is unset in
+/// CI.
 fn python() -> Option<OsString> {
     let python = std::env::var_os("ISSUER_PYTHON");
     if python.is_none() {

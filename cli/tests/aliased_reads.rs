@@ -1,5 +1,4 @@
-//! Aliases count in lists, searches and learning, at each of three nodes and within a key's
-//! prefixes.
+//! Lists, searches and learning follow aliases, on each of three nodes and within a key's prefixes.
 
 use crate::access::{NODES, make_key, operator};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
@@ -44,7 +43,8 @@ impl AliasCluster {
         answer
     }
 
-    /// A client of each node with a new key, once the node knows that and all before it.
+    /// Creates a key with `scopes`, and returns a client for each node. Waits until every node
+    /// knows the key, and thus all earlier changes to the control state.
     pub(crate) fn clients_with(&self, scopes: &[&str]) -> Vec<NodeClient> {
         let (key, _) = make_key(&operator(&self.0), scopes);
         let clients = self.0.clients.iter();
@@ -58,7 +58,7 @@ impl AliasCluster {
         clients
     }
 
-    /// Stores records, and waits until answers at every node go by them. Returns their stamps.
+    /// Stores records, and waits until every node's answers reflect them. Returns their stamps.
     pub(crate) fn store(&self, records: &[Record]) -> Vec<Stamp> {
         let mut stamps = Vec::new();
         let lines = records
@@ -103,7 +103,7 @@ pub(crate) fn agent(number: u8) -> AgentId {
     AgentId(key(number).verifying_key().to_bytes())
 }
 
-/// What the curator signs.
+/// Builds a record signed by the curator.
 pub(crate) fn curated(body: impl FnOnce(Authors, Timestamp) -> RecordBody) -> Record {
     let authors = Authors::new(vec![agent(CURATOR)]).unwrap();
     let body = body(authors, Timestamp::from_ms(5).unwrap());
@@ -155,7 +155,7 @@ pub(crate) fn says(author: u8, subject: &str, predicate: &str, value: &str) -> R
     claim(&key(author), subject, predicate, value, 1)
 }
 
-/// The same claim for one year, counted from 1970.
+/// Signs a copy of `claim` that is valid only in `year`, counted from 1970.
 pub(crate) fn in_year(year: u64, author: u8, claim: Record) -> Record {
     let (RecordBody::Assertion(mut claim), _) = claim.into_envelope().into_parts() else {
         panic!("it is no claim");
@@ -179,7 +179,7 @@ pub(crate) fn get(client: &NodeClient, path: &str, query: &str) -> Value {
     page
 }
 
-/// All pages of a request.
+/// Fetches all pages of a response by following its cursors.
 fn pages(client: &NodeClient, path: &str, query: &str) -> Vec<Value> {
     let mut pages = vec![get(client, path, query)];
     loop {
@@ -192,7 +192,7 @@ fn pages(client: &NodeClient, path: &str, query: &str) -> Vec<Value> {
     }
 }
 
-/// An answer of the lens `none` as its question and its values.
+/// Formats an answer of the lens `none` as its subject, predicate and sorted values.
 fn row(answer: &Value) -> String {
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     let candidates = answer["candidates"].as_array().unwrap().iter();
@@ -216,7 +216,7 @@ fn rows(client: &NodeClient, query: &str) -> Vec<String> {
     answers.iter().map(row).collect()
 }
 
-/// Each node lists these rows, in pages of another length.
+/// Asserts that every node lists the `expected` rows, each node with a different page size.
 #[track_caller]
 fn lists(clients: &[NodeClient], query: &str, expected: &[&str]) {
     for (client, limit) in clients.iter().zip([1, 2, 100]) {
@@ -225,7 +225,8 @@ fn lists(clients: &[NodeClient], query: &str, expected: &[&str]) {
     }
 }
 
-/// Each node finds these rows, in pages of another length and once its text index has them.
+/// Waits until a search on every node finds the `expected` rows, each node with a different page
+/// size.
 #[track_caller]
 fn finds(clients: &[NodeClient], query: &str, expected: &[&str]) {
     for (client, limit) in clients.iter().zip([1, 2, 100]) {
@@ -254,7 +255,8 @@ fn listed_aliases(client: &NodeClient) -> Vec<String> {
     aliases
 }
 
-/// Korea has claims under two names; Bolivia has them under two, and none under its preferred one.
+/// Builds claims and aliases for countries. Korea has claims under two names. So has Bolivia, but
+/// none under its preferred name.
 fn countries() -> Vec<Record> {
     vec![
         says(1, "wb://Korea, Rep.", "people", "51"),
@@ -332,12 +334,13 @@ fn lists_and_searches_show_each_thing_once_until_its_alias_is_retracted() {
         ]
     );
 
-    // The answer is cached by now, and an alias must end that.
+    // The answer is cached by now, and a new alias must invalidate it.
     cluster.store(&[same("un://Vatican", "un://Korea")]);
     lists(clients, one, &["un://Korea people 0,52"]);
 }
 
-/// The first two parts list whole schemes. The others keep to subjects of their own.
+/// The order matters: the first two steps list whole schemes, while the others read only their own
+/// subjects.
 #[test]
 fn every_read_follows_aliases() {
     let cluster = AliasCluster::start();
@@ -351,7 +354,7 @@ fn every_read_follows_aliases() {
 fn a_key_follows_only_aliases_between_names_that_it_may_read(cluster: &AliasCluster) {
     cluster.store(&countries());
     let clients = cluster.clients_with(&["read wb://", "read un://"]);
-    // Nothing tells that Bolivia's two names belong together: only the hidden one links them.
+    // Bolivia's two names stay separate, because only a hidden name links them.
     let both = [
         "un://Korea area 100",
         "un://Korea people 51,52",
@@ -375,7 +378,7 @@ fn a_key_follows_only_aliases_between_names_that_it_may_read(cluster: &AliasClus
     finds(&clients, "q=52", &[]);
     assert_eq!(listed_aliases(&clients[1]), [""; 0]);
 
-    // Each of these prefixes is one subject.
+    // Each of these prefixes matches exactly one subject.
     let clients = cluster.clients_with(&["read geo://BO", "read wb://Bolivia"]);
     lists(&clients, "", &["geo://BO people 12"]);
     lists(&clients, "prefix=wb", &["wb://Bolivia people 12"]);
@@ -408,7 +411,8 @@ fn predicates_are_joined_under_the_preferred_name_and_its_definition(cluster: &A
         says(1, "p://bob", "age", "40"),
         says(1, "p://bob", "sips", "beer"),
     ];
-    // They part the names of a predicate by more than one scan.
+    // These predicates sort between the two names of an aliased predicate, so that no single scan
+    // sees both.
     let between: Vec<_> = (10..50)
         .map(|number| format!("p://bob m{number} x"))
         .collect();
@@ -470,7 +474,7 @@ fn a_long_list_is_whole_and_a_thing_with_too_many_names_is_reported(cluster: &Al
     records.extend((1..=256).map(|name| same(&format!("many://{name}"), "many://0")));
     let mut expected = Vec::new();
     for thing in 0..THINGS {
-        // The other names run the other way.
+        // The aliases sort in the opposite order to the preferred names.
         let [name, other] = [format!("t://z{thing:03}"), format!("t://a{}", 999 - thing)];
         records.extend([says(1, &name, "is", "x"), says(2, &other, "is", "y")]);
         records.push(same(&other, &name));
@@ -557,7 +561,7 @@ fn learning_compares_claims_across_names_and_within_each_period() {
         ];
         records.extend(claims.map(|(author, claim)| in_year(year, author, claim)));
     }
-    // It has no period, and so is no judge of any year.
+    // This gold standard has no period, so it judges no claim about a particular year.
     records.push(gold("c://one", "people", "a guess"));
     cluster.store(&records);
     let dry_run = json!({"dry_run": true});

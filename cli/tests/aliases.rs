@@ -1,4 +1,4 @@
-//! `stemedb alias`: proposing, accepting and taking back other names, on a real node.
+//! `stemedb alias` on a real node: proposing, accepting and retracting aliases.
 
 use crate::support::folder::NodeFolder;
 use expect_test::expect;
@@ -20,7 +20,7 @@ fn two_sources() -> NodeFolder {
     node
 }
 
-/// The pairs in a list of a command's JSON, each with its names in alphabetical order.
+/// Runs a command and returns the alias pairs in its JSON field `list`, each with its names sorted.
 fn pairs(node: &NodeFolder, line: &str, list: &str) -> Vec<String> {
     let pair = |alias: &serde_json::Value| {
         let mut names = ["from", "to"].map(|end| alias[end].as_str().unwrap());
@@ -57,7 +57,7 @@ fn twins_are_proposed_accepted_and_taken_back() {
     assert_eq!(pairs(&node, "alias list", "aliases"), twins[..1]);
     assert_eq!(subjects(&node), 6);
 
-    // At once, and with the same names and key.
+    // The alias can be added again immediately, with the same names and key.
     node.run("alias|add|c://Vietnam|c://Viet Nam");
     assert_eq!(subjects(&node), 5);
 }
@@ -145,7 +145,7 @@ fn a_refused_pair_is_never_proposed_again() {
         [""; 0]
     );
 
-    // Not under a new name either.
+    // The refused pair is not joined through a new name either.
     node.run("alias add c://Vietnam c://Vietnamm");
     node.run("alias propose --accept-above 0.5");
     let joined = [

@@ -6,7 +6,7 @@ use std::fs;
 use std::process::{Command, Stdio};
 use tempfile::TempDir;
 
-/// Somebody with a node and a folder of keys.
+/// A user with their own node and key folder.
 struct Person {
     folder: TempDir,
     node: NodeServer,
@@ -19,7 +19,7 @@ impl Person {
         Self { folder, node }
     }
 
-    /// What a command prints, also if it refuses something.
+    /// Runs a command and returns its output, even if it fails.
     fn run(&self, arguments: &[&str]) -> String {
         self.run_as("keys", arguments)
     }
@@ -42,7 +42,7 @@ impl Person {
         read.unwrap_or_else(|error| panic!("{arguments:?}: {error}: {printed}"))
     }
 
-    /// Imports lines in which `|` parts subject, predicate, JSON value, source and more fields.
+    /// Imports claims written as `subject|predicate|JSON value|source|extra fields`.
     fn import(&self, claims: &[&str], more: &[&str]) -> Value {
         let file = self.file("claims.ndjson", &lines(claims));
         self.json(&[&["import", &file], more].concat())
@@ -54,7 +54,7 @@ impl Person {
         path.to_str().unwrap().to_owned()
     }
 
-    /// The value that wins and those that stand beside it, in order of their text.
+    /// Returns the winning value and the values listed `beside` it, sorted as text.
     fn answer(&self, subject: &str, predicate: &str) -> Vec<String> {
         let answer = self.json(&["query", subject, predicate]);
         let answer = &answer["result"]["answers"][0];
@@ -421,7 +421,7 @@ fn a_file_counts_whatever_was_said_and_taken_back_before() {
     let person = Person::new();
     let sources = person.file("sources.toml", DATED);
     person.import(&["t://a|is|500|Office"], &[]);
-    // Its date is in the past, and that of the first import was none.
+    // This import wins even though it is dated in the past and the first one was undated.
     person.import(&["t://a|is|5|Office"], &["--sources", &sources]);
     assert_eq!(person.answer("t://a", "is"), ["5"]);
     let series = |first: &str| {
@@ -581,7 +581,7 @@ fn an_answer_with_many_claims_is_shown_in_parts() {
     assert_eq!((rest.as_slice(), more), (&all[8..], Value::Null));
 }
 
-/// Four sources on two capitals, and two on two numbers.
+/// Sets up a node with competing claims: four sources on two capitals, and two on two numbers.
 fn atlases() -> Person {
     let person = Person::new();
     let claims = [

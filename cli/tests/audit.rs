@@ -1,5 +1,5 @@
-//! The audit of real nodes: every question is noted with its client, also across a kill, and every
-//! answer can be checked again.
+//! The audit log of real nodes records every query with its client, survives a kill, and lets every
+//! answer be verified later.
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, claim, key};
@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::process::Command;
 use stemedb_client::NodeClient;
 
-/// What `stemedb cluster audit` prints for programs, a question a line.
+/// Runs `stemedb cluster audit --json`, and returns one value per logged query.
 fn audit(server: &NodeServer, arguments: &[&str]) -> Vec<Value> {
     let at = [
         "--json",

@@ -1,5 +1,5 @@
-//! Operators rule which agents count for more. All nodes know the rulings, also after a restart,
-//! and answers that were final stay unchanged.
+//! Operators' rulings on curators and tiers reach all nodes, survive restarts, and change no answer
+//! that was already final.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key, vote};
@@ -13,12 +13,12 @@ fn agent(number: u8) -> String {
     AgentId(key(number).verifying_key().to_bytes()).to_string()
 }
 
-/// All that a node knows of whose word counts for more.
+/// Returns a node's output of `curator list --json`.
 fn authorities(cluster: &ProcessCluster, node: usize) -> Value {
     serde_json::from_str(&cluster.done(node, &["curator", "list", "--json"])).unwrap()
 }
 
-/// Waits until all nodes say the same as the first one.
+/// Waits until all nodes list the same authorities as the first node, and returns that list.
 fn until_all_know(cluster: &ProcessCluster) -> Value {
     let first = authorities(cluster, 0);
     until("all know the same", || {
@@ -30,8 +30,7 @@ fn until_all_know(cluster: &ProcessCluster) -> Value {
     first
 }
 
-/// What a node says of a query, once that is stable up to at least some time; the time up to which
-/// it is.
+/// Waits until a node's stable time reaches `least`, and returns that stable time.
 fn stable_at(cluster: &ProcessCluster, node: usize, least: Stamp) -> Stamp {
     let mut found = Stamp::ZERO;
     until("the answer is stable", || {
@@ -140,7 +139,7 @@ fn all_nodes_know_who_is_a_curator_and_since_when_also_after_a_restart() {
     cluster.stop();
 }
 
-/// Who wins a question on a node, and how often each reason is given for what does not count.
+/// Queries a node, and returns the winning value and a summary of why claims were excluded.
 fn winner(cluster: &ProcessCluster, node: usize, parameters: &[(&str, &str)]) -> (String, String) {
     let mut all = vec![("subject", "test://leaked".to_owned())];
     all.extend(
@@ -209,7 +208,7 @@ fn later_claims_of_a_leaked_key_count_on_no_node() {
     );
     let votes = votes.unwrap().taken().unwrap().to_string();
     assert!(!votes.contains("\"voters\":1"), "{votes}");
-    // As of a time before the ruling, the answer is what it was.
+    // A query as of a time before the ruling still gets the old answer.
     let before = after.to_string();
     let (then, _) = winner(&cluster, 1, &[("lens", "recency"), ("as_of", &before)]);
     assert_eq!(then, "forged");

@@ -1,4 +1,5 @@
-//! Real processes whose cluster follows its roster. No test gives a command that changes it.
+//! Automatic membership with real processes: the cluster follows its roster, without any membership
+//! command.
 
 use crate::changes::{each_is_on_two, find, name_of, named, prepare, store, use_during};
 use crate::support::access_key;
@@ -7,10 +8,10 @@ use serde_json::Value;
 use std::fs;
 use stemedb_client::{AccessKey, NodeClient};
 
-/// The exit code of a node that is to be started again.
+/// The exit code by which a node asks to be restarted.
 const RESTART: Option<i32> = Some(75);
 
-/// A cluster with automatic membership of which nothing runs yet. Node `n` is called `db-n`.
+/// Configures a cluster with automatic membership, without starting it. Node `n` is named `db-n`.
 fn automatic(nodes: usize) -> ProcessCluster {
     let mut cluster = prepare(nodes);
     let roster = cluster.folder().join("roster");
@@ -28,7 +29,7 @@ fn automatic(nodes: usize) -> ProcessCluster {
     cluster
 }
 
-/// Writes a roster with the first so many nodes.
+/// Writes a roster that lists the first `nodes` nodes.
 fn list(cluster: &ProcessCluster, nodes: usize) {
     let names: Vec<_> = (0..nodes).map(|node| format!("db-{node}")).collect();
     fs::write(cluster.folder().join("roster"), names.join("\n")).unwrap();
@@ -39,7 +40,7 @@ fn ask(admin: &NodeClient, path: &str) -> Result<Value, String> {
     reply.map_err(|failure| failure.to_string())
 }
 
-/// Waits until the first so many nodes are the members, under their names, and ready.
+/// Waits until the members are exactly the first `nodes` nodes, correctly named and ready.
 fn until_members(cluster: &ProcessCluster, nodes: usize) {
     until("the members are those of the roster", || {
         cluster.whole_of(nodes)?;
@@ -72,7 +73,7 @@ fn a_cluster_follows_its_roster_and_replaces_a_lost_disk_and_no_request_fails() 
             has_some.then_some(()).ok_or("it has none")
         });
 
-        // As Kubernetes does it: the roster changes, and the node is told to stop at once.
+        // Scale down as Kubernetes does: change the roster, and stop the node immediately.
         list(&cluster, 3);
         cluster.ask_to_stop(3);
         assert_eq!(cluster.exit_code(3), Some(0));
@@ -184,7 +185,7 @@ fn two_zones_spare_any_one_node_and_the_next_one_waits_for_it() {
     cluster.stop();
 }
 
-/// Gives every node the file of a new access key, and returns the key.
+/// Generates an access key in `file`, points `variable` at it on every node, and returns the key.
 fn give_key(cluster: &mut ProcessCluster, variable: &'static str, file: &str) -> Option<AccessKey> {
     let file = cluster.folder().join(file);
     let path = file.to_str().unwrap();
@@ -271,7 +272,8 @@ fn a_cluster_with_key_files_is_never_open_and_new_nodes_restore_it_with_its_revo
         "its file is still there"
     );
 
-    // A new node has the file too, and takes its key neither before nor during its admission.
+    // A new node also has the revoked key's file, but must reject that key both before and while it
+    // joins.
     let at_newcomer = cluster.admins[2].clone().with_key(metrics);
     cluster.run(2);
     name_of(&cluster.clients[2]);

@@ -1,5 +1,5 @@
-//! Real nodes lose their disks, all of them, and come back from their backups as one node, up to
-//! any point in time.
+//! Backup and restore: a cluster loses all its disks, and is restored as a single node to any point
+//! in time.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post, released, vote};
@@ -13,10 +13,10 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// How many claims are written.
+/// Number of claims to write.
 const CLAIMS: u64 = 60;
 
-/// Runs the program, which must or must not succeed.
+/// Runs `stemedb`, and asserts that its status matches `succeeds`. Also returns stderr as text.
 fn stemedb(arguments: &[&str], succeeds: bool) -> (Output, String) {
     let output = Command::new(env!("CARGO_BIN_EXE_stemedb"))
         .args(arguments)
@@ -27,7 +27,7 @@ fn stemedb(arguments: &[&str], succeeds: bool) -> (Output, String) {
     (output, said)
 }
 
-/// What a node says of a time that has passed, by every lens.
+/// Concatenates a node's query results as of `then` under every lens.
 fn said_as_of(url: &str, then: Stamp) -> String {
     let ask = |lens: Lens| {
         let asked = format!(
@@ -39,7 +39,7 @@ fn said_as_of(url: &str, then: Stamp) -> String {
     Lens::all().map(ask).collect()
 }
 
-/// Which of these records a node on a folder has, and who is a curator there.
+/// Starts a node on `folder`, and returns which of `ids` it holds and its curators.
 fn held(folder: &Path, ids: impl Iterator<Item = String>) -> (Vec<String>, Value) {
     let server = NodeServer::start(folder, &[]);
     let (_, known) = get(
@@ -60,7 +60,7 @@ fn held(folder: &Path, ids: impl Iterator<Item = String>) -> (Vec<String>, Value
     (there, curators)
 }
 
-/// What the page on full disks tells to delete from a node's folder.
+/// Lists the entries of a data folder that the disk-full runbook tells operators to delete.
 fn strangers(folder: &Path) -> Vec<String> {
     let page = fs::read_to_string("../docs/runbooks/disk-full.md").unwrap();
     let own = page
@@ -100,7 +100,7 @@ fn acknowledged_records_are_restored_to_any_point_in_time_after_every_disk_is_lo
         cluster.run(node);
     }
     until("three are one cluster", || cluster.whole());
-    // Claims, and in the end a vote on the first.
+    // Write the claims, followed by one vote on the first claim.
     let write = |number: u64| {
         let claim = |number| claim(&key(1), &format!("test://{number}"), "is", "kept", number);
         let record = if number < CLAIMS {
@@ -119,7 +119,7 @@ fn acknowledged_records_are_restored_to_any_point_in_time_after_every_disk_is_lo
     };
     (0..=CLAIMS).for_each(|number| drop(write(number)));
     until("every owner has all", || cluster.rested());
-    // To send a record again tells under which stamp it is kept.
+    // Resending a record returns the stamp under which it is stored.
     let kept_at = |number| {
         let receipt = write(number);
         (
@@ -283,7 +283,7 @@ fn a_restore_to_an_earlier_time_brings_no_erased_record_back() {
     server.terminate();
 }
 
-/// Runs a command against a node, with these arguments before it; it must succeed.
+/// Runs a command that must succeed, preceded by the flags in `before`, and returns its stdout.
 fn done(server: &NodeServer, before: &[&str], command: &[&str]) -> String {
     let at = ["--url", &server.url, "--admin-url", &server.admin_url];
     let (output, _) = stemedb(&[&at, before, command].concat(), true);
@@ -297,7 +297,7 @@ fn tree(path: &Path) -> Vec<PathBuf> {
     below.chain([path.to_owned()]).collect()
 }
 
-/// Those of them that other users have rights to.
+/// Lists the files and folders at and below `path` that grant permissions to other users.
 fn open_to_others(path: &str) -> Vec<PathBuf> {
     let is_open = |path: &PathBuf| {
         fs::metadata(path).is_ok_and(|about| about.permissions().mode() & 0o077 != 0)
@@ -342,7 +342,7 @@ fn a_closed_node_comes_back_closed_from_encrypted_backups_beside_those_of_anothe
     let name = serde_json::from_str::<Value>(&health).unwrap()["node_id"].clone();
     let own = Path::new(&place).join(name.as_str().unwrap());
 
-    // While nothing can be copied again, the node says that its backup is worthless.
+    // While the missing pieces cannot be rewritten, the node reports its backup as failed.
     fs::remove_dir_all(own.join("pieces")).unwrap();
     fs::write(own.join("pieces"), "").unwrap();
     let at = ["--url", &live.url, "--admin-url", &live.admin_url];
@@ -446,7 +446,7 @@ fn backups_of_released_nodes_are_united_only_if_their_records_show_one_cluster()
         back_up(&program, "test", "tested");
         let (_, asked) = restore("new", &[], false);
         let node = node.to_str().unwrap();
-        // A release that restores by cluster names the cluster in its backups.
+        // Releases that support `restore --cluster` record the cluster id in their backups.
         let help = Command::new(&program).args(["restore", "--help"]).output();
         let choice = match String::from_utf8_lossy(&help.unwrap().stdout).contains("--cluster <") {
             true => format!("  (nodes {node}"),
@@ -454,7 +454,7 @@ fn backups_of_released_nodes_are_united_only_if_their_records_show_one_cluster()
         };
         assert!(asked.contains(&choice), "{asked}");
         assert_eq!(restore("new", &["--nodes", node], true).0["records"], 2);
-        // Upgraded and back again, a node goes on with its backups.
+        // A node continues its backups after an upgrade and after a downgrade.
         back_up(&crate::support::program(), "live", "second");
         let open = [&place, &path("live")].map(|folder| open_to_others(folder));
         assert_eq!(open.concat(), [] as [PathBuf; 0]);

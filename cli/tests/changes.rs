@@ -1,5 +1,5 @@
-//! Real processes whose cluster changes while clients write and read and do not try again: one node
-//! grows to three and then to five, and a dead one is replaced.
+//! Membership changes while clients read and write without retries: one node grows to three and
+//! then five, and a dead node is replaced.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, pause_between_writes, until};
 use crate::support::{claim, key};
@@ -12,14 +12,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use stemedb_client::NodeClient;
 
-/// What a node of a cluster is told that a node alone is not.
+/// The settings that a cluster member has and a standalone node lacks.
 const AMONG_OTHERS: [&str; 3] = [
     "STEMEDB_SEEDS",
     "STEMEDB_BOOTSTRAP_EXPECT",
     "STEMEDB_CLUSTER_KEY_FILE",
 ];
 
-/// A cluster of which nothing runs yet.
+/// Configures a cluster with long deadlines, without starting it.
 pub(crate) fn prepare(nodes: usize) -> ProcessCluster {
     let mut cluster = ProcessCluster::prepare(nodes);
     for node in 0..nodes {
@@ -34,7 +34,7 @@ pub(crate) fn named(name: &str) -> Record {
     claim(&key(1), &format!("test://{name}"), "is", name, 1)
 }
 
-/// Has a node store a record, with one attempt.
+/// Writes a record without retrying, and returns the receipt.
 pub(crate) fn store(client: &NodeClient, record: &Record) -> Result<Value, String> {
     let reply = client.post(
         "/v1/assert",
@@ -61,7 +61,7 @@ pub(crate) fn name_of(client: &NodeClient) -> String {
     name
 }
 
-/// Asks a node for a record that it was given long ago, with one attempt.
+/// Checks, without retrying, that a query returns a record that was written earlier.
 pub(crate) fn find(client: &NodeClient, record: &Record) -> Result<(), String> {
     let RecordBody::Assertion(claim) = record.body() else {
         unreachable!("all are claims")
@@ -84,8 +84,8 @@ pub(crate) fn find(client: &NodeClient, record: &Record) -> Result<(), String> {
     }
 }
 
-/// Until `work` is done, a client writes to one node after the other, asks it for something of
-/// `known`, and tries nothing twice. Returns what was acknowledged.
+/// Runs `work` while a client writes to each node in turn and reads back records of `known`,
+/// without retries. Returns the acknowledged writes.
 pub(crate) fn use_during(
     clients: &[NodeClient],
     known: &[Record],
@@ -119,7 +119,7 @@ pub(crate) fn use_during(
     written.into_inner().unwrap()
 }
 
-/// Every record is on exactly two of the nodes.
+/// Checks that every record is stored on exactly two of `nodes`.
 pub(crate) fn each_is_on_two(
     cluster: &ProcessCluster,
     nodes: &[usize],
@@ -142,15 +142,16 @@ pub(crate) fn each_is_on_two(
         })
 }
 
-/// Starts a node that only joins, of which the others need not have heard yet; returns its name.
+/// Starts a node that waits to join, and returns its name. The members may not have discovered it
+/// yet.
 fn run_to_join(cluster: &mut ProcessCluster, node: usize) -> String {
     cluster.unset(node, "STEMEDB_BOOTSTRAP_EXPECT");
     cluster.run(node);
     name_of(&cluster.clients[node])
 }
 
-/// What the command for a change prints. On a busy machine the control plane may lose its leader
-/// for some seconds: then the command is given again, as by an operator. Clients notice nothing.
+/// Runs a membership command and returns its stdout. Retries while the control plane has no leader,
+/// which can last seconds on a busy machine but does not affect clients.
 fn change(cluster: &ProcessCluster, node: usize, arguments: &[&str]) -> String {
     let mut printed = String::new();
     until("the change is decided", || {
@@ -168,7 +169,7 @@ fn change(cluster: &ProcessCluster, node: usize, arguments: &[&str]) -> String {
     printed
 }
 
-/// Has a fresh node join those that there are, which takes as long as its homes are on their way.
+/// Joins a new node to the cluster, and waits until its partitions have moved.
 fn let_join(cluster: &mut ProcessCluster, node: usize) {
     let name = run_to_join(cluster, node);
     let plan = cluster.done(0, &["node", "join", &name, "--plan"]);
@@ -306,7 +307,7 @@ fn a_dead_node_is_replaced_by_a_fresh_one_at_its_address_and_stays_out_when_it_r
     });
     until("nothing lacks a copy, for certain", || cluster.rested());
 
-    // The one that was replaced returns with its disk.
+    // The replaced node returns with its old disk.
     cluster.kill(2);
     std::fs::rename(cluster.data_dir(2), cluster.folder().join("new")).unwrap();
     std::fs::rename(&lost, cluster.data_dir(2)).unwrap();

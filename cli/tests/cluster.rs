@@ -11,7 +11,7 @@ use std::path::Path;
 use std::process::Command;
 use stemedb_client::NodeClient;
 
-/// Has a node store a record, and returns the receipt.
+/// Posts a record to `path`, and returns the receipt.
 fn store(client: &NodeClient, path: &str, record: &Record) -> Value {
     client
         .post(
@@ -41,7 +41,7 @@ fn query(client: &NodeClient, subject: &str, consistency: &str) -> Value {
         .unwrap()
 }
 
-/// A claim of which both the subject and the value are `name`.
+/// Builds a claim with the subject `test://{name}` and the value `name`.
 fn named(name: &str) -> Record {
     claim(&key(1), &format!("test://{name}"), "is", name, 1)
 }
@@ -403,7 +403,7 @@ fn a_byte_that_changed_on_the_disk_of_an_owner_is_noticed_and_the_record_fetched
             Err(format!("{counts:?}: {}", cluster.said(0)))
         }
     });
-    // Alone, the node has no peer to ask.
+    // Stop the peers, so that the node must serve the record from its own store.
     [1, 2].into_iter().for_each(|node| cluster.terminate(node));
     let reply = cluster.clients[0]
         .get(&format!("/v1/records/{}", records[number].id()), &[])
@@ -412,8 +412,7 @@ fn a_byte_that_changed_on_the_disk_of_an_owner_is_noticed_and_the_record_fetched
     cluster.stop();
 }
 
-/// What `stemedb` does with these arguments at the admin listener of a node: whether it ends well,
-/// and what it says.
+/// Runs `stemedb` against a node's admin listener. Returns whether it succeeded, and its output.
 fn command(cluster: &ProcessCluster, node: usize, arguments: &[&str]) -> (bool, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_stemedb"));
     let output = command
@@ -461,7 +460,8 @@ fn missing_records_arrive_only_after_paused_repair_resumes() {
     let lost = cluster.own_records(2);
     assert!(!lost.is_empty());
 
-    // Its disk is that of a backup now, and no node keeps a hint for it.
+    // Roll the node's disk back to the earlier copy. No node has hints for the records that it
+    // loses.
     cluster.terminate(2);
     copy(&backup, &data);
     for node in [0, 1] {
@@ -504,8 +504,8 @@ fn missing_records_arrive_only_after_paused_repair_resumes() {
     cluster.stop();
 }
 
-/// What `stemedb cluster doctor` makes of the cluster, and whether it is content with so many
-/// points.
+/// Runs `stemedb cluster doctor`. Returns its report, and whether it passed with the minimum score
+/// `min`.
 fn examined(cluster: &ProcessCluster, min: u32) -> (Value, bool) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_stemedb"));
     command.args([

@@ -31,8 +31,8 @@ fn an_export_is_imported_whole() {
     let path = |name: &str| folder.path().join(name).to_str().unwrap().to_owned();
     let from = NodeServer::start(path("from").as_ref(), &[]);
     let to = NodeServer::start(path("to").as_ref(), &[]);
-    // The longest that a source can be: each quotation mark takes two bytes where it is signed, and
-    // where it is exported.
+    // A source of maximum size: each quotation mark is escaped to two bytes, both when signed and
+    // when exported.
     fs::write(path("content"), "\"".repeat(500_000) + &"x".repeat(250_000)).unwrap();
     let keys = ["--key-dir", &path("keys")];
     done(stemedb(&["keygen"]).args(keys));
@@ -135,9 +135,8 @@ fn a_node_runs_though_its_output_cannot_be_written() {
     assert!(node.wait().unwrap().success());
 }
 
-/// The command as the first process of a container, which gets only signals that it listens to.
-/// That takes a namespace: where there are none the test says that it was left out, and where `CI`
-/// is set that is a failure.
+/// Spawns `command` as PID 1 of a namespace, as in a container, where it receives only signals that
+/// it handles. Without namespaces, returns `None` to skip the test, or panics if `CI` is set.
 fn as_first(command: &Command) -> Option<Child> {
     const FIRST: [&str; 5] = [
         "--user",
@@ -169,7 +168,7 @@ fn as_first(command: &Command) -> Option<Child> {
     Some(first.spawn().unwrap())
 }
 
-/// The process that `unshare` has started, once it listens to signals.
+/// Waits until the child of `unshare` has installed its signal handlers, and returns its pid.
 fn inner(unshare: &Child) -> u32 {
     let mut inner = None;
     until("it listens", || {
@@ -202,7 +201,7 @@ fn inner(unshare: &Child) -> u32 {
 fn signals_end_the_first_process_of_a_container() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(&folder.path().join("node"), &[]);
-    // A node that waits for its settings for ever.
+    // With a FIFO as its settings file, a node blocks for ever during startup.
     let settings = folder.path().join("settings");
     done(Command::new("mkfifo").arg(&settings));
     let keys = folder.path().join("keys");
@@ -222,7 +221,7 @@ fn signals_end_the_first_process_of_a_container() {
         let _input = unshare.stdin.take(); // it stays open, and nothing comes
         signal(inner(&unshare), signal_name);
         let ended = unshare.wait().unwrap().code();
-        // An import that has begun says that it did not come to the end.
+        // An import that has already started exits with 1 to report that it is incomplete.
         assert!(
             ended == Some(code) || (ended == Some(1) && arguments[0] == "import"),
             "{arguments:?}: {ended:?}"

@@ -1,11 +1,10 @@
-//! Kill a real node with SIGKILL while clients write, erase and compact, again and again, and look
-//! for anything that was acknowledged and is missing.
+//! Repeatedly kills a real node with SIGKILL while clients write, erase and compact, and checks
+//! that no acknowledged write is lost.
 //!
-//! Each round starts the node on the same folder, checks what earlier rounds acknowledged, writes
-//! from several connections until enough was acknowledged, and kills it in the middle. The index
-//! engine changes every few rounds, so that rebuilding is killed too. `CRASH_KILLS` sets the number
-//! of kills, `CRASH_SEED` replays a run's choices (not the moments of the kills, which are the
-//! scheduler's).
+//! Each round starts the node on the same folder, checks the writes of earlier rounds, and kills
+//! the node during concurrent writes. The index engine changes every few rounds, so that index
+//! rebuilds are covered too. `CRASH_KILLS` sets the number of kills. `CRASH_SEED` replays a run's
+//! random choices, but not the timing of the kills.
 
 use crate::support::{NodeServer, TestRng, claim, client, get, key, number, post};
 use api_types::json::envelope_json;
@@ -17,27 +16,27 @@ use std::time::Duration;
 
 const KILLS: u64 = 200;
 const WRITERS: u8 = 4;
-/// Every so many rounds the engine of the index changes.
+/// Number of rounds between switches of the index engine.
 const ROUNDS_PER_ENGINE: u64 = 10;
-/// A round ends after at most so many acknowledged records. Every start compares the index with the
-/// whole log, so more of them make the run slower by their square.
+/// Maximum number of acknowledged records that a round waits for. Every start checks the index
+/// against the whole log, so larger values slow the run considerably.
 const RECORDS_A_ROUND: usize = 120;
-/// A round in which so long nothing is acknowledged has failed.
+/// A round fails if no write is acknowledged for this long.
 const STALL_MAX: Duration = Duration::from_secs(60);
-/// How many older records each round looks at, besides all of the round before; the last round
-/// looks at every one.
+/// Number of older records that a round checks, in addition to all of the previous round's. The
+/// last round checks every record.
 const OLDER_SAMPLE: usize = 100;
 
-/// What the node has acknowledged.
+/// The writes and erasures that the node has acknowledged.
 #[derive(Default)]
 struct AcknowledgedWrites {
-    /// By the round that wrote them.
+    /// Record ids, keyed by the round that wrote them.
     records: BTreeMap<u64, Vec<RecordId>>,
     erased: BTreeSet<RecordId>,
     this_round: usize,
 }
 
-/// What the writers of one round share.
+/// State shared by the writer threads of one round.
 struct WriterRound<'a> {
     number: u64,
     server: &'a NodeServer,
@@ -85,7 +84,8 @@ fn nothing_acknowledged_is_lost_by_kill_9_under_load() {
     );
 }
 
-/// Starts the node and asks until it is ready: a long rebuild goes on after it listens.
+/// Starts the node and polls until it is ready, since an index rebuild can continue after it
+/// listens.
 fn start(folder: &std::path::Path, engine: &str) -> NodeServer {
     let server = NodeServer::start(
         folder,
@@ -96,8 +96,8 @@ fn start(folder: &std::path::Path, engine: &str) -> NodeServer {
     server
 }
 
-/// Writes from several threads until `enough` is acknowledged; they are still writing when this
-/// returns control to the killer, which they notice by their broken connections.
+/// Writes from several threads until `enough` records are acknowledged, then kills the node while
+/// the threads are still writing.
 fn write_until(
     number: u64,
     server: &NodeServer,
@@ -134,7 +134,7 @@ fn write_until(
     });
 }
 
-/// Posts single assertions and batches in turn, and notes what was acknowledged.
+/// Posts a mix of single claims and batches, and records the acknowledged ids.
 fn write(round: &WriterRound<'_>, writer: u8) {
     let client = client();
     let signer = key(writer + 1);
@@ -257,7 +257,7 @@ fn check(
         match (status, acknowledged.erased.contains(&id)) {
             (200, false) => assert!(body.contains("\"signatures\""), "{id}: {body}"),
             (410, true) => {}
-            // An erasure whose answer the kill swallowed may have happened all the same.
+            // An erasure may have taken effect even though the kill cut off its response.
             (410, false) => assert_eq!(
                 acknowledged
                     .records

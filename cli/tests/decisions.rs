@@ -1,4 +1,4 @@
-//! What curators know, on a real node: decisions, and gold standards from tables.
+//! Curators' decisions, and gold standards imported from tables, on a real node.
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, client, get, program};
@@ -25,12 +25,12 @@ impl CuratedNode {
         curated
     }
 
-    /// Runs a command whose arguments have no blanks.
+    /// Runs a command with `--json`. Arguments are split at spaces.
     fn run(&self, command: &str) -> Output {
         self.run_plain(&format!("--json {command}"))
     }
 
-    /// What a command prints without `--json`.
+    /// Runs a command that must succeed, without `--json`, and returns its stdout.
     #[track_caller]
     fn prints(&self, command: &str) -> String {
         let output = self.run_plain(command);
@@ -76,7 +76,7 @@ impl CuratedNode {
         self.says("import claims.csv --yes");
     }
 
-    /// Imports rows of gold; how many were created, existed and were replaced.
+    /// Imports gold standards from CSV rows. Returns the created, existing and replaced counts.
     #[track_caller]
     fn teach(&self, rows: &str, flags: &str) -> [u64; 3] {
         self.write("truth.csv", &format!("subject,predicate,value\n{rows}"));
@@ -95,7 +95,7 @@ impl CuratedNode {
     }
 }
 
-/// The values that an answer gives, ascending.
+/// Returns an answer's winning value and the values listed `beside` it, sorted.
 fn values(answer: &Value) -> Vec<&str> {
     let beside = answer["beside"].as_array().into_iter().flatten();
     let claims = beside.chain([&answer["winner"]]);
@@ -233,7 +233,7 @@ fn gold_judges_each_claim_of_a_list_once_so_that_a_perfect_source_gains() {
     ];
     let mut rows = String::new();
     for (source, authors) in sources {
-        // By a question of its own, the trust in each source can be read.
+        // Give each source its own question, whose answer shows the trust in that source.
         rows += &format!("{source},source://{source},is,{source}\n");
         for author in authors.split(' ') {
             rows += &format!("{source},book://1,author,{author}\n");

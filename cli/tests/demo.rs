@@ -1,5 +1,5 @@
-//! `stemedb demo`, whole, and its parts on a real node: a process that is killed and comes back,
-//! writers that go on, and the check that nothing acknowledged was lost.
+//! Tests `stemedb demo` end to end, and its parts on a real node: killing and restarting a process,
+//! writers that retry, and the check for lost writes.
 
 use crate::aliased_reads::get;
 use crate::support::cluster::{until, until_within};
@@ -17,15 +17,14 @@ use std::time::Duration;
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 
-/// The processes that a demo must not leave behind are looked for here, where there is such a
-/// thing.
+/// The folder in which to look for leftover processes, on systems that have it.
 const PROCESSES: &str = "/proc";
 
-/// How long a demo may take to print a line. Before its report it founds a cluster, imports, writes
-/// and repairs: it has a limit for each step, and ends if one is over.
+/// Timeout for a line of the demo's output. It is long because the demo founds a cluster, imports,
+/// writes and repairs before it reports; each of those steps has its own timeout.
 const PLAY_MAX: Duration = Duration::from_secs(600);
 
-/// A demo as a process. It is asked to stop when a test ends, so that it ends its nodes.
+/// A running demo process. Dropping it asks the demo to stop, so that it shuts down its nodes.
 struct RunningDemo {
     child: Child,
     out: PathBuf,
@@ -34,7 +33,8 @@ struct RunningDemo {
 impl RunningDemo {
     fn start(folder: &Path, arguments: &[&str]) -> Self {
         let out = folder.join("out");
-        // Under `nohup` the demo would inherit that SIGHUP is ignored, and rightly run on.
+        // Under `nohup` the demo would inherit an ignored SIGHUP and keep running, so reset the
+        // signal.
         let mut command = Command::new("env");
         command
             .args(cfg!(target_os = "linux").then_some("--default-signal=HUP"))
@@ -48,7 +48,7 @@ impl RunningDemo {
         }
     }
 
-    /// What it printed so far, a value a line.
+    /// Parses each complete line that the demo has printed so far as JSON.
     fn printed(&mut self) -> Vec<Value> {
         let text = fs::read_to_string(&self.out).unwrap();
         let whole = text.rfind('\n').map_or("", |end| &text[..end]);
@@ -58,7 +58,7 @@ impl RunningDemo {
             .collect()
     }
 
-    /// Waits for a line of which `is` holds.
+    /// Waits for an output line that satisfies `is`, and returns it.
     fn wait_for(&mut self, what: &str, is: impl Fn(&Value) -> bool) -> Value {
         let mut found = None;
         until_within(PLAY_MAX, what, || {
@@ -96,7 +96,7 @@ fn alone(folder: &Path) -> (DemoNodes, NodeClient, NodeClient) {
     (nodes, client, admin)
 }
 
-/// What [`until`] waits for.
+/// Converts a condition to the `Result` that [`until`] expects.
 fn so(is_so: bool) -> Result<(), &'static str> {
     is_so.then_some(()).ok_or("not yet")
 }
@@ -118,7 +118,7 @@ fn records(admin: &NodeClient) -> u64 {
 fn a_demo_loses_nothing_and_leaves_three_nodes_which_it_starts_again_until_its_terminal_is_closed()
 {
     let folder = tempfile::tempdir().unwrap();
-    // Long enough that writers who wait for the dead node go on to the others, on a busy machine.
+    // Run long enough for writers blocked on the dead node to fail over, even on a busy machine.
     let mut demo = RunningDemo::start(folder.path(), &["--seconds", "3"]);
     let report = demo.wait_for("the report", |line| line["running"].is_array());
     assert_eq!(
@@ -179,7 +179,7 @@ fn a_demo_loses_nothing_and_leaves_three_nodes_which_it_starts_again_until_its_t
         ]
     );
 
-    // The load is in no answer, so its writers are no sources either.
+    // The generated load appears in no answer, so its writers do not count as sources either.
     let load = get(&client, "/v1/changes", "from=2000-01-01&prefix=test://");
     assert!(load["result"]["checked"].as_u64() > Some(0), "{load}");
     assert_eq!(load["result"]["counts"]["new"], 0, "{load}");
@@ -235,7 +235,7 @@ fn a_demo_loses_nothing_and_leaves_three_nodes_which_it_starts_again_until_its_t
         }
     });
 
-    // The kernel says so, and the shell does.
+    // Closing a terminal sends SIGHUP twice: from the kernel and from the shell.
     signal(demo.child.id(), "HUP");
     signal(demo.child.id(), "HUP");
     until("the demo has ended", || {

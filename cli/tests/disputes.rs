@@ -1,4 +1,5 @@
-//! What the dashboard reads, at three nodes with keys: disputes, authors, histories and changes.
+//! The routes that the dashboard reads, on three nodes with access keys: disputes, authors,
+//! histories and changes.
 
 use crate::aliased_reads::{
     AliasCluster, agent, curated, get, gold, in_year, retraction, same, says,
@@ -11,7 +12,7 @@ use model::{Record, RecordBody, Timestamp, acceptance};
 use serde_json::{Value, json};
 use stemedb_client::NodeClient;
 
-/// A page of a survey that is complete.
+/// Polls `path` until the node's survey of disputes is complete, and returns that page.
 pub(crate) fn surveyed(client: &NodeClient, path: &str, query: &str) -> Value {
     let mut page = Value::Null;
     until("the survey is complete", || {
@@ -38,7 +39,7 @@ pub(crate) fn change(it: &Value) -> String {
     format!("{} {} {before}>{after}", it["subject"], it["kind"])
 }
 
-/// The rows of a list, from pages of one entry at most.
+/// Fetches a list with a page size of one, and formats each entry with `row`.
 pub(crate) fn paged(
     client: &NodeClient,
     path: &str,
@@ -57,7 +58,7 @@ pub(crate) fn paged(
     }
 }
 
-/// The contested questions with what holds, from pages of two.
+/// Lists the contested questions with their winning values, using a page size of two.
 fn contested(client: &NodeClient, query: &str) -> Vec<String> {
     let (mut all, mut cursor) = (Vec::new(), String::new());
     loop {
@@ -105,7 +106,7 @@ fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key()
         says(1, "un://France", "is", "Paris"),
         later(2, "geo://KZ", "Astana", 2),
         says(3, "geo://KZ", "is", "Nur-Sultan"),
-        // They differ only in the second year.
+        // The two authors disagree only in the second year.
         in_year(30, 1, says(1, "hr://ann", "is", "clerk")),
         in_year(30, 2, says(2, "hr://ann", "is", "clerk")),
         in_year(31, 1, later(1, "hr://ann", "chief", 3)),
@@ -151,7 +152,7 @@ fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key()
         [format!("{} 2 1", agent(2))]
     );
 
-    // A key learns nothing of other subjects, nor of the cluster.
+    // A key limited to a prefix learns nothing about other subjects or the cluster.
     let team = &cluster.clients_with(&["read hr://"])[1];
     assert_eq!(contested(team, ""), all[1..2]);
     let authors = surveyed(team, "/v1/authors", "");
@@ -177,7 +178,7 @@ fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key()
     assert_eq!(level(client, "by=prefix&after=geo://&limit=1"), ["hr:// 4"]);
     assert_eq!(level(client, "by=prefix&prefix=hr://"), ["hr://ann 4"]);
 
-    // Records on subjects take no further pass.
+    // Records about single subjects update the survey without another full pass.
     cluster.store(&[
         taken_back(&dissent),
         gold("geo://KZ", "is", "Astana"),
@@ -272,7 +273,7 @@ fn a_survey_that_may_not_wait_shows_one_page_of_questions_and_goes_on_from_there
     assert!(String::from_utf8_lossy(&too_long.body).contains("from 0 to 5000"));
 }
 
-/// A source of the first author, and then its claims on these subjects.
+/// Builds a source record followed by claims that cite it, one per subject and value.
 fn import(timestamp: u64, values: &[(&str, &str)]) -> Vec<Record> {
     let signed = |body| acceptance::sign(body, &[key(1)]).unwrap();
     let source = signed(RecordBody::Source(Box::new(Source {

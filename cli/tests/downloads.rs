@@ -1,4 +1,5 @@
-//! `stemedb import URL` behind proxies and redirects, and RDF beside its former predicate names.
+//! `stemedb import URL` through proxies and redirects, and RDF imports over data that has the
+//! former predicate names.
 
 use crate::pem::pem;
 use crate::support::{NodeServer, program};
@@ -12,7 +13,7 @@ use std::sync::Arc;
 
 const FILE: &str = "HTTP/1.1 200 OK\r\ncontent-length: 17\r\n\r\nname,age\nAda,36\n\n";
 
-/// Answers one request, and returns its first line.
+/// Sends `response` to one HTTP request, and returns the request line.
 pub(crate) fn answer(mut stream: impl Read + Write, response: &str) -> String {
     let mut request = Vec::new();
     let mut byte = [0];
@@ -35,7 +36,7 @@ pub(crate) fn listen() -> (TcpListener, String) {
     (listener, address)
 }
 
-/// TLS for a server on loopback. Its certificate is written to `authority`.
+/// Builds a self-signed TLS configuration for loopback, and writes its certificate to `authority`.
 pub(crate) fn self_signed(authority: &Path) -> Arc<ServerConfig> {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
     std::fs::write(authority, pem("CERTIFICATE", made.cert.der())).unwrap();

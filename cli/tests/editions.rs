@@ -1,4 +1,4 @@
-//! New editions of a file, on real nodes: what they replace, confirm, and no longer have.
+//! Importing new editions of a file on real nodes: replaced, confirmed and dropped values.
 
 use crate::aliased_reads::get;
 use crate::support::TestRng;
@@ -7,7 +7,7 @@ use crate::support::folder::NodeFolder;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Both outputs of an import, which may fail.
+/// Imports `table`, and returns stdout and stderr even if the import fails.
 fn import(node: &NodeFolder, table: &str, flags: &str) -> String {
     node.write("towns.csv", table);
     let output = node.output(&format!(
@@ -124,7 +124,7 @@ fn a_file_replaces_only_the_periods_that_it_has() {
     import(&[(2018, 10), (2019, 11)], "");
     import(&[(2019, 12), (2020, 13)], "--prune");
     assert_eq!([2018, 2019, 2020].map(in_year), [10, 12, 13]);
-    // One more year writes one more claim.
+    // Adding a year to the file writes only one new claim.
     import(&[(2019, 12), (2020, 13), (2021, 14)], "");
     let history = office.json("import --history");
     assert_eq!(history["imports"][0]["records"], 1);
@@ -168,7 +168,7 @@ fn an_edition_with_a_new_date_signs_what_changed_and_confirms_the_rest() {
     let claim = winning_claim(&office, "t://Ash area");
     assert_eq!(claim["timestamp"], 30 * DAY_MS);
     assert_eq!(claim["confirmed"]["timestamp"], 10 * DAY_MS);
-    // What the edition lacks keeps its date.
+    // Values missing from the new edition keep their old date.
     assert_eq!(winner(&office, "t://Cove people"), 7);
     assert_eq!(day(&office, "t://Bay area"), 10);
     let before = done["answers"]["from"].as_str().unwrap();
@@ -247,7 +247,8 @@ fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
     assert_eq!([&again["created"], &again["confirmed"]], [2, 6]);
     assert_eq!(winner(&office, "t://Ash people"), 1);
 
-    // The same file does not bring back what a curator took out of it. A later one does.
+    // Reimporting the same edition does not restore a claim that a curator retracted. A later
+    // edition does.
     let claim = winning_claim(&office, "t://Bay people");
     office.run(&format!(
         "retract {} --key cat",
@@ -259,7 +260,7 @@ fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
     on(14, FIRST);
     assert_eq!(winner(&office, "t://Bay people"), 2);
 
-    // So it is with a claim that a curator has superseded.
+    // A later edition also restores a claim that a curator has superseded.
     let claim = winning_claim(&office, "t://Bay people");
     let parent = claim["id"].as_str().unwrap();
     office.run(&format!(
@@ -331,7 +332,7 @@ fn a_key_that_cannot_read_undoes_an_import_only_if_no_later_edition_needs_it() {
     }
 }
 
-/// A table that changes by chance: the values of each subject, predicate and year (0 for none).
+/// A randomly changing table: values keyed by subject, predicate and year (0 for none).
 #[derive(Default)]
 struct DriftingTable(BTreeMap<(usize, usize, usize), Vec<usize>>);
 
@@ -380,7 +381,7 @@ fn editions_give_the_answers_of_whole_files_at_every_node() {
     let table = |prefix: &str, node: usize| {
         let terms = format!("prefix={prefix}&lens=recency&consistency=all&limit=1000");
         let mut rows = get(&cluster.clients[(node + 1) % 3], "/v1/table", &terms)["result"].take();
-        // Where a source has two lists for one time, ids order their values.
+        // If a source has two lists for one time, the order of their values depends on record ids.
         for row in rows["rows"].as_array_mut().unwrap() {
             if let Some(Value::Array(values)) = row.pointer_mut("/cells/p2/value") {
                 values.sort_by_key(Value::as_u64);
@@ -439,7 +440,8 @@ fn long_files_are_compared_and_their_disputes_listed_across_pages_and_owners() {
         [&done["created"], &done["existing"]].map(|count| count.as_u64().unwrap())
     };
     assert_eq!(import("one", 2_400, "b/0,true\n"), [2_401, 0]);
-    // The last row shows that the first thousand had too long a prefix. Then nothing does.
+    // The first thousand rows suggest the prefix `l://a/`, which the last row proves too long. The
+    // second import has no such row.
     assert_eq!(import("one", 1_200, "b/0,true\n"), [1, 2_400]);
     assert_eq!(import("one", 600, ""), [2, 2_398]);
 

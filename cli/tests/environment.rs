@@ -1,4 +1,5 @@
-//! What a platform hands over: secrets with line ends, authorities, proxies, read-only folders.
+//! Conditions that hosting platforms impose: secrets with trailing newlines, certificate
+//! authorities, proxies and read-only folders.
 
 use crate::downloads::{answer, listen, self_signed};
 use crate::support::{NodeServer, program};
@@ -46,7 +47,7 @@ fn a_login_reaches_the_node_directly_and_the_issuer_through_the_proxy() {
         bodies.map(|body| {
             let mut stream = server.accept().unwrap().0;
             let line = answer(&stream, &response(200, body));
-            // Closing with a form unread would reset the connection.
+            // Closing the socket with the request body unread would reset the connection.
             std::io::copy(&mut stream, &mut std::io::sink()).ok();
             line
         })

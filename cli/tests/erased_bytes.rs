@@ -1,5 +1,5 @@
-//! Erased means gone: once `stemedb record erase` has ended, no byte of any folder or backup holds
-//! a marked string, on either engine, on one node and on three.
+//! After `stemedb record erase`, no data folder or backup contains the erased text. Tested with
+//! both index engines, on one node and on three.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{alias, claim, key, vote};
@@ -8,16 +8,17 @@ use model::Record;
 use serde_json::{Value, json};
 use std::path::Path;
 
-/// Stands in all that is erased, and nowhere else.
+/// A marker that occurs in all erased records, and nowhere else.
 const MARK: &str = "quillfeather";
 const SUBJECT: &str = "hr://quillfeather";
 const ZEROS: &[u8] = &[0; 4096];
 
-/// The files below a folder that hold the mark, also in hex, as models and cursors have it.
+/// Lists the files below `folder` that contain `MARK`, as text or in hex (as in models and
+/// cursors).
 fn marked_files(folder: &Path) -> Vec<String> {
     let hex: String = MARK.bytes().map(|byte| format!("{byte:02x}")).collect();
     let mut found = Vec::new();
-    // Nodes remove files meanwhile.
+    // Ignore errors: running nodes may delete files during the walk.
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
         let path = entry.path();
         if path.is_dir() {
@@ -36,7 +37,8 @@ fn marked_files(folder: &Path) -> Vec<String> {
     found
 }
 
-/// Claims that stay. They have few values and many authors, so a learned model holds the values.
+/// Builds claims that are not erased. They have few values and many authors, so that a learned
+/// model stores the values.
 fn witnesses() -> Vec<Record> {
     let by_three = |number: u8| {
         let value = ["well", "ill"][usize::from(number % 2)];
@@ -161,7 +163,8 @@ fn a_text_index_that_was_left_behind_is_removed_whether_search_is_on_or_off() {
         let stored = cluster.clients[0].post("/v1/assert", &[], "application/json", &body);
         stored.unwrap().taken().unwrap();
         cluster.terminate(0);
-        // A failed index leaves a folder with a number that the next start does not reach.
+        // Simulate the leftovers of a failed text index, in a numbered folder that the next start
+        // does not reuse.
         let failed = cluster.data_dir(0).join("search/7");
         std::fs::create_dir_all(&failed).unwrap();
         std::fs::write(failed.join("0.term"), MARK).unwrap();

@@ -1,5 +1,5 @@
-//! Erasing in a cluster: the record goes everywhere, also from a node that was down, and its bytes
-//! leave every disk.
+//! Erasure in a cluster removes a record's bytes from every disk, including that of a node that was
+//! down.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, copy_folder, get, key};
@@ -11,7 +11,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
 
-/// Stands in the record, and nowhere else.
+/// A marker that occurs only in the erased record.
 const SECRET: &str = "a-value-that-has-to-go";
 
 fn erase(admin: &NodeClient, id: &str) -> Value {
@@ -24,7 +24,7 @@ fn erase(admin: &NodeClient, id: &str) -> Value {
     answer
 }
 
-/// The files below a folder in which the secret stands.
+/// Lists the files below `folder` that contain `SECRET`.
 fn files_with_it(folder: &Path) -> Vec<String> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
@@ -130,7 +130,7 @@ fn write(cluster: &ProcessCluster, record: &Record) {
     stored.unwrap().taken().unwrap();
 }
 
-/// The backups below a folder, each as node and name.
+/// Lists the snapshots in a backup folder, as pairs of node and file name.
 fn snapshots(backups: &Path) -> BTreeSet<(String, String)> {
     let names = |folder: &Path| -> Vec<String> {
         let entries = fs::read_dir(folder).unwrap();
@@ -145,7 +145,7 @@ fn snapshots(backups: &Path) -> BTreeSet<(String, String)> {
     names(backups).into_iter().flat_map(of_node).collect()
 }
 
-/// With which status a node restored from backups answers for each record.
+/// Restores a node from `backups`, and returns its HTTP status for each record.
 fn restored(cluster: &ProcessCluster, backups: &Path, records: [&Record; 3]) -> [u16; 3] {
     let folder = tempfile::tempdir_in(cluster.folder()).unwrap();
     let from = backups.to_str().unwrap();
@@ -179,7 +179,8 @@ fn back_up(cluster: &ProcessCluster) {
     (0..3).for_each(|node| drop(cluster.done(node, &["backup"])));
 }
 
-/// A node that has the record, another one, and the name of the first.
+/// Returns the index of a node that holds the record, the index of another node, and the holder's
+/// id.
 fn holder(cluster: &ProcessCluster) -> (usize, usize, String) {
     let has = |node: &usize| !files_with_it(&cluster.data_dir(*node).join("wal")).is_empty();
     let holder = (0..3).find(has).unwrap();
@@ -191,7 +192,7 @@ fn holder(cluster: &ProcessCluster) -> (usize, usize, String) {
     (holder, (holder + 1) % 3, name)
 }
 
-/// Has the backups rewritten until only those of one node, which is not there, hold the record.
+/// Erases the record from backups until it remains only in those of the absent node `away`.
 fn rewrite_all_but(cluster: &ProcessCluster, asked: usize, id: &str, away: &str, backups: &Path) {
     let left = format!("it may still be in the backups of {away}\n");
     until("the backups of the others are rewritten", || {
@@ -226,7 +227,7 @@ fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_
     let (away, asked, away_name) = holder(&cluster);
     cluster.terminate(away);
 
-    // Only a node that never had the record has made a backup since the order to erase it.
+    // After the erasure request, only a node that never held the record makes a backup.
     let id = record.id().to_string();
     let lacks = |node: &usize| files_with_it(&cluster.data_dir(*node).join("wal")).is_empty();
     let witness = (0..3).find(lacks).unwrap_or(asked);
@@ -255,7 +256,7 @@ fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_
     cluster.done(0, &["verify", "--backup", backups.to_str().unwrap()]);
     let records = [&before, &record, &after];
     assert_eq!(restored(&cluster, &backups, records), [200, 410, 200]);
-    // The oldest backups are whole, too, and know that it is erased.
+    // The oldest backups are still intact, and also report the record as erased.
     let old = cluster.folder().join("old");
     copy_folder(&backups, &old);
     for (node, name) in snapshots(&old).difference(&oldest) {
@@ -263,7 +264,7 @@ fn backups_are_rewritten_without_an_erased_record_also_those_of_a_node_that_was_
     }
     assert_eq!(restored(&cluster, &old, records), [200, 410, 404]);
 
-    // Without the flag they are left alone, and it is told until when.
+    // Without `--backups`, the backups are unchanged and the report says when they expire.
     let report = erase(&cluster.admins[asked], &after.id().to_string());
     let until_ms = report["in_backups_until_ms"].as_u64().unwrap();
     let taken_ms = snapshots(&backups).into_iter().map(|(_, name)| name);
@@ -297,7 +298,7 @@ fn backups_of_a_removed_node_are_rewritten_by_another_one_once_nothing_comes_any
     let id = record.id().to_string();
     rewrite_all_but(&cluster, asked, &id, &name, &backups);
 
-    // As if its last backup were an hour old.
+    // Backdate the removed node's backups by an hour.
     let folder = backups.join(&name).join("snapshots");
     for entry in fs::read_dir(&folder).unwrap() {
         let path = entry.unwrap().path();

@@ -1,5 +1,5 @@
-//! The default answer on three nodes: by definitions and settings as of its time, and beside nodes
-//! and commands of earlier releases.
+//! The default lens on three nodes: it uses the definitions and settings in force at the query's
+//! time, and works with nodes and commands of earlier releases.
 
 use crate::lens_settings::restart;
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
@@ -12,7 +12,8 @@ use std::process::Command;
 const NODES: usize = 3;
 const QUESTION: &str = "subject=geo://CM&predicate=capital";
 
-/// Five authors, of whom the last speaks latest; three state Yaoundé in two spellings.
+/// Writes claims by five authors. Three state Yaoundé, in two spellings; the fifth has the newest
+/// claim.
 fn write_claims(cluster: &ProcessCluster) {
     let values = ["Yaoundé", "Yaounde", "Yaoundé", "Douala", "Douala"];
     for (author, value) in (1..).zip(values) {
@@ -27,7 +28,7 @@ fn write_claims(cluster: &ProcessCluster) {
     until("each owner has the claims", || cluster.rested());
 }
 
-/// A node's reply as it was sent, and parsed.
+/// Queries a node, and returns the response both raw and parsed.
 fn reply(cluster: &ProcessCluster, node: usize, terms: &str) -> (String, Value) {
     let url = format!("{}/v1/query?{QUESTION}{terms}", cluster.urls()[node]);
     let mut text = String::new();
@@ -40,13 +41,14 @@ fn reply(cluster: &ProcessCluster, node: usize, terms: &str) -> (String, Value) 
     (text, parsed)
 }
 
-/// The bytes of `result`.
+/// Returns the raw text of a query's `result`, for byte-wise comparison.
 fn result(cluster: &ProcessCluster, node: usize, terms: &str) -> String {
     let (text, _) = reply(cluster, node, terms);
     text.rsplit_once(",\"meta\":").unwrap().0.to_owned()
 }
 
-/// A time after all that was written so far, once it is stable at every node.
+/// Waits until a time after all writes so far is stable on every node, and returns it as an `as_of`
+/// parameter.
 fn stable_time(cluster: &ProcessCluster) -> String {
     let stamp = |node, name: &str| {
         let (_, page) = reply(cluster, node, "");
@@ -138,7 +140,7 @@ fn nodes_of_two_releases_send_the_same_bytes_and_an_upgrade_changes_no_past_answ
         until("two releases are one cluster", || cluster.whole());
         write_claims(&cluster);
         let past = stable_time(&cluster);
-        // The rules of an older release are not kept.
+        // This build does not implement lens versions before 4.
         if reply(&cluster, 0, "").1["meta"]["lens_version"] != 4 {
             cluster.stop();
             continue;

@@ -1,4 +1,4 @@
-//! What commands put out of claims with units and periods: tables, conflicts and reports.
+//! Claims with units and periods in the output of commands: tables, conflicts and reports.
 
 use crate::support::cluster::until;
 use crate::support::folder::NodeFolder;
@@ -176,7 +176,7 @@ fn values_are_shown_with_unit_and_period_and_other_periods_are_named() {
         let found = node.prints("search Cale");
         found.contains("900 [2020]").then_some(()).ok_or(found)
     });
-    // A later statement on another period hides no earlier one.
+    // A later statement does not hide an earlier one about a different period.
     node.prints("identity add");
     node.prints("assert c://Cale ruler Ada --valid-from 2001-01-01 --valid-to 2010-01-01");
     node.prints("assert c://Cale ruler Bea --valid-from 2010-01-01");

@@ -13,10 +13,10 @@ use std::time::Duration;
 use storage::disk::{DiskCrash, DiskFault, MemoryDisk};
 
 const SEGMENT_BYTES: u64 = 1 << 20;
-/// 2026-07-25, a moment like any other.
+/// An arbitrary start time: 2026-07-25.
 const START_MS: u64 = 1_785_000_000_000;
 
-/// A clock that a test moves: the monotonic part runs with the wall unless the wall is made to
+/// A clock that the test controls. Monotonic and wall time advance together, and wall time can also
 /// jump.
 #[derive(Debug)]
 struct PlayedClock {
@@ -61,7 +61,7 @@ fn settings(folder: &Path) -> Settings {
     }
 }
 
-/// This machine, but for its disk and its clock.
+/// Builds the real machine's `World` with a fake disk and clock.
 fn world(disk: &MemoryDisk, clock: Arc<PlayedClock>) -> World {
     World {
         disk: Arc::new(disk.clone()),
@@ -70,7 +70,7 @@ fn world(disk: &MemoryDisk, clock: Arc<PlayedClock>) -> World {
     }
 }
 
-/// A node with log and identity on a disk in memory.
+/// A node that keeps its log and identity on an in-memory disk.
 struct PlayedNode {
     node: Daemon,
     disk: MemoryDisk,
@@ -96,7 +96,7 @@ impl PlayedNode {
         }
     }
 
-    /// Sends a claim that was never sent before: its id, the status and the body of the answer.
+    /// Writes a new claim, and returns its id and the response's status and body.
     fn assert_one(&mut self, bytes: usize) -> (String, u16, String) {
         self.sent += 1;
         let record = claim(&key(1), "fault://x", "says", &"x".repeat(bytes), self.sent);
@@ -200,7 +200,7 @@ fn a_failed_sync_acknowledges_nothing_and_stops_the_node() {
     let why = played.node.stop();
     assert!(why.is_some_and(|why| why.contains("stop the node")));
 
-    // The power fails, the disk is exchanged for a sound one: acknowledged writes survive.
+    // Acknowledged writes survive a power failure and a restart with the disk working again.
     played.disk.heal();
     played.disk.crash(DiskCrash::DropUnsynced);
     let node = Daemon::start_in(

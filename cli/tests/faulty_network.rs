@@ -1,10 +1,8 @@
-//! Real processes on hosts of their own, and a network between them that splits, swallows and
-//! crawls, while clients write.
+//! Nodes on separate hosts, with network splits, black holes and slow links while clients write.
 //!
-//! When all is well again: nothing acknowledged is lost, each record is on exactly its owners'
+//! After the network heals, no acknowledged write is lost, each record is on exactly its owners'
 //! disks, the owners agree, and all nodes give the same answers. The hosts are network namespaces,
-//! which takes root: elsewhere the tests say that they were left out, and where `CI` is set that is
-//! a failure.
+//! which require root. Without it the tests are skipped, or fail if `CI` is set.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::fabric::FabricLink;
@@ -21,10 +19,10 @@ use std::time::Duration;
 use stemedb_client::NodeClient;
 
 const NODES: usize = 3;
-/// How long all is well before, and how long trouble stays once it was noticed.
+/// Length of the healthy period before and after the faults.
 const WELL: Duration = Duration::from_secs(1);
 const TROUBLE: Duration = Duration::from_secs(4);
-/// The answers that nodes are compared by: those about every so manieth claim.
+/// Nodes' answers are compared for one claim in this many.
 const ASKED_EVERY: usize = 20;
 
 #[test]
@@ -53,7 +51,8 @@ fn a_partition_that_heals_loses_nothing() {
 fn a_black_hole_loses_nothing() {
     let Some(cluster) = on_hosts() else { return };
     let history = live_through(&cluster, || {
-        // Between two that both reach the third, one way only, and around one.
+        // Three black holes in turn: between two nodes that both reach the third, in one direction
+        // only, and around one node.
         cluster.fabric().set_between(0, 1, FabricLink::Hole);
         stay(TROUBLE);
         cluster.fabric().heal();
@@ -96,7 +95,8 @@ fn a_slow_link_loses_nothing_and_copies_arrive_by_it() {
     cluster.stop();
 }
 
-/// Three nodes on three hosts. None where this process may not make any, which is said aloud.
+/// Starts three nodes on separate hosts. Prints a notice and returns `None` if network namespaces
+/// cannot be created.
 fn on_hosts() -> Option<ProcessCluster> {
     match ProcessCluster::start_on_hosts(NODES) {
         Ok(cluster) => Some(cluster),
@@ -105,7 +105,7 @@ fn on_hosts() -> Option<ProcessCluster> {
                 std::env::var_os("CI").is_none(),
                 "no network namespaces can be made here: {error}"
             );
-            // To standard error itself: test runners capture the output of the print macros.
+            // Write directly to stderr, because test runners capture the print macros.
             let mut aloud = std::io::stderr().lock();
             writeln!(
                 aloud,
@@ -117,8 +117,7 @@ fn on_hosts() -> Option<ProcessCluster> {
     }
 }
 
-/// A writer at each node goes on by the rules of the retrying client, before, during and after
-/// `trouble`.
+/// Runs one retrying writer per node before, during and after `trouble`, and returns their history.
 fn live_through(cluster: &ProcessCluster, trouble: impl FnOnce()) -> DemoHistory {
     let clock = SystemClock::start();
     let (history, (from, to)) = write_while(&cluster.urls(), &clock, || {
@@ -144,7 +143,7 @@ fn live_through(cluster: &ProcessCluster, trouble: impl FnOnce()) -> DemoHistory
         history.attempts,
         history.failed_attempts.len()
     );
-    // Each writer waits for its last claim, so a slow link leaves it about two a second.
+    // Each writer waits for its previous write, so it manages about two per second on a slow link.
     assert!(meanwhile > 30, "a client that reaches two nodes goes on");
     assert_eq!(
         history.copies_min,
@@ -158,7 +157,7 @@ fn stay(time: Duration) {
     StopRequest::default().wait(time);
 }
 
-/// Whether a node sees so many nodes, itself included.
+/// Checks that `node` sees exactly `up` live nodes, including itself.
 fn sees(cluster: &ProcessCluster, node: usize, up: usize) -> Result<(), String> {
     let glance = cluster.glance(node)?;
     if glance["nodes_up"] == up {
@@ -168,7 +167,7 @@ fn sees(cluster: &ProcessCluster, node: usize, up: usize) -> Result<(), String> 
     }
 }
 
-/// A node that reaches no peer acknowledges nothing: it could not keep two copies.
+/// Asserts that an isolated node refuses a write, since it cannot store two copies.
 fn refuses_to_write(cluster: &ProcessCluster, alone: usize) {
     let record = claim(&key(9), "test://alone", "says", "nothing", 1);
     let line = api_types::json::envelope_json(record.envelope());
@@ -212,7 +211,8 @@ fn all_is_well(cluster: &ProcessCluster, history: &DemoHistory) {
     }
 }
 
-/// By the disks: each home is held by two nodes, and both have all of it.
+/// Asserts that each partition is stored on exactly two nodes, and that both have all its
+/// acknowledged records.
 fn owners_and_nobody_else_hold_what_was_acknowledged(
     cluster: &ProcessCluster,
     history: &DemoHistory,
@@ -243,12 +243,12 @@ fn owners_and_nobody_else_hold_what_was_acknowledged(
         .for_each(|id| assert_eq!(holders(id).len(), 2, "{id}, acknowledged or not"));
 }
 
-/// What a node answers, but for what tells how it came to that.
+/// Returns the `result` of a query about `subject`, without the node-specific metadata.
 fn answer(client: &NodeClient, subject: &str) -> String {
     let parameters = [
         ("subject", subject.to_owned()),
         ("lens", "authority".to_owned()),
-        // The writers' claims are candidates only if they are asked for.
+        // The writers' claims are deprecated, so queries exclude them by default.
         ("lifecycle", "deprecated".to_owned()),
     ];
     let reply = client.get("/v1/query", &parameters).unwrap();

@@ -1,8 +1,8 @@
-//! Measures the cost of certificates, TLS and sealed gossip. Two clusters of three nodes in this
-//! process take turns: one uses them, and one does without, as in a simulation.
+//! Measures the cost of certificates, TLS and encrypted gossip. Two in-process clusters of three
+//! nodes take turns: one with these protections, and one without, as in the simulation.
 //!
-//! Both are the nodes that ship, with the machine's disk, clock and sockets; all that differs is
-//! whether their network says that others have access to it.
+//! Both run the production code on the real disk, clock and sockets. They differ only in whether
+//! their `Network` reports that outsiders can reach it.
 
 use super::load::claims::{self, SignedClaim};
 use super::load::import::{self, wait_until_ready};
@@ -19,16 +19,16 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 const NODES: usize = 3;
-/// Records that are imported in bulk.
+/// Number of records in the bulk import.
 const IMPORTED: u64 = 40_000;
-/// Single writes by many clients, and by one.
+/// Total number of single writes sent by the concurrent clients.
 const WRITTEN: u64 = 20_000;
 const WRITTEN_BY_ONE: u64 = 3_000;
 const CLIENTS: usize = 64;
-/// Writes a second of the single client: few enough that they rarely wait for each other.
+/// Writes per second of the single client: low enough that they rarely queue.
 const LONE_RATE: u32 = 200;
 
-/// The machine's sockets, said to be out of everybody's reach.
+/// A network of real sockets that declares itself private, so that nodes skip encryption.
 #[derive(Debug)]
 struct ClosedNetwork;
 
@@ -50,7 +50,7 @@ impl Network for ClosedNetwork {
     }
 }
 
-/// What the rounds of one kind of network gave.
+/// Measurements for one kind of network, with one value per round.
 #[derive(Default)]
 struct NetworkRounds {
     import: Vec<f64>,
@@ -102,7 +102,7 @@ pub fn compare(report: &mut BenchReport, rounds: usize) {
 }
 
 impl NetworkRounds {
-    /// One round on a new cluster, with every request to its first node.
+    /// Measures one round on a new cluster, sending every request to its first node.
     fn measure(&mut self, input: &BareInput, network: Arc<dyn Network>) {
         let folder = tempfile::tempdir().unwrap();
         let ground = DemoGround::prepare(Some(&folder.path().join("nodes")), None, NODES).unwrap();

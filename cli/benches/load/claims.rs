@@ -1,5 +1,5 @@
-//! Signed claims, printed before anything is measured: made ones in the shape of the advisories, or
-//! those of a file.
+//! Claims that are signed and serialised before measuring starts. They are read from a file, or
+//! generated to resemble the advisories example.
 
 use api_types::json::envelope_json;
 use commands::cluster::bench::{hex_noise, text_claim};
@@ -16,14 +16,14 @@ use std::io::{BufRead, BufReader, Read};
 use std::ops::Range;
 use std::path::Path;
 
-/// How many agents sign made claims.
+/// Number of agents that sign generated claims.
 const AGENTS: u64 = 64;
-/// The length of the value of a made claim in bytes.
+/// Length of a generated claim's value, in bytes.
 const VALUE_BYTES: usize = 250;
-/// Claims come in blocks of so many, and every [`CROWDED`]th block is one question.
+/// Number of claims per block. In every [`CROWDED`]th block, all claims are on one question.
 const BLOCK: u64 = 32;
 const CROWDED: u64 = 16;
-/// Claims about one subject, outside of crowded blocks, and the predicate of each.
+/// Predicates of the eight claims that each subject has outside crowded blocks.
 const PREDICATES: [&str; 8] = [
     "summary",
     "alias",
@@ -34,7 +34,7 @@ const PREDICATES: [&str; 8] = [
     "affects",
     "affects",
 ];
-/// When made claims were made.
+/// Base timestamp of generated claims, in Unix milliseconds.
 const MADE_MS: u64 = 1_780_000_000_000;
 
 /// One claim, ready to be sent.
@@ -51,9 +51,9 @@ pub struct SignedClaim {
 /// A subject and a predicate, for queries.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LoadQuestion {
-    /// What is asked about.
+    /// The subject to query.
     pub subject: String,
-    /// Which property.
+    /// The predicate to query.
     pub predicate: String,
 }
 
@@ -66,7 +66,7 @@ impl LoadQuestion {
         }
     }
 
-    /// The path and query that ask it at `call`, such as `/v1/query?lens=authority`.
+    /// Appends this question's query parameters to `call`, such as `/v1/query?lens=authority`.
     pub fn path(&self, call: &str) -> String {
         let mut terms = url::form_urlencoded::Serializer::new(String::new());
         terms.append_pair("subject", &self.subject);
@@ -76,13 +76,12 @@ impl LoadQuestion {
     }
 }
 
-/// The canonical bytes of all of them.
+/// Returns the total length of the claims' canonical bodies, in bytes.
 pub fn canonical_length(claims: &[SignedClaim]) -> usize {
     claims.iter().map(|claim| claim.canonical_bytes).sum()
 }
 
-/// The made claims of the given numbers, signed on all cores. The same numbers give the same
-/// claims.
+/// Generates one claim per number, deterministically, and signs them on all cores.
 pub fn made(numbers: Range<u64>) -> Vec<SignedClaim> {
     let keys: Vec<_> = (0..AGENTS)
         .map(|agent| key(&format!("agent {agent}")))
@@ -100,8 +99,8 @@ pub fn made(numbers: Range<u64>) -> Vec<SignedClaim> {
     })
 }
 
-/// Questions on which so many agents each state one of ten values, in different tiers and with
-/// different confidence; and these claims.
+/// Generates contested questions and their claims. On each question, `rivals` agents state one of
+/// ten values, with varying tier and confidence.
 pub fn contested(questions: u64, rivals: u64) -> (Vec<SignedClaim>, Vec<LoadQuestion>) {
     let keys: Vec<_> = (0..rivals)
         .map(|agent| key(&format!("agent {agent}")))
@@ -125,14 +124,14 @@ pub fn contested(questions: u64, rivals: u64) -> (Vec<SignedClaim>, Vec<LoadQues
     (claims, (0..questions).map(question).collect())
 }
 
-/// One more claim on such a question, by an agent of its own.
+/// Generates one more claim on a contested question, signed by the agent numbered `agent`.
 pub fn contested_by(question: &LoadQuestion, agent: u64) -> SignedClaim {
     let value = value(agent % 10, VALUE_BYTES);
     let key = key(&format!("agent {agent}"));
     sign(&key, assertion(&key, question, &value, agent))
 }
 
-/// Claims of so many bytes that one agent makes on a question, one after the other.
+/// Generates successive claims by one agent on `question`, each with a value of `bytes` bytes.
 pub fn said_again(question: &LoadQuestion, numbers: Range<u64>, bytes: usize) -> Vec<SignedClaim> {
     in_parallel(numbers, |number| {
         let key = key("talker");
@@ -143,7 +142,7 @@ pub fn said_again(question: &LoadQuestion, numbers: Range<u64>, bytes: usize) ->
     })
 }
 
-/// Retractions of a claim on `question` by somebody who is not its author.
+/// Generates retractions of the claim `of`, signed by an agent that is not its author.
 pub fn retractions(
     question: &LoadQuestion,
     of: &SignedClaim,
@@ -162,7 +161,7 @@ pub fn retractions(
     })
 }
 
-/// Claims with vectors of so many numbers.
+/// Generates claims with vectors of `elements` dimensions.
 pub fn with_vectors(numbers: Range<u64>, elements: usize) -> Vec<SignedClaim> {
     in_parallel(numbers, |number| {
         let question = LoadQuestion::new(format!("vector://{number}"), "is");
@@ -173,7 +172,7 @@ pub fn with_vectors(numbers: Range<u64>, elements: usize) -> Vec<SignedClaim> {
     })
 }
 
-/// A vector of so many numbers from -1 to 1: another one for each number.
+/// Generates a pseudo-random vector with components from -1 to 1, seeded by `number`.
 pub fn direction(number: u64, elements: usize) -> Vec<f64> {
     let mut noise = vec![0; elements];
     blake3::Hasher::new()
@@ -184,7 +183,7 @@ pub fn direction(number: u64, elements: usize) -> Vec<f64> {
     noise.iter().map(element).collect()
 }
 
-/// A source with so many bytes of text.
+/// Generates a source record with `bytes` bytes of content.
 pub fn source(number: u64, bytes: usize) -> SignedClaim {
     let key = key("sources");
     let source = Source {
@@ -198,8 +197,7 @@ pub fn source(number: u64, bytes: usize) -> SignedClaim {
     signed(&key, source.into())
 }
 
-/// A vote on the claim `target`, made on `question`, by each of these agents, which are the authors
-/// of no claim.
+/// Generates one vote per agent on the claim `target`. The voters have authored no claims.
 pub fn votes(question: &LoadQuestion, target: RecordId, agents: Range<u64>) -> Vec<SignedClaim> {
     in_parallel(agents, |agent| {
         let key = key(&format!("voter {agent}"));
@@ -214,8 +212,8 @@ pub fn votes(question: &LoadQuestion, target: RecordId, agents: Range<u64>) -> V
     })
 }
 
-/// The question that a made claim answers: about half as many as there are claims, some with 32
-/// rivals.
+/// Returns the question of the generated claim `number`. There is about one question per two
+/// claims, and some have 32 competing claims.
 pub fn made_question(number: u64) -> LoadQuestion {
     if crowded(number) {
         return LoadQuestion::new(format!("cve://CVE-{}-CROWD", number / BLOCK), "affects");
@@ -232,7 +230,7 @@ fn crowded(number: u64) -> bool {
     (number / BLOCK).is_multiple_of(CROWDED)
 }
 
-/// So many bytes of text that does not compress.
+/// Generates `bytes` bytes of pseudo-random text, seeded by `number`.
 fn value(number: u64, bytes: usize) -> String {
     hex_noise(blake3::Hasher::new().update(&number.to_le_bytes()), bytes)
 }
@@ -253,9 +251,9 @@ struct TextObject {
     value: String,
 }
 
-/// The claims of a file of lines with text objects, plain or `.gz`, signed by one key a source, and
-/// their questions. Each has a time of its own, so that lines that say the same are claims of their
-/// own.
+/// Reads claims with text values from an NDJSON file, plain or `.gz`, and signs them with one key
+/// per source. Also returns their questions. Timestamps are unique, so that identical lines become
+/// distinct claims.
 pub fn of_file(path: &Path) -> (Vec<SignedClaim>, Vec<LoadQuestion>) {
     let file = std::fs::File::open(path).unwrap();
     let reader: Box<dyn Read> = if path.extension().is_some_and(|end| end == "gz") {
@@ -285,7 +283,7 @@ pub fn of_file(path: &Path) -> (Vec<SignedClaim>, Vec<LoadQuestion>) {
     (claims, distinct(lines.iter().map(question)))
 }
 
-/// Each question once, in order.
+/// Sorts the questions and removes duplicates.
 pub fn distinct(questions: impl Iterator<Item = LoadQuestion>) -> Vec<LoadQuestion> {
     questions
         .collect::<std::collections::BTreeSet<_>>()

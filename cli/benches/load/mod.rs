@@ -1,7 +1,7 @@
 //! Shared parts of the node benchmarks: claims to send, reports, and statistics of a process.
 //!
-//! The load generator is that of `stemedb cluster bench`. Requests are signed before the clock
-//! starts, and go to the built program over loopback.
+//! The benchmarks use the load generator of `stemedb cluster bench`. Requests are signed before
+//! timing starts, and are sent to the built binary over loopback.
 
 #![allow(dead_code, reason = "each benchmark uses its part")]
 
@@ -17,7 +17,7 @@ use hdrhistogram::Histogram;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// The file of the example's claims.
+/// Path of the claims in `examples/advisories`.
 pub const ADVISORIES: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/../examples/advisories/advisories.ndjson.gz"
@@ -35,12 +35,12 @@ pub fn ms(latency_us: &Histogram<u64>, quantile: f64) -> f64 {
     latency_us.value_at_quantile(quantile) as f64 / 1e3
 }
 
-/// Bytes as MiB.
+/// Converts bytes to MiB.
 pub fn mib(bytes: u64) -> f64 {
     bytes as f64 / f64::from(1 << 20)
 }
 
-/// The moment of now.
+/// Reads the monotonic clock.
 #[expect(clippy::disallowed_methods, reason = "a benchmark measures time")]
 pub fn now() -> Instant {
     Instant::now()
@@ -55,12 +55,12 @@ pub fn sleep_until(moment: Instant) {
     std::thread::sleep(moment.saturating_duration_since(now()));
 }
 
-/// How many things per second.
+/// Converts a count over `elapsed` to a rate per second.
 pub fn rate(count: usize, elapsed: Duration) -> f64 {
     count as f64 / elapsed.as_secs_f64()
 }
 
-/// How many cores this process may use.
+/// Returns the number of cores available to this process.
 pub fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
 }

@@ -1,7 +1,7 @@
 //! Requests at a steady rate, sent by the open loop of `stemedb cluster bench`.
 //!
-//! Each request has its connection, and so its node, from the start: a node that stalls delays its
-//! full share of the requests.
+//! Each request is assigned to a connection, and thus a node, in advance. A stalled node therefore
+//! delays its full share of the requests.
 
 use super::claims::{LoadQuestion, SignedClaim};
 use super::now;
@@ -15,29 +15,29 @@ use std::ops::Range;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// The kind of a query about one question.
+/// Request kind: a query about one question.
 pub const READ: usize = 0;
-/// The kind of a `POST /v1/assert` of a new claim.
+/// Request kind: a `POST /v1/assert` of a new claim.
 pub const WRITE: usize = 1;
 /// A rate at which all requests are due at once, so that each connection sends as fast as it can.
 pub const UNPACED: u32 = u32::MAX;
 /// The number of claims in one request of a bulk import.
 const BATCH_CLAIMS: usize = 2_000;
 
-/// What became of one request.
+/// The outcome of one request.
 #[derive(Debug)]
 pub struct SentRequest {
     /// [`READ`] or [`WRITE`].
     pub kind: usize,
-    /// When it was to be sent.
+    /// The scheduled send time.
     pub due: Instant,
-    /// From then to its answer, in microseconds.
+    /// Time from `due` to the response, in microseconds.
     pub latency_us: u64,
-    /// Why it failed, if it did.
+    /// The error, or `None` if the request succeeded.
     pub failure: Option<String>,
 }
 
-/// Requests that are each sent once, and never again.
+/// Prepared requests that are sent at a steady rate, without retries.
 #[derive(Debug)]
 pub struct SteadyRequests {
     requests: Vec<PreparedRequest>,
@@ -46,7 +46,7 @@ pub struct SteadyRequests {
 }
 
 impl SteadyRequests {
-    /// Writes of `claims` and `authority` queries about `questions`, in turn.
+    /// Alternates writes of `claims` with `authority` queries about `questions`.
     pub fn of(questions: &[LoadQuestion], claims: &[SignedClaim]) -> Self {
         let pairs = claims.iter().map(write).zip(reads(questions));
         Self::new(pairs.flat_map(<[_; 2]>::from), 40)
@@ -81,8 +81,8 @@ impl SteadyRequests {
         self
     }
 
-    /// Sends `rate` a second to the nodes at `urls` until `work` is done. Returns the requests in
-    /// the order in which they were due, and the result of the work. Panics if they run out.
+    /// Sends `rate` requests per second to `urls` while `work` runs. Returns their outcomes in
+    /// scheduled order, and the result of `work`. Panics if the requests run out first.
     pub fn send_during<T>(
         &self,
         urls: &[String],
@@ -100,8 +100,8 @@ impl SteadyRequests {
         })
     }
 
-    /// Sends every request to the node at `url`, `rate` a second. Returns the latencies in
-    /// microseconds, or the reason for the first failure.
+    /// Sends all requests to `url`, at `rate` per second. Returns the latencies in microseconds, or
+    /// the first error.
     pub fn send_all(&self, url: &str, rate: u32) -> Result<Histogram<u64>, String> {
         let begun = now();
         let sent = self.send(&[url.to_owned()], rate, &StopRequest::default());
@@ -123,7 +123,8 @@ impl SteadyRequests {
         };
         let sent = Mutex::new(Vec::with_capacity(self.requests.len()));
         let note = |kind, latency: Duration, answer: Result<StatusCode, String>| {
-            // A write that the node itself retried, by a newer table, may find that it is there.
+            // A write may get 200 (already stored) if the node retried it with a newer placement
+            // table.
             let failure = match answer {
                 Ok(StatusCode::OK) => None,
                 Ok(StatusCode::CREATED) if kind == WRITE => None,
@@ -146,7 +147,8 @@ impl SteadyRequests {
     }
 }
 
-/// The latencies, in microseconds, of what was due within a stretch of time and succeeded.
+/// Collects the latencies, in microseconds, of successful requests scheduled in `within`. A `kind`
+/// of `None` selects both reads and writes.
 pub fn latencies(
     sent: &[SentRequest],
     within: &Range<Instant>,
@@ -183,8 +185,8 @@ fn batch(claims: &[SignedClaim]) -> PreparedRequest {
     }
 }
 
-/// Queries about all questions over and over, in steps that are coprime to their number, so that
-/// neighbours are far apart.
+/// Yields queries that cycle endlessly through `questions`. The stride is coprime to their count,
+/// so all are visited and consecutive queries are far apart.
 fn reads(questions: &[LoadQuestion]) -> impl Iterator<Item = PreparedRequest> {
     let count = questions.len();
     let mut steps = [7919, 6101, 4001, 1].into_iter();

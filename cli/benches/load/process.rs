@@ -8,13 +8,13 @@ const TICKS: u64 = 100;
 /// Resident memory in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ResidentMemory {
-    /// Now.
+    /// The current size.
     pub now: u64,
-    /// The most it ever was.
+    /// The peak size.
     pub most: u64,
 }
 
-/// The resident memory of the process `pid`, or of this one.
+/// Reads the resident memory of the process `pid`, or of this process if `None`.
 pub fn memory(pid: Option<u32>) -> ResidentMemory {
     let status = read(pid, "status");
     let kib = |name: &str| {
@@ -33,7 +33,7 @@ pub fn memory(pid: Option<u32>) -> ResidentMemory {
     }
 }
 
-/// The time that the threads of a process have spent on cores so far, in user and kernel mode.
+/// Reads the user and kernel CPU time of the process `pid`, or of this process if `None`.
 pub fn core_time(pid: Option<u32>) -> Duration {
     let stat = read(pid, "stat");
     // The second field, in parentheses, may hold spaces; user and system time are the 12th and 13th

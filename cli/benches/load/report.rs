@@ -3,13 +3,13 @@
 use serde::Serialize;
 use std::fmt;
 
-/// What a figure must reach.
+/// A bound that a measured figure should satisfy.
 #[derive(Debug, Clone, Copy, PartialEq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FigureTarget {
-    /// At least so much.
+    /// An inclusive lower bound.
     AtLeast(f64),
-    /// At most so much.
+    /// An inclusive upper bound.
     AtMost(f64),
 }
 
@@ -32,7 +32,7 @@ impl fmt::Display for FigureTarget {
     }
 }
 
-/// One figure: the median of its rounds and how far they spread.
+/// One measured figure: its median, minimum and maximum over all rounds.
 #[derive(Debug, Clone, PartialEq, Serialize)]
 pub struct BenchFigure {
     section: &'static str,
@@ -54,7 +54,7 @@ pub struct BenchReport {
 }
 
 impl BenchReport {
-    /// Adds a sentence about how it was measured.
+    /// Adds a note on the conditions of the measurement.
     pub fn note(&mut self, note: impl Into<String>) {
         self.notes.push(note.into());
     }
@@ -70,7 +70,7 @@ impl BenchReport {
         self.push(section, name.into(), rounds, unit, None);
     }
 
-    /// Adds a figure that has a target; the median counts.
+    /// Adds a figure whose median is checked against `target`.
     pub fn judge(
         &mut self,
         section: &'static str,
@@ -104,7 +104,7 @@ impl BenchReport {
         });
     }
 
-    /// Prints it: as JSON if `json`, else as tables.
+    /// Prints the report as JSON or as tables.
     #[expect(clippy::print_stdout, reason = "a benchmark reports to a person")]
     pub fn print(&self, json: bool) {
         if json {
@@ -115,7 +115,7 @@ impl BenchReport {
     }
 }
 
-/// The middle one, or the lower of the two in the middle.
+/// Returns the median: the lower middle value for an even count, and NaN for no values.
 pub fn median(values: &[f64]) -> f64 {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
@@ -160,7 +160,7 @@ impl fmt::Display for BenchReport {
     }
 }
 
-/// A number with about three digits that mean something.
+/// Displays a number with about three significant digits.
 struct RoundedNumber(f64);
 
 impl fmt::Display for RoundedNumber {

@@ -3,7 +3,7 @@
 use std::io::{self, Read, Write};
 use std::net::TcpStream;
 
-/// How much is read at once, in bytes.
+/// Size of the read buffer, in bytes.
 const READ_BYTES: usize = 64 * 1024;
 
 /// The `host:port` of an `http://` URL.
@@ -11,7 +11,7 @@ pub fn host(url: &str) -> &str {
     url.trim_start_matches("http://")
 }
 
-/// A POST of one JSON body.
+/// Builds a POST request with a JSON body.
 pub fn post(url: &str, path: &str, body: &[u8]) -> Vec<u8> {
     let length = body.len();
     let head = format!(
@@ -22,12 +22,12 @@ pub fn post(url: &str, path: &str, body: &[u8]) -> Vec<u8> {
     [head.as_bytes(), body].concat()
 }
 
-/// A GET.
+/// Builds a GET request.
 pub fn get(url: &str, path: &str) -> Vec<u8> {
     format!("GET {path} HTTP/1.1\r\nhost: {}\r\n\r\n", host(url)).into_bytes()
 }
 
-/// A request that says who it is of.
+/// Adds an `authorization` header with the bearer `token` to a request.
 pub fn with_key(request: Vec<u8>, token: &str) -> Vec<u8> {
     let line = request.windows(2).position(|end| end == b"\r\n").unwrap() + 2;
     let (line, rest) = request.split_at(line);
@@ -35,8 +35,8 @@ pub fn with_key(request: Vec<u8>, token: &str) -> Vec<u8> {
     [line, key.as_bytes(), rest].concat()
 }
 
-/// The status and the length of the answer that `bytes` begin with, once it is complete and if
-/// nothing follows it.
+/// Parses the status and total length of the HTTP response in `bytes`; `None` while it is
+/// incomplete. Assumes that no other response follows.
 fn complete(bytes: &[u8]) -> Option<(u16, usize)> {
     let head_length = bytes.windows(4).position(|window| window == b"\r\n\r\n")? + 4;
     let head = str::from_utf8(bytes.get(..head_length)?).unwrap();
@@ -58,7 +58,7 @@ fn complete(bytes: &[u8]) -> Option<(u16, usize)> {
     }
 }
 
-/// A connection that is kept.
+/// A keep-alive HTTP connection.
 #[derive(Debug)]
 pub struct KeptConnection {
     stream: TcpStream,
@@ -73,7 +73,7 @@ impl KeptConnection {
         Self::of(stream)
     }
 
-    /// One that was made otherwise.
+    /// Wraps a stream that is already connected.
     pub fn of(stream: TcpStream) -> Self {
         Self {
             stream,
@@ -81,14 +81,13 @@ impl KeptConnection {
         }
     }
 
-    /// Sends a request and waits for its answer: the status and everything that came, head
-    /// included.
+    /// Sends a request, and returns the status and the raw response, including headers.
     pub fn ask(&mut self, request: &[u8]) -> (u16, &[u8]) {
         self.try_ask(request).unwrap()
     }
 
-    /// [`KeptConnection::ask`], or why there is no answer; then the connection is of no use any
-    /// more.
+    /// Like [`KeptConnection::ask`], but returns I/O errors. The connection is unusable after an
+    /// error.
     pub fn try_ask(&mut self, request: &[u8]) -> io::Result<(u16, &[u8])> {
         self.stream.write_all(request)?;
         self.answer.clear();

@@ -12,29 +12,30 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// Another address of this machine than that of the ordinary client: no address gets all places.
+/// Source address of the noisy client. It differs from the ordinary client's, because a node gives
+/// no single address all of its slots.
 const ADDRESS: &str = "127.0.0.2:0";
-/// How many agents speak on the hot question.
+/// Number of agents with a claim on the hot question.
 const CROWD: u64 = 50_000;
-/// How many long claims one key has made on a question, and how long each is.
+/// Number of large claims that one agent has made on a single question.
 const LONG_CLAIMS: u64 = 600;
 const LONG_BYTES: usize = 60 << 10;
-/// How often a stranger has retracted a claim.
+/// Number of preloaded retractions of one claim, by an agent that is not its author.
 const RETRACTIONS: u64 = 28_000;
-/// The claims of others that a noise writes begin here.
+/// Sequence number of the first claim in the noisy client's flood of writes.
 const FLOOD: u64 = 1 << 40;
-/// How long a client waits that was refused.
+/// Back-off after the noisy client is refused.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Something that a client can do.
+/// One kind of disruptive load.
 pub struct Noise {
-    /// What people call it.
+    /// The label in the report.
     pub name: &'static str,
-    /// Does it until it is over.
+    /// Generates the load until the flag is set.
     pub make: fn(&NoisyClient, &AtomicBool),
 }
 
-/// All that is measured.
+/// All kinds of noise that the benchmark measures.
 pub const NOISES: [Noise; 10] = [
     Noise {
         name: "60 connections ask for long answers and read none",
@@ -106,7 +107,7 @@ fn retracted() -> LoadQuestion {
     LoadQuestion::new("retracted://0", "is")
 }
 
-/// These retractions of the one claim on [`retracted`].
+/// Generates one retraction per number, all of the single claim on [`retracted`].
 fn retractions(numbers: Range<u64>) -> Vec<SignedClaim> {
     claims::retractions(
         &retracted(),
@@ -115,7 +116,7 @@ fn retractions(numbers: Range<u64>) -> Vec<SignedClaim> {
     )
 }
 
-/// Stores what the noises are about.
+/// Preloads the records that the noisy requests refer to.
 pub fn prepare(url: &str) {
     let send = |records: &[SignedClaim]| {
         import::send(records, url);
@@ -129,7 +130,7 @@ pub fn prepare(url: &str) {
     send(&retractions(0..RETRACTIONS));
 }
 
-/// Requests that were built beforehand, since building them would take a processor from the node.
+/// Requests built in advance, so that building them takes no CPU time from the node.
 pub struct MadeRequests {
     all: Vec<Vec<u8>>,
     next: AtomicUsize,
@@ -143,14 +144,14 @@ impl MadeRequests {
         }
     }
 
-    /// The next one; the first again after the last.
+    /// Returns the next request, wrapping around after the last.
     fn take(&self) -> Option<Vec<u8>> {
         let next = self.next.fetch_add(1, Ordering::Relaxed);
         self.all.get(next % self.all.len()).cloned()
     }
 }
 
-/// A client with a key that has limits.
+/// The client that generates the noise, using an access key with limits.
 pub struct NoisyClient {
     url: String,
     token: String,
@@ -163,11 +164,11 @@ pub struct NoisyClient {
 }
 
 impl NoisyClient {
-    /// One that is to last for so many seconds of noise.
+    /// Creates a client with enough prepared requests for `seconds` of noise.
     pub fn new(url: &str, token: &str, seconds: u64) -> Self {
         let send = |path: &'static str| move |body: &[u8]| with_key(post(url, path, body), token);
         let claim = send("/v1/assert");
-        // It may send 200 a second, and 8 MiB.
+        // The key allows 200 requests and 8 MiB per second.
         let writes = seconds * 200;
         let rivals = (0..writes).map(|number| claims::contested_by(&crowd(), CROWD + number));
         let sources = (0..seconds * 8).map(|number| claims::source(number, 1 << 20));
@@ -214,7 +215,7 @@ impl NoisyClient {
         self.get(&(question.path("/v1/query") + more))
     }
 
-    /// Sends a request on so many connections, and never reads what comes.
+    /// Sends `request` on each of `connections` connections, and never reads the responses.
     fn holds(&self, connections: usize, is_over: &AtomicBool, request: &[u8]) {
         let mut held = Vec::new();
         while !is_over.load(Ordering::SeqCst) {
@@ -229,7 +230,7 @@ impl NoisyClient {
         }
     }
 
-    /// Begins so many uploads, and sends a byte of each twice a second.
+    /// Keeps `uploads` uploads open, sending one byte on each twice a second.
     fn dawdles(&self, uploads: usize, is_over: &AtomicBool) {
         let head = format!(
             "POST /v1/records HTTP/1.1\r\nhost: x\r\nauthorization: Bearer \
@@ -249,7 +250,7 @@ impl NoisyClient {
         }
     }
 
-    /// Sends what `make` says, one after the other, on so many connections.
+    /// Sends the requests from `make` in a loop, on `connections` parallel connections.
     fn repeats(
         &self,
         connections: usize,
@@ -272,7 +273,8 @@ impl NoisyClient {
         });
     }
 
-    /// The status of an answer; nothing if the connection broke.
+    /// Sends one request, connecting if necessary. Returns the status, or `None` if the connection
+    /// failed.
     fn once(&self, kept: &mut Option<KeptConnection>, request: &[u8]) -> Option<u16> {
         let mut connection = match kept.take() {
             Some(connection) => connection,
