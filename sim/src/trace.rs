@@ -21,12 +21,12 @@ use tracing_subscriber::filter::Targets;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
 use tracing_subscriber::registry::{LookupSpan, Registry};
 
-/// The simulated time, which the cluster sets at each step. Clones are the same.
+/// Shared handle to the simulated time, which the cluster updates at each step.
 #[derive(Clone, Debug, Default)]
 pub struct SimTime(Arc<AtomicU64>);
 
 impl SimTime {
-    /// Sets it to the time since the start.
+    /// Sets the time elapsed since the simulation began.
     pub fn set(&self, elapsed: Duration) {
         self.0.store(
             u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
@@ -39,12 +39,12 @@ impl SimTime {
     }
 }
 
-/// What a log comes down to.
+/// The line count and hash of a trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogDigest {
-    /// How many lines there were.
+    /// Number of lines in the trace.
     pub lines: u64,
-    /// FNV-1a over all of them, line feeds included.
+    /// FNV-1a hash of all lines, including their newlines.
     pub hash: u64,
 }
 
@@ -65,12 +65,12 @@ struct TraceBook {
 }
 
 impl TraceLog {
-    /// Runs `work` and logs it to `sink`; `now` says the time. Returns what `work` did, and what
-    /// the log comes down to.
+    /// Runs `work` and writes its trace to `sink`, with timestamps from `now`. Returns the result
+    /// of `work` and the trace's digest.
     ///
     /// # Errors
     ///
-    /// What the sink says.
+    /// If writing or flushing the sink fails.
     pub fn of<T>(
         sink: Box<dyn Write + Send>,
         now: SimTime,
@@ -109,9 +109,9 @@ impl TraceLog {
     }
 }
 
-/// Everything of ours, every packet, and of the libraries what they decide. Not of openraft, which
-/// prints moments of the machine's clock in its lines; what it does is in its packets and in the
-/// lines of the control plane.
+/// The trace filter: all our events, every packet, and libraries at `INFO` level. openraft is
+/// excluded because it logs real clock readings; its packets and the control plane's events show
+/// what it does.
 fn wanted() -> Targets {
     let ours = [
         "turmoil", "sim", "node", "storage", "cluster", "api", "model",
@@ -122,7 +122,7 @@ fn wanted() -> Targets {
         .with_targets(theirs.map(|target| (target, LevelFilter::INFO)))
 }
 
-/// What turns events into lines.
+/// A tracing layer that formats events as trace lines.
 struct TraceLayer {
     book: TraceLog,
     now: SimTime,
@@ -196,8 +196,8 @@ impl Visit for EventText {
     }
 }
 
-/// A packet as turmoil prints it, `TCP [0x48, 0x54]`, in fewer words: with its payload, or with
-/// what that comes down to.
+/// Shortens turmoil's rendering of a packet, such as `TCP [0x48, 0x54]`, to its length and either
+/// its escaped payload (if `whole`) or its hash.
 fn packet(printed: &str, whole: bool) -> String {
     let Some((protocol, list)) = printed.split_once(" [") else {
         return printed.to_owned();
@@ -222,7 +222,7 @@ fn packet(printed: &str, whole: bool) -> String {
 
 const FNV_START: u64 = 0xcbf2_9ce4_8422_2325;
 
-/// Source: Fowler, Noll and Vo, FNV-1a, 64 bits.
+/// Continues a 64-bit FNV-1a hash (Fowler, Noll and Vo) from `start`.
 fn fnv(start: u64, bytes: &[u8]) -> u64 {
     bytes.iter().fold(start, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3)

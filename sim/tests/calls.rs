@@ -33,7 +33,7 @@ const MS: Duration = Duration::from_millis(1);
 const PORT: u16 = 18182;
 const NODES: u64 = 3;
 
-/// What happened, and when.
+/// Timestamped events of a test.
 type CallLog = Arc<Mutex<Vec<String>>>;
 
 fn note(log: &CallLog, what: &str) {
@@ -43,7 +43,7 @@ fn note(log: &CallLog, what: &str) {
         .push(format!("{} ms: {what}", at.as_millis()));
 }
 
-/// Answers what these tests ask.
+/// A stub service that implements only the RPCs that these tests use.
 struct EchoService;
 
 fn no<T>() -> Result<T, CallRefusal> {
@@ -131,7 +131,7 @@ impl RpcService for EchoService {
         no()
     }
 
-    /// The same question again and again.
+    /// Streams one question endlessly.
     async fn scan(
         &self,
         _: CallingNode,
@@ -183,7 +183,7 @@ fn name(number: u64) -> String {
     format!("node-{number}")
 }
 
-/// Nodes that answer, each in a world of its own, and on the first of them a task.
+/// Builds a simulation of nodes that serve RPCs, and runs `task` on the first.
 fn simulate<F>(
     seed: u64,
     rates: FaultRates,
@@ -285,7 +285,7 @@ fn pass(sim: &mut Sim<'static>, time: Duration) {
     }
 }
 
-/// Reads streams without end, and says what becomes of them.
+/// Reads endless scan streams, and logs how each one fails.
 async fn read_streams(peers: RpcPeers, log: CallLog) {
     let to = NodeId(2);
     loop {
@@ -309,7 +309,8 @@ async fn read_streams(peers: RpcPeers, log: CallLog) {
                 let mut read: u32 = 0;
                 let broken = loop {
                     match pages.next(1 << 20).await {
-                        // Slowly, and not so slowly that the items in flight last for seconds.
+                        // Read slowly, but fast enough that the buffered items do not last for
+                        // seconds.
                         Ok(ScanItem::Question { .. }) => {
                             read += 1;
                             if read.is_multiple_of(20) {
@@ -368,7 +369,7 @@ fn a_cut_in_mid_stream_is_noticed_and_the_peer_is_reached_again_afterwards() {
     }
 }
 
-/// Stores records one by one, several at a time, and says what becomes of each.
+/// Stores records with one RPC each, several concurrently, and logs each result.
 async fn store_records(peers: RpcPeers, log: CallLog) {
     for number in 0..200 {
         let peers = peers.clone();

@@ -12,7 +12,7 @@ use std::time::Duration;
 const LIMIT: Duration = Duration::from_secs(20);
 const OFF_MS: i64 = 60_000;
 
-/// What a node answers to `/v1/ready`, and to a new claim.
+/// A node's responses to `/v1/ready` and to a new claim.
 fn asked(run: &mut SimRun, node: usize, number: u64) -> (u16, String, u16, String) {
     let ready = run
         .ask(node, HttpRequest::get("/v1/ready"))

@@ -35,7 +35,7 @@ fn ready(seed: u64) -> SimRun {
     run
 }
 
-/// The writes of a stretch of time, and how many of them were acknowledged.
+/// Lets clients write for `time`, and returns the numbers of started and acknowledged writes.
 fn writes_during(run: &mut SimRun, time: Duration) -> (usize, usize) {
     let before = run.cluster.history().len();
     run.cluster.set_writing(true);
@@ -133,7 +133,8 @@ fn a_disk_that_lies_about_its_syncs_is_found_out_by_the_first_acknowledgement() 
         let mut run = ready(seed);
         run.cluster.disk(0).lie();
         run.cluster.set_writing(true);
-        // The first acknowledgement fails the run; more of them, and nothing of the disk is left.
+        // Ignore the violation at the first acknowledgement: this test is about the loss after the
+        // power cut.
         run.pass(300 * MS).ok();
         run.cluster.set_writing(false);
         run.cluster.power_loss(0);

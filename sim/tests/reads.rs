@@ -20,11 +20,11 @@ use storage::store::IdLookup;
 
 const MS: Duration = Duration::from_millis(1);
 const LIMIT: Duration = Duration::from_secs(20);
-/// Enough that every pair of three nodes owns some of them.
+/// Number of subjects: enough that each pair of the three nodes owns some.
 const SUBJECTS: usize = 24;
-/// `read.hedge_ms`.
+/// The value of `read.hedge_ms`: the delay before a read also asks another owner.
 const HEDGE: Duration = Duration::from_millis(20);
-/// There and back twice over the simulated network, at its slowest, and a disk in between.
+/// Upper bound for two network round trips and a disk access.
 const WAY: Duration = Duration::from_millis(20);
 
 /// Three ready nodes of one cluster.
@@ -50,7 +50,7 @@ fn claim(number: usize, value: &str) -> Record {
     SigningAuthor::numbered(1).claim(&subject(number), "is", value, EPOCH_MS)
 }
 
-/// Asks a node, and wants an answer.
+/// Sends a request, and panics if there is no response.
 fn ask(run: &mut SimRun, node: usize, request: HttpRequest) -> HttpAnswer {
     run.ask(node, request).unwrap().unwrap()
 }
@@ -63,7 +63,7 @@ fn write(run: &mut SimRun, node: usize, record: &Record) -> HttpAnswer {
     )
 }
 
-/// Has one claim on every subject written, each at another node.
+/// Writes one claim on every subject, rotating through the nodes.
 fn write_all(run: &mut SimRun, value: &str) {
     for number in 0..SUBJECTS {
         let receipt = write(run, number % 3, &claim(number, value));
@@ -86,14 +86,14 @@ fn query(run: &mut SimRun, node: usize, parameters: &str) -> Value {
     answer.json()
 }
 
-/// What a node answers on every subject.
+/// Queries every subject at `node`.
 fn query_all(run: &mut SimRun, node: usize) -> Vec<Value> {
     (0..SUBJECTS)
         .map(|number| query(run, node, &format!("subject={}", subject(number))))
         .collect()
 }
 
-/// The questions of an answer, and how many claims there are on each.
+/// The subject and number of candidate claims of each question in a response.
 fn claims(answer: &Value) -> Vec<(String, usize)> {
     let count = |answer: &Value| answer["candidates"].as_array().unwrap().len();
     let answers = answer["result"]["answers"].as_array().unwrap();
@@ -298,7 +298,7 @@ fn a_cursor_from_a_dead_node_continues_at_another_node() {
         if node == 0 {
             run.cluster.kill(0);
         }
-        // Written after the first page: not a part of what the cursor goes through.
+        // The cursor must not see this claim, which is written after the first page.
         write(
             &mut run,
             1,
@@ -312,7 +312,7 @@ fn a_cursor_from_a_dead_node_continues_at_another_node() {
     assert_eq!(pages, expected, "none twice, none missing, nothing newer");
 }
 
-/// The nodes on whose disks a record is as an owner's.
+/// The nodes that have `record` on disk as owners.
 fn owned_at(run: &SimRun, record: &Record) -> Vec<usize> {
     let holds = |node: &usize| {
         matches!(
@@ -325,8 +325,8 @@ fn owned_at(run: &SimRun, record: &Record) -> Vec<usize> {
     (0..3).filter(holds).collect()
 }
 
-/// Three nodes of which one keeps hints that no owner has, the others having been away; they are
-/// just back.
+/// Builds a cluster in which some records exist only as hints on node 0, because their owners were
+/// down and have just returned. Also returns those records.
 fn with_hints_only(seed: u64) -> (SimRun, Vec<Record>) {
     let mut run = ready(seed);
     write_all(&mut run, "first");
@@ -341,7 +341,7 @@ fn with_hints_only(seed: u64) -> (SimRun, Vec<Record>) {
         let write = HttpRequest::post("/v1/assert?ack=1", envelope_json(record.envelope()));
         assert_eq!(ask(&mut run, 0, write).status, 201);
     }
-    // The first one back would get the records in less time than the other takes to start.
+    // Isolate node 0, or the first owner back would get the hints before the other has started.
     run.cluster.isolate(0);
     run.cluster.start(1);
     run.cluster.start(2);
@@ -358,7 +358,7 @@ fn with_hints_only(seed: u64) -> (SimRun, Vec<Record>) {
     (run, hints)
 }
 
-/// Asks until there is an answer: nodes that have just come back take a moment.
+/// Retries a request until it succeeds, since nodes that have just returned respond with 503.
 fn first_answer(run: &mut SimRun, request: &str) -> Value {
     let begun = run.cluster.elapsed();
     loop {
@@ -467,7 +467,7 @@ fn a_read_of_all_that_is_missing_a_node_names_it() {
     }
 }
 
-/// The id of an author, and how it signs.
+/// A fixed author, and a function that signs with its key.
 fn signer() -> (Authors, impl Fn(RecordBody) -> Record) {
     let key = SigningKey::from_bytes(&[7; 32]);
     let authors = Authors::new(vec![AgentId(key.verifying_key().to_bytes())]).unwrap();

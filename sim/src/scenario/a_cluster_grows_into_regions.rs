@@ -1,5 +1,6 @@
-//! Three nodes in one region get two more in each of two others. Then the first region is
-//! destroyed. Copies and votes have moved by themselves, so the other four go on and decide.
+//! A cluster of three nodes in one region adds two nodes in each of two more regions. Then the
+//! first region is destroyed. Replicas and Raft voters have been rebalanced automatically, so the
+//! other four nodes still serve and commit changes.
 
 use super::change::{join, set, until_settled};
 use super::regions::{

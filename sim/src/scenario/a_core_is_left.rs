@@ -1,9 +1,8 @@
 //! Five nodes suffer many faults at once, and then one of them never comes back. The others must
 //! come to rest without it.
 //!
-//! Faults are not mended one by one, but all at once. The lost node has no power or no disk, or
-//! runs on and is cut off from all others. The other four nodes have every acknowledged record, and
-//! are a quorum.
+//! Faults accumulate, and are healed all at once. The lost node has no power or no disk, or keeps
+//! running in isolation. The other four nodes have every acknowledged record, and are a quorum.
 
 use super::{LIVENESS_MAX, Scenario};
 use crate::cluster::{ClusterShape, ClusterSite};
@@ -47,7 +46,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     Ok(())
 }
 
-/// Adds a fault to those that last, or mends them all and starts the nodes that are down.
+/// Injects one more random fault, or heals the network and restarts the nodes that are down.
 fn go_wrong(run: &mut SimRun) {
     let (node, other) = run.two_nodes();
     match run.chance.below(8) {

@@ -1,7 +1,7 @@
-//! A follower executes nothing for two seconds in every three, while clients write.
+//! A Raft follower is frozen for two seconds in every three, while clients write.
 //!
-//! Whenever it wakes, its timers have run out. It must not depose the leader for that, nor blame a
-//! setting or another node. The others name it as slow.
+//! Whenever it wakes, its timers have expired. That must not make it depose the leader, or blame a
+//! setting or another node. The other nodes report it as slow.
 
 use super::change::{findings_at, name_of};
 use super::{Scenario, three_nodes};
@@ -11,11 +11,11 @@ use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How often it pauses.
+/// Number of times that the follower is paused.
 const PAUSES: u32 = 3;
-/// How long it stands still, and how long it runs then.
+/// Duration of each pause, and of the running time that follows it.
 const TURNS: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(1));
-/// What no node may find: it would send an operator the wrong way.
+/// Finding codes that no node may report, because they would mislead an operator.
 const MISLEADING: [&str; 4] = ["setting_wrong", "no_leader", "cut_off", "control_stalled"];
 
 pub(super) const SCENARIO: Scenario = Scenario {

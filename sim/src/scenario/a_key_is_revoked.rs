@@ -1,9 +1,9 @@
-//! Clients need a key. Operators make one and revoke it, several times, while a node is cut off,
+//! Clients need an access key. Operators repeatedly create and revoke one, while a node is cut off,
 //! the leader dies, or a node restarts.
 //!
-//! A second after the revocation, no node that is in touch with the others takes the key any more.
-//! A node that is cut off may take it until it is back, but after a minute it refuses exports and
-//! operator requests with any key. A node that restarts never forgets a revocation that it knew.
+//! A second after the revocation, every connected node refuses the key. An isolated node may accept
+//! it until it reconnects, but after a minute it refuses exports and operator requests with any
+//! key. A restart never loses a revocation.
 
 use super::keys::{close, decide, held, make, statuses, until_all};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
@@ -25,11 +25,11 @@ pub(super) const SCENARIO: Scenario = Scenario {
 
 /// How many keys are made and revoked.
 const ROUNDS: u32 = 3;
-/// How soon a revocation counts at every node that hears of it.
+/// Time within which a revocation must take effect on every connected node.
 const COUNTS_WITHIN: Duration = Duration::from_secs(1);
-/// How soon a node that was away hears the leader again.
+/// Time allowed for a returning node to reconnect to the leader.
 const RECONNECTED_WITHIN: Duration = Duration::from_secs(4);
-/// After so long a node that is cut off takes no key for what does most harm.
+/// After this long in isolation, a node refuses exports and operator requests with any key.
 const CUT_OFF: Duration = Duration::from_secs(62);
 const EXPORT: &str = "/v1/records";
 
@@ -87,7 +87,7 @@ fn revoked_while_cut_off(
     must_refuse(run, &others, key)?;
     if run.chance.below(2) == 0 {
         run.pass(CUT_OFF)?;
-        // With the key of all clients, which still holds.
+        // This request uses the clients' shared key, which is still valid.
         let answer = run.ask(alone, HttpRequest::get(EXPORT))?;
         let status = answer.map(|answer| answer.status).ok();
         held(&SCENARIO, status == Some(503), || {
@@ -134,7 +134,7 @@ fn revoked_before_a_restart(
     Ok(())
 }
 
-/// Checks that no node takes a key.
+/// Checks that each of `nodes` that responds refuses `key` with 401.
 fn must_refuse(run: &mut SimRun, nodes: &[usize], key: &str) -> Result<(), RunFailure> {
     let said = statuses(run, nodes, key)?;
     let is_refused = said

@@ -1,6 +1,6 @@
 //! One of four nodes is drained while clients write. At a random moment of the drain one of the
-//! four is killed, loses power or is cut off. In half of the runs another node is killed just when
-//! the drained one owns no home any more, but may still keep hints.
+//! four is killed, loses power or is cut off. In half of the runs, another node is instead killed
+//! just when the drained node owns no more partitions but may still keep hints.
 //!
 //! At the end the drained node is not a member, holds no record that is missing elsewhere, and
 //! serves no requests.

@@ -1,6 +1,6 @@
-//! One of three nodes loses its disk for ever while clients write, and a fourth node replaces it.
-//! Meanwhile one of the others is killed, loses power or is cut off, possibly the last other owner
-//! of many homes.
+//! One of three nodes permanently loses its disk while clients write, and a fourth node replaces
+//! it. Meanwhile one of the others is killed, loses power or is cut off; it may be the last owner
+//! of many partitions.
 //!
 //! In half of the runs the node without a disk is started again at its old address, still with the
 //! setting to found a cluster of three. It now has another id, was not admitted, and must found

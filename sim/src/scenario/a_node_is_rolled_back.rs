@@ -14,7 +14,7 @@ use crate::run::{RunFailure, SimRun};
 use serde_json::json;
 use std::time::Duration;
 
-/// How old the copy is. Nodes report the positions of their control logs to each other every
+/// Minimum and maximum age of the disk copy. Nodes exchange their control log positions every
 /// second.
 const AGE: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(20));
 /// How long the node has no disk at all: long enough for every invariant that reads disks to

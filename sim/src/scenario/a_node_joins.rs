@@ -21,8 +21,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
     invariants,
 };
 
-/// The invariants of every change, and the freshness of reads meanwhile, since the new owner is
-/// read, too.
+/// The invariants of cluster changes, plus read freshness, since the new owner also serves reads.
 fn invariants() -> Vec<Box<dyn Invariant>> {
     let fresh: Box<dyn Invariant> = Box::new(ReadsAreAsFreshAsTheySay::or_promise_nothing());
     replication_factor_changes::invariants()

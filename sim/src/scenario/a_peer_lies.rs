@@ -14,8 +14,8 @@ use crate::run::{RunFailure, SimRun};
 use cluster::{ClusterId, NodeId, TableEpoch};
 use std::time::Duration;
 
-/// The most metadata that the lying peer may make each of the others request, in bytes a second. It
-/// causes less than a tenth of that.
+/// Maximum repair metadata, in bytes per second, that the Byzantine peer may make an honest node
+/// request. It actually causes less than a tenth of this.
 const METADATA_BYTES_PER_SECOND_MAX: u64 = 100 << 10;
 
 pub(super) const SCENARIO: Scenario = Scenario {

@@ -1,7 +1,7 @@
 //! One of three regions is cut off, and later destroyed. An operator removes its nodes.
 //!
-//! It stops being ready in time for clients to fail over, marks its answers, and takes no
-//! acknowledged record with it.
+//! The isolated region must become unready in time for clients to fail over, and mark its answers
+//! as stale. No acknowledged record is lost with it.
 
 use super::change::{ask_for, name_of, until_settled};
 use super::keys::held;
@@ -82,7 +82,8 @@ fn must_tell_its_age(run: &mut SimRun, node: usize, is_cut_off: bool) -> Result<
     Ok(())
 }
 
-/// The receipt of a vote says whether its target is known, and must not wait for the lost zone.
+/// Checks that a vote is accepted within a second. Its receipt says whether the target is known,
+/// and that lookup must not wait for the lost zone.
 fn must_take_a_vote(run: &mut SimRun, node: usize) -> Result<(), RunFailure> {
     let vote = SigningAuthor::numbered(1).vote("far/0", RecordId([7; 32]), node as u64);
     let began = run.cluster.elapsed();

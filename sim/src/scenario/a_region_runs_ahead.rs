@@ -1,8 +1,8 @@
-//! Three regions acknowledge locally. Twice a region loses the others: it returns the first time,
+//! Three regions acknowledge writes locally. Twice a region is cut off: it returns the first time,
 //! and is destroyed the second.
 //!
-//! It acknowledges for ten seconds at most, and only the records of that time are lost. It also
-//! stops if other zones answer, but none takes its records.
+//! An isolated region acknowledges writes for at most ten seconds, and only those records are lost.
+//! It also stops if other zones respond but none stores its records.
 
 use super::change::{set, until_shown};
 use super::keys::held;
@@ -76,8 +76,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     })
 }
 
-/// Checks that these nodes refuse writes once the bound has passed, and are ready only if no other
-/// node could take their readers.
+/// Checks that `nodes` refuse writes after `LAG_MAX`, and stay ready only if clients have no other
+/// node to read from.
 fn must_stop(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailure> {
     run.pass(LAG_MAX)?;
     let are_all = nodes == run.staying();

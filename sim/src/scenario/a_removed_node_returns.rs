@@ -19,9 +19,9 @@ use std::time::Duration;
 
 /// How many claims only the removed node has.
 const ALONE: usize = 12;
-/// How long it gets write requests after it is back.
+/// How long the removed node is sent writes after it reconnects.
 const ASKED: Duration = Duration::from_secs(6);
-/// The invariant that is violated if it serves requests.
+/// Name of the invariant that fails if the removed node serves requests.
 const SERVES_NOTHING: &str = "a_removed_node_serves_nothing";
 
 pub(super) const SCENARIO: Scenario = Scenario {
@@ -54,7 +54,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     }
     run.pass_up_to_seconds(4)?;
     run.cluster.heal();
-    // It has to go on for longer than it takes the members for alive.
+    // Delay the salvage, which must continue even after the node stops considering the members
+    // alive.
     run.cluster.lose_calls(&["bequeath"]);
     acknowledges_no_write(run, gone)?;
     run.cluster.lose_calls(&[]);

@@ -16,7 +16,7 @@ use std::cmp::Ordering;
 use std::time::Duration;
 
 const BOTH: [usize; 2] = [0, 1];
-/// How long writes wait for the table: several times `write.owner_deadline_ms`, and a small part of
+/// Delay of the placement table: several times `write.owner_deadline_ms`, but well below
 /// `write.deadline_ms`.
 const LATE: Duration = Duration::from_millis(600);
 /// How long the client waits: longer than `write.deadline_ms`.
@@ -46,14 +46,14 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     until_homes_set_out(run, &[0])?;
     run.until_ready(LIVENESS_MAX)?;
     until_first_epoch_is(run, Ordering::Equal)?;
-    // The first node is the only voter, and goes on by itself.
+    // The first node is the only voter, so it commits new tables alone.
     run.cluster.lose_calls(&["raft", "table"]);
     until_first_epoch_is(run, Ordering::Greater)?;
     write_until_the_table_comes(run)?;
     until_settled(run, &BOTH)
 }
 
-/// Waits until the epoch of the first node compares so with that of the second.
+/// Waits until comparing the first node's placement epoch with the second's gives `wanted`.
 fn until_first_epoch_is(run: &mut SimRun, wanted: Ordering) -> Result<(), RunFailure> {
     let what = format!("the epoch of the first node is {wanted:?}");
     until_found(run, &what, CHANGE_MAX, |run| {
@@ -63,7 +63,8 @@ fn until_first_epoch_is(run: &mut SimRun, wanted: Ordering) -> Result<(), RunFai
     })
 }
 
-/// Writes a claim at each node, and lets the table through while they wait.
+/// Writes a claim at each node, and unblocks the placement table while the writes wait. Both must
+/// succeed.
 fn write_until_the_table_comes(run: &mut SimRun) -> Result<(), RunFailure> {
     let author = SigningAuthor::numbered(77);
     let writes = BOTH.map(|node| {

@@ -1,9 +1,9 @@
 //! Five nodes run in three zones. One zone fails with all its nodes, and comes back. Then a node
 //! moves to another zone.
 //!
-//! No zone ever has both copies of a record. So reads and writes go on while a zone is down, and no
-//! acknowledged record depends on that zone. When a node restarts in another zone, homes move until
-//! this holds again.
+//! No zone ever has both copies of a record. So reads and writes continue while a zone is down, and
+//! no acknowledged record depends on that zone. When a node restarts in another zone, partitions
+//! move until this holds again.
 
 use super::change::{placed_in_zones, until_settled};
 use super::replication_factor_changes::invariants;

@@ -9,7 +9,7 @@ use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How often they all go down.
+/// Number of times that all nodes crash.
 const CRASHES: u32 = 3;
 
 pub(super) const SCENARIO: Scenario = Scenario {

@@ -1,8 +1,8 @@
-//! The key of an agent leaks, and an attacker forges claims with it. Operators block the agent
-//! since its last own claim, while a node is cut off, the leader dies, or a node restarts.
+//! An agent's key leaks, and an attacker forges claims with it. Operators block the agent from the
+//! time of its last genuine claim, while a node is cut off, the leader dies, or a node restarts.
 //!
-//! Then the forged claim counts at no node. As of a time before the ruling, every node still
-//! answers as it did.
+//! Afterwards every node ignores the forged claim. Answers as of a time before the ruling are
+//! unchanged.
 
 use super::change::{CHANGE_MAX, until_found};
 use super::keys::{decide, held};
@@ -91,7 +91,7 @@ fn block_in_trouble(run: &mut SimRun, ruling: &Value) -> Result<(), RunFailure> 
     Ok(())
 }
 
-/// Writes a claim. Returns when it was accepted.
+/// Writes a claim, and returns its `received_at` stamp.
 fn write(run: &mut SimRun, record: &Record) -> Result<String, RunFailure> {
     let body = api_types::json::envelope_json(record.envelope());
     let mut nodes = run.staying().into_iter().cycle();
@@ -110,7 +110,7 @@ fn write(run: &mut SimRun, record: &Record) -> Result<String, RunFailure> {
     })
 }
 
-/// Waits until every node has this value win, now or as of a time.
+/// Waits until `value` is the winner for `subject` on every node, now or at `as_of`.
 fn until_all_say(
     run: &mut SimRun,
     subject: &str,

@@ -68,7 +68,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     until_settled(run, &nodes)
 }
 
-/// Stops a node. While its next process is pending, another one is told to stop.
+/// Stops one node, then checks that a second node delays its own stop until the first is back.
 fn evict(run: &mut SimRun) -> Result<(), RunFailure> {
     let [pending, next] = any_two(run);
     stop(run, pending)?;
@@ -84,7 +84,8 @@ fn evict(run: &mut SimRun) -> Result<(), RunFailure> {
     Ok(())
 }
 
-/// Replaces two disks in turn, going by readiness, by `ok-to-stop`, or by the end of the process.
+/// Wipes two disks in turn. Before each it waits for readiness, `ok-to-stop` or the process's exit,
+/// chosen at random.
 fn wipe_two(run: &mut SimRun) -> Result<(), RunFailure> {
     for node in any_two(run) {
         match run.chance.below(3) {
@@ -167,7 +168,7 @@ fn until_ok_to_stop(run: &mut SimRun, node: usize) -> Result<(), RunFailure> {
     })
 }
 
-/// Gives a node an empty disk, and checks that no acknowledged record went with the old one.
+/// Gives a node an empty disk, and checks that no acknowledged record was lost with the old one.
 fn wipe(run: &mut SimRun, node: usize) -> Result<(), RunFailure> {
     run.cluster.lose_disk(node);
     let mut lost = run.cluster.history().acknowledged(0);

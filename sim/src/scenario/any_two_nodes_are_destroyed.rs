@@ -1,6 +1,7 @@
-//! Three regions acknowledge by three copies. Two nodes lose their disks at the same moment.
+//! A cluster in three regions requires three copies to acknowledge a write. Two nodes lose their
+//! disks at the same moment.
 //!
-//! No acknowledged record is lost, writes go on, and the control plane still decides.
+//! No acknowledged record is lost, writes continue, and the control plane still commits changes.
 
 use super::change::set;
 use super::keys::held;

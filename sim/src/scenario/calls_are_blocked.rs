@@ -16,9 +16,9 @@ use crate::world::FirewallPort;
 use serde_json::Value;
 use std::time::Duration;
 
-/// How soon all nodes must know.
+/// Time within which all nodes must detect the block.
 const KNOWN_MAX: Duration = Duration::from_secs(8);
-/// How long the block lasts from then on.
+/// How long the block continues after it is detected.
 const BLOCKED: Duration = Duration::from_secs(10);
 
 pub(super) const SCENARIO: Scenario = Scenario {
@@ -68,7 +68,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass_up_to_seconds(3)
 }
 
-/// Whether a node tells operators that another one is down.
+/// Whether node `asked` reports `node` as down.
 fn takes_for_down(run: &mut SimRun, asked: usize, node: usize) -> Result<bool, RunFailure> {
     let name = node_on(run.cluster.disk(node)).map(|id| id.to_string());
     let answer = run.ask_admin(asked, HttpRequest::get("/v1/admin/nodes"))?;

@@ -12,12 +12,12 @@ use std::time::Duration;
 
 /// How long a change may take to be committed, and then to be done once all nodes are up.
 pub(super) const CHANGE_MAX: Duration = Duration::from_secs(120);
-/// How long it may take until homes start to move.
+/// Timeout for partitions to start moving.
 const SET_OUT_MAX: Duration = Duration::from_secs(30);
-/// How often nodes are asked.
+/// Polling interval while waiting for a condition.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// The id of a node, as soon as it reports it.
+/// Polls a node until it reports its id, and returns the id.
 pub(super) fn name_of(run: &mut SimRun, node: usize) -> Result<String, RunFailure> {
     until_found(
         run,
@@ -33,11 +33,11 @@ pub(super) fn name_of(run: &mut SimRun, node: usize) -> Result<String, RunFailur
     )
 }
 
-/// Calls `look` again and again until it finds something. Until then `look` returns the reason.
+/// Polls `look` until it returns a value. Its inner `Err` says why there is none yet.
 ///
 /// # Errors
 ///
-/// [`RunFailure::Stuck`] with the last reason, after `limit`; the errors of `look`.
+/// [`RunFailure::Stuck`] with the last reason after `limit`, or any outer error of `look`.
 pub(super) fn until_found<T>(
     run: &mut SimRun,
     what: &str,
@@ -59,7 +59,7 @@ pub(super) fn until_found<T>(
     }
 }
 
-/// The findings that a node shows, each with its code and the name of its node.
+/// The findings that a node reports, as pairs of code and affected node id.
 pub(super) fn findings_at(
     run: &mut SimRun,
     node: usize,
@@ -82,7 +82,7 @@ pub(super) fn findings_at(
     })
 }
 
-/// Waits until every node shows a finding with this code, or until none does.
+/// Waits until every node reports a finding with `code` or, if `shown` is false, until none does.
 pub(super) fn until_shown(run: &mut SimRun, code: &str, shown: bool) -> Result<(), RunFailure> {
     let what = format!("{code} is {}", if shown { "shown" } else { "over" });
     until_found(run, &what, CHANGE_MAX, |run| {
@@ -110,7 +110,7 @@ pub(super) fn ask_for(run: &mut SimRun, nodes: &[usize], change: &Value) -> Resu
     post(run, nodes, "/v1/admin/changes", change)
 }
 
-/// The same for the settings of the cluster.
+/// Changes cluster settings, trying `nodes` in turn until one reports the change as committed.
 pub(super) fn set(run: &mut SimRun, nodes: &[usize], settings: &Value) -> Result<(), RunFailure> {
     post(run, nodes, "/v1/admin/settings", settings)
 }
@@ -177,7 +177,7 @@ pub(super) fn until_epoch(run: &mut SimRun, nodes: &[usize], epoch: u64) -> Resu
     })
 }
 
-/// Waits until all these nodes report that no home moves any more and no member is draining.
+/// Waits until all `nodes` report that no partition is left to move and no member is draining.
 pub(super) fn until_settled(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailure> {
     until(run, nodes, "nothing moves", |cluster| {
         let left = cluster.pointer("/moves/homes_left").and_then(Value::as_u64);
@@ -202,7 +202,7 @@ pub(super) fn until_members(
     })
 }
 
-/// Waits until homes are in transit, according to the first of these nodes that answers.
+/// Waits until partitions are in transit, according to the first of `nodes` that responds.
 pub(super) fn until_homes_set_out(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailure> {
     until_found(run, "homes set out", SET_OUT_MAX, |run| {
         let views = clusters(run, nodes)?.into_iter().flatten();
@@ -219,13 +219,13 @@ pub(super) fn until_homes_set_out(run: &mut SimRun, nodes: &[usize]) -> Result<(
 /// The progress of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ChangeStep {
-    /// It is committed, and perhaps no node has applied it yet.
+    /// The change is committed, but may not be applied on any node yet.
     Decided,
-    /// The first homes are in transit.
+    /// The first partitions are in transit.
     SetOut,
-    /// Half of them have arrived, or more.
+    /// At least half of the partitions have moved.
     HalfWay,
-    /// All have arrived, and their former owners hand over what is left.
+    /// All partitions have moved, and their former owners hand over any remaining records.
     Arrived,
 }
 
@@ -265,7 +265,7 @@ pub(super) fn until_step(
     )
 }
 
-/// How many homes still have to arrive, by the highest number that a node reports.
+/// Number of partitions left to move: the highest that any of `nodes` reports.
 fn homes_left(run: &mut SimRun, nodes: &[usize]) -> Result<u64, RunFailure> {
     let left = |cluster: Value| cluster.pointer("/moves/homes_left")?.as_u64();
     Ok(clusters(run, nodes)?
@@ -302,7 +302,7 @@ pub(super) fn replace_one_of_three(
     Ok(stay)
 }
 
-/// Waits until one of `nodes` reports that this member owns no home any more.
+/// Waits until one of `nodes` reports that the member `name` owns no partitions.
 pub(super) fn until_it_owns_nothing(
     run: &mut SimRun,
     nodes: &[usize],
@@ -330,7 +330,7 @@ pub(super) fn until_it_owns_nothing(
     )
 }
 
-/// Checks that no zone has two copies of a home by the newest placement table.
+/// Checks that no zone has two copies of a partition in the newest placement table.
 pub(super) fn placed_in_zones(
     run: &SimRun,
     nodes: &[usize],
@@ -398,7 +398,8 @@ pub(super) fn disturb(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailur
     disturb_soon(run, nodes, Duration::from_secs(12))
 }
 
-/// The same, at a random moment `within` this time.
+/// Kills, powers off or cuts off at most one of `nodes`, after a random delay of up to `within`,
+/// and then brings it back.
 pub(super) fn disturb_soon(
     run: &mut SimRun,
     nodes: &[usize],

@@ -1,8 +1,8 @@
 //! Clients disconnect at every moment of a write, an import, a read and a subscription, many times.
 //!
-//! Each request must take effect completely or not at all, on all owners alike. The nodes have room
-//! for few concurrent requests, records and subscribers. So if a client that disconnected still
-//! held its place, there would soon be none for others.
+//! Each request must take effect completely or not at all, equally on all owners. The nodes have
+//! few slots for concurrent requests, records and subscribers, so slots leaked by disconnects would
+//! soon run out.
 
 use super::{Scenario, three_nodes};
 use crate::client::{HttpRequest, SigningAuthor};

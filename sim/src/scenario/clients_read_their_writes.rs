@@ -1,5 +1,5 @@
-//! Nodes pause, die, are cut off or run ahead in time, and a fifth joins, while writes are read at
-//! every node with their tokens.
+//! Nodes pause, die, are cut off or have fast clocks, and a fifth joins. Meanwhile writes are read
+//! back at every node with their write tokens.
 
 use super::change::{join, until_settled};
 use super::{LIVENESS_MAX, Scenario};
@@ -11,9 +11,9 @@ use std::time::Duration;
 
 const FOUNDERS: [usize; 4] = [0, 1, 2, 3];
 const NEWCOMER: usize = 4;
-/// Long enough to miss writes, and too short for the node to notice.
+/// Duration of a pause: long enough to miss writes, but too short for the node to notice.
 const PAUSE: Duration = Duration::from_millis(700);
-/// Within `clock_offset_max`.
+/// How far a clock is set ahead; within `clock_offset_max`.
 const AHEAD_MS: i64 = 1_500;
 
 pub(super) const SCENARIO: Scenario = Scenario {
@@ -58,7 +58,7 @@ fn pause(run: &mut SimRun, node: usize) -> Result<(), RunFailure> {
     run.pass(PAUSE)
 }
 
-/// Writes to the homes that these two share exist only as hints.
+/// Kills two nodes for a while, so that writes to the partitions they share exist only as hints.
 fn kill_two(run: &mut SimRun, node: usize) -> Result<(), RunFailure> {
     let both = [node, (node + 1) % FOUNDERS.len()];
     for node in both {

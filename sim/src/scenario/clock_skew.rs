@@ -11,9 +11,9 @@ use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How often a clock jumps.
+/// Number of clock jumps.
 const JUMPS: u32 = 4;
-/// How far, in milliseconds: within `clock_offset_max`, and well beyond it.
+/// Sizes of the clock jumps in milliseconds, from within `clock_offset_max` to far beyond it.
 const FAR_MS: [i64; 5] = [2_000, 8_000, 60_000, 300_000, 365 * 24 * 3_600_000];
 
 pub(super) const SCENARIO: Scenario = Scenario {

@@ -15,7 +15,7 @@ use std::time::Duration;
 /// How many times the clocks are corrected, and the time between two corrections.
 const STEPS: u32 = 12;
 const BETWEEN: Duration = Duration::from_secs(300);
-/// How far clocks may differ. The fastest drifts by twice as much in the hour.
+/// Allowed offset between clocks. The fastest clock drifts twice this far in the hour.
 const OFFSET_MS_MAX: u64 = 500;
 /// The drift of each node's clock in ppm. A positive one is fast.
 const FAST_PPM: [i64; 3] = [300, -200, 200];

@@ -11,7 +11,7 @@ use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// The steps of a rotation.
+/// Number of steps in a key rotation.
 const STEPS: usize = 3;
 /// How long a node may take until it listens.
 const LISTENS_MAX: Duration = Duration::from_secs(10);

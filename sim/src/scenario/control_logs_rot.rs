@@ -1,9 +1,9 @@
-//! A byte changes in the control logs of two of five nodes while they are down. Both start again
-//! without knowing their cluster or their homes, and two new nodes replace them.
+//! A byte is corrupted in the control logs of two of five nodes while they are down. Both restart
+//! without knowing their cluster or their partitions, and two new nodes replace them.
 //!
 //! They must not vote any more, since they may have forgotten earlier votes. They have the only
-//! copies of some records. So a node that does not know its homes must not drop any record as a
-//! leftover, and must go on serving its records to the others.
+//! copies of some records. So a node that does not know its partitions must not drop any record as
+//! a leftover, and must keep serving its records to the others.
 
 use super::change::{ask_for, name_of, until_found, until_settled};
 use super::replication_factor_changes::invariants;

@@ -1,5 +1,5 @@
-//! Bytes change on disks while clients write: first of one record on one node, then of records on
-//! every node, in different places.
+//! Disks are corrupted while clients write: first one record on one node, then different records on
+//! every node.
 //!
 //! Only the scrubber notices, since the sums that owners compare still agree. Meanwhile another
 //! owner serves the damaged records, and in the end they must be intact on every disk. In half of
@@ -75,8 +75,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     until_whole(run, &all)
 }
 
-/// Changes a byte of some records on the disk of a node, but of no record that is damaged on
-/// another one.
+/// Corrupts one byte in each of `records` records on a node's disk, and returns their ids. Skips
+/// records that are already in `damaged`.
 fn rot(
     run: &mut SimRun,
     node: usize,
@@ -122,7 +122,7 @@ fn rot(
     }
 }
 
-/// Checks that every node serves them at once.
+/// Checks that every node serves the records `ids` without waiting for a repair.
 fn are_served(run: &mut SimRun, ids: &[RecordId]) -> Result<(), RunFailure> {
     let questions = run.staying().into_iter().flat_map(|node| {
         ids.iter()
@@ -140,7 +140,7 @@ fn are_served(run: &mut SimRun, ids: &[RecordId]) -> Result<(), RunFailure> {
     }
 }
 
-/// Waits until they can be read on the disks that they were damaged on.
+/// Waits until each damaged record is intact again on its node's disk.
 fn until_whole(run: &mut SimRun, all: &[(usize, Vec<RecordId>)]) -> Result<(), RunFailure> {
     until_found(run, "all records are repaired", HEALED_MAX, |run| {
         for (node, ids) in all {

@@ -73,11 +73,11 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
             }
         }
     }
-    // Until the orders are withdrawn, and all messages in flight have arrived.
+    // Wait until the erasure orders are withdrawn, and all messages in flight have arrived.
     run.pass(Duration::from_secs(40))
 }
 
-/// Writes a record; its id.
+/// Writes a record, and returns its id.
 pub(super) fn write(run: &mut SimRun, number: u64) -> Result<String, RunFailure> {
     let text = format!("to be erased {number}");
     let record = SigningAuthor::numbered(number).claim(
@@ -100,7 +100,7 @@ pub(super) fn write(run: &mut SimRun, number: u64) -> Result<String, RunFailure>
     Ok(record.id().to_string())
 }
 
-/// Asks one of `nodes` after the other until one answers with one of these states.
+/// Requests the erasure of `id` from `nodes` in turn, until the status is one of `states`.
 pub(super) fn until_erased(
     run: &mut SimRun,
     nodes: &[usize],

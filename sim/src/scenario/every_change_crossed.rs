@@ -1,7 +1,7 @@
 //! Each kind of cluster change, combined with each disturbance, at each step of the change.
 //!
-//! The seed determines the combination, so as many seeds in a row as there are [`crossings`] cover
-//! all of them. Only moments within a step are random.
+//! The seed selects one of the [`crossings`], so that many consecutive seeds cover them all. Only
+//! the timing within a step is random.
 
 use super::change::{ChangeStep, ask_for, join, name_of, set, until_settled, until_step};
 use super::replication_factor_changes::invariants;
@@ -11,7 +11,7 @@ use crate::run::{RunFailure, SimRun};
 use serde_json::json;
 use std::time::Duration;
 
-/// The nodes that found the cluster.
+/// Number of nodes that found the cluster.
 const FOUNDERS: usize = 4;
 /// The fresh node that waits to join.
 const FRESH: usize = 4;
@@ -39,7 +39,7 @@ enum CrossedChange {
     Replace,
 }
 
-/// The disturbance. Nodes are given by their position among the present ones.
+/// The disturbance during a change. Each number is an index into the nodes currently present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CrossingEvent {
     Crash(usize),
@@ -64,7 +64,7 @@ impl CrossedChange {
     }
 }
 
-/// All combinations.
+/// All combinations of change, step and disturbance.
 fn crossings() -> Vec<Crossing> {
     let events = |change: CrossedChange| {
         let to_each = (0..change.nodes())

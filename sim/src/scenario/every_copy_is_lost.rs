@@ -1,9 +1,9 @@
 //! Disks lose the same acknowledged claims while their nodes are down: at the end of each log, or
 //! in its middle. No index knows of them afterwards, since it is rebuilt at each start.
 //!
-//! If one node loses them, it gets them back, and nothing remains to be told. If all do, every
-//! answer that lacks one says so, and every node shows a finding. That outlasts a restart, and ends
-//! when an operator accepts the loss.
+//! If one node loses the claims, repair restores them and no finding remains. If all nodes do,
+//! every affected answer is marked as possibly incomplete, and every node reports a finding. Both
+//! survive a restart, and end when an operator accepts the loss.
 
 use super::change::{until_found, until_shown};
 use super::{Scenario, three_nodes};
@@ -17,11 +17,11 @@ use std::time::Duration;
 
 /// How long clients write.
 const WRITING: Duration = Duration::from_millis(1_500);
-/// How long every owner takes to have every record after that.
+/// Time for all records to reach all owners after the writes stop.
 const SETTLING: Duration = Duration::from_millis(500);
 /// How many claims are lost.
 const CLAIMS: usize = 8;
-/// How long the marks of answers may take to change: members report every second.
+/// Timeout for `may_be_incomplete` to change in answers. Members report to each other every second.
 const TOLD_MAX: Duration = Duration::from_secs(3);
 
 pub(super) const SCENARIO: Scenario = Scenario {
@@ -72,7 +72,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     Ok(())
 }
 
-/// The subjects of some acknowledged claims, by id: of the last ones, or of earlier ones.
+/// Picks acknowledged claims to lose, as a map from id to subject: the newest if `last`, and
+/// otherwise earlier ones.
 fn chosen_claims(run: &SimRun, last: bool) -> BTreeMap<RecordId, String> {
     let written = run.cluster.history().acknowledged(0);
     let claims = written.iter().rev().filter_map(|write| {
@@ -119,7 +120,8 @@ fn start(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailure> {
     run.until_ready(SCENARIO.liveness_max)
 }
 
-/// Waits until every node answers for the subjects of these claims with the mark, or without it.
+/// Waits until every node's answers on these claims' subjects have `may_be_incomplete` or, if
+/// `marked` is false, lack it.
 fn until_marked(
     run: &mut SimRun,
     claims: &BTreeMap<RecordId, String>,

@@ -1,7 +1,7 @@
-//! A repair, disturbed at each kind of request that one node can send to another in it.
+//! Disturbs a repair during each kind of anti-entropy request.
 //!
-//! The seed determines the combination, so as many seeds in a row as there are [`crossings`] cover
-//! all of them. The request is in flight when the disturbance happens.
+//! The seed selects one of the [`crossings`], so that many consecutive seeds cover them all. The
+//! request is in flight when the disturbance happens.
 
 use super::change::{ask_for_copies, until_settled};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
@@ -20,8 +20,8 @@ const QUESTIONS: [&str; 7] = [
     "fetch a run",
     "give records",
 ];
-/// How long a node is down so that it lacks few records, and so that it lacks many. A repair
-/// handles the two in different ways.
+/// Two downtimes, after which a node lacks few and many records. Repair handles these cases
+/// differently.
 const AWAY: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(9)];
 /// How long to wait for the request once the node is back.
 const ASKED_WITHIN: Duration = Duration::from_secs(6);
@@ -54,7 +54,7 @@ impl RepairEvent {
     ];
 }
 
-/// All combinations.
+/// All combinations of repair request and disturbance.
 fn crossings() -> Vec<(&'static str, RepairEvent)> {
     QUESTIONS
         .into_iter()

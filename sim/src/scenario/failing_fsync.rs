@@ -11,7 +11,7 @@ use std::time::Duration;
 
 /// How many syncs fail.
 const FAILURES: u32 = 4;
-/// How long the node may take to notice.
+/// Timeout for a node to stop after its sync fails.
 const NOTICED_MAX: Duration = Duration::from_secs(10);
 
 pub(super) const SCENARIO: Scenario = Scenario {

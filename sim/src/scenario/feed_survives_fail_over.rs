@@ -1,10 +1,10 @@
 //! Subscribers follow the feed of three nodes while nodes are killed, lose power or are cut off,
-//! and homes move.
+//! and partitions move.
 //!
 //! One subscriber starts at each node, and one more in the middle of the faults. Their nodes fail,
-//! and so do the owners whose changes those nodes follow. The replication factor changes, so homes
-//! get other owners. At the end every subscriber has every record, and the first a true copy of
-//! the table.
+//! and so do the owners whose changes those nodes follow. The replication factor changes, so
+//! partitions get other owners. At the end every subscriber has every record, and the first also
+//! has an exact copy of the table.
 
 use super::change::{ask_for_copies, until_settled};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
@@ -46,7 +46,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     for fault in 0..FAULTS {
         run.pass_up_to_seconds(2)?;
         if u64::from(fault) == move_at {
-            // With more copies a node serves more homes of the feed by itself.
+            // With more copies, a node serves more of the feed's partitions from its own store.
             ask_for_copies(run, &all, 3)?;
         }
         let node = run.any_node();

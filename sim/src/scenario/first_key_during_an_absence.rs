@@ -1,8 +1,9 @@
-//! The first access key is made while a node is down or stalled. The node comes back while it
-//! reaches no other one.
+//! The first access key is created while a node is down or stalled. The node then comes back, cut
+//! off from the others.
 //!
-//! It must answer no request without a key, and not be ready, until it has heard the others. Before
-//! that, in the open cluster, a node restarts while another is down, and must serve again.
+//! Until it has heard from the others, it must stay unready and serve no request without a key.
+//! Earlier, while the cluster still needs no key, a node restarts while another is down, and must
+//! serve again.
 
 use super::keys::{close_at, held, until_all};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
@@ -20,9 +21,10 @@ pub(super) const SCENARIO: Scenario = Scenario {
     invariants: of_a_cluster,
 };
 
-/// Long enough for the first key, even after an election.
+/// Duration of the stall: long enough to create the first key, even after an election.
 const STALL: Duration = Duration::from_secs(8);
-/// How often the node is asked once it is back: beyond the time after which it answers by itself.
+/// Rounds of requests to the returned node: enough to outlast the delay after which an isolated
+/// node normally serves alone.
 const LOOKS: u32 = 6;
 const PATHS: [&str; 4] = ["/v1/ready", "/v1/predicates", "/v1/records", "/v1/query"];
 

@@ -1,5 +1,5 @@
-//! Five fresh nodes each expect three founders. Several times another three of them can reach each
-//! other, while power fails.
+//! Five fresh nodes each expect three founders. In each round a random group of three is connected,
+//! and some of them lose power.
 //!
 //! Any three nodes may found a cluster. A node that has promised to be in one must never be in
 //! another, whatever it has forgotten. So at the end there may be one cluster, or none, but not
@@ -11,10 +11,10 @@ use crate::invariants::{Invariant, NoSecondFounding};
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How many nodes there are, and how many each expects.
+/// Number of nodes; each expects `EXPECTED` founders.
 const NODES: usize = 5;
 const EXPECTED: u64 = 3;
-/// How many times another three nodes can reach each other.
+/// Number of rounds, each with a new random group of three connected nodes.
 const ROUNDS: u32 = 6;
 
 pub(super) const SCENARIO: Scenario = Scenario {

@@ -11,7 +11,7 @@ use crate::run::{RunFailure, SimRun};
 use crate::world::FirewallPort;
 use std::time::Duration;
 
-/// How long gossip is blocked: long enough for gossip to give the node up several times.
+/// How long gossip is blocked: several times as long as gossip needs to declare the node down.
 const BLOCKED: Duration = Duration::from_secs(20);
 
 pub(super) const SCENARIO: Scenario = Scenario {

@@ -1,9 +1,9 @@
-//! Subscribers read the feed from the first record, while homes leave the nodes that serve it and
-//! logs are compacted.
+//! Subscribers read the feed from the first record, while partitions leave the nodes that serve it
+//! and logs are compacted.
 //!
-//! A node needs some time to send all records of a home. If the home leaves it meanwhile, another
-//! owner sends the rest. Only the owner that serves the home in the feed knows up to where
-//! everything was sent.
+//! Sending all records of a partition takes time. If the partition moves meanwhile, another owner
+//! sends the rest. Only the owner that serves the partition in the feed knows how far it has been
+//! sent.
 
 use super::change::{ask_for_copies, until_homes_set_out, until_settled};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
@@ -16,10 +16,10 @@ use crate::run::{RunFailure, SimRun};
 use crate::world::DiskTiming;
 use std::time::Duration;
 
-/// How long each disk call takes meanwhile. A node then sends its records in about the time that
-/// some homes need to leave it.
+/// Disk latency during the move. Sending a node's records then takes about as long as moving some
+/// of its partitions away.
 const CALL: Duration = Duration::from_millis(1);
-/// How long new subscribers come, one after the other. A log is compacted every 15 s at most.
+/// How long new subscribers keep arriving. A log is compacted at most every 15 s.
 const COMING: Duration = Duration::from_secs(18);
 
 pub(super) const SCENARIO: Scenario = Scenario {

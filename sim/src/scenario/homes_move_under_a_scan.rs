@@ -1,7 +1,7 @@
-//! Clients list all questions again and again, while homes leave the nodes that scan them.
+//! Clients repeatedly list all questions, while partitions leave the nodes that scan them.
 //!
-//! They ask as of a stable time, for which only the claims of owners count. So an answer must be
-//! judged by the placement under which it was asked for.
+//! They query as of a stable time, for which only owners' claims count. So each node's response
+//! must be interpreted with the placement table that was in force when it was requested.
 
 use super::change::{ask_for_copies, until_homes_set_out, until_settled};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
@@ -12,9 +12,9 @@ use crate::world::DiskTiming;
 use serde_json::Value;
 use std::time::Duration;
 
-/// How long each disk call takes meanwhile, so that a node is scanning most of the time.
+/// Disk latency during the move, so high that a node is scanning most of the time.
 const CALL: Duration = Duration::from_millis(8);
-/// How long clients write before, and how long they list.
+/// How long clients write before they start listing.
 const WRITING: Duration = Duration::from_secs(4);
 const LISTING: Duration = Duration::from_secs(12);
 const LIST: &str = "/v1/query?detail=brief&limit=1000";
@@ -70,7 +70,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     Ok(())
 }
 
-/// How many questions each node lists that answers.
+/// The number of questions that each responding node lists.
 fn listed(run: &mut SimRun, as_of: &str) -> Result<Vec<usize>, RunFailure> {
     let list = |node| (node, HttpRequest::get(format!("{LIST}&as_of={as_of}")));
     let replies = run.ask_all((0..run.cluster.nodes()).map(list).collect())?;

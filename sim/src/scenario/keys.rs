@@ -10,7 +10,7 @@ use std::time::Duration;
 const KEYS: &str = "/v1/admin/keys";
 const QUESTION: &str = "/v1/predicates";
 
-/// Makes the first key, on the machine of a node, and has all clients send it.
+/// Creates the first access key, waits until all nodes accept it, and has all clients send it.
 pub(super) fn close(run: &mut SimRun) -> Result<(), RunFailure> {
     run.cluster.set_writing(false);
     run.pass(Duration::from_secs(1))?;
@@ -22,7 +22,8 @@ pub(super) fn close(run: &mut SimRun) -> Result<(), RunFailure> {
     Ok(())
 }
 
-/// The same at this node, without waiting for the others. Returns the key.
+/// Creates the first access key at `node`, has all clients send it, and returns it. Does not wait
+/// for the other nodes.
 pub(super) fn close_at(run: &mut SimRun, node: usize) -> Result<String, RunFailure> {
     let machine = run.cluster.machine_key(node).unwrap_or_default();
     let body = json!({"scopes": ["root"]});
@@ -40,7 +41,7 @@ pub(super) fn close_at(run: &mut SimRun, node: usize) -> Result<String, RunFailu
     Ok(text(&made, "token").to_owned())
 }
 
-/// Makes a key; its id, and what its holder sends.
+/// Creates an access key, and returns its id and its secret token.
 pub(super) fn make(
     run: &mut SimRun,
     scopes: &[&str],
@@ -59,8 +60,8 @@ pub(super) fn make(
     ))
 }
 
-/// Gives a key that is to be made an unused name: if an earlier attempt made a key and its answer
-/// was lost, that key keeps its name. Any other request is left as it is.
+/// Serialises `body`, adding a unique name if it creates a key: an earlier attempt whose response
+/// was lost may already have used a name.
 fn named(run: &SimRun, body: &Value) -> Vec<u8> {
     let mut body = body.clone();
     if let Some(fields) = body
@@ -73,7 +74,7 @@ fn named(run: &SimRun, body: &Value) -> Vec<u8> {
     body.to_string().into_bytes()
 }
 
-/// Asks one of `nodes` after the other until one says that it is decided.
+/// Posts an admin request to `nodes` in turn until one succeeds, and returns the response body.
 pub(super) fn decide(
     run: &mut SimRun,
     nodes: &[usize],
@@ -97,7 +98,7 @@ pub(super) fn decide(
     Ok(decided)
 }
 
-/// Waits until all nodes answer a question with this key in the same way.
+/// Waits until all `nodes` respond with `status` to a request with `key`.
 pub(super) fn until_all(
     run: &mut SimRun,
     nodes: &[usize],

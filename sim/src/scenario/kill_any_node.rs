@@ -8,11 +8,11 @@ use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How often a node is killed.
+/// Number of kills.
 const KILLS: u32 = 4;
 /// How long a killed node stays away.
 const AWAY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_secs(6));
-/// How long the survivors may take to detect it.
+/// Timeout for the surviving nodes to detect a kill.
 const DETECTION_MAX: Duration = Duration::from_secs(10);
 
 pub(super) const SCENARIO: Scenario = Scenario {

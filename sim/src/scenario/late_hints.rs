@@ -60,7 +60,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass(Duration::from_secs(3))
 }
 
-/// The node that does not own the global home, so that the others can agree on a stable time
+/// The node that does not own the global partition, so that the others can agree on a stable time
 /// without it.
 pub(super) fn keeper(run: &SimRun) -> usize {
     let owners = owners_of(run, Home::GLOBAL);

@@ -1,8 +1,8 @@
-//! A client sends three times the requests that its key allows, now to all nodes, now to one, and a
-//! node is cut off meanwhile.
+//! A client sends three times the rate limit of its key, at times to all nodes and at times to one.
+//! One node is cut off for part of the run.
 //!
-//! Over all nodes together it gets what the key allows, and no more than two seconds' worth a node
-//! beyond. A node that is cut off grants its share.
+//! Together the nodes grant the key's limit, plus at most two seconds' worth per node. An isolated
+//! node grants only its share.
 
 use super::keys::{close, held, make, until_all};
 use super::{LIVENESS_MAX, Scenario, three_nodes};
@@ -22,14 +22,14 @@ pub(super) const SCENARIO: Scenario = Scenario {
     invariants: of_a_cluster,
 };
 
-/// What the key allows in a second.
+/// The key's rate limit, in requests per second.
 const LIMIT: u32 = 30;
 /// How many requests are sent in a second, to all nodes together.
 const SENT: u32 = 3 * LIMIT;
 const FLOOD: Duration = Duration::from_secs(8);
-/// After so long all nodes know which node is cut off.
+/// Time for all nodes to detect which node is cut off.
 const KNOWN_WITHIN: Duration = Duration::from_secs(6);
-/// A question that a node answers by itself.
+/// A request that a node serves without contacting others.
 const QUESTION: &str = "/v1/audit?limit=1";
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
@@ -56,7 +56,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     flood(run, &nodes, &key, f64::from(LIMIT))
 }
 
-/// Sends far more than the key allows to these nodes, and checks that they grant so much a second.
+/// Sends `nodes` far more requests than the key allows, and checks that about `granted` per second
+/// succeed.
 fn flood(run: &mut SimRun, nodes: &[usize], key: &str, granted: f64) -> Result<(), RunFailure> {
     let each = Duration::from_secs(1) * u32::try_from(nodes.len()).unwrap_or(1) / SENT;
     let begun = run.cluster.elapsed();
@@ -75,7 +76,7 @@ fn flood(run: &mut SimRun, nodes: &[usize], key: &str, granted: f64) -> Result<(
     let took = (run.cluster.elapsed() - begun).as_secs_f64();
     let wanted = granted * took;
     let through = f64::from(through);
-    // Each node begins with what it saved up in a second, and hears of the others a second later.
+    // Each node starts with a one-second burst, and learns the others' usage a second later.
     let beyond = f64::from(LIMIT) * (2 * nodes.len() - 1) as f64;
     let is_held = through >= 0.7 * wanted && through <= wanted + beyond + 1.0;
     held(&SCENARIO, is_held, || {

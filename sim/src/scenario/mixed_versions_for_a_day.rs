@@ -100,8 +100,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     early_claims_everywhere(run, &nodes)
 }
 
-/// One fault, and its end: a node is down, is cut off, can be reached in one direction only, or
-/// gets the other build.
+/// Injects and then heals one random fault: a node is down, is cut off, is reachable in one
+/// direction only, or gets the other build.
 fn trouble(run: &mut SimRun, nodes: &[usize], builds: &mut [u16]) -> Result<(), RunFailure> {
     let lasts = run.chance.between(TROUBLE.0, TROUBLE.1);
     let (node, other) = run.two_nodes();

@@ -90,20 +90,19 @@ use crate::run::{RunFailure, SimRun};
 use model::Home;
 use std::time::Duration;
 
-/// A scenario.
+/// A test case for the simulation: a cluster, its faults and the invariants that must hold.
 #[derive(Clone, Copy, Debug)]
 pub struct Scenario {
-    /// Its name, as a rule that of its file.
+    /// The scenario's name, usually that of its module.
     pub name: &'static str,
-    /// What goes wrong, in one line.
+    /// A one-line description of the scenario, shown by `--help`.
     pub about: &'static str,
     /// The shape of the cluster.
     pub shape: fn() -> ClusterShape,
     /// The phase with faults. It begins with all nodes ready and clients writing, and ends when the
     /// function returns.
     pub faults: fn(&mut SimRun) -> Result<(), RunFailure>,
-    /// How long each step of coming to rest may take: all nodes ready, writes succeeding, no write
-    /// in flight.
+    /// Timeout for each stage of recovery: all nodes ready, writes succeeding, no write in flight.
     pub liveness_max: Duration,
     /// The invariants that must hold.
     pub invariants: fn() -> Vec<Box<dyn Invariant>>,
@@ -190,7 +189,7 @@ pub const ALL: &[Scenario] = &[
     voters_change_as_the_leader_dies::SCENARIO,
 ];
 
-/// Scenarios that take minutes a seed. They run only if they are named.
+/// Scenarios that take minutes per seed. They run only if selected by name.
 pub const LONG: &[Scenario] = &[clocks_drift::SCENARIO, mixed_versions_for_a_day::SCENARIO];
 
 impl Scenario {
@@ -199,13 +198,13 @@ impl Scenario {
         ALL.iter().chain(LONG)
     }
 
-    /// The scenario of that name.
+    /// Looks up a scenario by name.
     pub fn named(name: &str) -> Option<&'static Self> {
         Self::every().find(|scenario| scenario.name == name)
     }
 }
 
-/// How long each step of coming to rest may take after a change of the cluster.
+/// Timeout for each stage of recovery after a cluster change.
 const LIVENESS_MAX: Duration = Duration::from_secs(60);
 
 /// Three nodes that keep two copies, in one rack, with three clients.
@@ -216,7 +215,7 @@ fn three_nodes() -> ClusterShape {
     }
 }
 
-/// The nodes that own a home by the newest placement table; empty before the first table.
+/// The owners of a partition in the newest placement table; empty before the first table.
 fn owners_of(run: &SimRun, home: Home) -> Vec<usize> {
     let all: Vec<_> = (0..run.cluster.nodes()).collect();
     let Ok(PlacedNodes { table, nodes }) = PlacedNodes::of(&run.cluster, &all) else {

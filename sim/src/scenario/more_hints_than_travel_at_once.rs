@@ -1,4 +1,4 @@
-//! An owner misses more records of a home than one delivery of hints holds, and comes back while
+//! An owner misses more records of a partition than fit in one batch of hints, and comes back while
 //! the other owner is down.
 //!
 //! Hints are kept until both owners have confirmed them. Those that wait only for the owner that is
@@ -17,11 +17,11 @@ use storage::store::IdLookup;
 
 /// The only subject that clients write about.
 const SUBJECT: &str = "sim://subject/0";
-/// How many records it must miss: nodes look at 1,024 hints of a home at a time.
+/// Minimum records that the owner must miss. Nodes read a partition's hints in batches of 1,024.
 const MISSED_MIN: usize = 2_000;
-/// How long the owner may be down until it has missed that many.
+/// Timeout for the stopped owner to miss `MISSED_MIN` records.
 const AWAY_MAX: Duration = Duration::from_secs(30);
-/// How long the delivery of all of them may take.
+/// Timeout for delivering all hints to the returned owner.
 const DELIVERED_MAX: Duration = Duration::from_secs(20);
 
 pub(super) const SCENARIO: Scenario = Scenario {

@@ -1,5 +1,5 @@
-//! One node of three is killed once, and stays down. In more than every other seed it is the leader
-//! of the control plane.
+//! One node of three is killed once, and stays down. In more than half of the seeds it is the
+//! leader of the control plane.
 //!
 //! The scenario is short, so that many seeds give the figures that operators ask for first: the
 //! errors that a retrying client sees, how soon the others detect the failure, and how soon another
@@ -12,8 +12,8 @@ use std::time::Duration;
 
 /// How long the survivors may take to detect the failure.
 const NOTICED_MAX: Duration = Duration::from_secs(10);
-/// How long clients go on at least: more than two of their retries after the last health check
-/// within a second.
+/// How long clients keep writing after the failure is detected: long enough for a health check and
+/// more than two retries.
 const AFTER: Duration = Duration::from_secs(2);
 
 pub(super) const SCENARIO: Scenario = Scenario {

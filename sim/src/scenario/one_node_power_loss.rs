@@ -9,7 +9,7 @@ use crate::run::{RunFailure, SimRun};
 use crate::world::DiskTiming;
 use std::time::Duration;
 
-/// How often the node goes down.
+/// Number of times that the node goes down.
 const FALLS: u32 = 6;
 /// The power fails at one of this many disk calls: a second or two of writing.
 const CALLS_MAX: u64 = 400;

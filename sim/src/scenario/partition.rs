@@ -12,7 +12,7 @@ use std::time::Duration;
 
 /// How many cuts there are.
 const CUTS: u32 = 3;
-/// How often a flapping link goes down.
+/// Number of times that a flapping link goes down.
 const FLAPS: u32 = 8;
 
 pub(super) const SCENARIO: Scenario = Scenario {

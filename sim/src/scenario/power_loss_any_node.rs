@@ -8,7 +8,7 @@ use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How often the power fails.
+/// Number of power losses.
 const FALLS: u32 = 4;
 /// The power fails at one of this many disk calls.
 const CALLS_MAX: u64 = 300;

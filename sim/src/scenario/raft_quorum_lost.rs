@@ -25,7 +25,7 @@ const AWAY: (Duration, Duration) = (Duration::from_secs(30), Duration::from_secs
 const EVERY: Duration = Duration::from_secs(5);
 /// How many clients there are.
 const CLIENTS: usize = 2;
-/// The step of the simulation, for the same reason. Raft's shortest timeout is 50 ms.
+/// A long simulation step, to save CPU time. Raft's shortest timeout is 50 ms.
 const STEP: Duration = Duration::from_millis(10);
 /// How many writes must have been acknowledged in the hour: half of what the clients send.
 const ACKNOWLEDGED_MIN: usize = 720;

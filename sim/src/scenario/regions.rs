@@ -12,7 +12,7 @@ use api_types::json::envelope_json;
 use node::settings::{Settings, ZoneName};
 use std::time::Duration;
 
-/// Across a continent.
+/// Round-trip time across a continent.
 pub(super) const ROUND_TRIP: Duration = Duration::from_millis(70);
 
 /// Six nodes that keep three copies in three zones. A seventh would be in the first zone.
@@ -30,7 +30,7 @@ pub(super) fn three_regions() -> ClusterShape {
     }
 }
 
-/// Puts a node into the zone that its letter names.
+/// Puts `node` in the zone named by its letter in `zones`, and sets the replication factor.
 pub(super) fn place(settings: &mut Settings, node: usize, zones: &str, copies: u64) {
     settings.zone = zones.get(node..=node).and_then(ZoneName::parse);
     settings.replication_factor = copies;
@@ -56,8 +56,8 @@ pub(super) fn make_lossy(run: &mut SimRun) {
     (0..run.cluster.nodes()).for_each(|node| run.cluster.set_network_faults(node, rates));
 }
 
-/// Cuts off one of [`three_regions`]: what it sends, what it is sent, or both. Clients still reach
-/// it. Returns its nodes, and the others.
+/// Cuts the outgoing traffic, the incoming traffic, or both, of a random zone of [`three_regions`].
+/// Clients still reach it. Returns the nodes inside and outside that zone.
 pub(super) fn cut_any_zone(run: &mut SimRun) -> (Vec<usize>, Vec<usize>) {
     let zone = run.chance.index(3);
     let (inside, outside): (Vec<_>, Vec<_>) = (0..6).partition(|node| node / 2 == zone);
@@ -71,7 +71,7 @@ pub(super) fn cut_any_zone(run: &mut SimRun) -> (Vec<usize>, Vec<usize>) {
     (inside, outside)
 }
 
-/// These nodes lose their disks, and never come back.
+/// Destroys the disks of `nodes`, and marks the nodes as permanently gone.
 pub(super) fn destroy(run: &mut SimRun, nodes: &[usize]) {
     run.trouble();
     for node in nodes {
@@ -80,7 +80,7 @@ pub(super) fn destroy(run: &mut SimRun, nodes: &[usize]) {
     }
 }
 
-/// Waits until every node says that the cluster survives this.
+/// Waits until every node's status reports that the cluster survives `failures`.
 pub(super) fn until_it_survives(run: &mut SimRun, failures: &str) -> Result<(), RunFailure> {
     run.staying().into_iter().try_for_each(|node| {
         until_found(run, &format!("it survives {failures}"), CHANGE_MAX, |run| {
@@ -96,7 +96,7 @@ pub(super) fn until_it_survives(run: &mut SimRun, failures: &str) -> Result<(), 
     })
 }
 
-/// The answer to a request, which must have this status.
+/// Sends a request and returns the response. Fails the run unless the response has `status`.
 pub(super) fn must_answer(
     run: &mut SimRun,
     node: usize,
@@ -116,7 +116,8 @@ pub(super) fn must_answer(
     }
 }
 
-/// A request that writes a new claim on the subject of this number.
+/// Builds a request that writes a new claim on subject number `subject`, with its value padded to
+/// `bytes`.
 pub(super) fn write(run: &mut SimRun, subject: usize, ack: &str, bytes: usize) -> HttpRequest {
     let value = format!("{:bytes$}", run.chance.draw());
     let claim = SigningAuthor::numbered(1).claim(&format!("far/{subject}"), "p", &value, 1);

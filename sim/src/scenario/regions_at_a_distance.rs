@@ -20,10 +20,9 @@ use crate::run::{RunFailure, SimRun};
 use serde_json::{Value, json};
 use std::time::Duration;
 
-/// Between continents.
+/// Round-trip time between continents.
 const LONG_ROUND_TRIP: Duration = Duration::from_millis(250);
-/// The most bytes of calls that idle zones exchange in a second. Gossip, TLS, TCP and IP add one
-/// and a half times as much.
+/// Maximum RPC bytes per second between idle zones. Gossip, TLS, TCP and IP add 1.5 times as much.
 const IDLE_BYTES_MAX: u64 = 4_000;
 
 pub(super) const AT_70_MS: Scenario = Scenario {
@@ -106,7 +105,7 @@ fn check_latencies(run: &mut SimRun, scenario: &Scenario) -> Result<(), RunFailu
             })?;
         }
         times.sort_unstable();
-        // The median of writes across zones, which have the jitter; the slowest of the others.
+        // Use the median for cross-zone writes, which have jitter, and the maximum otherwise.
         let time = times.get(if ack == Some("zones") { 9 } else { 17 });
         held(scenario, time <= Some(&limit), || {
             format!("requests with {ack:?} took {times:?}")

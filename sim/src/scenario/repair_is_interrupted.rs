@@ -1,6 +1,6 @@
 //! A node that was down slowly gets back the records that it missed. Meanwhile one of the three
-//! nodes is killed, loses power or is cut off, several times. In half of the runs the homes also
-//! get other owners.
+//! nodes is killed, loses power or is cut off, several times. In half of the runs the partitions
+//! also get other owners.
 
 use super::change::{ask_for_copies, disturb_soon, until_settled};
 use super::{LIVENESS_MAX, Scenario};

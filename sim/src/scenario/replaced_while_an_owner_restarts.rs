@@ -1,6 +1,6 @@
-//! One of three nodes loses its disk for ever and is replaced. As soon as homes move to the new
-//! node, the owners of the only other copies are restarted several times. So the new node copies
-//! homes from nodes that come and go.
+//! One of three nodes permanently loses its disk and is replaced. As soon as partitions move to the
+//! new node, the owners of the only other copies are restarted several times. So the new node
+//! copies partitions from nodes that come and go.
 
 use super::change::{replace_one_of_three, until_homes_set_out, until_settled};
 use super::replication_factor_changes::invariants;

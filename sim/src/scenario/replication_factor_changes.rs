@@ -42,8 +42,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     change_copies(run, Duration::from_secs(2))
 }
 
-/// Makes each change, sometimes while a node is away that hears of it up to `late_max` later. Then
-/// a node is killed.
+/// Sets each replication factor in `FACTORS`, often while one node is away and learns of it up to
+/// `late_max` later. After each change a node is killed and restarted.
 pub(super) fn change_copies(run: &mut SimRun, late_max: Duration) -> Result<(), RunFailure> {
     for copies in FACTORS {
         let before = run

@@ -1,6 +1,6 @@
-//! The same as `replication_factor_changes`, with five nodes. Most of them own a given home neither
-//! before nor after a change. So a home can arrive while one of those nodes is away. That node then
-//! comes back with a table in which the home has not moved.
+//! Runs `replication_factor_changes` with five nodes. Some nodes own a given partition neither
+//! before nor after a change, so its move can finish while one of them is away. That node then
+//! comes back with a table in which the partition has not moved.
 
 use super::Scenario;
 use super::replication_factor_changes::{change_copies, invariants};
@@ -8,7 +8,7 @@ use crate::cluster::ClusterShape;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How long a node may be away: long enough for the first homes to arrive without it.
+/// How long a node may be away: long enough for the first partitions to finish moving without it.
 const LATE_MAX: Duration = Duration::from_secs(15);
 
 pub(super) const SCENARIO: Scenario = Scenario {

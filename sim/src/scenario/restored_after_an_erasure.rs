@@ -51,9 +51,9 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let copies: Vec<_> = std::iter::once(old).chain(newer).collect();
     let restored = run.cluster.restore(RESTORED, &copies);
     held(&SCENARIO, restored.is_ok(), || format!("{restored:?}"))?;
-    // The lost cluster is none that it could ask.
+    // A restored node cannot contact the cluster that it replaces.
     run.cluster.isolate(RESTORED);
-    // Its clients stay with it, too: the restored node is thrown away with all that it takes.
+    // Keep the clients away too: the restored node is discarded with any writes that it accepts.
     let clients = (0..run.cluster.clients()).map(ClusterSite::Client);
     let clients: Vec<_> = clients.collect();
     run.cluster

@@ -2,8 +2,8 @@
 //! reads and writes.
 //!
 //! It must not serve its old records as if they were complete, and a read from all owners must
-//! repair it. It has time to synchronize with the others before the next node goes down. So every
-//! home always has an owner that is in sync with another one.
+//! repair it. It has time to synchronise with the others before the next node goes down. So every
+//! partition always has an owner that is in sync with another one.
 
 use super::{Scenario, three_nodes};
 use crate::cluster::ProcessState;
@@ -17,9 +17,8 @@ use std::time::Duration;
 const RETURNS: u32 = 3;
 /// How long a node may take until it listens.
 const LISTENS_MAX: Duration = Duration::from_secs(10);
-/// The least time between the return of one node and the failure of the next. The cutoff of a
-/// comparison lies up to 3 s back, and a peer may still be comparing with the node by an earlier
-/// one.
+/// Minimum time between one node's return and the next failure. A repair's cutoff lies up to 3 s
+/// back, and a peer may still be in a repair session with an earlier cutoff.
 const MEETS: Duration = Duration::from_millis(3_400);
 
 pub(super) const SCENARIO: Scenario = Scenario {

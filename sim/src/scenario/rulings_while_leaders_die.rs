@@ -92,8 +92,8 @@ fn leader_dies(run: &mut SimRun, body: &[u8]) -> Result<(), RunFailure> {
     Ok(())
 }
 
-/// Sends the request to the node that does not own the global home, and cuts it off. So the others
-/// can agree on a stable time meanwhile.
+/// Cuts off the node that does not own the global partition, and sends it the request. The others
+/// can still advance the stable time meanwhile.
 fn ask_a_cut_off_node(run: &mut SimRun, body: &[u8]) -> Result<(), RunFailure> {
     let asked = keeper(run);
     let others: Vec<_> = (0..run.cluster.nodes())

@@ -9,7 +9,7 @@ use crate::run::{RunFailure, SimRun};
 use crate::world::DiskTiming;
 use std::time::Duration;
 
-/// How often a disk is slow.
+/// Number of periods with a slow disk.
 const SPELLS: u32 = 3;
 
 pub(super) const SCENARIO: Scenario = Scenario {

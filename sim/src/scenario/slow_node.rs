@@ -8,11 +8,11 @@ use crate::invariants::{Invariant, ReadsAreAsFreshAsTheySay, of_a_cluster};
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How often a node stalls.
+/// Number of stalls.
 const STALLS: u32 = 4;
-/// How far answers may lag behind. A coordinator that stalled may take an owner that stalled before
-/// it for one that has just returned. A third node then keeps the claim, and the owner gets it by
-/// the next comparison of owners. Seed 0 needs 1.7 s for that.
+/// Maximum staleness of answers. After a stall, a coordinator may mistake an owner that stalled
+/// earlier for one that has just returned. A stand-in then stores the claim, and the owner gets it
+/// in the next repair. That takes 1.7 s with seed 0.
 const BEHIND_MAX: Duration = Duration::from_secs(3);
 
 pub(super) const SCENARIO: Scenario = Scenario {

@@ -10,12 +10,12 @@ use crate::invariants::of_a_cluster;
 use crate::run::{RunFailure, SimRun};
 use std::time::Duration;
 
-/// How many times it sleeps.
+/// Number of times that the machine sleeps.
 const NAPS: u32 = 3;
 /// The longest sleep, in hours.
 const HOURS_MAX: u64 = 60;
-/// How soon writes go on: after a round of greetings, and after the nodes have found out that none
-/// of them missed writes.
+/// Timeout for writes to resume. The nodes must first greet each other, and confirm that none
+/// missed writes.
 const AWAKE_MAX: Duration = Duration::from_secs(20);
 
 pub(super) const SCENARIO: Scenario = Scenario {

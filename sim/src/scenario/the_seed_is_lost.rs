@@ -12,7 +12,7 @@ use std::time::Duration;
 
 /// The node that all have as their only seed.
 const SEED: usize = 0;
-/// How soon the two that are left must take writes: some rounds of announcements.
+/// Timeout for the two remaining nodes to accept writes: a few rounds of gossip announcements.
 const FOUND_MAX: Duration = Duration::from_secs(15);
 
 pub(super) const SCENARIO: Scenario = Scenario {

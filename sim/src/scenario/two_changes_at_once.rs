@@ -12,7 +12,7 @@ use crate::cluster::ClusterShape;
 use crate::run::{RunFailure, SimRun};
 use serde_json::json;
 
-/// The nodes that found the cluster.
+/// Number of nodes that found the cluster.
 const FOUNDERS: usize = 4;
 /// The fresh node that waits to join.
 const FRESH: usize = 4;
@@ -134,7 +134,7 @@ fn change(run: &mut SimRun, members: &mut ChangingMembers) -> Result<(), RunFail
     Ok(())
 }
 
-/// Takes the disk of a present node, for ever. Returns the node's id.
+/// Permanently destroys the disk of the node that `one` picks, and returns the node's id.
 fn lose(
     run: &mut SimRun,
     one: impl Fn(&mut SimRun, &ChangingMembers) -> usize,

@@ -1,7 +1,7 @@
 //! Two random nodes of five are down for a while, several times, and come back together.
 //!
-//! Some homes have no other owners. Records that were written to them meanwhile exist only as hints
-//! on other nodes, and a read from all owners must return them at once.
+//! Some partitions have no other owners. Records written to them meanwhile exist only as hints on
+//! other nodes, and a read from all owners must return them at once.
 
 use super::Scenario;
 use crate::cluster::{ClusterShape, ProcessState};

@@ -1,5 +1,5 @@
-//! Two regions keep two copies each. A record crosses the distance once, and a node that was away
-//! gets what it missed from its neighbour.
+//! Two regions keep two copies each. A record crosses between regions only once, and a returning
+//! node is repaired from within its own region.
 
 use super::keys::held;
 use super::regions::{bytes_across_zones, make_lossy, must_answer, place, three_regions, write};
@@ -23,7 +23,7 @@ pub(super) const SCENARIO: Scenario = Scenario {
 };
 
 const CLAIMS: usize = 40;
-/// So large that regular messages hardly count beside them.
+/// Size of each claim: large enough that background traffic is negligible.
 const CLAIM_BYTES: usize = 16_000;
 
 fn faults(run: &mut SimRun) -> Result<(), RunFailure> {

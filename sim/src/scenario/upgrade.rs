@@ -14,7 +14,7 @@ use std::time::Duration;
 pub(super) const STOP_MAX: Duration = Duration::from_secs(30);
 /// How long it may take until every node uses a version that was activated.
 const ACTIVE_MAX: Duration = Duration::from_secs(20);
-/// The version that an upgrade brings, and the newest one of the former build.
+/// The format version that the upgrade adds. `FORMER` is the old build's newest version.
 pub(super) const NEXT: u16 = 3;
 pub(super) const FORMER: u16 = 2;
 /// How many claims are written on each node.
@@ -22,7 +22,8 @@ const EARLY_CLAIMS: u64 = 5;
 /// The invariant that is violated if one of these checks fails.
 const UPGRADES: &str = "nothing_of_a_version_before_it_is_active_and_all_of_it_after";
 
-/// Makes a cluster that was founded at version 1 one of the former build, with version 1 or 2.
+/// Installs the old build on a cluster founded at version 1, and in half of the runs activates
+/// version 2.
 pub(super) fn begin_with_the_former_build(
     run: &mut SimRun,
     nodes: &[usize],
@@ -54,8 +55,8 @@ pub(super) fn replace_build(run: &mut SimRun, node: usize, version: u16) -> Resu
     Ok(())
 }
 
-/// Checks that a node refuses an early claim as long as the next version is not active, whichever
-/// build it runs.
+/// Checks that a node refuses a claim dated before 1970 while the next version is not active,
+/// whichever build it runs.
 pub(super) fn refuses_an_early_claim(
     run: &mut SimRun,
     node: usize,
@@ -113,7 +114,7 @@ pub(super) fn until_all_go_by(
     )
 }
 
-/// Checks that every node accepts early claims, and returns those of all nodes as signed.
+/// Checks that every node accepts claims dated before 1970, and returns all of them unchanged.
 pub(super) fn early_claims_everywhere(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailure> {
     let mut claims = Vec::new();
     for node in nodes {

@@ -1,9 +1,9 @@
 //! One node with data grows to three. While the change of voters is half done, the leader is
 //! killed. It comes back, and some time later its disk is lost for ever.
 //!
-//! In that state both the old and the new voters must agree to every entry, and that one node is
-//! the only old voter. The change has to be finished once the node is back. Only then can the two
-//! others go on alone, and let a fourth node replace it.
+//! In that state (Raft's joint consensus) both the old and the new voters must agree to every
+//! entry, and that node is the only old voter. The change has to be finished once the node is back.
+//! Only then can the two others continue alone, and let a fourth node replace it.
 
 use super::change::{ask_for, join, name_of, until_members, until_settled};
 use super::replication_factor_changes::invariants;
@@ -78,7 +78,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     until_settled(run, &[1, 2, 3])
 }
 
-/// Whether the last entry on voters in the control log of the first node names two sets of them.
+/// Whether the first node is in joint consensus: its last membership entry has two sets of voters.
 fn voters_are_half_changed(run: &SimRun) -> bool {
     let log = run.cluster.control_log(0).ok().flatten();
     let voters = log.as_ref().and_then(|log| {

@@ -1,7 +1,7 @@
-//! The clocks of a simulated host: a wall clock whose error the scenario sets, and a monotonic
-//! clock that goes wrong in fewer ways.
+//! The clocks of a simulated host. Both can drift, and a scenario can also make the wall clock
+//! jump.
 //!
-//! Time itself is turmoil's; nothing here reads the machine's.
+//! Both are based on turmoil's time, and never read the real clock.
 
 use host::clock::NodeClock;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,23 +14,23 @@ pub const EPOCH_MS: u64 = 1_785_000_000_000;
 #[derive(Clone, Debug, Default)]
 pub struct HostClock(Arc<Mutex<ClockFaults>>);
 
-/// What is wrong with them.
+/// The errors injected into a host's clocks.
 #[derive(Clone, Copy, Debug, Default)]
 struct ClockFaults {
     /// How far the wall clock was set ahead, in milliseconds.
     skew_ms: i64,
-    /// How much time was skipped that is not simulated, of which the monotonic clock knows nothing.
+    /// Total time skipped on the wall clock only.
     skipped: Duration,
-    /// How much time was that it does know of.
+    /// Total time spent suspended, which both clocks count.
     suspended: Duration,
-    /// By how many millionths both are fast, since when, and by how much they had gone wrong until
-    /// then, in nanoseconds.
+    /// Drift rate of both clocks in parts per million, in force since `fast_since`.
+    /// `fast_before_ns` is the drift accumulated before then.
     fast_ppm: i64,
     fast_since: Duration,
     fast_before_ns: i64,
-    /// By how much of that the wall clock was set right, in nanoseconds.
+    /// Drift already corrected on the wall clock, in nanoseconds.
     set_right_ns: i64,
-    /// The latest moment that was asked for: what is shown while no host runs.
+    /// The latest simulated time that was read. The clocks use it while no host is running.
     latest: Duration,
 }
 
@@ -41,19 +41,18 @@ impl HostClock {
         self.hands().skew_ms = skew_ms;
     }
 
-    /// Lets time pass that is not simulated: the true time is so much later from now on. No process
-    /// of any host may run, or it was paused without a word, as a hypervisor does it: the monotonic
-    /// clock does not count that time.
+    /// Advances only the wall clock by `time`, without simulating that period. A running process
+    /// sees this as a hypervisor pause.
     pub fn skip(&self, time: Duration) {
         self.hands().skipped += time;
     }
 
-    /// The machine slept for so long: the same, and its monotonic clock knows of it.
+    /// Advances both clocks by `time`, as if the machine had been suspended.
     pub fn suspend(&self, time: Duration) {
         self.hands().suspended += time;
     }
 
-    /// Makes both clocks fast by so many millionths from now on; negative for slow.
+    /// Makes both clocks run fast by `ppm` parts per million from now on; negative for slow.
     pub fn set_fast_ppm(&self, ppm: i64) {
         let mut hands = self.hands();
         let now = hands.now();
@@ -61,7 +60,7 @@ impl HostClock {
         (hands.fast_ppm, hands.fast_since) = (ppm, now);
     }
 
-    /// Sets the wall clock right by a step, as far as it has drifted.
+    /// Steps the wall clock to cancel its accumulated drift.
     pub fn set_right(&self) {
         let mut hands = self.hands();
         let now = hands.now();
@@ -80,14 +79,14 @@ impl ClockFaults {
         self.latest
     }
 
-    /// By how much both clocks are ahead since they are not exact.
+    /// Total drift of both clocks at `now`, in nanoseconds; positive if they are ahead.
     fn drifted_ns(&self, now: Duration) -> i64 {
         let micros = i64::try_from((now - self.fast_since).as_micros()).unwrap_or(i64::MAX);
         self.fast_before_ns + micros.saturating_mul(self.fast_ppm) / 1_000
     }
 }
 
-/// A time, moved by so many nanoseconds.
+/// Shifts `time` by a signed number of nanoseconds, saturating at zero.
 fn moved(time: Duration, by_ns: i64) -> Duration {
     let by = Duration::from_nanos(by_ns.unsigned_abs());
     if by_ns < 0 {

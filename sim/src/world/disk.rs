@@ -17,17 +17,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use storage::disk::{Disk, DiskCrash, DiskFault, DiskFile, DiskLock, DiskRoom, MemoryDisk};
 
-/// Time is handed out in steps of this, the grain of simulated timers; the rest stays owed.
+/// Resolution of simulated timers. Disk latency is waited out in multiples of this, and the
+/// remainder carries over.
 const GRAIN: Duration = Duration::from_millis(1);
 
-/// What calls take.
+/// The latencies of disk operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskTiming {
-    /// A read, a write, or anything that does not wait for the medium.
+    /// Latency of any operation other than a sync.
     pub call: Duration,
-    /// A sync of a file or a directory, at least.
+    /// Minimum latency of syncing a file or directory.
     pub sync_min: Duration,
-    /// A sync, at most; all times in between are equally likely.
+    /// Maximum latency of a sync. Latencies are uniformly distributed.
     pub sync_max: Duration,
 }
 
@@ -50,15 +51,16 @@ struct HostDiskState {
     timing: DiskTiming,
     chance: SimRng,
     owed: Duration,
-    /// So many of the next syncs fail.
+    /// Number of upcoming syncs that will fail.
     failing_syncs: u32,
-    /// The call at which the power fails.
+    /// The number of the disk operation at which the power fails, if one is scheduled.
     fuse: Option<u64>,
-    /// Syncs do nothing.
+    /// Whether syncs report success without making anything durable.
     lies: bool,
-    /// Bytes have changed by themselves.
+    /// Whether corruption has been injected.
     is_rotten: bool,
-    /// How often the durable data may have changed: of each folder by itself, and of all of them.
+    /// Counters of possible changes to durable data: one per folder, and one for changes to the
+    /// whole disk.
     changes: (BTreeMap<OsString, u64>, u64),
     journal: DiskJournal,
 }
@@ -80,11 +82,11 @@ impl HostDisk {
         })))
     }
 
-    /// Puts a file on the disk, whole, in place of one that is there, as an operator does.
+    /// Atomically and durably creates or replaces a file, as an operator would.
     ///
     /// # Errors
     ///
-    /// What the disk says.
+    /// If a disk operation fails.
     pub fn install(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         let memory = self.state().memory.clone();
         let draft = path.with_extension("new");
@@ -99,26 +101,23 @@ impl HostDisk {
         Ok(())
     }
 
-    /// Changes what calls take from now on.
+    /// Sets the latencies of later operations.
     pub fn set_timing(&self, timing: DiskTiming) {
         self.state().timing = timing;
     }
 
-    /// Makes the next sync fail, with everything that was written since the last one lost to the
-    /// disk.
+    /// Makes the next sync fail, losing everything written since the previous one.
     pub fn fail_next_sync(&self) {
         self.state().failing_syncs += 1;
     }
 
-    /// Makes all syncs from now on do nothing and say that all is well, as disks did that sold
-    /// their cache for speed. With it every promise of durability is void: it is there so that
-    /// tests see invariants fail.
+    /// Makes all later syncs report success without doing anything. This breaks durability, so that
+    /// tests can check that the invariants notice.
     pub fn lie(&self) {
         self.state().lies = true;
     }
 
-    /// Changes a byte that is on the medium, without any error or notice. Returns whether there is
-    /// one.
+    /// Silently corrupts the byte at `offset` in a file. Returns false if there is no such byte.
     pub fn rot(&self, path: &Path, offset: usize) -> bool {
         let mut state = self.state();
         let is_changed = state.memory.flip(path, offset, 1);
@@ -131,7 +130,7 @@ impl HostDisk {
     ///
     /// # Errors
     ///
-    /// What the disk says.
+    /// If the file cannot be opened, written or synced.
     pub fn zero_from(&self, path: &Path, offset: usize) -> io::Result<()> {
         let mut state = self.state();
         let file = state.memory.open(path)?;
@@ -142,27 +141,27 @@ impl HostDisk {
         file.sync_all()
     }
 
-    /// Whether bytes have changed by themselves: then some frames of its log may be damaged.
+    /// Whether corruption has been injected, so that log frames may be damaged.
     pub fn is_rotten(&self) -> bool {
         self.state().is_rotten
     }
 
-    /// Makes the power fail at the `call`-th call from now on, from 1: it and all after it fail.
-    /// The cluster asks [`HostDisk::is_blown`] and ends the process.
+    /// Schedules a power loss at the `call`-th operation from now, counting from 1. That operation
+    /// and all later ones fail. The cluster polls [`HostDisk::is_blown`] and ends the process.
     pub fn arm_fuse(&self, call: u64) {
         let mut state = self.state();
         state.memory.fail_at(call, DiskFault::ForEver);
         state.fuse = Some(state.memory.calls() + call);
     }
 
-    /// Whether the fuse has blown.
+    /// Whether the power loss scheduled by `arm_fuse` has happened.
     pub fn is_blown(&self) -> bool {
         let state = self.state();
         state.fuse.is_some_and(|fuse| state.memory.calls() >= fuse)
     }
 
-    /// Ends the life of the process that uses it, and perhaps of the machine. Faults are over, the
-    /// timing stays.
+    /// Simulates a process or machine crash; `crash` decides which unsynced data survives. Clears
+    /// pending faults, but keeps the latencies.
     pub fn crash(&self, crash: DiskCrash) {
         let mut state = self.state();
         state.memory.crash(crash);
@@ -173,7 +172,7 @@ impl HostDisk {
         state.owed = Duration::ZERO;
     }
 
-    /// Puts an empty disk in its place.
+    /// Replaces the disk with an empty one.
     pub fn replace(&self) {
         self.crash(DiskCrash::KeepAll);
         let mut state = self.state();
@@ -182,8 +181,8 @@ impl HostDisk {
         state.journal.replaced();
     }
 
-    /// Puts a copy in its place that [`HostDisk::fork`] made of it: a virtual machine is rolled
-    /// back, or a folder restored.
+    /// Replaces the disk with a copy from [`HostDisk::fork`], as when a virtual machine is rolled
+    /// back or a folder is restored.
     pub fn put_back(&self, copy: MemoryDisk) {
         self.replace();
         copy.crash(DiskCrash::DropUnsynced);
@@ -192,25 +191,24 @@ impl HostDisk {
         state.changes.1 += 1;
     }
 
-    /// Since when a record has been durable on this disk: the moment at which the wait for its sync
-    /// ends.
+    /// When a record became durable on this disk, including the latency of its sync.
     pub fn durable(&self, id: &RecordId) -> DurableSince {
         self.state().journal.durable(id)
     }
 
-    /// When each record was first durable on it as one of the node's own, and its home; also those
-    /// that were dropped since.
+    /// Every record that this disk stored as an owner, even if dropped since, with its partition
+    /// and the time at which it first became durable.
     pub fn taken(&self) -> Vec<(RecordId, Home, Duration)> {
         self.state().journal.taken().collect()
     }
 
-    /// What was dropped on it with its home.
+    /// The records that were dropped from this disk together with their partition.
     pub fn given_up(&self) -> Vec<DroppedRecord> {
         self.state().journal.given_up().to_vec()
     }
 
-    /// Whether a record was durable as one of the node's own by that time, on this disk or on one
-    /// that was in its place.
+    /// Whether a record had become durable as an owner's copy by `time`, on this disk or one that
+    /// it replaced.
     pub fn was_owned_at(&self, id: &RecordId, time: Duration) -> bool {
         self.state()
             .journal
@@ -219,7 +217,8 @@ impl HostDisk {
             .any(|since| since <= time)
     }
 
-    /// Whether a record was durable at that time, on this disk or on one that was in its place.
+    /// Whether a record had become durable by `time`, even as a hint, on this disk or one that it
+    /// replaced.
     pub fn was_durable_at(&self, id: &RecordId, time: Duration) -> bool {
         self.state()
             .journal
@@ -228,17 +227,17 @@ impl HostDisk {
             .any(|since| since <= time)
     }
 
-    /// What is on it, as a disk of its own: looking at it changes nothing.
+    /// Returns an independent copy of the disk's contents.
     pub fn fork(&self) -> MemoryDisk {
         self.state().memory.fork()
     }
 
-    /// As [`HostDisk::fork`], of one folder alone.
+    /// Returns an independent copy of one folder, like [`HostDisk::fork`].
     pub fn fork_folder(&self, folder: &Path) -> MemoryDisk {
         self.state().memory.fork_folder(folder)
     }
 
-    /// Greater whenever the durable data in a folder has changed, or may have.
+    /// A counter that increases whenever the durable data in `folder` may have changed.
     pub fn changes(&self, folder: &Path) -> u64 {
         let state = self.state();
         state
@@ -250,7 +249,7 @@ impl HostDisk {
             + state.changes.1
     }
 
-    /// How many calls there were.
+    /// Number of disk operations so far.
     pub fn calls(&self) -> u64 {
         self.state().memory.calls()
     }
@@ -259,7 +258,7 @@ impl HostDisk {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The disk, for a call that does not wait for the medium.
+    /// Charges the latency of an ordinary operation, and returns the underlying disk.
     fn call(&self) -> MemoryDisk {
         let mut state = self.state();
         let time = state.timing.call;
@@ -267,7 +266,7 @@ impl HostDisk {
         state.memory.clone()
     }
 
-    /// The disk, for a sync, if it is to be done.
+    /// Charges the latency of a sync, and returns the underlying disk; `None` if syncs are faked.
     fn sync(&self) -> Option<MemoryDisk> {
         let mut state = self.state();
         let DiskTiming {
@@ -296,7 +295,7 @@ impl HostDiskState {
         *self.changes.0.entry(folder.into()).or_default() += 1;
     }
 
-    /// The part of the owed time that is due now, in whole steps of [`GRAIN`].
+    /// The accumulated latency, rounded down to a multiple of [`GRAIN`].
     fn due(&self) -> Duration {
         GRAIN * u32::try_from(self.owed.as_nanos() / GRAIN.as_nanos()).unwrap_or(u32::MAX)
     }
@@ -370,13 +369,13 @@ impl Disk for HostDisk {
 #[derive(Debug)]
 struct HostFile {
     disk: HostDisk,
-    /// The name by which it was opened.
+    /// The path by which the file was opened.
     path: PathBuf,
     file: Box<dyn DiskFile>,
 }
 
 impl HostFile {
-    /// A sync by `sync`, and a note of what it made durable.
+    /// Runs `sync` on the file, and notes in the journal which records became durable.
     fn sync(&self, sync: impl FnOnce(&dyn DiskFile) -> io::Result<()>) -> io::Result<()> {
         let Some(_) = self.disk.sync() else {
             return Ok(());

@@ -11,51 +11,53 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use storage::log::{Frame, frames_written};
 
-/// Since when a record has been durable on a disk, in simulated time.
+/// The simulated times at which a record became durable on a disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DurableSince {
-    /// As one of the node's own; not if it was dropped with its home since.
+    /// When the record became durable as an owner's copy; `None` if it never did, or its partition
+    /// was dropped since.
     pub owned: Option<Duration>,
-    /// As one that is kept for its owners.
+    /// When the record became durable as a hint; `None` if it never did.
     pub hinted: Option<Duration>,
 }
 
 impl DurableSince {
-    /// Since when it has been there in either form.
+    /// The earlier of `owned` and `hinted`; `None` if neither is set.
     pub fn since(&self) -> Option<Duration> {
         self.owned.into_iter().chain(self.hinted).min()
     }
 }
 
-/// A record that was dropped with its home.
+/// A record that a node dropped together with its partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DroppedRecord {
-    /// Which.
+    /// The record's id.
     pub id: RecordId,
-    /// Its home.
+    /// The record's partition.
     pub home: Home,
-    /// By the placement table of this epoch.
+    /// The epoch of the placement table under which the partition was dropped.
     pub epoch: u64,
-    /// When that was durable.
+    /// When the drop became durable.
     pub at: Duration,
 }
 
-/// What a disk notes of itself and of those that were in its place before.
+/// Tracks when records became durable on a host's current disk and on its earlier ones.
 #[derive(Debug)]
 pub(super) struct DiskJournal {
-    /// Of files of the log: what was written where since the last sync, in that order.
+    /// For each log file, the offset and bytes of each write since its last sync, in order.
     unsynced: BTreeMap<PathBuf, Vec<(u32, Vec<u8>)>>,
     present: BTreeMap<RecordId, DurableSince>,
-    /// When a record was first durable on the present disk as one of the node's own, and its home.
+    /// For each record stored as an owner on the current disk, its partition and when it first
+    /// became durable.
     taken: BTreeMap<RecordId, (Home, Duration)>,
-    /// What was dropped with its home, on the present disk.
+    /// Records dropped from the current disk together with their partition.
     given_up: Vec<DroppedRecord>,
-    /// What disks held that were in the place of this one, and what was dropped with a home.
+    /// Durability times of the records on replaced disks and in dropped partitions.
     earlier: Vec<BTreeMap<RecordId, DurableSince>>,
 }
 
 impl DiskJournal {
-    /// Of a disk without a history.
+    /// Creates an empty journal.
     pub(super) fn new() -> Self {
         let unsynced = BTreeMap::new();
         let present = BTreeMap::new();
@@ -79,7 +81,7 @@ impl DiskJournal {
         }
     }
 
-    /// Notes that a sync of a file succeeded, which took until `now`.
+    /// Notes that a sync of a file completed successfully at `now`.
     pub(super) fn synced(&mut self, path: &Path, now: Duration) {
         for (offset, bytes) in self.unsynced.remove(path).unwrap_or_default() {
             frames_written(&bytes, offset, &mut |frame| {
@@ -106,7 +108,7 @@ impl DiskJournal {
         }
     }
 
-    /// Notes that the node no longer holds the home's earlier records as an owner.
+    /// Notes that the node no longer holds the partition's earlier records as an owner.
     fn dropped(&mut self, home: Home, epoch: u64, at: Duration) {
         let of_home = |id: &RecordId| self.taken.get(id).is_some_and(|(at, _)| *at == home);
         let owned = self.present.iter_mut().filter(|(id, _)| of_home(id));
@@ -148,26 +150,26 @@ impl DiskJournal {
         self.given_up.clear();
     }
 
-    /// When each record was first durable on the present disk as one of the node's own, and its
-    /// home; also those that were dropped since.
+    /// Every record that the current disk stored as an owner, even if dropped since, with its
+    /// partition and the time at which it first became durable.
     pub(super) fn taken(&self) -> impl Iterator<Item = (RecordId, Home, Duration)> {
         self.taken
             .iter()
             .map(|(id, (home, since))| (*id, *home, *since))
     }
 
-    /// What was dropped with its home on the present disk.
+    /// Records dropped from the current disk together with their partition.
     pub(super) fn given_up(&self) -> &[DroppedRecord] {
         &self.given_up
     }
 
-    /// What is known of a record on the present disk.
+    /// When a record became durable on the current disk.
     pub(super) fn durable(&self, id: &RecordId) -> DurableSince {
         self.present.get(id).copied().unwrap_or_default()
     }
 
-    /// What is known of a record on this disk and on those that were in its place before, the
-    /// present one last.
+    /// All durability times of a record: on replaced disks and in dropped partitions, then on the
+    /// current disk.
     pub(super) fn ever_durable(&self, id: &RecordId) -> impl Iterator<Item = DurableSince> {
         let disks = self.earlier.iter().chain([&self.present]);
         disks.filter_map(|disk| disk.get(id).copied())

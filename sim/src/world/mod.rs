@@ -29,32 +29,33 @@ use storage::index::IndexEngine;
 /// The environment of one host.
 #[derive(Clone, Debug)]
 pub struct HostEnvironment {
-    /// Its disk.
+    /// The host's disk.
     pub disk: HostDisk,
-    /// Its clock.
+    /// The host's clocks.
     pub clock: HostClock,
-    /// What becomes of its messages.
+    /// The faults applied to the host's outgoing messages.
     pub network_faults: NetworkFaults,
-    /// How much it says to others.
+    /// The host's traffic counters.
     pub traffic: HostTraffic,
-    /// What chance the processes on it get is branched from.
+    /// Parent of the random streams of the host's processes.
     chance: SimRng,
 }
 
 impl HostEnvironment {
-    /// Of a host that was never used, with everything in order.
+    /// Creates a host with an empty disk and no faults.
     pub fn new(chance: &SimRng) -> Self {
         Self {
             disk: HostDisk::new(chance.branch("disk", 0)),
             clock: HostClock::default(),
-            // The label seeds the stream: another one would change the run of every seed.
+            // The label seeds the random stream, so renaming it would change every seed's run.
             network_faults: NetworkFaults::new(chance.branch("weather", 0)),
             traffic: HostTraffic::default(),
             chance: chance.branch("entropy", 0),
         }
     }
 
-    /// The world of the `life`-th process on the host at `address`, a build that speaks `speaks`.
+    /// Builds the `World` for the `life`-th process on the host at `address`. Its build supports
+    /// the format versions `speaks`.
     pub fn world(
         &self,
         address: IpAddr,
@@ -82,7 +83,7 @@ impl HostEnvironment {
     }
 }
 
-/// Randomness that is none.
+/// A deterministic entropy source, derived from the run's seed.
 #[derive(Debug)]
 struct SeededEntropy(Mutex<SimRng>);
 

@@ -1,8 +1,8 @@
 //! The network of a simulated host: turmoil's streams and datagrams, with network faults for
 //! datagrams.
 //!
-//! A stream that is opened across a cut waits, as on a real network; turmoil alone would refuse it
-//! at once. It never loses a part of a stream.
+//! Connecting across a cut link hangs, as on a real network; turmoil alone would refuse at once.
+//! Random faults never drop part of a stream.
 
 use super::network_faults::NetworkFaults;
 use super::traffic::{CountedStream, HostTraffic};
@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use turmoil::net::{TcpListener, TcpStream, UdpSocket};
 
-/// Which hosts cannot send to which others, at the moment. Clones are the same.
+/// The directed links between hosts that are currently cut. Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub struct NetworkCuts(Arc<Mutex<BTreeSet<(IpAddr, IpAddr)>>>);
 
@@ -40,7 +40,7 @@ impl NetworkCuts {
     }
 }
 
-/// The network as one host has it.
+/// One host's view of the simulated network.
 #[derive(Clone, Debug)]
 pub struct HostNetwork {
     address: IpAddr,
@@ -50,7 +50,7 @@ pub struct HostNetwork {
 }
 
 impl HostNetwork {
-    /// Of the host at `address`.
+    /// Creates the network of the host at `address`.
     pub fn new(
         address: IpAddr,
         cuts: NetworkCuts,
@@ -67,12 +67,13 @@ impl HostNetwork {
 }
 
 impl Network for HostNetwork {
-    /// TLS would draw randomness of its own.
+    /// Always false, which turns TLS off: its own randomness would break determinism.
     fn is_open(&self) -> bool {
         false
     }
 
-    /// Longer than any run takes: how fast the machine is decides nothing.
+    /// A day: longer than any run takes in real time, so that the machine's speed cannot affect the
+    /// result.
     fn late_frames_last(&self) -> Duration {
         Duration::from_secs(24 * 3_600)
     }

@@ -1,7 +1,7 @@
-//! Network faults: datagrams and calls between nodes are lost, doubled and delayed at random.
+//! Network faults: datagrams and RPCs between nodes are lost, duplicated and delayed at random.
 //!
-//! Streams are left alone, since a simulated stream does not repair itself as a real one does.
-//! Requests of clients are never affected.
+//! Streams are left alone, since simulated streams do not retransmit. Client requests are never
+//! affected.
 
 use crate::chance::SimRng;
 use node_world::{CallFate, RpcFaults};
@@ -10,29 +10,28 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// For how long a call is held up.
+/// Delay of the RPC selected by `hold_up`.
 const HELD_UP: Duration = Duration::from_millis(100);
 
-/// How likely each mishap is.
+/// The probability of each kind of network fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FaultRates {
-    /// So many messages in a million are lost: of calls, half as many requests and half as many
-    /// answers.
+    /// Messages lost per million. For RPCs, half of the losses are requests and half are responses.
     pub lost_in_a_million: u32,
-    /// So many in a million arrive twice.
+    /// Messages duplicated per million.
     pub doubled_in_a_million: u32,
-    /// So many in a million are late, and so overtaken.
+    /// Messages delayed, and so reordered, per million.
     pub late_in_a_million: u32,
-    /// By how much at most; at least 1 ms.
+    /// Maximum delay of a late message. The minimum is 1 ms.
     pub lateness_max: Duration,
 }
 
-/// What a firewall may close by itself.
+/// A port that a firewall can block independently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FirewallPort {
-    /// For gossip, by UDP.
+    /// The UDP port for gossip.
     Gossip,
-    /// For calls, by TCP.
+    /// The TCP port for RPCs.
     Calls,
 }
 
@@ -43,13 +42,13 @@ pub struct NetworkFaults(Arc<Mutex<NetworkFaultState>>);
 #[derive(Debug)]
 struct NetworkFaultState {
     rates: FaultRates,
-    /// The calls that are all lost, whatever the rates.
+    /// RPC methods whose calls are always dropped, regardless of the rates.
     lost_calls: &'static [&'static str],
-    /// Where a firewall lets nothing through.
+    /// Destinations blocked by a firewall.
     closed: BTreeSet<(IpAddr, FirewallPort)>,
-    /// The method of which the next call is held up.
+    /// The RPC method whose next call will be delayed, if any.
     held_up: Option<&'static str>,
-    /// To whom the last call was that was held up.
+    /// The destination of the delayed call, once it was made.
     held: Option<SocketAddr>,
     chance: SimRng,
 }
@@ -72,12 +71,12 @@ impl NetworkFaults {
         self.state().rates = rates;
     }
 
-    /// Loses every call of these methods from now on, and others only at the set rates.
+    /// Drops every RPC of `methods` from now on. Other RPCs are lost only at the configured rates.
     pub fn lose_calls(&self, methods: &'static [&'static str]) {
         self.state().lost_calls = methods;
     }
 
-    /// Loses whatever is sent to this port of a host from now on.
+    /// Drops everything sent to `port` on the host `to` from now on.
     pub fn close(&self, to: IpAddr, port: FirewallPort) {
         self.state().closed.insert((to, port));
     }
@@ -87,19 +86,20 @@ impl NetworkFaults {
         self.state().closed.clear();
     }
 
-    /// Holds the next call of this method up for a tenth of a second, so that something may happen
-    /// just then; with none, no call.
+    /// Delays the next RPC of `method` by 100 ms, so that a scenario can inject a fault while it is
+    /// in flight. `None` cancels this.
     pub fn hold_up(&self, method: Option<&'static str>) {
         let mut state = self.state();
         (state.held_up, state.held) = (method, None);
     }
 
-    /// To whom that call was, once it was made.
+    /// The destination of the RPC delayed by `hold_up`; `None` until that RPC is made.
     pub fn held(&self) -> Option<SocketAddr> {
         self.state().held
     }
 
-    /// What becomes of the next message. While all rates are zero, no random number is drawn.
+    /// Decides whether the next message is delivered, lost, duplicated or delayed. Draws no random
+    /// number while all rates are zero.
     pub fn next(&self) -> CallFate {
         let NetworkFaultState { rates, chance, .. } = &mut *self.state();
         if *rates == FaultRates::default() {
@@ -121,7 +121,7 @@ impl NetworkFaults {
         CallFate::Deliver
     }
 
-    /// What becomes of the next datagram to a host.
+    /// Decides the fate of the next datagram to `to`. It is lost if the gossip port is blocked.
     pub fn next_datagram(&self, to: IpAddr) -> CallFate {
         if self.state().closed.contains(&(to, FirewallPort::Gossip)) {
             CallFate::LoseRequest

@@ -11,16 +11,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// So much has passed.
+/// An amount of network traffic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PassedTraffic {
-    /// Datagrams, and pieces that were written to a stream or read from it at once.
+    /// Number of datagrams, plus individual reads and writes on streams.
     pub packets: u64,
-    /// Bytes in them, without the headers of IP, TCP and UDP.
+    /// Payload bytes, without IP, TCP and UDP headers.
     pub bytes: u64,
 }
 
-/// What has passed since the host is there. Clones are the same.
+/// A host's cumulative traffic counters. Clones share their state.
 #[derive(Clone, Debug, Default)]
 pub struct HostTraffic(Arc<TrafficCounts>);
 
@@ -31,7 +31,7 @@ struct TrafficCounts {
 }
 
 impl HostTraffic {
-    /// So far.
+    /// The total traffic so far.
     pub fn passed(&self) -> PassedTraffic {
         PassedTraffic {
             packets: self.0.packets.load(Ordering::Relaxed),

@@ -1,8 +1,8 @@
 //! Runs the control planes of several nodes in one thread of paused time, over links that lose, cut
 //! and delay messages.
 //!
-//! They run in simulated worlds, whose disks take time and lose unsynced data. This harness holds
-//! no rule of Raft.
+//! They run in simulated worlds, whose disks have latency and lose unsynced data. This harness
+//! implements no Raft logic itself.
 
 use cluster::control::{
     ClusterMember, ClusterSettings, CommandOutcome, ControlCommand, ControlState, VersionRange,
@@ -26,8 +26,7 @@ use tokio::time::{Instant, sleep};
 pub(crate) const MS: Duration = Duration::from_millis(1);
 pub(crate) const SECOND: Duration = Duration::from_secs(1);
 
-/// Runs `test` on a runtime whose time passes only while nothing else is to do, and whose chance
-/// follows from `seed`.
+/// Runs `test` on a runtime seeded with `seed`, whose clock advances only while all tasks are idle.
 pub(crate) fn run<T>(seed: u64, test: impl Future<Output = T>) -> T {
     let chance = RngSeed::from_bytes(&seed.to_le_bytes());
     let runtime = Builder::new_current_thread()
@@ -38,17 +37,17 @@ pub(crate) fn run<T>(seed: u64, test: impl Future<Output = T>) -> T {
     runtime.unwrap().block_on(test)
 }
 
-/// What joins the nodes.
+/// The simulated network between the Raft nodes.
 struct RaftWires {
     running: Mutex<BTreeMap<NodeId, (u64, ControlPlane)>>,
     /// Groups of nodes that hear only each other. A node that is in none is in group 0.
     sides: Mutex<BTreeMap<NodeId, u64>>,
-    /// How many messages of a thousand are lost.
+    /// Messages lost per thousand.
     loss: Mutex<u64>,
     chance: Mutex<SimRng>,
 }
 
-/// The wires as one life of a node has them.
+/// The network endpoint of one process of a node.
 struct WireEnd {
     own: NodeId,
     life: u64,
@@ -56,7 +55,7 @@ struct WireEnd {
 }
 
 impl RaftWires {
-    /// The node at the other end, if the message gets there.
+    /// The control plane of `to`; `None` if the message is lost or the node is unreachable.
     fn reach(&self, end: &WireEnd, to: NodeId) -> Option<ControlPlane> {
         let running = lock(&self.running);
         let sides = lock(&self.sides);
@@ -111,7 +110,7 @@ struct RaftHost {
     control: Option<ControlPlane>,
 }
 
-/// The nodes.
+/// A group of Raft nodes under test.
 pub(crate) struct RaftGroup {
     wires: Arc<RaftWires>,
     hosts: BTreeMap<NodeId, RaftHost>,
@@ -124,12 +123,12 @@ pub(crate) struct RaftGroup {
 pub(crate) struct SeenLeaders(pub(crate) BTreeMap<u64, Vec<NodeId>>);
 
 impl RaftGroup {
-    /// Nodes 1 to `nodes`, started, allowed to elect, and founded.
+    /// Starts nodes 1 to `nodes`, enables elections, and founds the cluster.
     pub(crate) async fn found(seed: u64, nodes: u64) -> Self {
         Self::found_on(seed, nodes, DiskTiming::ORDINARY).await
     }
 
-    /// The same on disks of that pace.
+    /// Founds a cluster of `nodes` nodes whose disks have the latencies `timing`.
     pub(crate) async fn found_on(seed: u64, nodes: u64, timing: DiskTiming) -> Self {
         let chance = SimRng::of(seed);
         let wires = RaftWires {
@@ -252,17 +251,17 @@ impl RaftGroup {
         control.shutdown().await;
     }
 
-    /// Puts a node where only those of the same side hear it.
+    /// Moves a node to one side of a network partition. Only nodes on the same side reach it.
     pub(crate) fn set_side(&self, node: NodeId, side: u64) {
         lock(&self.wires.sides).insert(node, side);
     }
 
-    /// So many messages of a thousand are lost.
+    /// Sets the number of messages lost per thousand.
     pub(crate) fn set_loss(&self, per_mille: u64) {
         *lock(&self.wires.loss) = per_mille;
     }
 
-    /// The node that leads and that a majority takes for the leader.
+    /// The leader that a majority follows, if any.
     pub(crate) fn leader(&self) -> Option<NodeId> {
         let running = self.running();
         let leads = |node: &NodeId| {
@@ -283,7 +282,8 @@ impl RaftGroup {
         running.iter().copied().find(leads)
     }
 
-    /// Asks one node after the other, following their hints, for up to two seconds.
+    /// Proposes `command` at each running node in turn until it finds the leader, for up to two
+    /// seconds.
     pub(crate) async fn propose(
         &self,
         command: &ControlCommand,
@@ -327,7 +327,7 @@ impl RaftGroup {
         begun.elapsed()
     }
 
-    /// Whether all that run have carried out the same, and everything that they have in their logs.
+    /// Whether all running nodes have applied their whole logs, up to the same index.
     pub(crate) fn is_settled(&self) -> bool {
         let all: Vec<_> = self
             .running()

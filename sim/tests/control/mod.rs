@@ -276,8 +276,8 @@ fn nodes_whose_disks_sync_in_a_quarter_of_a_second_keep_their_leader() {
     }
 }
 
-/// Kills, starts, cuts and loses at random while commands are proposed, then lets all come to rest.
-/// Returns what happened.
+/// Proposes commands under random kills, restarts, cuts and message loss, then lets the group
+/// settle. Returns the event log.
 async fn bad_day(seed: u64) -> Vec<String> {
     let mut group = RaftGroup::found(seed, 3).await;
     let mut chance = SimRng::of(seed).branch("day", 0);
