@@ -28,8 +28,8 @@ static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
 /// Baseline for each kind of request: the number of allocations, and the bytes allocated.
 const GUARDED: [(&str, [usize; 2]); 3] = [
     ("a write", [445, 175_000]),
-    ("a question with five rivals", [330, 98_000]),
-    ("the same from the cache", [100, 57_000]),
+    ("a query with five competing claims", [330, 98_000]),
+    ("a cached query", [100, 57_000]),
 ];
 const NODES: u8 = 3;
 const RIVALS: u8 = 5;
@@ -76,7 +76,7 @@ fn main() -> ExitCode {
         .for_each(|node| assert_eq!(node.stop(), None));
     let mut code = ExitCode::SUCCESS;
     for ((what, guarded), found) in GUARDED.into_iter().zip(found) {
-        println!("{what}: {found:?} allocations and bytes; guarded: {guarded:?}");
+        println!("{what}: {found:?} allocations and bytes; baseline: {guarded:?}");
         if (found.into_iter().zip(guarded)).any(|(found, guarded)| found > guarded + guarded / 10) {
             code = ExitCode::FAILURE;
         }

@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""What questions take while one of three nodes is away, beside what they take while none is.
+"""Compares query latency with all three nodes up and with one down.
 
-Three nodes on loopback, claims spread over them, and `stemedb bench` with a thousand questions a
-second in an open loop at all that are up. Then one node is killed, and the same is asked again. The
-99th of a hundred answers is to take less than 10 ms.
+Three nodes on loopback, claims spread over them, and `stemedb bench` with a thousand queries a
+second in an open loop to the live nodes. Then one node is killed, and the queries are repeated. The
+target is a p99 below 10 ms.
 
-A node that is built already can be named with STEMEDB.
+Set STEMEDB to use a prebuilt binary.
 """
 
 import argparse
@@ -18,10 +18,10 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/trials"))
 from nodes import HOST, Cluster, Processes, fail, find_stemedb, run, say
 
-SEED = 1  # of the claims: each run finds those of the first
+SEED = 1  # fixed, so that later runs query the first run's claims
 AWAY = 2  # the node that is killed
 P99_MS_MAX = 10
-PATIENCE_S = 300  # for the claims to be written, and the questions
+PATIENCE_S = 300  # timeout for writing the claims and running the queries
 
 
 def main():

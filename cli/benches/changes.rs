@@ -138,7 +138,7 @@ fn main() {
                 Part::Replace => ("a lost disk is replaced", replace),
                 Part::Add => ("a fourth node joins three", add),
                 Part::Drain => ("one of four nodes is drained", drain),
-                Part::Remove => ("a dead one of four nodes is removed", remove),
+                Part::Remove => ("one of four nodes dies and is removed", remove),
                 Part::Rejoin => ("a node that was away comes back", rejoin),
                 Part::Grow | Part::Backup | Part::Seal => continue,
             };
@@ -157,17 +157,11 @@ fn main() {
             show(
                 &mut report,
                 timeline,
-                "the first backup, of everything",
+                "the first, full backup",
                 &first,
                 None,
             );
-            show(
-                &mut report,
-                timeline,
-                "backups of what is new",
-                &later,
-                None,
-            );
+            show(&mut report, timeline, "incremental backups", &later, None);
         }
     }
     if is_meant(Part::Seal) {
@@ -342,7 +336,7 @@ fn back_up(
             "STEMEDB_BACKUP_ADDRESS",
             backups.path().to_str().unwrap(),
         );
-        cluster.set(node, "STEMEDB_BACKUP_EVERY_MS", "86400s"); // they are ordered
+        cluster.set(node, "STEMEDB_BACKUP_EVERY_MS", "86400s"); // only on request
         cluster.run(node);
     }
     until("three are one cluster", || cluster.whole_of(3));
@@ -479,11 +473,11 @@ fn show(
         Some(FigureTarget::AtMost(0.0)),
         &failed,
     );
-    add("the command says done", "s", None, &|made| {
+    add("time until the command ends", "s", None, &|made| {
         made.command.as_secs_f64()
     });
     add(
-        "nothing lacks a copy",
+        "time until fully replicated",
         "s",
         seconds_max.map(FigureTarget::AtMost),
         &|made| seconds(&made.during),
@@ -500,7 +494,7 @@ fn show(
             add(&format!("{what}, {name} before"), "ms", None, &|made| {
                 ms(made, &made.before, share)
             });
-            add(&format!("{what}, {name} meanwhile"), "ms", None, &|made| {
+            add(&format!("{what}, {name} during"), "ms", None, &|made| {
                 ms(made, &made.during, share)
             });
             add(&format!("{what}, {name} after"), "ms", None, &|made| {
@@ -512,13 +506,13 @@ fn show(
             ms(made, &made.during, 0.99) / ms(made, quiet, 0.99)
         };
         add(
-            &format!("{what}, p99 meanwhile over before"),
+            &format!("{what}, p99 during / before"),
             "times",
             target,
             &|made| ratio(made, &made.before),
         );
         add(
-            &format!("{what}, p99 meanwhile over after"),
+            &format!("{what}, p99 during / after"),
             "times",
             target,
             &|made| ratio(made, &made.after),

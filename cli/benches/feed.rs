@@ -199,15 +199,20 @@ fn fail_over(report: &mut BenchReport, claims: &[SignedClaim], subscribers: usiz
     );
     report.note(format!(
         "{} records, {subscribers} subscribers, one of three nodes killed in the middle: every \
-         subscriber had every id; {} went on at another node",
+         subscriber had every id; {} resumed at another node",
         claims.len(),
         counted(&received.moves),
     ));
     let seconds = |time: Duration| time.as_secs_f64();
-    report.add("fail-over", "all written", &[seconds(written)], "s");
     report.add(
         "fail-over",
-        "everybody has everything",
+        "time to write all records",
+        &[seconds(written)],
+        "s",
+    );
+    report.add(
+        "fail-over",
+        "time until all subscribers have all records",
         &[seconds(complete)],
         "s",
     );
@@ -220,7 +225,7 @@ fn fail_over(report: &mut BenchReport, claims: &[SignedClaim], subscribers: usiz
     );
     report.add(
         "fail-over",
-        "delivered again",
+        "duplicates, relative to first deliveries",
         &[again as f64 / first as f64 * 100.0],
         "%",
     );

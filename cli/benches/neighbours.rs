@@ -142,7 +142,7 @@ fn judge_key(report: &mut BenchReport) {
         costs.push((with / without - 1.0) * 100.0);
     }
     let section = "access keys";
-    let name = "processor time of a request, more by";
+    let name = "extra CPU time per request";
     let target = FigureTarget::AtMost(KEY_COST_MAX);
     report.judge(section, name, &costs, "%", target);
 }
@@ -192,10 +192,10 @@ fn main() {
         judge_key(&mut report);
     }
     report.note(format!(
-        "one node; an ordinary client with {rate} requests a second, half of them writes; beside \
-         it another client whose key has {limits}"
+        "one node; an ordinary client with {rate} requests a second, half of them writes; a noisy \
+         client whose key has the limits {limits}"
     ));
-    ordinary.measure(); // the first answers are slower
+    ordinary.measure(); // warm-up
     for noise in chosen {
         let mut quiet = Vec::new();
         let mut loud = Vec::new();
@@ -215,15 +215,20 @@ fn main() {
             });
             loud.push(waited);
         }
-        report.add(noise.name, "p99 of others without it", &quiet, "ms");
-        report.add(noise.name, "p99 of others beside it", &loud, "ms");
+        report.add(
+            noise.name,
+            "ordinary client's p99 without noise",
+            &quiet,
+            "ms",
+        );
+        report.add(noise.name, "ordinary client's p99 with noise", &loud, "ms");
         let longer = median(&loud) / median(&quiet);
         let target = FigureTarget::AtMost(LONGER_MAX);
-        report.judge(noise.name, "longer by", &[longer], "times", target);
+        report.judge(noise.name, "slowdown", &[longer], "times", target);
         let memory = load::mib(process::memory(Some(node.pid())).now);
-        report.add(noise.name, "memory of the node after it", &[memory], "MiB");
+        report.add(noise.name, "node's memory afterwards", &[memory], "MiB");
     }
     let most = load::mib(process::memory(Some(node.pid())).most);
-    report.add("all", "the most memory that the node took", &[most], "MiB");
+    report.add("all", "node's peak memory", &[most], "MiB");
     report.print(form.json);
 }

@@ -66,8 +66,8 @@ fn main() {
     } = RepairArguments::parse();
     let mut report = BenchReport::default();
     report.note(
-        "bytes both ways, bodies apart; each message framed by 14 bytes; half of what is \
-         scattered is missing on either side",
+        "bytes in both directions, excluding bodies; 14 bytes of framing per message; each side \
+         lacks half of the scattered records",
     );
     let mut curves = Vec::new();
     for size in [10_000, 100_000, 1_000_000]
@@ -104,7 +104,7 @@ fn measure(report: &mut BenchReport, size: u64, judged: bool) -> Vec<Point> {
     let insert = began.elapsed().as_secs_f64() / size as f64 * 1e6;
     report.add(
         section,
-        "a record added to both sums and sketch",
+        "time to add a record to the sums and sketch",
         &[insert],
         "us",
     );
@@ -159,12 +159,12 @@ fn measure(report: &mut BenchReport, size: u64, judged: bool) -> Vec<Point> {
             share(
                 report,
                 section,
-                name("all traffic over bodies"),
+                name("total traffic / bodies"),
                 &cost,
                 judged,
             );
             let floor = floor(size, missing) / 8.0 / missing as f64;
-            report.add(section, name("the least there can be"), &[floor], unit);
+            report.add(section, name("theoretical minimum"), &[floor], unit);
             let list = size as f64 * 32.0 / missing as f64;
             curves.push(Point {
                 missing,
@@ -183,7 +183,7 @@ fn measure(report: &mut BenchReport, size: u64, judged: bool) -> Vec<Point> {
     let theirs = negentropy(&me, &peer);
     let cost = compare(&mut me, &mut peer);
     assert_eq!((cost.moved, cost.needless), (last, 0));
-    let name = |what: &str| format!("the last {last} received missing: {what}");
+    let name = |what: &str| format!("{last} missing, most recent: {what}");
     let each = |bytes: usize| [bytes as f64 / last as f64];
     if judged {
         report.judge(
@@ -200,7 +200,7 @@ fn measure(report: &mut BenchReport, size: u64, judged: bool) -> Vec<Point> {
     share(
         report,
         section,
-        name("all traffic over bodies"),
+        name("total traffic / bodies"),
         &cost,
         judged,
     );
@@ -271,7 +271,7 @@ fn compare(me: &mut HeldRecords, peer: &mut HeldRecords) -> Cost {
 }
 
 /// Returns a record's wire overhead in bytes, excluding its body. It is derived from the sizes of
-/// messages with one and two records.
+/// two messages that differ by one record.
 fn envelope() -> usize {
     let home = Home::GLOBAL;
     let stamp = Stamp::MAX;
@@ -441,7 +441,7 @@ fn plot(path: &Path, size: u64, curves: &[Point]) {
     root.fill(&WHITE).unwrap();
     let mut chart = ChartBuilder::on(&root)
         .caption(
-            format!("Bytes a difference, {size} records"),
+            format!("Bytes per missing record, {size} records"),
             ("sans-serif", 20),
         )
         .margin(24)

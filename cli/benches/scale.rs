@@ -40,7 +40,7 @@ const ALONE_FROM: u64 = 1 << 41;
 /// most [`REST_WAIT_MAX`] for that.
 const REST: Duration = Duration::from_millis(500);
 const REST_WAIT_MAX: Duration = Duration::from_secs(120);
-/// The engines.
+/// The index engines to measure.
 const ENGINES: [IndexEngine; 2] = [IndexEngine::Sled, IndexEngine::Fjall];
 
 /// Measures a growing node's memory, disk use, restart time, and cost per write and query
@@ -63,7 +63,7 @@ fn main() {
         form,
     } = ScaleArguments::parse();
     let mut report = BenchReport::default();
-    report.note("VmRSS and VmHWM of the node; disk against the canonical bytes of what it holds");
+    report.note("memory is VmRSS and VmHWM; disk use is relative to the records' canonical bytes");
     for engine in only.map_or_else(|| ENGINES.to_vec(), |only| vec![only]) {
         grow(&mut report, engine, most);
     }
@@ -126,18 +126,18 @@ impl Look {
         let memory = process::memory(Some(node.pid()));
         let mut add =
             |what: &str, value: f64, unit| report.add(section, name(what), &[value], unit);
-        add("import of the last part", self.import, "records/s");
-        add("core time a record of it", us(self.cost), "us");
+        add("import rate", self.import, "records/s");
+        add("CPU time per imported record", us(self.cost), "us");
         add(
-            "until it rests after the import",
+            "time until idle after the import",
             rests(&node).as_secs_f64(),
             "s",
         );
         let (write, question) = self.alone(&node);
-        add("core time a single write", us(write), "us");
-        add("core time a question", us(question), "us");
+        add("CPU time per single write", us(write), "us");
+        add("CPU time per query", us(question), "us");
         add("resident memory", mib(memory.now), "MiB");
-        add("resident memory, most", mib(memory.most), "MiB");
+        add("peak resident memory", mib(memory.most), "MiB");
         let part = |part: &str| folder_bytes(&data.join(part));
         let log = part("wal");
         let index = part("db");
@@ -152,14 +152,14 @@ impl Look {
         match self.largest {
             true => report.judge(
                 section,
-                name("disk over canonical bytes"),
+                name("disk use / canonical bytes"),
                 &[ratio],
                 "times",
                 FigureTarget::AtMost(3.0),
             ),
             false => report.add(
                 section,
-                name("disk over canonical bytes"),
+                name("disk use / canonical bytes"),
                 &[ratio],
                 "times",
             ),

@@ -50,12 +50,12 @@ fn main() {
     import::send(&claims::votes(&heavy.0, heavy.1.id, 0..votes), &node.url);
     let mut report = BenchReport::default();
     report.note(format!(
-        "one claim with {votes} votes, another with none; vote_aware_consensus, one after the other"
+        "one claim with {votes} votes, another with none; sequential vote_aware_consensus queries"
     ));
     let first = ask(&node.url, &heavy.0);
     report.add(
         "answers",
-        "the first, which counts all votes",
+        "first query, which counts all votes",
         &[first],
         "ms",
     );
@@ -71,15 +71,15 @@ fn main() {
         };
         (0..ROUNDS).map(one).collect()
     };
-    for (name, with_vote) in [("asked again", false), ("after one more vote", true)] {
+    for (name, with_vote) in [("repeated query", false), ("after one more vote", true)] {
         let [many, none] =
             [&heavy, &light].map(|(question, claim)| measure(question, claim, with_vote));
         report.add("answers", format!("{name}, many votes"), &many, "ms");
-        report.add("answers", format!("{name}, none or few"), &none, "ms");
+        report.add("answers", format!("{name}, few or no votes"), &none, "ms");
         let longer = median(&many) / median(&none);
         report.judge(
             "answers",
-            format!("{name}, many over few"),
+            format!("{name}, many / few votes"),
             &[longer],
             "times",
             FigureTarget::AtMost(LONGER_MAX),

@@ -298,7 +298,7 @@ fn nothing_outside_of_a_keys_prefixes_is_ever_seen() {
     let checked = runner.run(&requests(), |(route, choices, node)| {
         let (path, parameters) = &routes[route % routes.len()];
         if path == "/v1/table/changes" {
-            return Ok(()); // it takes seconds; `table_changes` follows it with a key
+            return Ok(()); // too slow here; `table_changes` tests this route with a key
         }
         let mut path = path.clone();
         let mut query = Vec::new();

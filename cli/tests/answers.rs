@@ -162,7 +162,7 @@ fn a_corrected_table_counts_though_it_has_the_same_date() {
         (&misprint, 0, "1005"),
         (&corrected, 1, "5"),
         (&corrected, 0, "5"),
-        (&misprint, 1, "1005"), // they take the correction back
+        (&misprint, 1, "1005"), // the source reverts its correction
         (&misprint, 0, "1005"),
         (&corrected, 1, "5"),
     ] {

@@ -181,7 +181,7 @@ fn two_zones_spare_any_one_node_and_the_next_one_waits_for_it() {
     store(&cluster.clients[0], &named("in one zone")).unwrap();
     cluster.run(2);
     assert_eq!(cluster.exit_code(1), Some(0));
-    list(&cluster, 0); // no node waits in a cluster that is switched off
+    list(&cluster, 0); // with an empty roster, nodes stop without waiting
     cluster.stop();
 }
 

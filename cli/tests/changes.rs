@@ -105,7 +105,7 @@ pub(crate) fn use_during(
                 let record = named(&format!(
                     "after {} others, while it changes {number}",
                     known.len()
-                )); // new each time
+                )); // a unique claim for each write
                 store(client, &record).unwrap_or_else(|why| panic!("write {number} failed: {why}"));
                 written.lock().unwrap().push(record);
                 find(client, old).unwrap_or_else(|why| panic!("read {number} failed: {why}"));
@@ -187,7 +187,7 @@ fn let_join(cluster: &mut ProcessCluster, node: usize) {
 
 #[test]
 fn a_node_that_ran_without_a_key_goes_on_with_one_and_keeps_all_that_it_had() {
-    let mut cluster = ProcessCluster::prepare(2); // of which one runs: a cluster has a key
+    let mut cluster = ProcessCluster::prepare(2); // only one runs; two give it a cluster key
     let key_file = cluster.setting(0, "STEMEDB_CLUSTER_KEY_FILE").to_owned();
     AMONG_OTHERS.iter().for_each(|name| cluster.unset(0, name));
     cluster.run(0);

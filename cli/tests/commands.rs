@@ -218,7 +218,7 @@ fn signals_end_the_first_process_of_a_container() {
         let Some(mut unshare) = as_first(&stemedb(arguments)) else {
             return;
         };
-        let _input = unshare.stdin.take(); // it stays open, and nothing comes
+        let _input = unshare.stdin.take(); // keep stdin open and empty
         signal(inner(&unshare), signal_name);
         let ended = unshare.wait().unwrap().code();
         // An import that has already started exits with 1 to report that it is incomplete.

@@ -138,7 +138,7 @@ fn disputes_are_sorted_counted_and_kept_current_at_every_node_and_for_each_key()
     };
     let authors = surveyed(client, "/v1/authors", "");
     let mut fared = rows(&authors["authors"], fares);
-    fared[..2].sort(); // ids order these two
+    fared[..2].sort(); // the order of these two depends on their ids
     assert_eq!(fared, ["1 1 0 2", "1 2 0 0", "0 1 1 0"]);
     let profile = surveyed(client, &format!("/v1/authors/{}", agent(1)), "");
     let overlap = |it: &Value| {

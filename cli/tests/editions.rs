@@ -266,7 +266,7 @@ fn an_edition_is_signed_whole_where_confirming_would_not_do_the_same() {
     office.run(&format!(
         "assert t://Bay people 7 --parent {parent} --key cat"
     ));
-    assert_eq!(on(15, FIRST)["created"], 3); // with the two under an alias
+    assert_eq!(on(15, FIRST)["created"], 3); // includes the two aliased claims
 
     let elsewhere = NodeFolder::start();
     elsewhere.write(

@@ -56,7 +56,7 @@ fn settings(folder: &Path) -> Settings {
         admin_addr: ([127, 0, 0, 1], 0).into(),
         log_segment_bytes_max: SEGMENT_BYTES,
         scrub_bytes_per_second: 0,
-        disk_free_bytes_min: 0, // a full disk is to be met, not foreseen
+        disk_free_bytes_min: 0, // no reserve, so that writes hit the full disk
         ..Settings::default()
     }
 }
@@ -192,7 +192,7 @@ fn a_failed_sync_acknowledges_nothing_and_stops_the_node() {
     let mut played = PlayedNode::start(folder.path());
     let (kept, status, _) = played.assert_one(10);
     assert_eq!(status, 201);
-    played.disk.fail_at(2, DiskFault::ForEver); // after the write of the batch comes its sync
+    played.disk.fail_at(2, DiskFault::ForEver); // fail the sync after the batch's write
     let (refused, status, body) = played.assert_one(10);
     assert!(status >= 500, "{status} {body}");
     assert!(played.assert_one(10).1 >= 500);

@@ -11,12 +11,12 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 use stemedb_client::NodeClient;
 
-/// Longer than a node is ever silent.
+/// Read timeout of the feed, longer than any pause of a live node.
 const SILENCE: Duration = Duration::from_secs(20);
 
 type Parameters<'a> = &'a [(&'a str, &'a str)];
 
-/// Somebody who follows the feed.
+/// A feed subscriber that tracks its cursor and the notices it receives.
 struct FeedFollower {
     lines: std::io::Lines<BufReader<Box<dyn Read>>>,
     cursor: String,
@@ -40,7 +40,7 @@ impl FeedFollower {
         follower
     }
 
-    /// Reads until something holds; returns the ids of the records that came.
+    /// Reads until `holds` returns true, and returns the ids of the records received.
     fn until(&mut self, mut holds: impl FnMut(&Self) -> bool) -> Vec<String> {
         let mut ids = Vec::new();
         while !holds(self) {
@@ -49,7 +49,7 @@ impl FeedFollower {
         ids
     }
 
-    /// Reads until it has heard of all of these; returns everything that came.
+    /// Reads until all `wanted` records have arrived, and returns every id received.
     fn receive(&mut self, wanted: &[Record]) -> Vec<String> {
         let mut missing: BTreeSet<_> = wanted
             .iter()
@@ -66,7 +66,8 @@ impl FeedFollower {
         ids
     }
 
-    /// Takes a line; the id of the record in it. The outer `None` is the end.
+    /// Reads a line and returns its record id: `Some(None)` if it is not a record, and `None` at
+    /// the end of the feed.
     fn next(&mut self) -> Option<Option<String>> {
         let line = self.lines.next()?.unwrap();
         let value: Value = serde_json::from_str(&line).unwrap_or_default();
@@ -186,7 +187,8 @@ fn a_filter_that_skips_thousands_of_records_does_not_end_the_feed() {
     let folder = tempfile::tempdir().unwrap();
     let server = NodeServer::start(folder.path(), &[]);
     let node = NodeClient::new(&server.url).unwrap();
-    // Its relay keeps all records in one window, which the next reader finds filled.
+    // This subscriber makes the node buffer all records in one window, which the next subscriber
+    // finds already filled.
     let mut first = FeedFollower::at(&node, &[("from", "start")]);
     let skipped = (0..9_000).map(|number| claim(&key(1), "other://a", "is", "x", number));
     for batch in skipped.collect::<Vec<_>>().chunks(1_000) {
@@ -250,7 +252,7 @@ fn a_slow_subscriber_is_notified_and_misses_nothing() {
     let server = NodeServer::start(folder.path(), &[]);
     let node = NodeClient::new(&server.url).unwrap();
     let mut slow = FeedFollower::at(&node, &[]);
-    // More than a window holds, beside what the connection takes in.
+    // Write more than the feed's window and the socket buffers can hold together.
     let long = "x".repeat(60_000);
     let records: Vec<_> = (0..800)
         .map(|n| claim(&key(1), "test://long", "is", &format!("{n} {long}"), n))
@@ -287,7 +289,7 @@ fn a_reader_whose_node_dies_goes_on_at_another_one() {
         .collect();
     assert!(!missing.is_empty());
     reader.receive(&missing);
-    // A cursor of another cluster says nothing of this one.
+    // A cursor from another cluster is meaningless, so the feed restarts.
     let folder = tempfile::tempdir().unwrap();
     let other = NodeServer::start(folder.path(), &[]);
     let stranger = FeedFollower::at(

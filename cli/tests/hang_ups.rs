@@ -1,5 +1,5 @@
-//! Clients hang up in the middle of everything: nothing of theirs is left behind, and each write
-//! happened wholly or not at all.
+//! Clients disconnect at every stage of a request. The node leaks no resources, and each write is
+//! atomic.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key};
@@ -10,19 +10,19 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-/// Fewer than clients hang up, so that one place, lock or permit that each leaves behind is
-/// noticed.
+/// Limits below the number of disconnects, so that leaking one slot, lock or permit per client
+/// fails the test.
 const LIMITS: &[(&str, &str)] = &[
     ("STEMEDB_HTTP_INFLIGHT_REQUESTS_MAX", "8"),
     ("STEMEDB_FEED_READERS_MAX", "8"),
     ("STEMEDB_WRITE_QUEUE_MAX", "64"),
 ];
-/// In how many places a request is cut.
+/// Number of positions at which a request is truncated.
 const CUTS: usize = 12;
-/// After how many milliseconds a client hangs up that has sent all: the node is then at one step or
-/// another.
+/// Delays between sending a complete request and disconnecting, to catch the node at different
+/// stages.
 const HANG_UP_DELAYS_MS: [u64; 12] = [0, 0, 1, 1, 2, 3, 4, 6, 9, 13, 20, 40];
-/// How many claims are in one upload.
+/// Number of claims per upload.
 const LINES: usize = 9;
 
 /// A request, and the claims that it writes.
@@ -48,7 +48,7 @@ impl SentRequest {
     }
 }
 
-/// One request of each kind, with claims that no other has.
+/// Builds one request of each kind, each with unique claims.
 fn requests(round: usize) -> Vec<SentRequest> {
     let claims = |kind: &str, count: usize| {
         let one = |number| {
@@ -102,7 +102,7 @@ fn a_client_that_hangs_up_leaves_nothing_behind() {
                 wait.wait(Duration::from_millis(HANG_UP_DELAYS_MS[round - CUTS]));
                 if round % 2 == 0 {
                     stream.set_nonblocking(true).unwrap();
-                    stream.read_exact(&mut [0; 100]).ok(); // a part of the answer, if there is one
+                    stream.read_exact(&mut [0; 100]).ok(); // read part of the response, if any
                 }
             }
             claims.extend(sent);

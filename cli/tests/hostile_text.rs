@@ -1,4 +1,4 @@
-//! Users' text stays text: hostile text goes through every field into every output.
+//! Injection tests: hostile text in any field must be harmless in every output format.
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, TestRng, number, program};
@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Command, Output, Stdio};
 
-/// What a text begins with.
+/// Prefixes that make a spreadsheet treat a cell as a formula.
 const STARTS: [&str; 6] = ["=", "+", "-", "@", " =", "＝"];
-/// What any field takes.
+/// Markup and special characters that every field accepts.
 const MARKUP: [&str; 12] = [
     "<script>",
     "<img src=x onerror=x>",
@@ -23,7 +23,7 @@ const MARKUP: [&str; 12] = [
     "\u{200f}",
     "\u{2028}",
 ];
-/// What all fields but names take. No line of an output may begin with `FORGED`.
+/// Control sequences that all fields except names accept. No output line may begin with `FORGED`.
 const CONTROLS: [&str; 7] = [
     "\nFORGED",
     "\rx",
@@ -34,7 +34,7 @@ const CONTROLS: [&str; 7] = [
     "\u{7f}",
 ];
 
-/// Makes texts that have every hostile piece, in an order that a seed gives.
+/// Generates texts that contain every hostile fragment, in a seeded random order.
 struct HostileTexts(TestRng);
 
 impl HostileTexts {
@@ -62,7 +62,7 @@ struct NodeUser {
 }
 
 impl NodeUser {
-    /// A command: `words` without blanks, then `texts` as they are.
+    /// Builds a command from `words`, split at spaces, followed by `texts` verbatim.
     fn command(&self, words: &str, texts: &[&str]) -> Command {
         let mut command = Command::new(program());
         command
@@ -75,7 +75,8 @@ impl NodeUser {
         command
     }
 
-    /// The standard output of a command that succeeds; nothing that it prints acts in a terminal.
+    /// Runs a command that must succeed and print no terminal control characters. Returns its
+    /// stdout.
     #[track_caller]
     fn run(&self, words: &str, texts: &[&str]) -> String {
         let output = self.command(words, texts).output().unwrap();
@@ -87,7 +88,7 @@ impl NodeUser {
         printed
     }
 
-    /// Signs something, and returns its id.
+    /// Runs a command that creates a record or a key, and returns the record or agent id.
     #[track_caller]
     fn sign(&self, words: &str, texts: &[&str]) -> String {
         let receipt: Value = serde_json::from_str(&self.run(&format!("--json {words}"), texts))
@@ -110,7 +111,7 @@ impl NodeUser {
         );
     }
 
-    /// What an agent reads of these tools of the Model Context Protocol.
+    /// Calls MCP tools, and returns the text of each result.
     fn tools(&self, calls: &[(&str, Value)]) -> Vec<String> {
         let mut server = self.command("mcp", &[]);
         let server = server.stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -210,7 +211,7 @@ fn hostile_text_in_every_field_is_text_in_every_output() {
     let asked = write_every_field(&user, &mut HostileTexts(TestRng(seed)));
     let subject = ["--", asked.subject.as_str()];
 
-    // Each command, with the fields that it must show: silence would be inert, too.
+    // Each command must show the listed fields, since empty output would pass trivially.
     for (words, texts, markers) in [
         (
             "query",

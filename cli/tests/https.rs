@@ -1,5 +1,4 @@
-//! A node that speaks TLS with its clients and operators, by a certificate that changes while it
-//! runs.
+//! TLS on the client and admin listeners, with a certificate that is replaced while the node runs.
 
 use crate::pem::pem;
 use crate::support::NodeServer;
@@ -8,7 +7,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use stemedb_client::NodeClient;
 
-/// The files of a certificate for a host name, as an operator keeps them.
+/// Paths of a node's certificate chain and private key.
 struct CertificateFiles {
     chain: PathBuf,
     key: PathBuf,
@@ -24,7 +23,7 @@ impl CertificateFiles {
         files
     }
 
-    /// Puts another certificate there; no client that trusted the last one trusts this one.
+    /// Writes a new self-signed certificate, which clients that trust only the old one reject.
     fn renew(&self) {
         let made = rcgen::generate_simple_self_signed(["db-1.example.com".to_owned()]).unwrap();
         std::fs::write(&self.chain, pem("CERTIFICATE", made.cert.der())).unwrap();

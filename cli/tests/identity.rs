@@ -1,5 +1,5 @@
-//! Real nodes listen only to members, each under its own key. A stranger gets nothing and stops
-//! nothing. Also tests changing the key of a running cluster.
+//! Authentication between nodes: only members are served, each under its own key. An outsider can
+//! neither read data nor disrupt the cluster. Also tests rotating the key of a running cluster.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, key};
@@ -27,15 +27,15 @@ use std::time::Duration;
 use storage::disk::{MemoryDisk, StdDisk};
 use tokio::runtime::Runtime;
 
-/// Longer than anything takes that comes to an end.
+/// A timeout that only a hung operation reaches.
 const SOON: Duration = Duration::from_secs(30);
-/// What a caller without TLS begins with.
+/// The HTTP/2 connection preface, which a caller without TLS sends first.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
-/// The key of no cluster of these tests.
+/// A cluster key that no test cluster uses.
 const OTHER_KEY: ClusterKey = ClusterKey([0xdd; 32]);
 const KEY_FILE: &str = "STEMEDB_CLUSTER_KEY_FILE";
 
-/// Somebody who is no node of the cluster and calls one all the same.
+/// An RPC client that is not a member of the cluster.
 struct ForeignCaller {
     runtime: Runtime,
     peers: RpcPeers,
@@ -45,8 +45,8 @@ struct ForeignCaller {
 }
 
 impl ForeignCaller {
-    /// A caller that holds `key` and says it is in `cluster`; it shows a certificate if it is
-    /// sealed.
+    /// Creates a caller that holds `key` and claims to belong to `cluster`. It presents a
+    /// certificate if `sealed`.
     fn new(
         called: &CalledNode,
         key: &ClusterKey,
@@ -109,7 +109,8 @@ impl ForeignCaller {
         reply.map(|reply| NodeId(reply.greeting.node))
     }
 
-    /// Why it gets neither a report nor the members.
+    /// Requests a report and the placement table, and returns both errors. Panics if either call
+    /// succeeds.
     fn refused(&self) -> [CallError; 2] {
         let report = self
             .runtime
@@ -122,7 +123,7 @@ impl ForeignCaller {
     }
 }
 
-/// A node of a real cluster, as a caller has to know it.
+/// The ids, address and keys needed to call a node over RPC.
 struct CalledNode {
     node: NodeId,
     rpc: SocketAddr,
@@ -155,7 +156,8 @@ fn give(cluster: &ProcessCluster, node: usize, file: &Path) {
     fs::set_permissions(own, fs::Permissions::from_mode(0o600)).unwrap();
 }
 
-/// Three nodes that have each a key file of their own, and the file that those are copies of.
+/// Starts three nodes, each with its own copy of the cluster key file. Also returns the original's
+/// path.
 fn with_own_key_files() -> (ProcessCluster, PathBuf) {
     let mut cluster = ProcessCluster::prepare(3);
     let original = PathBuf::from(cluster.setting(0, KEY_FILE));
@@ -170,7 +172,7 @@ fn with_own_key_files() -> (ProcessCluster, PathBuf) {
     (cluster, original)
 }
 
-/// Takes the next step in changing the key in a file.
+/// Advances the cluster key in `file` by one rotation step.
 fn rotate(file: &Path) {
     let output = Command::new(env!("CARGO_BIN_EXE_stemedb"))
         .args(["keygen", "--cluster", "--rotate"])
@@ -184,7 +186,7 @@ fn rotate(file: &Path) {
     );
 }
 
-/// Has a node go by a copy of the file, and waits until it does.
+/// Gives a node a copy of the key file, and waits until it has reloaded the keys.
 fn install(cluster: &ProcessCluster, node: usize, file: &Path) {
     give(cluster, node, file);
     cluster.hang_up(node);
@@ -211,7 +213,7 @@ fn install(cluster: &ProcessCluster, node: usize, file: &Path) {
     });
 }
 
-/// Stores a claim at a node, once, and says how many disks it is on.
+/// Writes a claim without retrying, and returns the number of copies in its receipt.
 fn store(cluster: &ProcessCluster, node: usize, name: &str) -> Result<u64, String> {
     let record = claim(&key(1), &format!("test://{name}"), "is", name, 1);
     let body = envelope_json(record.envelope());
@@ -224,7 +226,7 @@ fn store(cluster: &ProcessCluster, node: usize, name: &str) -> Result<u64, Strin
         .ok_or_else(|| receipt.to_string())
 }
 
-/// Writes at all nodes until `work` is done; no write may fail. Returns how many there were.
+/// Writes to all nodes while `work` runs, and returns the number of writes. Panics if one fails.
 fn write_during(cluster: &ProcessCluster, work: impl FnOnce()) -> usize {
     let done = AtomicBool::new(false);
     let written = AtomicUsize::new(0);
@@ -261,7 +263,7 @@ fn strangers_and_neighbours_get_nothing_of_a_cluster_that_goes_on() {
     let mut raw = TcpStream::connect(called.rpc).unwrap();
     raw.write_all(PREFACE).unwrap();
     let mut said = Vec::new();
-    raw.read_to_end(&mut said).ok(); // the end may come as a reset
+    raw.read_to_end(&mut said).ok(); // the node may reset the connection
     assert!(
         said.len() <= 7 && said.first().is_none_or(|kind| *kind == 21),
         "an alert of TLS at most: {said:?}"

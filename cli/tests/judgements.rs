@@ -10,10 +10,10 @@ use std::fs;
 
 const NODES: usize = 3;
 const PLACE: &str = "geo://country/BO";
-/// Claims with the same date stand side by side.
+/// The date shared by the test's claims, so that none replaces another.
 const SAID: &str = "2026-01-01";
 
-/// A cluster, and the files of those who sign.
+/// A cluster, with the key files of an author and a curator.
 struct JudgedCluster {
     cluster: ProcessCluster,
     author: String,
@@ -21,14 +21,14 @@ struct JudgedCluster {
 }
 
 impl JudgedCluster {
-    /// Signs by this key and sends to a node; the id of what was made.
+    /// Runs a command that signs a record with `key`, and returns the record's id.
     #[track_caller]
     fn signs(&self, node: usize, key: &str, what: &[&str]) -> String {
         let said = self.says(node, &[what, &["--key", key]].concat());
         said["id"].as_str().unwrap().to_owned()
     }
 
-    /// What a command prints for programs.
+    /// Runs a command with `--json`, and parses its output.
     #[track_caller]
     fn says(&self, node: usize, arguments: &[&str]) -> Value {
         let url = self.cluster.clients[node].url().to_owned();
@@ -40,7 +40,7 @@ impl JudgedCluster {
         .unwrap()
     }
 
-    /// An answer of a node.
+    /// Queries a node with the parameters `terms`.
     fn answer(&self, node: usize, terms: &[(&str, &str)]) -> Result<Value, String> {
         let terms: Vec<_> = terms
             .iter()
@@ -52,8 +52,8 @@ impl JudgedCluster {
         reply.map_err(|failure| failure.to_string())
     }
 
-    /// Waits until every node says that this is the capital, by most confidence, and gives the
-    /// reasons why others are not.
+    /// Waits until `expected` wins as the capital on every node, under the lens `confidence`.
+    /// Returns the reasons why other claims were excluded.
     #[track_caller]
     fn capital(&self, expected: &Value, terms: &[(&str, &str)]) -> Vec<String> {
         let asked = [
@@ -124,8 +124,8 @@ fn a_retracted_or_withdrawn_claim_wins_nowhere_and_earlier_answers_stay() {
         .unwrap()
         .to_owned();
 
-    // Told by every node from its own copy of what was said of sources, while of a capital it may
-    // tell what another says.
+    // Wait for each node again: it computes the impact from its own copy of the records on sources,
+    // whereas it may have relayed the query about the capital.
     let impact = |world: &JudgedCluster, place: &str| {
         for node in &world.cluster.clients {
             until("a node says what rests on the source", || {
@@ -142,17 +142,16 @@ fn a_retracted_or_withdrawn_claim_wins_nowhere_and_earlier_answers_stay() {
             });
         }
     };
-    impact(&world, "/candidates/0/id"); // it would fall
+    impact(&world, "/candidates/0/id"); // the claim still counts
     world.signs(2, &author, &["retract", &atlas, "--reason", "misprints"]);
     assert_eq!(world.capital(&"La Paz".into(), &[]), ["source_withdrawn"]);
     world.signs(0, &author, &["retract", &la_paz]);
     let mut reasons = world.capital(&Value::Null, &[]);
     reasons.sort();
     assert_eq!(reasons, ["retracted", "source_withdrawn"]);
-    impact(&world, "/excluded/0/claim/id"); // it has fallen
+    impact(&world, "/excluded/0/claim/id"); // the claim is now excluded
 
-    // By lens: what was so then, as these nodes tell it; before anything was said of the claims,
-    // and after.
+    // Collect the nodes' results under every lens, as of times before and after the judgements.
     let after = world.answer(0, &[("subject", PLACE)]).unwrap()["meta"]["as_of"]
         .as_str()
         .unwrap()
@@ -363,7 +362,7 @@ fn a_curator_says_which_names_are_one_and_what_is_known_to_be_true() {
             });
         }
     }
-    world.capital(&"Sucre".into(), &[("aliases", "follow")]); // though the names lead in a circle
+    world.capital(&"Sucre".into(), &[("aliases", "follow")]); // despite the alias cycle
 
     for node in 0..NODES {
         let gold = world.signs(

@@ -1,4 +1,4 @@
-//! Access keys over their life, by the commands of operators on a node's own machine.
+//! The life cycle of access keys, driven by operator commands on the node's machine.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, client, program};
@@ -26,7 +26,7 @@ impl NodeShell<'_> {
         command
     }
 
-    /// All that a command prints, which must succeed or fail as expected.
+    /// Runs a command, asserts that its status matches `succeeds`, and returns stdout and stderr.
     fn run(&self, line: &str, succeeds: bool) -> String {
         let done = self.command(line).output().unwrap();
         let printed = String::from_utf8([done.stdout, done.stderr].concat()).unwrap();
@@ -34,7 +34,7 @@ impl NodeShell<'_> {
         printed
     }
 
-    /// The answers of a server for agents to a question, for each of these origins.
+    /// Starts an MCP server, calls `ask` once with each `Origin` header, and returns the responses.
     fn ask_over_mcp(&self, flags: &str, origins: &[Option<&str>]) -> Vec<String> {
         let mut command = self.command(&format!("mcp --http 127.0.0.1:0{flags}"));
         let mut server = command.stdout(Stdio::piped()).spawn().unwrap();
@@ -88,7 +88,8 @@ fn a_key_is_changed_and_warned_of_and_a_server_for_agents_lends_only_a_named_one
     let shown: Vec<_> = named.iter().map(|text| text.contains("zebra")).collect();
     assert_eq!(shown, [true, true, true, false, false, false], "{named:?}");
 
-    // At its limit a key undoes an import, and an import that has no room replaces nothing.
+    // A key at its storage limit can still undo an import, and an import that does not fit replaces
+    // nothing.
     let import = |values: [&str; 2], succeeds| {
         let lines = values.map(|value| {
             let object = json!({"type": "Text", "value": value});

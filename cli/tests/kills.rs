@@ -1,13 +1,13 @@
-//! Kill the nodes of a real cluster with SIGKILL while clients write, again and again, and look for
-//! anything that was acknowledged and is missing.
+//! Repeatedly kills nodes of a real cluster with SIGKILL while clients write, and checks that no
+//! acknowledged write is lost.
 //!
-//! One writer a node writes claim after claim and goes on by the rules of
-//! [`commands::demo::FailoverClient`]. A random node is killed, stays dead for a while, and is
-//! started again; the next one follows when all are back. At the end every claim that was
-//! acknowledged is read from every node, and is looked for on the disks of both its owners. How
-//! long writers saw errors after each kill is printed. `CLUSTER_KILLS` sets the number of kills,
-//! `CLUSTER_SEED` replays a run's choices (not the moments of the kills, which are the
-//! scheduler's).
+//! One writer per node writes continuously, retrying with [`commands::demo::FailoverClient`]. A
+//! random node is killed and later restarted; the next kill waits until all nodes are back. At the
+//! end, every acknowledged claim must be readable from every node and stored on both its owners.
+//! The test prints how long writers saw errors after each kill.
+//!
+//! `CLUSTER_KILLS` sets the number of kills. `CLUSTER_SEED` replays a run's random choices, but not
+//! the timing of the kills.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{TestRng, number};
@@ -19,13 +19,13 @@ use std::thread;
 use std::time::Duration;
 
 const NODES: usize = 3;
-/// As many as are over in some 20 seconds.
+/// Default number of kills, for a run of about 20 seconds.
 const KILLS: u64 = 4;
-/// A node stays dead for less than this,
+/// Upper bound on the time that a killed node stays down.
 const DEAD_MS_MAX: usize = 1_000;
-/// and all are up for less than this before the next kill.
+/// Upper bound on the time that all nodes stay up between kills.
 const WELL_MS_MAX: usize = 500;
-/// How many reasons for failed attempts are printed.
+/// Maximum number of distinct write errors to print.
 const REASONS_SHOWN: usize = 8;
 
 #[test]
@@ -88,7 +88,7 @@ fn nothing_acknowledged_is_lost_while_nodes_are_killed_again_and_again() {
     cluster.stop();
 }
 
-/// For each kill, how long after it the last attempt failed before the next one.
+/// Returns, for each kill, the time from that kill to the last failed write before the next kill.
 fn windows(history: &DemoHistory, killed: &[Duration]) -> Vec<Duration> {
     let until = killed.iter().skip(1).copied().chain([Duration::MAX]);
     let window = |(kill, next): (&Duration, Duration)| {
@@ -102,7 +102,7 @@ fn windows(history: &DemoHistory, killed: &[Duration]) -> Vec<Duration> {
     killed.iter().zip(until).map(window).collect()
 }
 
-/// The median, the 99th of a hundred, and the longest.
+/// Formats the median, p99 and maximum of `times`.
 fn spread(mut times: Vec<Duration>) -> String {
     times.sort_unstable();
     let at = |percent: usize| times[(times.len() * percent).div_ceil(100).max(1) - 1].as_millis();
@@ -114,7 +114,7 @@ fn spread(mut times: Vec<Duration>) -> String {
     )
 }
 
-/// What the writers heard, most often first.
+/// Returns the writers' most common errors with their counts, most frequent first.
 fn reasons(history: &DemoHistory) -> Vec<(&str, usize)> {
     let mut reasons = BTreeMap::<&str, usize>::new();
     history

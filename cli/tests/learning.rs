@@ -1,4 +1,4 @@
-//! `stemedb learn`: answers go by what was learned from then on, the same at every node.
+//! `stemedb learn`: later answers use the learned reliabilities, identically on every node.
 
 use crate::access::{NODES, make_key, operator};
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
@@ -15,11 +15,11 @@ use std::path::Path;
 use std::process::{Command, Output};
 use stemedb_client::AccessKey;
 
-/// Two careless sources outvote a careful one here.
+/// The subject on which two unreliable sources outvote a reliable one.
 const DISPUTED: &str = "disputed";
 
-/// Three careful sources and four that mostly guess, on 80 questions and the disputed one.
-/// Each question has values of its own, so the vote decides and no table of labels.
+/// Builds a CSV of three reliable sources and four that mostly guess, on 80 questions and the
+/// disputed one. Questions share no values, so learning weighs votes instead of modelling labels.
 fn claims(prefix: &str) -> String {
     let mut chance = TestRng(46);
     let mut table = "source,subject,value\n".to_owned();
@@ -38,7 +38,7 @@ fn claims(prefix: &str) -> String {
     table
 }
 
-/// Writes them to a file, and returns the arguments of its import.
+/// Writes the test claims to a CSV file, and returns the arguments that import it.
 fn import_of(folder: &Path, prefix: &str) -> Vec<String> {
     let file = folder.join("claims.csv");
     std::fs::write(&file, claims(prefix)).unwrap();
@@ -57,7 +57,7 @@ fn winner(page: &Value) -> &str {
     winner["object"]["value"].as_str().unwrap()
 }
 
-/// A fresh node that is alone.
+/// A new standalone node and its working folder.
 struct LoneNode {
     server: NodeServer,
     folder: tempfile::TempDir,
@@ -79,7 +79,7 @@ impl LoneNode {
         command.output().unwrap()
     }
 
-    /// All that a command prints that succeeds.
+    /// Runs a command that must succeed, and returns stdout and stderr.
     #[track_caller]
     fn done(&self, arguments: &[impl AsRef<std::ffi::OsStr>]) -> String {
         let output = self.command(arguments);
@@ -103,7 +103,8 @@ impl LoneNode {
         body
     }
 
-    /// The winner of the disputed question, asked as programs do whose answers the node keeps.
+    /// Returns the winner of the disputed question, using a plain query whose answer the node
+    /// caches.
     fn winner(&self, prefix: &str) -> String {
         let path = format!("/v1/query?subject={prefix}{DISPUTED}&predicate=colour");
         winner(&serde_json::from_str(&self.get(&path)).unwrap()).to_owned()
@@ -253,7 +254,7 @@ fn an_exported_run_counts_elsewhere_once_its_signer_is_a_curator_there() {
     assert_eq!(second.winner("t://"), "lie");
     second.done(&["curator", "add", &run.authors.as_slice()[0].to_string()]);
     assert_eq!(second.winner("t://"), "truth");
-    // At the time that the run names, this node had no claims.
+    // This node had no claims as of the learning run's time, so it cannot reproduce the run.
     let checked = second.command(&["learn", "--check", "--json"]);
     let report: Value = serde_json::from_slice(&checked.stdout).unwrap();
     assert_eq!(report["status"], "differs");
@@ -302,15 +303,16 @@ fn a_node_learns_by_itself_if_a_setting_says_so() {
     });
 }
 
-/// Three nodes that answer only to keys. Its own clients have a root key.
+/// Three nodes that require access keys. The clients in `nodes` have a root key.
 struct KeyedCluster {
     nodes: ProcessCluster,
-    /// May read the subjects of the claims, and so not the records of a run.
+    /// A key that may read the claims' subjects, but not the records of a learning run.
     reader: AccessKey,
 }
 
 impl KeyedCluster {
-    /// Starts it with the claims, and with a file for each of the keys `root`, `operate`, `read`.
+    /// Starts the cluster, imports the claims, and writes the key files `root`, `operate` and
+    /// `read`.
     fn start() -> Self {
         let mut nodes = ProcessCluster::start_with(NODES, &LONG_DEADLINES);
         let operator = operator(&nodes);
@@ -360,7 +362,7 @@ impl KeyedCluster {
         serde_json::from_slice(&output.stdout).unwrap()
     }
 
-    /// What a `learn` says that must fail.
+    /// Runs a `learn` command that must fail, and returns its stderr.
     #[track_caller]
     fn refusal(&self, node: usize, key: &str) -> String {
         let output = self.command(node, key, &["learn"]);
@@ -386,14 +388,14 @@ impl KeyedCluster {
         winner(&serde_json::from_str(&page).unwrap()).to_owned()
     }
 
-    /// The bytes of `result`, with all answers.
+    /// Returns the raw `result` of a query for all subjects, for byte-wise comparison.
     fn result(&self, node: usize, as_of: Stamp) -> String {
         let terms = [("prefix", "t://".to_owned()), ("as_of", as_of.to_string())];
         let page = self.ask(node, &terms);
         page.rsplit_once(",\"meta\":").unwrap().0.to_owned()
     }
 
-    /// The same, which every node must send.
+    /// Asserts that all nodes return the same `result` as of `as_of`, and returns it.
     #[track_caller]
     fn common_result(&self, as_of: Stamp) -> String {
         let first = self.result(0, as_of);
@@ -403,7 +405,8 @@ impl KeyedCluster {
         first
     }
 
-    /// The latest time that every node calls stable.
+    /// Returns the latest time that is stable on every node; `None` if a node has no stable time
+    /// yet.
     fn stable_time(&self) -> Option<Stamp> {
         let terms = [("prefix", "t://".to_owned()), ("limit", "1".to_owned())];
         let stable_at = |node| {
@@ -414,7 +417,7 @@ impl KeyedCluster {
     }
 }
 
-/// The time of a run, which was final when the run read the claims.
+/// Returns the stable time as of which a learning run read the claims.
 fn time_of(report: &Value) -> Stamp {
     report["as_of"].as_str().unwrap().parse().unwrap()
 }
@@ -461,7 +464,7 @@ fn a_run_needs_a_key_and_all_nodes_and_changes_no_stable_answer_at_any_node() {
         assert_eq!(checked["run"], learned["run"]);
     }
 
-    // The node that signed the run is the one that goes away.
+    // Kill the node that signed the run.
     cluster.nodes.kill(1);
     let refusal = cluster.refusal(0, "operate");
     assert!(refusal.contains("while a node is away"), "{refusal}");

@@ -1,5 +1,5 @@
-//! The default lens and the version of the lenses are histories of the whole cluster: they hold at
-//! every node, survive restarts and backups, and follow the releases of the members.
+//! The cluster keeps a history of its default lens and lens version. These settings apply on every
+//! node, survive restarts and restores, and follow the releases that the members run.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post, program, released};
@@ -11,7 +11,7 @@ use std::process::Command;
 
 const NODES: usize = 3;
 const NEW: &str = "evidence 6";
-/// Of a cluster that was founded before format version 3.
+/// Default lens and lens version of a cluster founded before format version 3.
 const FOUNDED: &str = "evidence 5";
 const INHERITED: &str = "authority 4";
 const UPGRADED: &str = "authority 5";
@@ -25,7 +25,7 @@ fn a_new_cluster_has_evidence_until_an_operator_chooses_another_default() {
     let before = write_rivals(cluster.clients[0].url(), "test://a");
     let answer = stable_answer(cluster.clients[0].url(), before);
     assert_eq!(answer.0, NEW);
-    // Each node is asked at once, when it may not have heard of the choice before.
+    // Change the setting at each node without waiting, so it may not know the previous change yet.
     for (node, lens) in [(0, "recency"), (1, "evidence"), (2, "recency")] {
         let shown = cluster.done(node, &["settings", "set", "--default-lens", lens]);
         let is_shown = |line: &str| line.split_whitespace().eq(["default_lens", lens]);
@@ -121,7 +121,8 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
         until_all_have(&cluster, 0..NODES, UPGRADED);
         cluster.done(1, &choose);
         until_all_have(&cluster, 0..NODES, FOUNDED);
-        // Else the stable time may still lie before the upgrade, when version 4 counted as well.
+        // Without this wait the stable time could still precede the upgrade, when version 4 also
+        // applied.
         until_in_force(cluster.clients[1].url(), FOUNDED);
 
         restart(&mut cluster, 2, &released);
@@ -140,7 +141,7 @@ fn the_version_is_that_of_the_oldest_release_among_the_members() {
     }
 }
 
-/// Whether the release of a node has the lens `evidence`, and with it version 5.
+/// Whether the node's release supports the lens `evidence`, and thus lens version 5.
 fn has_evidence(url: &str) -> bool {
     let (status, text) = get(
         &client(),
@@ -150,7 +151,7 @@ fn has_evidence(url: &str) -> bool {
     status == 200
 }
 
-/// The default lens and the version, as the admin listener of a node shows them.
+/// Reads the default lens and lens version from a node's admin API.
 fn lenses_at(admin_url: &str) -> String {
     let (_, described) = get(&client(), &format!("{admin_url}/v1/admin/cluster"));
     let settings = &serde_json::from_str::<Value>(&described).unwrap()["settings"];
@@ -158,7 +159,7 @@ fn lenses_at(admin_url: &str) -> String {
     format!("{lens} {}", settings["lens_version"])
 }
 
-/// The lens and the version by which a page of answers was made.
+/// Extracts the lens and lens version from a query response.
 fn lenses_of(page: &str) -> String {
     let meta = &serde_json::from_str::<Value>(page).unwrap()["meta"];
     format!(
@@ -168,7 +169,7 @@ fn lenses_of(page: &str) -> String {
     )
 }
 
-/// Writes claims on which the versions and the lenses differ. Returns the stamp of the last.
+/// Writes claims that lenses and lens versions resolve differently. Returns the last claim's stamp.
 fn write_rivals(url: &str, subject: &str) -> Stamp {
     let said = [
         (1, "Yaoundé"),
@@ -186,7 +187,8 @@ fn write_rivals(url: &str, subject: &str) -> Stamp {
     stamps.into_iter().max().unwrap()
 }
 
-/// The lens and version, and the result, of a query without a lens, once `as_of` is stable.
+/// Queries with the default lens once `as_of` is stable. Returns the lens with its version, and the
+/// result.
 fn stable_answer(url: &str, as_of: Stamp) -> (String, String) {
     let mut answer = None;
     until("the answer is stable", || {
@@ -204,7 +206,7 @@ fn stable_answer(url: &str, as_of: Stamp) -> (String, String) {
     answer.unwrap()
 }
 
-/// A node of this build answers like a released one, if that has version 4 of the lenses.
+/// Asserts that this build answers like the released node, if that node uses lens version 4.
 fn answers_like(released_url: &str, url: &str, as_of: Stamp) {
     let released = stable_answer(released_url, as_of);
     if released.0 == INHERITED {
@@ -212,8 +214,9 @@ fn answers_like(released_url: &str, url: &str, as_of: Stamp) {
     }
 }
 
-/// Waits until these lenses count at the stable time, and so for every later write. A node shows a
-/// ruling once it is decided, but it counts only from after the leader's last time mark.
+/// Waits until the `expected` lens and version apply at the stable time, and thus to all later
+/// writes. A node shows a ruling once it is decided, but the ruling applies only after the leader's
+/// last time mark.
 fn until_in_force(url: &str, expected: &str) {
     let ask = |terms: &str| get(&client(), &format!("{url}/v1/query?prefix=test://{terms}")).1;
     until("the lenses count at the stable time", || {
@@ -240,14 +243,14 @@ pub(crate) fn restart(cluster: &mut ProcessCluster, node: usize, program: &Path)
     until("the cluster is whole again", || cluster.whole());
 }
 
-/// A node alone in `folder/node`, with its backups in `folder/backups`.
+/// Starts a standalone node in `folder/node` that backs up to `folder/backups`.
 fn start_with_backups(program: &Path, folder: &Path) -> NodeServer {
     let backups = folder.join("backups");
     let variables = [("STEMEDB_BACKUP_ADDRESS", backups.to_str().unwrap())];
     NodeServer::try_start_program(program, &folder.join("node"), &[], &variables).unwrap()
 }
 
-/// A node of this build from the backups in `folder/backups`.
+/// Restores `folder/backups`, and starts a node of this build on the result.
 fn restored(folder: &Path) -> NodeServer {
     let data_dir = folder.join("restored");
     let mut restore = Command::new(program());

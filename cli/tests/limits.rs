@@ -1,4 +1,4 @@
-//! Limits on a client's writes and reads count over all nodes, and across their restarts.
+//! A key's read and write limits apply across all nodes, and survive restarts.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, access_key, claim, key};
@@ -14,7 +14,7 @@ use stemedb_client::NodeClient;
 
 const NODES: usize = 3;
 
-/// What `stemedb key` prints on the machine of a node.
+/// Runs `stemedb key` with a node's machine key, and returns its output.
 fn on_keys(cluster: &ProcessCluster, node: usize, arguments: &[&str]) -> String {
     let done = Command::new(env!("CARGO_BIN_EXE_stemedb"))
         .arg("key")
@@ -28,7 +28,8 @@ fn on_keys(cluster: &ProcessCluster, node: usize, arguments: &[&str]) -> String 
     String::from_utf8(done.stdout).unwrap()
 }
 
-/// Makes a key with such a limit, and returns a client with it for each node.
+/// Creates a key with `limit` (a flag and its value), and returns a client with that key for each
+/// node.
 fn limited(cluster: &ProcessCluster, limit: [&str; 2]) -> Vec<NodeClient> {
     let file = cluster.folder().join("team.key");
     let out = ["--out", file.to_str().unwrap()];
@@ -51,7 +52,7 @@ fn limited(cluster: &ProcessCluster, limit: [&str; 2]) -> Vec<NodeClient> {
     clients
 }
 
-/// What becomes of records: the code of each that is not taken, else its state.
+/// Uploads records, and returns the error code or, on success, the status of each.
 fn store(client: &NodeClient, records: &[Record]) -> Vec<String> {
     let lines = records
         .iter()
@@ -67,7 +68,7 @@ fn store(client: &NodeClient, records: &[Record]) -> Vec<String> {
     said.lines().map(outcome_of).collect()
 }
 
-/// How much the team has stored, as each node lists it; all say the same.
+/// Waits until all nodes agree on the bytes stored by the team's key, and returns that number.
 fn stored_everywhere(cluster: &ProcessCluster, expected: Option<u64>) -> u64 {
     let mut stored = 0;
     until("all nodes know what is stored", || {
@@ -97,7 +98,7 @@ fn a_key_stores_no_more_than_it_may_through_all_nodes_and_restarts() {
         let value = "x".repeat(1000);
         claim(&key(1), &format!("test://{number}"), "is", &value, number)
     };
-    // None of the nodes sees the limit by itself.
+    // Spread the writes, so that no single node sees enough to reach the limit.
     for (number, client) in (1..).zip(clients.iter().chain(&clients)) {
         assert_eq!(store(client, &[said(number)]), ["created"]);
     }
@@ -157,7 +158,7 @@ fn a_runaway_agent_leaves_the_others_of_its_key_their_records() {
         pause.wait(Duration::from_millis(250));
     }
     let wanted = f64::from(MOST) * clock.monotonic().as_secs_f64();
-    // Each node begins with a second's worth, and hears of the others a second later.
+    // Each node starts with one second's allowance, and learns the others' usage a second later.
     let beyond = f64::from(MOST) * (2 * NODES - 1) as f64;
     let taken = f64::from(u32::try_from(taken).unwrap());
     let is_held = taken >= 0.7 * wanted && taken <= wanted + beyond;
@@ -172,7 +173,8 @@ fn store_long_question(client: &NodeClient) {
     store(client, &claims.collect::<Vec<_>>());
 }
 
-/// How many claims each part of the answer on that question lists. No part is over `bytes_max`.
+/// Fetches the long question's answer in parts, and returns each part's claim count. Asserts that
+/// no part exceeds `bytes_max`.
 fn parts_of_long_question(client: &NodeClient, bytes_max: usize) -> Vec<usize> {
     let mut parts = Vec::new();
     let mut ids = BTreeSet::new();
@@ -213,7 +215,7 @@ fn a_long_answer_comes_in_parts_of_the_size_that_is_set_and_commands_join_them()
     for client in &cluster.clients {
         assert_eq!(parts_of_long_question(client, 4 << 20), [50, 50]);
     }
-    // Its first part takes all that the key may have in that second.
+    // The first part of the answer uses up the key's byte allowance for that second.
     limited(&cluster, ["--bytes", "2000000"]);
     let rows = Command::new(env!("CARGO_BIN_EXE_stemedb"))
         .args([

@@ -1,4 +1,4 @@
-//! A folder in place of an address.
+//! Commands that are given a database folder instead of a node's URL.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, client, get, program, signal};
@@ -14,7 +14,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 /// A home folder, in which commands use the database `./db`.
 struct UserHome(tempfile::TempDir);
 
-/// A program that speaks lines of JSON. It is killed when it is dropped.
+/// A child process that communicates in JSON lines, and is killed on drop.
 struct FolderUser(Child, BufReader<ChildStdout>);
 
 impl UserHome {
@@ -290,7 +290,8 @@ fn a_folder_is_served_later_and_grows_into_a_cluster() {
     assert!(home.run(&line).contains("kept"));
     cluster.stop();
     assert!(home.refusal("status").contains("cluster of several nodes"));
-    // A node that got past the missing cluster key would fail at this address, rather than run on.
+    // Occupy the address, so that a node which overlooks the missing cluster key exits instead of
+    // hanging the test.
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap();
     let refusal = home.refusal(&format!("serve --data-dir db --bind-addr {address}"));

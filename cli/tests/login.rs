@@ -1,5 +1,5 @@
-//! People who log in at an issuer, `oidc-provider-mock` from `PyPI`: `ISSUER_PYTHON` names a Python
-//! that has it.
+//! OIDC login against the Python package `oidc-provider-mock`. `ISSUER_PYTHON` must name an
+//! interpreter that has it installed.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::program;
@@ -14,14 +14,15 @@ const ANN: &str =
 const BOB: &str =
     r#"{"sub": "8", "email": "bob@example.com", "email_verified": true, "groups": ["sales"]}"#;
 
-/// An issuer that knows two people.
+/// A mock OIDC issuer with two users.
 struct TokenIssuer {
     process: Child,
     url: String,
 }
 
 impl TokenIssuer {
-    /// Nothing where no Python has it.
+    /// Starts the issuer. If `ISSUER_PYTHON` is unset, returns `None` to skip the test, or panics
+    /// in CI.
     fn start() -> Option<Self> {
         let Some(python) = std::env::var_os("ISSUER_PYTHON") else {
             assert!(std::env::var_os("CI").is_none(), "ISSUER_PYTHON is not set");
@@ -52,7 +53,7 @@ impl Drop for TokenIssuer {
     }
 }
 
-/// Does in a browser what a person does who is sent to this address.
+/// Acts as the browser: logs in as `person` at `address`, and follows the redirect.
 fn log_in(address: &str, person: &str) {
     let browser = crate::support::client();
     let sent_back = browser
@@ -84,7 +85,7 @@ impl Person<'_> {
         command
     }
 
-    /// What `stemedb key login` ends with.
+    /// Runs `stemedb key login` as `person`, and returns its output or its error message.
     fn login(&self, person: &str) -> Result<String, String> {
         let mut command = self.command(0, &["login", "--no-browser"]);
         let mut login = command
@@ -157,7 +158,7 @@ fn a_login_has_its_grants_on_every_node_until_the_logout() {
             Err("not yet")
         }
     });
-    // Operators make no keys, and a person without the right cannot write.
+    // The operator role cannot manage keys, and writing needs its own grant.
     assert!(!ann.does(0, &["key", "list"]) && !ann.does(0, &["assert", "x", "y", "z"]));
 
     let nothing = ann.login("8").unwrap_err();
@@ -181,7 +182,7 @@ fn a_login_has_its_grants_on_every_node_until_the_logout() {
     names.sort_unstable();
     assert_eq!(names, ["login:ann@example.com", "operators"]);
 
-    // From many machines; the oldest logins end, and leave room for others.
+    // Log in repeatedly, as from many machines. The oldest logins end to make room for new ones.
     for _ in 0..8 {
         ann.login("7").unwrap();
     }

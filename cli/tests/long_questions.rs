@@ -1,5 +1,5 @@
-//! A question with more claims than a node holds in memory is answered from each author's last
-//! word, and blocks no other question.
+//! A question whose claims exceed the memory limit is answered from each author's latest statement,
+//! and blocks no other question.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post};
@@ -9,7 +9,7 @@ use model::record::{Authors, Brief, Retraction, RetractionScope, Subject};
 use model::{AgentId, Timestamp, acceptance};
 use serde_json::Value;
 
-/// Together some 36 MB, more than one read takes.
+/// Number of large claims: about 36 MB in total, more than one read may load.
 const NOTES: u64 = 600;
 
 #[test]

@@ -1,5 +1,6 @@
-//! A node whose log lost its segments says so at its next start, and has everything again before
-//! another disk is lost. What no node has any more is told until an operator accepts the loss.
+//! A node that lost log segments reports this at its next start, and recovers all records before
+//! another disk is lost. Records lost from every node are reported until an operator accepts the
+//! loss.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{claim, client, key};
@@ -9,8 +10,7 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 
-/// How many claims are stored: of a third of them the node that loses its log has one of two
-/// copies.
+/// Number of claims to write. The damaged node shares about a third of them with each other node.
 const CLAIMS: u64 = 300;
 
 /// Stores claims at the first node and returns their ids.
@@ -128,7 +128,7 @@ fn zeros_at_the_end_of_the_log_mark_answers_and_a_deleted_folder_stops_the_node(
     until("the node is ready", || cluster.ready(0));
     store(&cluster);
     cluster.terminate(0);
-    // Without the index, nothing but the tally knows that the log was longer.
+    // Without the index, only the store's tally shows that the log was once longer.
     std::fs::remove_dir_all(cluster.data_dir(0).join("db")).unwrap();
     let segment = cluster.data_dir(0).join("wal/0000000001-0000.log");
     let file = File::options().read(true).write(true).open(segment);

@@ -1,5 +1,5 @@
-//! Real processes: nodes on loopback, and in network namespaces. One program for all of it, since
-//! each links the whole node.
+//! Integration tests with real node processes, on loopback and in network namespaces. They form one
+//! test binary, because each binary would link the whole node.
 //!
 //! Ignored tests take long, or need earlier releases. CI and `just soak` run them with an optimised
 //! node.

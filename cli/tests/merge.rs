@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use std::fs;
 use std::process::Command;
 
-/// Two peaks are namesakes, and the ids of the first two files look alike and are not.
+/// The files to merge. Two peaks share a name, and the ids in the first two files look alike but
+/// are unrelated.
 const FILES: [(&str, &str); 3] = [
     (
         "atlas.csv",
@@ -66,7 +67,7 @@ pub(crate) fn records(node: &NodeFolder) -> usize {
     node.prints("record export").lines().count()
 }
 
-/// The row of the merged table with a subject.
+/// Returns the cells after `subject` in its row of `merged.csv`; empty if there is no such row.
 pub(crate) fn row(node: &NodeFolder, subject: &str) -> String {
     let table = read(node, "merged.csv");
     let start = format!("merged://{subject},");
@@ -133,7 +134,7 @@ fn a_new_edition_changes_its_cells_and_a_reused_id_loses_its_alias() {
     let done = node.json("merge atlas.csv guide-2.csv club.json");
     assert_eq!(done["files"][1]["claims"]["created"], 1, "{done}");
     assert_eq!(done["table"]["contested"], json!({"name": 1}));
-    // The claim, a retraction, and an edition of each file.
+    // The only new records are the claim, a retraction, and an edition of each file.
     assert!(records(&node) <= stored + 5);
     assert!(read(&node, "merged.toml").contains("# mine"));
 
@@ -358,7 +359,7 @@ fn any_node_of_a_cluster_with_keys_gives_the_same_table_and_keeps_a_refusal() {
         assert!(output.status.success(), "{line}: {output:?}");
         serde_json::from_slice::<Value>(&output.stdout).unwrap()
     };
-    // A node that knows a new key knows all that came before it.
+    // Creating a key is a barrier: a node that knows it has applied all earlier control changes.
     cluster.clients_with(&["read *"]);
     run(0, "identity add --name cat");
     run(0, "agent curator add cat");

@@ -1,4 +1,4 @@
-//! How `stemedb merge` reads columns, also as files and editions come, on real nodes.
+//! Tests how `stemedb merge` interprets columns, including when files and editions are added.
 
 use crate::merge::{edit, read, records, row, with_files};
 use crate::support::folder::NodeFolder;
@@ -75,7 +75,7 @@ fn a_comma_makes_a_list_only_if_its_parts_are_listed_and_the_plan_allows_it() {
     assert_eq!(row(&node, "us"), "us,\"Washington, D.C.\",\"en, es\"");
 }
 
-/// Two files whose codes and versions pass for numbers, with neither arrays nor units.
+/// Sets up two files whose codes and versions look like numbers, with no arrays or units.
 fn with_plain_tools() -> NodeFolder {
     let node = with_files();
     let rows =

@@ -8,7 +8,7 @@ use model::{AgentId, Record};
 use serde_json::Value;
 use stemedb_client::NodeClient;
 
-/// Three nodes, at each of which `key(1)` is a curator.
+/// Starts three nodes, and waits until each treats `key(1)` as a curator.
 fn curated_cluster(settings: &[(&'static str, &str)]) -> ProcessCluster {
     let cluster = ProcessCluster::start_with(3, settings);
     let curator = AgentId(key(1).verifying_key().to_bytes()).to_string();
@@ -28,7 +28,7 @@ fn at(cluster: &ProcessCluster, node: usize) -> NodeClient {
     NodeClient::new(&cluster.urls()[node]).unwrap()
 }
 
-/// The first answer that is no refusal for now, and from no search index that says it is behind.
+/// Returns the response body for `path`, retrying on 503 and while the search index is behind.
 fn read(node: &NodeClient, path: &str) -> String {
     let mut text = String::new();
     until(path, || {
@@ -41,7 +41,7 @@ fn read(node: &NodeClient, path: &str) -> String {
     text
 }
 
-/// Claims in so many homes that each pair of nodes owns some.
+/// Builds claims in enough partitions that each pair of nodes owns some.
 fn claims() -> Vec<Record> {
     let said = |number| claim(&key(2), &format!("own://{number}"), "is", "written", 1);
     (0..24).map(said).collect()
@@ -75,7 +75,8 @@ fn every_live_node_has_a_global_record_once_it_is_acknowledged() {
     let cluster = curated_cluster(&[LONG_DEADLINES.as_slice(), &patient].concat());
     let mut numbers = 0..;
     for round in 0..9 {
-        // On a busy machine a node may count as slow. It is not waited for, and the token names it.
+        // On a busy machine a write may skip a slow node, which its token then names as a gap.
+        // Retry in that case.
         until("the token of a write has no gap", || {
             let number = numbers.next().unwrap();
             let alias = [alias(

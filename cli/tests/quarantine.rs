@@ -1,4 +1,4 @@
-//! Claims that a curator sets aside: by hand, and by the program that reads incoming claims.
+//! Quarantining claims, both manually and with `stemedb quarantine watch`.
 
 use crate::support::cluster::{ProcessCluster, until};
 use serde_json::Value;
@@ -48,7 +48,7 @@ impl ReviewedCluster {
         answer["id"].as_str().unwrap().to_owned()
     }
 
-    /// The values that count, and why others do not, as a node tells.
+    /// Summarises a node's answer: the candidate values, and why other claims are excluded.
     fn state(&self, node: usize) -> String {
         let asked = ["query", "--json", "--lens", "none", SUBJECT, "state"];
         let answer: Value = serde_json::from_str(&self.0.done(node, &asked)).unwrap();
@@ -79,7 +79,7 @@ impl ReviewedCluster {
         });
     }
 
-    /// What is set aside, as the last node lists it: each claim and why.
+    /// Returns the id and reason of each quarantined claim, as listed by the last node.
     fn listed(&self) -> Vec<(String, String)> {
         let list = self.0.done(NODES - 1, &["quarantine", "list", "--json"]);
         let list: Value = serde_json::from_str(&list).unwrap();
@@ -120,7 +120,7 @@ fn a_claim_set_aside_by_a_curator_waits_for_a_person_on_every_node() {
     cluster.until_all_say("quarantined: a rumour");
     assert_eq!(cluster.listed(), [(id.clone(), "a rumour".to_owned())]);
 
-    // Its author cannot let it go, and another curator can.
+    // The claim's author cannot release it, but another curator can.
     assert!(!review("release", &cluster.key("ann"), &[]).status.success());
     assert!(review("release", &cluster.key("dan"), &[]).status.success());
     cluster.until_all_say("open");
@@ -149,7 +149,7 @@ fn a_watching_curator_sets_aside_copies_and_leaves_released_claims_alone() {
     cluster.say("ann", SUBJECT, "open", &[]);
     cluster.say("bob", SUBJECT, "closed", &[]);
     let bold = cluster.say("eve", SUBJECT, "gone", &["--confidence", "1"]);
-    // Sure, but on a question on which no other author speaks.
+    // This claim has full confidence, but no other author has a claim on its question.
     cluster.say("eve", "bridge://south", "gone", &["--confidence", "1"]);
 
     let watch = ["quarantine", "watch", "--once", "--key", &key];

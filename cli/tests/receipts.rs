@@ -1,4 +1,4 @@
-//! The receipts that a cluster signs for writers, and the names under which others see agents.
+//! Signed write receipts, and the public names of agents.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, key};

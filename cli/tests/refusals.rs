@@ -1,6 +1,6 @@
-//! Wrong settings, with real processes. A setting that is wrong in itself ends the start before a
-//! socket opens. One that only the cluster can detect keeps the node from being ready. Either way
-//! the node names the setting, and works once it is corrected.
+//! Misconfiguration, with real processes. An invalid setting aborts startup before any socket
+//! opens. A mistake that only the cluster can detect keeps the node from becoming ready. In both
+//! cases the node names the setting, and works once it is corrected.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::copy_folder;
@@ -16,7 +16,7 @@ const ADVERTISE_HOST: &str = "STEMEDB_ADVERTISE_HOST";
 const OTHER_KEY: &str = "0ddba110ddba110ddba110ddba110ddba110ddba110ddba110ddba110ddba110\n";
 const OTHER_CLUSTER: &str = "0123456789abcdef0123456789abcdef";
 
-/// Waits until a node that is not ready says why in these words, and shows the same to operators.
+/// Waits until a node reports that it is not ready, with a reason that contains all `words`.
 fn until_not_ready(cluster: &ProcessCluster, node: usize, words: &[&str]) {
     until("it says why it is not ready", || {
         let why = cluster.ready(node).err().unwrap_or_default();
@@ -28,8 +28,7 @@ fn until_not_ready(cluster: &ProcessCluster, node: usize, words: &[&str]) {
     });
 }
 
-/// Holds the ports of a node, so that a process that opens a socket there fails for that reason
-/// alone.
+/// Occupies a node's TCP ports, so that any attempt to listen shows up as a bind error.
 fn hold_ports(cluster: &ProcessCluster, node: usize) -> Vec<TcpListener> {
     let addresses = [
         "STEMEDB_BIND_ADDR",
@@ -42,7 +41,7 @@ fn hold_ports(cluster: &ProcessCluster, node: usize) -> Vec<TcpListener> {
         .collect()
 }
 
-/// Writes a file that no other user may read, as a key must be.
+/// Writes a key file that only its owner can read, as the node requires.
 fn write_key(file: &Path, content: &str) {
     fs::write(file, content).unwrap();
     fs::set_permissions(file, fs::Permissions::from_mode(0o600)).unwrap();

@@ -1,10 +1,10 @@
-//! A cluster of a released program that becomes one of this build, node by node, while a client
-//! writes; one node goes back once. And an upgraded node that is asked at once: it goes on with the
-//! index of the release, or rebuilds it.
+//! Rolling upgrades from earlier releases to this build while a client writes, with one node rolled
+//! back once. Also queries a node right after its upgrade, when it reuses or rebuilds the old
+//! index.
 //!
-//! The programs are no part of the repository. `RELEASED` names them, with `:` between two;
-//! `.ci/run` sets it where releases lie beside the checkout. Without it there is nothing to upgrade
-//! from, and the test says that it is left out.
+//! The released binaries are not in the repository. `RELEASED` lists their paths, colon-separated;
+//! `.ci/run` sets it if it finds releases beside the checkout. Without it, the tests print a notice
+//! and are skipped.
 
 use crate::support::cluster::{ProcessCluster, until};
 use crate::support::{NodeServer, claim, client, get, key, post, program, released};
@@ -17,10 +17,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const NODES: usize = 3;
-/// The node that goes back to the released program, and returns. The others are of this build by
-/// then.
+/// The node that is rolled back and upgraded again, after the others already run this build.
 const UNDECIDED: usize = 1;
-/// So many claims take seconds to index.
+/// Enough claims that rebuilding the index takes seconds.
 const REBUILT_CLAIMS: u64 = 60_000;
 
 #[test]
@@ -35,7 +34,8 @@ fn an_upgraded_node_answers_right_or_tells_how_long_its_rebuild_takes() {
     released().iter().for_each(|program| rebuild_after(program));
 }
 
-/// An author changes her mind in the last record of the log: half an index has her first word.
+/// Checks that an upgraded node never answers from a half-built index. The log's last record
+/// replaces its first, so such an answer would be stale.
 fn rebuild_after(released: &Path) {
     let folder = tempfile::tempdir().unwrap();
     let client = client();
@@ -82,14 +82,15 @@ fn rebuild_after(released: &Path) {
     let is_rebuilt = index_folders(folder.path()) != released_index;
     eprintln!("{}: index rebuilt: {is_rebuilt}", released.display());
     assert_eq!(tells("rebuilding from the log"), is_rebuilt, "{refusals:?}");
-    // The pace is known after a second or two, which a fast machine does not need.
+    // The estimate of the time left appears after a second or two; a fast machine finishes before
+    // that.
     assert!(
         !is_rebuilt || took < Duration::from_secs(4) || tells(" left"),
         "{refusals:?}"
     );
 }
 
-/// The folders of the index of a node that has stopped. An index that is rebuilt gets a new one.
+/// Lists a stopped node's index folders. A rebuild creates a new folder.
 fn index_folders(data_dir: &Path) -> BTreeSet<PathBuf> {
     let entries = std::fs::read_dir(data_dir.join("db")).unwrap();
     let paths = entries.map(|entry| entry.unwrap().path());

@@ -82,7 +82,7 @@ fn an_order_by_another_column_adds_no_rows() {
     let missing = "prefix=o://&columns=name&where=name is missing&order=rank";
     assert_eq!(subjects(&client, missing), ["o://nameless"]);
 
-    // Both passes over a file call a column by the same name.
+    // Both passes that produce the CSV file must use the same name for an aliased column.
     node.add_curator();
     node.run("alias add place rank --predicate --key cat");
     let terms = [
@@ -105,7 +105,8 @@ fn a_mistyped_column_is_named_under_an_order_with_a_limit() {
     assert!(!warned.contains("for name"), "{warned}");
 }
 
-/// Values, lists and years on a few subjects of two teams, some of them retracted.
+/// Generates single values, lists and yearly values on a few subjects of two teams, and retracts
+/// some.
 pub(crate) fn random_claims() -> Vec<Record> {
     let mut records = vec![gold("r://a/0", "x", "gold")];
     for step in 0..=u8::MAX {

@@ -15,8 +15,9 @@ fn import(node: &NodeFolder, source: &str, table: &str) -> String {
     ))
 }
 
-/// Only `erp` has the true city of two towns in three; in half of those the others share a mistake.
-/// Their areas differ a little, and they agree on the country.
+/// Sets up three sources on towns. For two thirds of the towns only `erp` has the true city, and
+/// for half of those the other two make the same mistake. Areas differ slightly, and countries
+/// agree.
 fn three_sources() -> NodeFolder {
     let node = NodeFolder::start();
     node.add_curator();
@@ -40,7 +41,7 @@ fn three_sources() -> NodeFolder {
     node
 }
 
-/// Fills in a table of questions. Cities are typed, and the others chosen.
+/// Fills in a review file: types the true value for cities, and picks the first option elsewhere.
 fn fill_in(node: &NodeFolder, file: &str) {
     let mut table = csv::Reader::from_path(node.folder.path().join(file)).unwrap();
     let header = table.headers().unwrap().clone();
@@ -113,7 +114,7 @@ fn a_table_of_questions_comes_back_filled_in_and_its_proposals_mend_the_answers(
     assert_eq!(later["estimate"]["accuracy"], Value::Null);
     node.run("review --in questions.csv");
     assert_eq!(node.json("review")["result"]["estimate"], later["estimate"]);
-    // Learning takes the judgements for a sample, and the correction for none.
+    // Learning treats the judgements as a sample, but not the correction.
     assert_eq!(node.json("learn --dry-run")["gold_questions"], 30);
 }
 
@@ -219,12 +220,12 @@ fn a_judgement_keeps_to_its_period_its_unit_and_its_list() {
     let table = node.prints("show table --csv");
     assert_eq!(table.matches("6000").count(), 1, "{table}");
     assert!(table.contains("peel; cut; wash"), "{table}");
-    // A sample of one column is none of the table.
+    // A sample drawn from one column does not count as a sample of the whole table.
     assert_eq!(counts(&node, "review --columns mass"), [1, 1, 0]);
     assert_eq!(counts(&node, "review"), [1, 0, 0]);
 }
 
-/// How many contested cells are open, judged and right.
+/// Runs a review command, and returns the counts of open, judged and right contested cells.
 fn counts(node: &NodeFolder, line: &str) -> [Value; 3] {
     let contested = node.json(line)["result"]["estimate"]["contested"].clone();
     ["open", "judged", "right"].map(|it| contested[it].clone())
@@ -243,7 +244,7 @@ fn a_judgement_counts_once_and_against_its_own_signer_too() {
             ));
         }
     }
-    // The year 2019 cannot be decided without its quarter.
+    // The year 2019 is left out, because deciding it would also decide its first quarter.
     let state = node.json("review --columns sales --count 9")["result"].clone();
     let asked = state["questions"].as_array().unwrap().iter();
     let mut asked = Vec::from_iter(asked.map(|it| it["period"]["label"].as_str().unwrap()));

@@ -274,7 +274,8 @@ fn every_node_goes_by_a_rule_and_a_key_sees_only_those_on_its_subjects() {
     all_answer(&cluster.0.clients, ["one", "one"]);
 }
 
-/// Each latitude and each longitude of `a` has a majority, but no source has both.
+/// Sets up four sources on a position. No source has both the most common latitude and the most
+/// common longitude of `a`.
 fn four_positions() -> NodeFolder {
     let node = NodeFolder::start();
     node.add_curator();
@@ -311,7 +312,7 @@ fn predicates_that_belong_together_come_from_one_source_however_they_are_asked()
         "subject,lon\nco://a,7\n"
     );
 
-    // A new latitude alone changes the longitude.
+    // Changing only a latitude also changes the winning longitude.
     node.write("t.csv", "id,lat,lon\na,2,7\nb,5,6\n");
     let imported = node.run("import t.csv --subject co://{id} --source A");
     assert!(imported.contains("2 answers changed"), "{imported}");

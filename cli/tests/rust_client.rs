@@ -10,7 +10,7 @@ use stemedb_client::api_types::acts::ActRequest;
 use stemedb_client::api_types::answer::Answer;
 use stemedb_client::{ClientError, NodeClient, claim, sign};
 
-/// Its characters mean something in a URL.
+/// A subject with characters that must be escaped in a URL.
 const SUBJECT: &str = "team://a/São Tomé+1&x=%20#?";
 
 #[test]
@@ -60,7 +60,7 @@ fn a_rust_program_writes_at_one_node_and_reads_at_another_within_its_rights() {
     assert!(refused.is_refusal(), "{refused:?}");
     assert!(refused.to_string().starts_with("lens: "), "{refused}");
 
-    // This kind has no route of its own.
+    // Predicate aliases have no dedicated route.
     let alias = PredicateAlias {
         authors: Authors::new(vec![AgentId(key(1).verifying_key().to_bytes())]).unwrap(),
         timestamp: Timestamp::EPOCH,

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use stemedb_client::NodeClient;
 use terminal::failure::CommandFailure;
 
-/// How many subjects there are: enough that every node owns some.
+/// Number of subjects: enough that every node owns some.
 const SUBJECTS: u64 = 40;
 
 fn found(client: &NodeClient, query: &[(&str, &str)]) -> Result<Vec<String>, String> {
@@ -140,7 +140,7 @@ fn a_question_is_found_while_one_of_its_claims_stands() {
             write(&claim(&key(1), &subject, "is", "done", 2));
         }
     }
-    // Of 20 claims 19 are replaced, and those were made first; so were the 59 that said `blocked`.
+    // The oldest matches are all replaced: 19 of the 20 claims, and 59 that said `blocked`.
     for (words, expected) in [
         ("apollo", vec![subject]),
         ("late", vec![subject]),
@@ -167,7 +167,7 @@ fn only_claims_that_count_in_the_answer_are_found() {
         let receipt = stored.unwrap().taken().unwrap();
         receipt["received_at"].as_str().unwrap().to_owned()
     };
-    // One author among many still says what another one said later, and says no more.
+    // Author 1 still claims "purple". Author 30's newer "purple" is replaced, and must not hide it.
     write(1, "test://crowd", "purple", 1);
     for author in 2..30 {
         write(author, "test://crowd", "green", 2);
@@ -210,7 +210,7 @@ fn only_claims_that_count_in_the_answer_are_found() {
     }
 }
 
-/// The claims and scores of all pages, each page from the next of these nodes.
+/// Pages through a search, using the nodes in turn, and returns each page's claims and scores.
 fn pages(clients: &[NodeClient], words: &str) -> Vec<Vec<(Value, Value)>> {
     let mut query = vec![("q", words.to_owned()), ("limit", "7".to_owned())];
     let mut pages = Vec::new();

@@ -1,5 +1,4 @@
-//! A real node as an operator and an agent see it: an orderly stop, erasure, a change of engine,
-//! export and import.
+//! A single real node: graceful shutdown, erasure, switching the index engine, export and import.
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, alias, claim, client, get, key, post, vote};
@@ -10,7 +9,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
 
-/// The smallest segments that may be set.
+/// Flags for the smallest allowed log segment size.
 const SMALL: &[&str] = &["--log-segment-bytes-max", "1MiB"];
 
 fn lines(records: &[model::Record]) -> Vec<u8> {
@@ -44,8 +43,8 @@ fn sigterm_lets_requests_in_flight_finish_and_the_node_exits_with_0() {
     );
     stream.write_all(request.as_bytes()).unwrap();
     stream.write_all(head).unwrap();
-    // The first line is answered before the second is whole: so the request is in flight, beyond
-    // doubt.
+    // Wait for the first line's receipt while the second line is incomplete. This proves that the
+    // request is in flight.
     let mut answer = vec![0; 4096];
     let mut so_far = String::new();
     while !so_far.contains("created") {
@@ -137,7 +136,7 @@ fn an_erased_record_is_gone_from_log_index_and_export_and_does_not_come_back() {
         "compaction removes the body from the log"
     );
 
-    // A rebuilt index knows no more of it, and not less.
+    // The record stays erased after the index is rebuilt.
     std::fs::remove_dir_all(folder.path().join("db")).unwrap();
     let server = NodeServer::start(folder.path(), SMALL);
     gone(&server);
@@ -513,8 +512,7 @@ fn an_agent_about_to_act_is_shown_the_rules_on_its_subject_and_above_it() {
     assert!(server.terminate().success());
 }
 
-/// Sends a request as it stands, all of it before anything is read, and returns what comes until
-/// the node closes.
+/// Sends a raw request in full, then reads the response until the node closes the connection.
 fn exchange(server: &NodeServer, head: &str, body: &[u8]) -> String {
     let mut stream = TcpStream::connect(server.url.strip_prefix("http://").unwrap()).unwrap();
     stream
@@ -577,7 +575,7 @@ fn a_client_that_waits_to_be_asked_for_its_lines_is_asked() {
     assert!(server.terminate().success());
 }
 
-/// Whether a request on this connection gets an answer.
+/// Whether a request on this connection gets a response.
 fn is_answered(stream: &mut TcpStream) -> bool {
     let asked = stream.write_all(b"GET /v1/health HTTP/1.1\r\nhost: x\r\n\r\n");
     let mut answer = [0; 4096];

@@ -3,7 +3,7 @@
 use crate::support::folder::NodeFolder;
 use serde_json::{Value, json};
 
-/// All values that count at a time.
+/// Returns all candidate values of `question` that are valid at `time`.
 fn values_at(node: &NodeFolder, question: &str, time: &str) -> Value {
     let page = node.json(&format!("query|{question}|--lens|none|--valid-at|{time}"));
     let claims = page["result"]["answers"][0]["candidates"].as_array();

@@ -1,4 +1,4 @@
-//! The titles of sources beside answers, while a node of the cluster is away.
+//! Source titles in answers while one node of the cluster is down.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, until};
 use crate::support::{claim, key};
@@ -8,14 +8,14 @@ use model::record::{Brief, Content, Source, SourceClass};
 use model::{Record, RecordBody, RecordId, acceptance};
 use std::time::Duration;
 
-/// How many claims name a source that never came.
+/// Number of claims that cite a source which was never stored.
 const UNKNOWN: u8 = 20;
 
 fn sign(body: impl Into<RecordBody>) -> Record {
     acceptance::sign(body.into(), &[key(1)]).unwrap()
 }
 
-/// A source, a claim that rests on it, and claims whose sources no node has.
+/// Builds a source, a claim that cites it, and claims whose sources no node has.
 fn records() -> Vec<Record> {
     let plain = claim(&key(1), "test://a", "is", "so", 1);
     let plain = plain.body().assertion().unwrap();

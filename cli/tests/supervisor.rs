@@ -1,16 +1,15 @@
-//! A node's signals to its supervisors. Systemd, played by a socket of the test, hears that the
-//! node is ready, lives and stops. A load balancer hears that the node is about to stop, while it
-//! still serves.
+//! A node's notifications to its supervisors. A mock systemd socket receives the ready, watchdog
+//! and stopping messages. A load balancer learns of a shutdown while the node still serves.
 
 use crate::support::cluster::until;
 use crate::support::{self, NodeServer};
 use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
-/// Longer than anything takes that comes to an end.
+/// A timeout that only a hung operation reaches.
 const SOON: Duration = Duration::from_secs(30);
 
-/// Waits until the node says this; its earlier messages are returned.
+/// Waits for the notification `wanted`, and returns the messages that preceded it.
 fn receive(socket: &UnixDatagram, wanted: &str) -> Vec<String> {
     let mut before = Vec::new();
     let mut packet = [0; 4096];

@@ -1,4 +1,5 @@
-//! A copy that is kept from the changes of a table equals the table, whatever changed it.
+//! A copy maintained from a table's change stream stays equal to the table after every kind of
+//! change.
 
 use crate::aliased_reads::{AliasCluster, in_year, retraction, same, same_predicate, says};
 use crate::resolved_table::{random_claims, rows};
@@ -47,7 +48,8 @@ impl KeptRows {
 }
 
 impl TableSubscriber {
-    /// It goes on at the next node after so many batches.
+    /// Starts following the table's changes, switching to another node after every `batches`
+    /// batches.
     #[expect(
         clippy::disallowed_methods,
         reason = "it is a client of real processes"
@@ -160,7 +162,7 @@ fn a_copy_that_is_kept_from_the_changes_equals_the_table() {
             .all(|it| it.kept.lock().unwrap().resets == 1)
     );
 
-    // Each request carries the erasure some way further.
+    // Each request advances the erasure, so repeat it until the erasure is complete.
     until("the subject is erased", || {
         let report = cluster.operate("/v1/admin/erase/subject", &json!({"subject": "r://a/0"}));
         (report["status"] == "erased").then_some(()).ok_or(report)
@@ -210,7 +212,8 @@ fn an_undated_value_is_no_change_when_its_rows_get_periods() {
     let client = NodeClient::new(&node.node.url).unwrap();
     let store = |record: Record| client.submit(&record).unwrap().received_at.unwrap();
     let mut last = store(says(1, "c://a", "name", "Lima"));
-    // The same value in a second year is a change, unlike the name that its row repeats.
+    // An equal value in a second year counts as a change. The undated name that the new row repeats
+    // does not.
     for year in [30, 32] {
         let stored = store(in_year(year, 1, says(1, "c://a", "mayor", "Ann")));
         let printed = node.prints(&format!("show changes --prefix c:// --from {last}"));

@@ -1,4 +1,4 @@
-//! Tables as people keep them, imported into a real node: looked at first, then corrected.
+//! Importing everyday tables into a real node: previews, imports and corrections.
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, program};
@@ -92,7 +92,7 @@ fn a_table_is_shown_before_it_is_imported_and_its_meaning_is_kept() {
         "2023-11-08"
     );
 
-    // The next edition, by what was kept.
+    // Import the next edition with the saved mapping.
     let next = import.file("next.csv", DOSES.replace("2,4", "7,2").as_bytes());
     let done = import.import(&next, &["--mapping", kept.to_str().unwrap()]);
     assert!(done.contains("1 replaced"), "{done}");
@@ -116,7 +116,8 @@ fn undoing_an_import_makes_the_replaced_claims_count_again() {
     let import = TableImport::start();
     let subject = ["--subject", "drug://{Name}", "--source", "Handbook"];
     let dose = || import.answer("drug://Semaglutide", "max_dose");
-    // With a date in common, the older edition is retracted; otherwise the newer one just counts.
+    // If both editions have the same date, the older one is retracted. Otherwise the newer one
+    // simply takes precedence.
     for (date, first) in [(&["--date", "2026-03-01"][..], "dated"), (&[], "undated")] {
         let file = import.file(&format!("{first}.csv"), DOSES.as_bytes());
         import.import(&file, &[&subject, date].concat());
@@ -133,7 +134,7 @@ fn undoing_an_import_makes_the_replaced_claims_count_again() {
         let undone = import.run(&["imports", "undo", name]);
         assert!(undone.status.success(), "{undone:?}");
         assert_eq!(dose(), 2.4, "{first}");
-        // It can be imported again.
+        // The file can be imported again after the undo.
         import.import(&next, &[&subject, date].concat());
         assert_eq!(dose(), 7.2, "{first}");
     }
@@ -339,7 +340,7 @@ fn contested_questions_are_listed_reported_and_exported() {
 fn a_part_of_an_export_brings_no_retracted_claim_back() {
     let import = TableImport::start();
     let other = TableImport::start();
-    // A correction of the same day retracts what it replaces.
+    // A correction with the same date retracts the claims that it replaces.
     for table in ["Name,Größe,Mass\nx,1,2\n", "Name,Größe\nx,3\n"] {
         let file = import.file("t.csv", table.as_bytes());
         import.import(&file, &["--yes", "--date", "2026-01-15"]);
@@ -352,7 +353,7 @@ fn a_part_of_an_export_brings_no_retracted_claim_back() {
         source.is_object().then_some(()).ok_or(listed)
     });
     assert_eq!(source["source_class"], "community");
-    // A short id, and letters as macOS types them.
+    // Use an abbreviated id, and decomposed Unicode as macOS produces it.
     let source = &source["name"].as_str().unwrap()[..10];
     let size = "gro\u{308}ße";
     let part = import.run(&["export", "--source", source, "--predicate", size]);
@@ -613,7 +614,7 @@ fn a_table_that_makes_no_claims_is_shown_with_the_reason() {
 fn contested_goes_on_over_more_questions_than_a_node_answers_at_once() {
     const QUESTIONS: usize = 1_050;
     let import = TableImport::start();
-    // The later a subject, the further its values lie apart.
+    // The gap between a subject's two values grows with its number.
     let rows = (1..=QUESTIONS).map(|at| format!("{at:04},10000,a\n{at:04},{},b\n", 10_000 + at));
     let table = format!("name,size,source\n{}", rows.collect::<String>());
     import.import(&import.file("t.csv", table.as_bytes()), &["--yes"]);

@@ -1,5 +1,5 @@
-//! Two teams on one node: what one sends changes no answer of the other, and tells it nothing of
-//! the other's sources.
+//! Isolation of two teams on one node: neither can change the other's answers or learn about its
+//! sources.
 
 use crate::support::cluster::until;
 use crate::support::{NodeServer, access_key, program};
@@ -36,7 +36,7 @@ impl SharedNode {
         node
     }
 
-    /// Whether a command succeeds with an access key, and all that it prints.
+    /// Runs a command with the access key `who`. Returns whether it succeeded, and its output.
     fn run(&self, who: &str, words: &str) -> (bool, String) {
         let mut command = Command::new(program());
         command
@@ -61,7 +61,7 @@ impl SharedNode {
         said
     }
 
-    /// The id that a command prints first.
+    /// Runs a command, and returns the id at the start of its output.
     #[track_caller]
     fn id(&self, who: &str, words: &str) -> String {
         let said = self.done(who, words);
@@ -78,7 +78,8 @@ impl SharedNode {
         String::from_utf8(self.client(who).get(path, &[]).unwrap().body).unwrap()
     }
 
-    /// Has the agent of team `a` retract a record under any subject or none, with that team's key.
+    /// Retracts `target` with team `a`'s agent and access key, filing the retraction under
+    /// `subject`, if given.
     fn retract_under(&self, target: &str, subject: Option<&str>) -> NodeReply {
         let file = self.folder.path().join("agents-a/default.key");
         let agent = NamedKey::read(&file).unwrap();
@@ -97,7 +98,8 @@ impl SharedNode {
         reply.unwrap()
     }
 
-    /// All answers on a subject, with votes, trust, epochs and aliases, and by the default lens.
+    /// Returns two results for `subject`: with a lens that uses votes, trust, epochs and aliases,
+    /// and with the default lens.
     fn answers(&self, subject: &str) -> [Value; 2] {
         ["&lens=epoch_aware:vote_aware_consensus&aliases=follow", ""].map(|terms| {
             let page = self.get("root", &format!("/v1/query?subject={subject}{terms}"));
@@ -115,7 +117,7 @@ fn a_curator_changes_the_answers_under_its_prefixes_and_a_key_those_under_its_ow
     node.done("ab", "keygen");
     let source = node.id("ab", "source Handbook");
     let epoch = node.id("ab", "epoch first");
-    // One author says the same of both teams' subjects, as root.
+    // Using the root key, one author makes the same claims about both teams' subjects.
     let [ada, bob] = [ADA, BOB].map(|subject| {
         let say = |what: &str| {
             let key = "--key agents-ab/default.key";
@@ -129,7 +131,7 @@ fn a_curator_changes_the_answers_under_its_prefixes_and_a_key_those_under_its_ow
     node.done("a", "assert hr://a/other office Turku");
     let before = node.answers(BOB);
 
-    // A vote and a retraction under a subject that has the home of their target.
+    // File a vote and a retraction under another subject in the same partition as their target.
     node.done("root", &format!("curator add {curator}"));
     let mut subjects = (0..).map(|number| format!("hr://a/{number}"));
     let home = Home::of_bytes(BOB.as_bytes());
@@ -145,7 +147,8 @@ fn a_curator_changes_the_answers_under_its_prefixes_and_a_key_those_under_its_ow
     for hidden in [&bob, &source, &epoch] {
         assert_eq!(refusal(hidden), refusal(&"5".repeat(64)));
     }
-    // A curator of all subjects signs, and a key with prefixes sends.
+    // A key limited to prefixes cannot submit these records, even if a curator of all subjects
+    // signs them.
     let of_all_subjects = [
         "predicate set office --many".to_owned(),
         format!("epoch second --supersedes {epoch}"),
@@ -157,7 +160,7 @@ fn a_curator_changes_the_answers_under_its_prefixes_and_a_key_those_under_its_ow
     assert!(!node.run("a", "learn").0);
     assert_eq!(node.answers(BOB), before);
 
-    // The same curator with a prefix: even a key that may do everything confines it.
+    // Once limited to a prefix, the curator stays confined to it even when using the root key.
     node.done("root", &format!("curator add {curator} --prefix hr://a"));
     assert!(
         node.done("root", "curator list")

@@ -14,7 +14,7 @@ use std::process::Command;
 use std::sync::{Arc, Mutex};
 use tokio::runtime::Runtime;
 
-/// The span of the client in every trace.
+/// The id of the client's span in every trace.
 const CLIENT_SPAN: u64 = 0xabc;
 const QUESTION: &str = "/v1/query?subject=test://private/1&predicate=is";
 
@@ -77,7 +77,7 @@ fn a_trace_follows_writes_and_questions_to_other_nodes() {
         collector.reaches(13, "/Scan", 2)
     });
 
-    // A client may ask for no trace. With a malformed header, the node begins its own.
+    // A client can opt out of tracing. If the header is malformed, the node starts a new trace.
     ask(0, &to_all, traceparent(14, "00"));
     ask(0, &to_all, traceparent(15, "no"));
     cluster.stop();
@@ -175,10 +175,10 @@ fn traceparent(trace: u128, flags: &str) -> String {
     format!("00-{trace:032x}-{CLIENT_SPAN:016x}-{flags}")
 }
 
-/// Takes OTLP over HTTP, on loopback.
+/// A trace collector that accepts OTLP over HTTP, on loopback.
 struct TestCollector {
     url: String,
-    /// All bodies. Joined, messages of protobuf are one message with the spans of all.
+    /// All request bodies, concatenated. Protobuf decodes them as one message with all the spans.
     exported: Arc<Mutex<Vec<u8>>>,
     _runtime: Runtime,
 }
@@ -201,7 +201,7 @@ impl TestCollector {
         }
     }
 
-    /// All spans, each with its process.
+    /// Returns all received spans, each with the process that exported it.
     fn spans(&self) -> Vec<(OtlpResource, OtlpSpan)> {
         let export = OtlpExport::decode(self.exported.lock().unwrap().as_slice()).unwrap();
         let mut found = Vec::new();
@@ -218,7 +218,8 @@ impl TestCollector {
         spans
     }
 
-    /// Whether so many other nodes have a span with this ending, below a call of the request.
+    /// Checks that the request's RPC calls have child spans on at least `nodes` other nodes, with
+    /// names that end in `ending`.
     fn reaches(&self, trace: u128, ending: &str, nodes: usize) -> Result<(), String> {
         let spans = self.trace(trace);
         let instance = |process: &OtlpResource| text(&process.attributes, "service.instance.id");
@@ -241,7 +242,7 @@ fn text(attributes: &[OtlpAttribute], key: &str) -> String {
     attribute.value.clone().unwrap().text
 }
 
-/// `ExportTraceServiceRequest`. It and its parts have only the fields that are checked.
+/// OTLP's `ExportTraceServiceRequest`, reduced to the fields that the tests check.
 #[derive(Clone, Message)]
 struct OtlpExport {
     #[prost(message, repeated, tag = "1")]

@@ -1,4 +1,4 @@
-//! The views of a timeline agree with plain queries, at three nodes with keys and in pages of one.
+//! Timeline views agree with plain queries, on three nodes with access keys and a page size of one.
 
 use crate::aliased_reads::{
     AliasCluster, get, gold, in_year, retraction, same, same_predicate, says,
@@ -29,7 +29,8 @@ fn the_views_of_a_timeline_agree_with_queries() {
     a_step_counts_the_claims_that_it_leaves_out(&cluster);
 }
 
-/// Claims with and without years under two names, and what curators make of them.
+/// Generates a random history for two subject names: claims with and without years, and curators'
+/// judgements of them.
 fn random_past(seed: u8, names: &[String; 2]) -> Vec<Record> {
     let mut records = Vec::new();
     let mut judged = Vec::new();
@@ -98,7 +99,7 @@ fn a_random_past_is_told_alike(cluster: &AliasCluster, seed: u8) {
             .unwrap()
             .iter()
             .filter(|it| as_of(it) <= *time);
-        // Retractions of one timestamp that follow each other are one step.
+        // Consecutive retractions with the same timestamp form one step.
         let next = steps
             .as_array()
             .unwrap()
@@ -192,7 +193,7 @@ fn a_vector_of_another_length_is_refused(cluster: &AliasCluster) {
     cluster.store(&[acceptance::sign(RecordBody::Assertion(claim), &[key(1)]).unwrap()]);
     for client in cluster.clients_with(&["read note://"]) {
         for (path, subject) in [
-            // Before a search has brought the index up to date.
+            // This query runs before any search has brought the index up to date.
             ("/v1/query", None),
             ("/v1/search", None),
             ("/v1/query", Some("note://a")),
@@ -238,7 +239,7 @@ fn a_large_question_has_the_cardinality_of_its_alias(cluster: &AliasCluster) {
     }
 }
 
-/// A claim of a number with a unit.
+/// Signs a claim whose value is a number with a unit.
 pub(crate) fn measured(author: u8, subject: &str, number: f64, unit: &str) -> Record {
     let mut claim = later(author, subject, "-", 1)
         .body()
@@ -269,7 +270,7 @@ fn a_range_with_a_unit_finds_other_units(cluster: &AliasCluster) {
     }
 }
 
-/// A claim with some of its fields changed.
+/// Signs a copy of a claim after applying `amend` to it.
 fn amended(author: u8, record: &Record, amend: impl FnOnce(&mut Assertion)) -> Record {
     let mut claim = record.body().assertion().unwrap().clone();
     amend(&mut claim);
@@ -385,7 +386,7 @@ fn a_step_counts_the_claims_that_it_leaves_out(cluster: &AliasCluster) {
     assert_eq!(step["claims_left_out"], 3);
 }
 
-/// The values that hold in an answer.
+/// Joins an answer's winning value and the values listed `beside` it with `+`.
 fn winner(answer: &Value) -> String {
     let beside = answer["beside"].as_array().into_iter().flatten();
     let values = [&answer["winner"]].into_iter().chain(beside);

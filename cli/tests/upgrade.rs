@@ -1,8 +1,8 @@
 //! A cluster is upgraded and activates format version 3. Its settings, curators, quarantines and
-//! early years mean the same afterwards, and answers as of earlier times keep their bytes.
+//! dates before 1970 keep their meaning, and answers as of earlier times stay byte-identical.
 //!
-//! A client writes all the time, never twice, and not to the node that is being restarted, as a
-//! load balancer has it. Not one write may fail.
+//! A client writes throughout without retries, skipping the restarting node as a load balancer
+//! would. No write may fail.
 
 use crate::support::cluster::{LONG_DEADLINES, ProcessCluster, pause_between_writes, until};
 use crate::support::{claim, client, get, key, program, released};
@@ -20,9 +20,9 @@ use std::thread;
 use stemedb_client::NodeClient;
 
 const NODES: usize = 3;
-/// No node: all may be written to.
+/// The value of `away` when no node is restarting, so that all nodes receive writes.
 const NOBODY: usize = usize::MAX;
-/// The beginning of 1950 as a day code, and in milliseconds.
+/// The start of 1950 as a day code. `MS_1950` is the same time in Unix milliseconds.
 const CODE_1950: i64 = 712_223;
 const MS_1950: i64 = -631_152_000_000;
 const YEARS: [&str; 5] = ["1950", "1960", "1969", "1970", "2020"];
@@ -76,7 +76,8 @@ fn a_cluster_at_version_1_can_do_all_and_means_the_same_at_version_3() {
     cluster.stop();
 }
 
-/// Fills a cluster at version 1 with the commands of `former`, upgrades it, and activates 3.
+/// Fills a cluster at format version 1 using the binary `former`, upgrades it, and activates
+/// version 3.
 fn check_activation(
     cluster: &mut ProcessCluster,
     former: &Path,
@@ -131,8 +132,8 @@ fn check_activation(
     }
 }
 
-/// Under version 3 the former commands still work, and the present ones sign typed records and undo
-/// what was decided before.
+/// Checks that the old binary's commands still work under version 3, and that this build's commands
+/// sign typed records and can undo earlier decisions.
 fn check_both_spellings(cluster: &ProcessCluster, former: &Path, rumour: &str) {
     let present = program();
     assert_eq!(import_years(cluster, &present, "Aldmere"), 0);
@@ -199,7 +200,7 @@ fn import_years(cluster: &ProcessCluster, commands: &Path, town: &str) -> u64 {
     summary["created"].as_u64().unwrap()
 }
 
-/// Returns the id of the claim.
+/// Writes a claim about `town`, quarantines it, and returns its id.
 fn quarantine_a_rumour(cluster: &ProcessCluster, commands: &Path, town: &str) -> String {
     let rumour = claim(&key(2), &format!("town://{town}"), "mayor", "a cat", 1);
     cluster.clients[0].submit(&rumour).unwrap();
@@ -212,7 +213,8 @@ fn quarantine_a_rumour(cluster: &ProcessCluster, commands: &Path, town: &str) ->
     id
 }
 
-/// Sends three claims at once, the second with a true early time. Returns which are refused.
+/// Uploads three claims, the second with a real time before 1970 instead of a day code. Returns
+/// which are refused.
 fn store_early_between_others(cluster: &ProcessCluster) -> Vec<bool> {
     let lines = ["2019", "1950", "2020"].map(|year| {
         let plain = claim(&key(1), "test://early", "is", year, 1);
@@ -245,7 +247,7 @@ fn store_early_between_others(cluster: &ProcessCluster) -> Vec<bool> {
     results.lines().map(is_refused).collect()
 }
 
-/// What an activation must not change, as a node tells it now.
+/// Collects the settings and answers of a node that activating a version must not change.
 fn meaning(cluster: &ProcessCluster, node: usize) -> Value {
     let shown = |words: &[&str]| serde_json::from_str::<Value>(&cluster.done(node, words)).unwrap();
     let described = cluster.admins[node]
@@ -278,7 +280,7 @@ fn answer(cluster: &ProcessCluster, node: usize, town: &str, predicate: &str) ->
     ask(cluster, node, &terms)["result"]["answers"][0].clone()
 }
 
-/// The bytes of `result` for all towns as of a time, by several lenses and for several years.
+/// Returns the raw `result` for all towns at `as_of`, for several lenses and years.
 fn results(cluster: &ProcessCluster, node: usize, as_of: Stamp) -> Vec<String> {
     let mut results = Vec::new();
     for lens in ["", "&lens=evidence", "&lens=skeptic", "&lens=none"] {
@@ -295,7 +297,7 @@ fn results(cluster: &ProcessCluster, node: usize, as_of: Stamp) -> Vec<String> {
     results
 }
 
-/// A time after all writes so far, once it is stable at every node.
+/// Waits until a time after all writes so far is stable on every node, and returns it.
 fn stable_time(cluster: &ProcessCluster) -> Stamp {
     let time = |node, field: &str| {
         ask(cluster, node, "prefix=town://")["meta"][field]
@@ -332,7 +334,7 @@ fn fetch(cluster: &ProcessCluster, id: &str) -> Value {
         .unwrap()
 }
 
-/// Waits until every node uses a version.
+/// Waits until every node uses the format `version`.
 fn until_all_go_by(cluster: &ProcessCluster, version: u16) {
     until("all nodes use the version", || {
         let said: Vec<_> = (0..NODES)
@@ -346,8 +348,8 @@ fn until_all_go_by(cluster: &ProcessCluster, version: u16) {
     });
 }
 
-/// Stops a node in order, once no write is under way to it, starts it as another build, and waits
-/// until the cluster is whole and nothing is owed to it.
+/// Restarts a node gracefully with the binary `program`, once no write to it is in flight. Waits
+/// until the node has rejoined and all nodes are ready.
 pub(crate) fn replace(
     cluster: &mut ProcessCluster,
     node: usize,
@@ -362,8 +364,8 @@ pub(crate) fn replace(
     *away.lock().unwrap() = NOBODY;
 }
 
-/// Writes while `work` is done, to one node after the other but the one that is away, and nothing
-/// twice; returns what was acknowledged, which is everything.
+/// Runs `work` while writing to each node in turn, except the one that is restarting. Every write
+/// must succeed without a retry. Returns the records written.
 pub(crate) fn write_during(
     cluster: &mut ProcessCluster,
     work: impl FnOnce(&mut ProcessCluster, &Mutex<usize>),
@@ -383,7 +385,7 @@ pub(crate) fn write_during(
                 let at = [number % NODES, (number + 1) % NODES];
                 let away = away.lock().unwrap();
                 let to = at.into_iter().find(|node| *node != *away).unwrap();
-                // A connection of its own: those from before a restart are closed.
+                // Use a new connection, since a restart closes the old ones.
                 let client = NodeClient::new(clients[to].url()).unwrap();
                 let record = claim(
                     &key(1),

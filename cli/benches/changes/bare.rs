@@ -82,8 +82,8 @@ pub fn compare(report: &mut BenchReport, rounds: usize) {
         sealed.measure(&input, Arc::new(MachineNetwork));
         bare.measure(&input, Arc::new(ClosedNetwork));
     }
-    sealed.show(report, "three nodes in one process, sealed");
-    bare.show(report, "three nodes in one process, bare");
+    sealed.show(report, "three nodes in one process, encrypted");
+    bare.show(report, "three nodes in one process, unencrypted");
     let mut ratio = |name: &str, of: fn(&NetworkRounds) -> &Vec<f64>| {
         let ratios: Vec<_> = of(&sealed)
             .iter()
@@ -91,12 +91,12 @@ pub fn compare(report: &mut BenchReport, rounds: usize) {
             .map(|(sealed, bare)| sealed / bare)
             .collect();
         assert!(median(&ratios) > 0.0);
-        report.add("sealed over bare", name, &ratios, "times");
+        report.add("encrypted / unencrypted", name, &ratios, "times");
     };
     ratio("bulk import, records/s", |own| &own.import);
-    ratio("core time a record of it", |own| &own.import_us);
+    ratio("CPU time per imported record", |own| &own.import_us);
     ratio("64 clients, writes/s", |own| &own.writes);
-    ratio("core time a write", |own| &own.write_us);
+    ratio("CPU time per write", |own| &own.write_us);
     ratio("one client, p50", |own| &own.one_p50_ms);
     ratio("one client, p99", |own| &own.one_p99_ms);
 }
@@ -137,13 +137,13 @@ impl NetworkRounds {
     fn show(&self, report: &mut BenchReport, section: &'static str) {
         report.add(
             section,
-            "bulk import into one of them",
+            "bulk import through one node",
             &self.import,
             "records/s",
         );
         report.add(
             section,
-            "core time of all nodes and the client",
+            "CPU time of all nodes and the client",
             &self.import_us,
             "us/record",
         );
@@ -155,7 +155,7 @@ impl NetworkRounds {
         );
         report.add(
             section,
-            "core time of all nodes and the clients",
+            "CPU time of all nodes and the clients",
             &self.write_us,
             "us/write",
         );

@@ -42,19 +42,19 @@ pub const NOISES: [Noise; 10] = [
         make: |client, is_over| client.holds(60, is_over, &client.asks(&crowd(), "")),
     },
     Noise {
-        name: "1,024 uploads send a byte now and then",
+        name: "1,024 very slow uploads",
         make: |client, is_over| client.dawdles(1_024, is_over),
     },
     Noise {
-        name: "1,024 followers read nothing",
+        name: "1,024 subscribers read nothing",
         make: |client, is_over| client.holds(1_024, is_over, &client.get("/v1/feed?from=now")),
     },
     Noise {
-        name: "1,000 connections say nothing",
+        name: "1,000 idle connections",
         make: |client, is_over| client.holds(1_000, is_over, &[]),
     },
     Noise {
-        name: "a question with 600 claims of 60 KiB by one key, asked and added to",
+        name: "queries and writes on a question with 600 claims of 60 KiB by one agent",
         make: |client, is_over| {
             client.repeats(4, is_over, |client| {
                 [client.long_claims.take(), Some(client.asks(&long(), ""))]
@@ -62,7 +62,7 @@ pub const NOISES: [Noise; 10] = [
         },
     },
     Noise {
-        name: "a claim with 28,000 retractions by a stranger, asked and added to",
+        name: "queries and writes on a claim with 28,000 retractions by an unrelated agent",
         make: |client, is_over| {
             client.repeats(4, is_over, |client| {
                 [
@@ -73,7 +73,7 @@ pub const NOISES: [Noise; 10] = [
         },
     },
     Noise {
-        name: "a question with 50,000 claims, asked and added to",
+        name: "queries and writes on a question with 50,000 claims",
         make: |client, is_over| {
             client.repeats(4, is_over, |client| {
                 let ask = client.asks(&crowd(), "&claims=10");
@@ -82,7 +82,7 @@ pub const NOISES: [Noise; 10] = [
         },
     },
     Noise {
-        name: "likeness to 6,000 vectors of 768",
+        name: "similarity searches among 6,000 vectors of 768 dimensions",
         make: |client, is_over| client.repeats(4, is_over, |client| [client.likeness.take(), None]),
     },
     Noise {
@@ -90,7 +90,7 @@ pub const NOISES: [Noise; 10] = [
         make: |client, is_over| client.repeats(4, is_over, |client| [client.sources.take(), None]),
     },
     Noise {
-        name: "as many claims as go in",
+        name: "a flood of claims",
         make: |client, is_over| client.repeats(16, is_over, |client| [client.claims.take(), None]),
     },
 ];

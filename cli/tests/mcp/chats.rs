@@ -1,4 +1,4 @@
-//! Chats that are played again from their transcripts in `snapshots/`.
+//! Replays MCP conversations from their transcripts in `snapshots/`.
 //!
 //! A line `> AGENT TOOL ARGUMENTS` is a call, and its answer follows. `$` begins a command, and `#`
 //! a comment. `LAST` stands for the last cursor, or for the id that the last command printed.
@@ -28,7 +28,8 @@ fn replay(name: &str) {
             let agent = agents.entry(name.to_owned());
             let agent = agent.or_insert_with(|| node.agent(name));
             let mut said = String::new();
-            // On a busy machine a search may say that it is behind. It must never just miss.
+            // On a busy machine a search may report that the index is behind, but it must never
+            // silently miss a claim.
             until("the index is current", || {
                 said = agent.call(&[], tool, &arguments.parse().unwrap());
                 match said.contains("The index is behind") {
@@ -46,7 +47,7 @@ fn replay(name: &str) {
     expect_test::expect_file![path].assert_eq(&(lines.join("\n") + "\n"));
 }
 
-/// An answer with `WHEN` for the time that follows each author.
+/// Replaces the time after each author in a tool's response with `WHEN`.
 fn without_times(said: &str) -> String {
     let part = |part: &str| {
         let (time, rest) = part.split_at(part.find(')').unwrap_or(part.len()));

@@ -1,9 +1,9 @@
-//! Whose access key a call uses.
+//! Tests which access key an MCP tool call uses.
 
 use super::{AgentServer, MemoryNode};
 use serde_json::json;
 
-/// Makes a key, and returns it as a header has it.
+/// Creates an access key, and returns it as an `Authorization` header value.
 fn key(node: &MemoryNode, name: &str, rights: &str) -> String {
     node.run(&format!("key add {name} {rights} --out {name}.key"));
     let key = std::fs::read_to_string(node.1.path().join(format!("{name}.key")));

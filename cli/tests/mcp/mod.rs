@@ -13,7 +13,7 @@ use std::process::{Child, Command, Stdio};
 /// A node, and the folder of its data and keys.
 struct MemoryNode(NodeServer, tempfile::TempDir);
 
-/// A server for one agent, and its address.
+/// The MCP server process of one agent, and its URL.
 struct AgentServer(Child, String);
 
 impl MemoryNode {
@@ -49,7 +49,7 @@ impl AgentServer {
         Self(server, url.unwrap().unwrap())
     }
 
-    /// What the agent reads, after `error: ` if the call failed.
+    /// Calls a tool and returns its text, prefixed with `error: ` if the call failed.
     fn call(&self, headers: &[(&str, &str)], tool: &str, arguments: &Value) -> String {
         let mut request = client()
             .post(&self.1)

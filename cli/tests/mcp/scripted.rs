@@ -1,11 +1,12 @@
-//! Answers that a real node gives only under load, from one that follows a script.
+//! MCP tools against a mock node, for responses that a real node gives only under load.
 
 use super::AgentServer;
 use axum::http::Uri;
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 
-/// What a tool says if `script` answers its requests, and those requests.
+/// Calls a tool against a mock node that responds with `script`. Returns the tool's text and the
+/// URIs that it requested.
 fn told(tool: &str, arguments: &Value, script: fn(&str) -> Value) -> (String, Vec<String>) {
     let asked = Arc::new(Mutex::new(Vec::new()));
     let noted = Arc::clone(&asked);

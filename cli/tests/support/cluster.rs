@@ -1,9 +1,8 @@
-//! A real cluster for tests: processes of the built program on loopback, or each on a host of its
-//! own, with files of their own.
+//! A test cluster of real processes, on loopback or in separate network namespaces.
 //!
-//! Its ports are found by binding them and letting go again. They lie below those that the system
-//! hands out by itself, so that nothing takes the port of a node that is down; if another program
-//! was faster, all begins anew on other ports.
+//! Free ports are found by binding and releasing them. They lie below the ephemeral range, so that
+//! the system does not reassign the port of a stopped node. If another program takes a port first,
+//! startup is retried on other ports.
 
 use super::fabric::{self, CLIENTS, GOSSIP, NetworkFabric, OPERATORS, RPC};
 use super::program;
@@ -21,40 +20,40 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 use stemedb_client::{NodeClient, WriteSession};
 
-/// The longest a cluster may take for anything before a test calls it lost.
+/// Default timeout when a test waits for a cluster.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
-/// The pause between two looks grows with the wait: a look takes CPU time from the nodes.
+/// Initial polling interval. It grows during a wait, because polling takes CPU time from the nodes.
 const LOOK_PAUSE_MIN: Duration = Duration::from_millis(20);
 const LOOK_PAUSE_MAX: Duration = Duration::from_millis(250);
-/// Ports are looked for here, below those that the system hands out.
+/// Start of the port range for test clusters, below the ephemeral range.
 const FIRST_PORT: u32 = 12_000;
-/// How many ports the nodes of one cluster take at most, and how many such clusters there is room
-/// for.
+/// Number of ports reserved for each cluster.
 const PORTS_A_CLUSTER: u32 = 50;
 const CLUSTERS: u32 = 400;
-/// How often all begins anew because another program took a port.
+/// Maximum attempts to start a cluster when other programs take its ports.
 const TRIES: u32 = 5;
 
-/// Processes that are, or are to be, one cluster.
+/// The node processes of a test cluster, running or not, and clients for them.
 #[derive(Debug)]
 pub struct ProcessCluster {
     nodes: DemoNodes,
-    /// Where the nodes are on hosts of their own.
+    /// The network between the nodes' namespaces; `None` if they share loopback.
     fabric: Option<NetworkFabric>,
     folder: tempfile::TempDir,
-    /// Of the client listeners, by node.
+    /// A client for each node's public API.
     pub clients: Vec<NodeClient>,
-    /// Of the admin listeners, by node.
+    /// A client for each node's admin API.
     pub admins: Vec<NodeClient>,
 }
 
 impl ProcessCluster {
-    /// Starts so many nodes and waits until they are one cluster.
+    /// Starts `nodes` nodes, and waits until they form a cluster.
     pub fn start(nodes: usize) -> Self {
         Self::start_with(nodes, &[])
     }
 
-    /// The same, each node with these settings.
+    /// Starts `nodes` nodes with the environment variables `settings`, and waits until they form a
+    /// cluster.
     pub fn start_with(nodes: usize, settings: &[(&'static str, &str)]) -> Self {
         for _ in 0..TRIES {
             let mut cluster = Self::prepare(nodes);
@@ -68,14 +67,14 @@ impl ProcessCluster {
         panic!("other programs take every port");
     }
 
-    /// Starts so many nodes, each on a host of its own, and waits until they are one cluster.
+    /// Starts `nodes` nodes in separate network namespaces, and waits until they form a cluster.
     ///
     /// # Errors
     ///
-    /// Those of [`NetworkFabric::new`].
+    /// Fails if [`NetworkFabric::new`] does, usually for lack of permission to create namespaces.
     pub fn start_on_hosts(nodes: usize) -> std::io::Result<Self> {
         let fabric = NetworkFabric::new(nodes)?;
-        // On its own host every node has the same ports.
+        // Each node has its own namespace, so all can use the same ports.
         let mut cluster = Self::prepare_from(CLIENTS, nodes);
         let at = |node, port| SocketAddr::new(fabric::address(node), port).to_string();
         let seeds: Vec<_> = (0..nodes).map(|node| at(node, GOSSIP)).collect();
@@ -95,13 +94,13 @@ impl ProcessCluster {
         Ok(cluster)
     }
 
-    /// What is between the hosts.
+    /// Returns the network between the hosts. Panics unless started with `start_on_hosts`.
     pub fn fabric(&self) -> &NetworkFabric {
         self.fabric.as_ref().unwrap()
     }
 
-    /// Starts all nodes and waits until they are one cluster; whether no other program has one of
-    /// their ports.
+    /// Starts all nodes and waits until they form a cluster. Returns false if a port was already
+    /// taken.
     fn found(&mut self) -> bool {
         let nodes = 0..self.nodes.slots.len();
         nodes.clone().for_each(|node| self.run(node));
@@ -115,7 +114,7 @@ impl ProcessCluster {
         !taken
     }
 
-    /// Places for so many nodes, none of which runs yet.
+    /// Allocates folders and ports for `nodes` nodes, without starting them.
     pub fn prepare(nodes: usize) -> Self {
         Self::prepare_from(free_ports(nodes), nodes)
     }
@@ -142,19 +141,19 @@ impl ProcessCluster {
         variables.push((variable, value.into()));
     }
 
-    /// Leaves a setting of a node at its default, from its next start on.
+    /// Resets a node's setting to its default, from its next start on.
     pub fn unset(&mut self, node: usize, variable: &str) {
         let variables = &mut self.nodes.slots[node].launch.variables;
         variables.retain(|(name, _)| *name != variable);
     }
 
-    /// A setting of a node.
+    /// Returns the value of a node's environment variable. Panics if it is unset.
     pub fn setting(&self, node: usize, variable: &str) -> &str {
         let mut variables = self.nodes.slots[node].launch.variables.iter();
         &variables.find(|(name, _)| *name == variable).unwrap().1
     }
 
-    /// Starts the process of a node that does not run.
+    /// Starts the process of a stopped node.
     pub fn run(&mut self, node: usize) {
         let Some(fabric) = &self.fabric else {
             return self.nodes.start_one(node).unwrap();
@@ -164,19 +163,19 @@ impl ProcessCluster {
         slot.process = Some(fabric.on(node, move || launch.start().unwrap()));
     }
 
-    /// Puts another program on a node, from its next start on.
+    /// Sets the binary that a node runs from its next start on.
     pub fn install(&mut self, node: usize, program: impl Into<PathBuf>) {
         self.nodes.slots[node].launch.program = program.into();
     }
 
-    /// SIGTERM to one, which must end in order.
+    /// Stops a node with SIGTERM, and asserts that it exits cleanly.
     pub fn terminate(&mut self, node: usize) {
         let mut process = self.take_process(node);
         process.ask_to_stop();
         process.stop().unwrap();
     }
 
-    /// SIGKILL, and no goodbye.
+    /// Kills a node with SIGKILL.
     pub fn kill(&mut self, node: usize) {
         self.take_process(node).kill().unwrap();
     }
@@ -185,17 +184,17 @@ impl ProcessCluster {
         self.nodes.slots[node].process.take().unwrap()
     }
 
-    /// SIGTERM, without waiting for the end.
+    /// Sends SIGTERM to a node, without waiting for it to exit.
     pub fn ask_to_stop(&self, node: usize) {
         self.signal(node, Signal::TERM);
     }
 
-    /// SIGHUP.
+    /// Sends SIGHUP to a node.
     pub fn hang_up(&self, node: usize) {
         self.signal(node, Signal::HUP);
     }
 
-    /// SIGSTOP: its connections stay open, and it answers nothing until it is killed.
+    /// Suspends a node with SIGSTOP. Its connections stay open, but it no longer responds.
     pub fn freeze(&self, node: usize) {
         self.signal(node, Signal::STOP);
     }
@@ -205,13 +204,12 @@ impl ProcessCluster {
         kill_process(Pid::from_raw(i32::try_from(pid).unwrap()).unwrap(), signal).unwrap();
     }
 
-    /// SIGTERM to all, which must end in order.
+    /// Stops all nodes with SIGTERM, and asserts that they exit cleanly.
     pub fn stop(mut self) {
         self.nodes.stop_all().unwrap();
     }
 
-    /// Waits until a process ends by itself, which it must not do in order; returns what it has
-    /// said.
+    /// Waits for a node to exit with a failure, and returns its output.
     pub fn refusal(&mut self, node: usize) -> String {
         assert_ne!(
             self.exit_code(node),
@@ -221,7 +219,7 @@ impl ProcessCluster {
         self.said(node)
     }
 
-    /// Waits until a process ends by itself.
+    /// Waits for a node to exit, and returns its exit code; `None` if a signal killed it.
     pub fn exit_code(&mut self, node: usize) -> Option<i32> {
         let mut process = self.take_process(node);
         until("the node ends by itself", || {
@@ -230,17 +228,17 @@ impl ProcessCluster {
         process.ended().unwrap().code()
     }
 
-    /// Where a node keeps its data.
+    /// Returns a node's data folder.
     pub fn data_dir(&self, node: usize) -> PathBuf {
         self.nodes.places()[node].data_dir.clone()
     }
 
-    /// The folder of all of it.
+    /// Returns the temporary folder that holds all files of the cluster.
     pub fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// The URLs for clients.
+    /// Returns the URL of each node's public API.
     pub fn urls(&self) -> Vec<String> {
         self.clients
             .iter()
@@ -248,7 +246,7 @@ impl ProcessCluster {
             .collect()
     }
 
-    /// What a command of the program does that is told to ask this node.
+    /// Runs a `stemedb` command against `node`.
     pub fn command(&self, node: usize, arguments: &[&str]) -> Output {
         let mut command = Command::new(program());
         command
@@ -259,7 +257,7 @@ impl ProcessCluster {
             .unwrap()
     }
 
-    /// What a command prints that succeeds.
+    /// Runs a command that must succeed, and returns its stdout.
     #[track_caller]
     pub fn done(&self, node: usize, arguments: &[&str]) -> String {
         let output = self.command(node, arguments);
@@ -271,7 +269,7 @@ impl ProcessCluster {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// Makes a node the first of a cluster that others join later; it is not started.
+    /// Initialises a node as the founder of a cluster that others join later, without starting it.
     #[track_caller]
     pub fn init(&mut self, node: usize) {
         ["STEMEDB_SEEDS", "STEMEDB_BOOTSTRAP_EXPECT"]
@@ -285,7 +283,7 @@ impl ProcessCluster {
         assert!(self.refused(node, &init).contains("not empty"));
     }
 
-    /// What a command says that is refused.
+    /// Runs a command that must fail, and returns its stderr.
     #[track_caller]
     pub fn refused(&self, node: usize, arguments: &[&str]) -> String {
         let output = self.command(node, arguments);
@@ -297,12 +295,12 @@ impl ProcessCluster {
         String::from_utf8(output.stderr).unwrap()
     }
 
-    /// What a node has printed and logged.
+    /// Returns everything that a node has printed and logged.
     pub fn said(&self, node: usize) -> String {
         std::fs::read_to_string(&self.nodes.places()[node].log).unwrap_or_default()
     }
 
-    /// What the cluster is, at a glance, as a node has it.
+    /// Fetches the cluster summary from a node's `/v1/admin/status`.
     pub fn glance(&self, node: usize) -> Result<Value, String> {
         let status = self.admins[node]
             .get("/v1/admin/status", &[])
@@ -330,7 +328,7 @@ impl ProcessCluster {
         values.sum()
     }
 
-    /// Whether a node is ready, and if not, what it says.
+    /// Checks that a node is ready. The error gives the reason if it is not.
     pub fn ready(&self, node: usize) -> Result<(), String> {
         let reply = self.clients[node]
             .get("/v1/ready", &[])
@@ -342,12 +340,12 @@ impl ProcessCluster {
         }
     }
 
-    /// Whether every node is ready and sees all others.
+    /// Checks that every node is ready and sees all the others.
     pub fn whole(&self) -> Result<(), String> {
         self.whole_of(self.clients.len())
     }
 
-    /// Whether the first so many nodes are ready and see each other.
+    /// Checks that the first `nodes` nodes are ready and see each other.
     pub fn whole_of(&self, nodes: usize) -> Result<(), String> {
         for node in 0..nodes {
             self.ready(node)
@@ -360,13 +358,15 @@ impl ProcessCluster {
         Ok(())
     }
 
-    /// Whether nothing lacks a copy and no node keeps a hint, for certain.
+    /// Checks that all nodes are ready, every record is known to be fully replicated, and no hint
+    /// is pending.
     pub fn rested(&self) -> Result<(), String> {
         self.whole()?;
         self.replicated()
     }
 
-    /// [`ProcessCluster::rested`] as the first node sees it, whether or not all nodes run.
+    /// Checks replication like [`ProcessCluster::rested`], from the first node's view, but allows
+    /// stopped nodes.
     pub fn replicated(&self) -> Result<(), String> {
         let glance = self.glance(0)?;
         let shortfall = &glance["under_replicated"];
@@ -382,7 +382,7 @@ impl ProcessCluster {
 
     /// The ids of the records that a node has in its own store.
     pub fn own_records(&self, node: usize) -> BTreeSet<String> {
-        // A write token would have the node fetch what it lacks.
+        // Use a new session: a write token would make the node fetch records that it lacks.
         let client = self.clients[node]
             .clone()
             .in_session(WriteSession::default());
@@ -414,17 +414,17 @@ pub const LONG_DEADLINES: [(&str, &str); 2] = [
     ("STEMEDB_READ_DEADLINE_MS", "30s"),
 ];
 
-/// The rest of a client that writes during a test. Without it, it takes all CPU time that there is.
+/// Sleeps briefly, so that a test's background writer does not use all the CPU time.
 pub fn pause_between_writes() {
     StopRequest::default().wait(Duration::from_millis(10));
 }
 
-/// Looks again and again until nothing is missing.
+/// Polls `look` until it returns `Ok`. Panics after `TIMEOUT`.
 pub fn until<E: std::fmt::Display>(what: &str, look: impl FnMut() -> Result<(), E>) {
     until_within(TIMEOUT, what, look);
 }
 
-/// [`until`] for what takes many steps, and so has a limit of its own.
+/// Like [`until`], with a custom timeout for long operations.
 pub fn until_within<E: std::fmt::Display>(
     limit: Duration,
     what: &str,
@@ -441,8 +441,8 @@ pub fn until_within<E: std::fmt::Display>(
     }
 }
 
-/// The first of the ports for so many nodes, all of which could be bound a moment ago, and none of
-/// which another cluster of this process was given lately.
+/// Finds a block of ports for `nodes` nodes, and returns the first port. All were free a moment
+/// ago, and none was recently given to another cluster of this process.
 fn free_ports(nodes: usize) -> u16 {
     static CLUSTERS_SO_FAR: AtomicU32 = AtomicU32::new(0);
     let so_far = CLUSTERS_SO_FAR.fetch_add(1, Ordering::Relaxed);

@@ -21,12 +21,12 @@ impl NodeFolder {
         std::fs::write(self.folder.path().join(name), content).unwrap();
     }
 
-    /// Runs a command whose arguments are separated by bars or, if it has none, by blanks.
+    /// Runs a command line, split at `|` if it contains one and at spaces otherwise.
     pub fn output(&self, line: &str) -> Output {
         self.command(line).output().unwrap()
     }
 
-    /// The standard output of a command that succeeds with this input.
+    /// Runs a command that must succeed, with `input` on stdin, and returns its stdout.
     pub fn given(&self, line: &str, input: &str) -> String {
         self.write("input.txt", input);
         let input = std::fs::File::open(self.folder.path().join("input.txt")).unwrap();
@@ -47,18 +47,18 @@ impl NodeFolder {
         command
     }
 
-    /// Both outputs of a command that succeeds.
+    /// Runs a command that must succeed, and returns stdout followed by stderr.
     pub fn run(&self, line: &str) -> String {
         let output = self.succeeded(line);
         String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
     }
 
-    /// The standard output of a command that succeeds.
+    /// Runs a command that must succeed, and returns its stdout.
     pub fn prints(&self, line: &str) -> String {
         String::from_utf8(self.succeeded(line).stdout).unwrap()
     }
 
-    /// The standard error of a command, whether or not it succeeds.
+    /// Runs a command, and returns its stderr whether or not it succeeds.
     pub fn warns(&self, line: &str) -> String {
         String::from_utf8(self.output(line).stderr).unwrap()
     }
@@ -68,7 +68,7 @@ impl NodeFolder {
         serde_json::from_slice(&self.output(&format!("{line}{separator}--json")).stdout).unwrap()
     }
 
-    /// Makes the key `cat`, which is the only one, and appoints it.
+    /// Creates the identity `cat` as the folder's only signing key, and makes it a curator.
     pub fn add_curator(&self) {
         self.run("identity add --name cat");
         self.run("agent curator add cat");

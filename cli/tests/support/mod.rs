@@ -1,8 +1,8 @@
-//! Real nodes for tests: the built program as a process of its own, on loopback and on ports that
-//! the kernel picks.
+//! Real nodes for tests: the built binary as a child process, on loopback ports that the kernel
+//! picks.
 //!
-//! A server ends with the value that started it, whatever the test does. Several that are one are
-//! in [`cluster`].
+//! A node's process ends when its handle is dropped, even if the test panics. For several nodes,
+//! see [`cluster`].
 
 #![allow(
     dead_code,
@@ -32,16 +32,16 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
-/// The longest a request may take before a test calls it lost.
+/// Timeout of a test's HTTP requests.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
 
-/// The program that is started: what was built with the test or, for a benchmark of what ships,
-/// what `SHIPPED` names.
+/// Returns the `stemedb` binary built with the tests. `SHIPPED` overrides it, to benchmark a
+/// release build.
 pub fn program() -> PathBuf {
     std::env::var_os("SHIPPED").map_or_else(|| env!("CARGO_BIN_EXE_stemedb").into(), PathBuf::from)
 }
 
-/// The programs of earlier releases that `RELEASED` names, with `:` between two.
+/// Returns the binaries of earlier releases, from the colon-separated paths in `RELEASED`.
 pub fn released() -> Vec<PathBuf> {
     let released = std::env::var_os("RELEASED");
     if released.is_none() {
@@ -50,7 +50,7 @@ pub fn released() -> Vec<PathBuf> {
     released.iter().flat_map(std::env::split_paths).collect()
 }
 
-/// Copies a folder with all that is in it.
+/// Copies a folder recursively.
 pub fn copy_folder(from: &Path, to: &Path) {
     std::fs::create_dir_all(to).unwrap();
     for entry in std::fs::read_dir(from).unwrap() {
@@ -64,15 +64,15 @@ pub fn copy_folder(from: &Path, to: &Path) {
     }
 }
 
-/// A node as a process.
+/// A standalone node running as a child process.
 #[derive(Debug)]
 pub struct NodeServer {
     process: NodeProcess,
     /// Kept open, so that the node can go on printing.
     stdout: BufReader<PipeReader>,
-    /// Where clients connect: `http://127.0.0.1:port`.
+    /// URL of the public API: `http://127.0.0.1:port`.
     pub url: String,
-    /// Where operators connect.
+    /// URL of the admin API.
     pub admin_url: String,
 }
 
@@ -83,12 +83,12 @@ impl NodeServer {
             .unwrap_or_else(|status| panic!("the node ended with {status} while starting"))
     }
 
-    /// [`NodeServer::start`], or how the process ended before it listened.
+    /// Like [`NodeServer::start`], but returns the exit status if the node exits before it listens.
     pub fn try_start(data_dir: &Path, flags: &[&str]) -> Result<Self, ExitStatus> {
         Self::try_start_in(data_dir, flags, &[])
     }
 
-    /// [`NodeServer::try_start`] with these environment variables besides.
+    /// Like [`NodeServer::try_start`], with additional environment variables.
     pub fn try_start_in(
         data_dir: &Path,
         flags: &[&str],
@@ -97,7 +97,7 @@ impl NodeServer {
         Self::try_start_program(&program(), data_dir, flags, variables)
     }
 
-    /// [`NodeServer::try_start_in`] with another program, such as a released one.
+    /// Like [`NodeServer::try_start_in`], with another binary, such as an earlier release.
     pub fn try_start_program(
         program: &Path,
         data_dir: &Path,
@@ -137,12 +137,12 @@ impl NodeServer {
         }
     }
 
-    /// SIGKILL, and no goodbye.
+    /// Kills the node with SIGKILL.
     pub fn kill(self) {
         self.process.kill().unwrap();
     }
 
-    /// SIGTERM; returns how the process ended.
+    /// Stops the node with SIGTERM, and returns its exit status.
     pub fn terminate(self) -> ExitStatus {
         self.signal("TERM");
         self.wait()
@@ -153,7 +153,7 @@ impl NodeServer {
         signal(self.process.pid(), name);
     }
 
-    /// The number of the process.
+    /// Returns the process id.
     pub fn pid(&self) -> u32 {
         self.process.pid()
     }
@@ -173,7 +173,7 @@ pub fn signal(pid: u32, name: &str) {
     assert!(sent.success(), "no process {pid} takes a {name}");
 }
 
-/// An HTTP client that keeps its connection and reports statuses as values.
+/// Builds a keep-alive HTTP client that does not treat error statuses as failures.
 pub fn client() -> Client {
     rustls::crypto::ring::default_provider()
         .install_default()
@@ -187,13 +187,13 @@ pub fn client() -> Client {
         .unwrap()
 }
 
-/// A GET: status and body.
+/// Sends a GET request, and returns the status and body.
 pub fn get(client: &Client, url: &str) -> (u16, String) {
     let response = client.get(url).send().unwrap();
     (response.status().as_u16(), response.text().unwrap())
 }
 
-/// A POST: status and body, or the error of a connection that broke.
+/// Sends a POST request, and returns the status and body, or the connection error.
 pub fn post(client: &Client, url: &str, body: &[u8]) -> Result<(u16, String), reqwest::Error> {
     let kind = if url.ends_with("/v1/records") {
         "application/x-ndjson"
@@ -205,12 +205,12 @@ pub fn post(client: &Client, url: &str, body: &[u8]) -> Result<(u16, String), re
     Ok((response.status().as_u16(), response.text()?))
 }
 
-/// The access key in a file.
+/// Reads an access key from a file.
 pub fn access_key(file: &Path) -> stemedb_client::AccessKey {
     std::fs::read_to_string(file).unwrap().parse().unwrap()
 }
 
-/// The key of a test agent.
+/// Returns the fixed signing key of the test agent `number`.
 pub fn key(number: u8) -> SigningKey {
     SigningKey::from_bytes(&[number; 32])
 }
@@ -232,7 +232,7 @@ pub fn claim(
     sign(signer, RecordBody::Assertion(Box::new(assertion)))
 }
 
-/// A signed vote for `target`, said to be about `subject`.
+/// Signs a vote for the claim `target`, filed under `subject`.
 pub fn vote(signer: &SigningKey, subject: &str, target: RecordId) -> Record {
     let vote = Vote {
         authors: Authors::new(vec![AgentId(signer.verifying_key().to_bytes())]).unwrap(),
@@ -258,18 +258,18 @@ fn sign(signer: &SigningKey, body: RecordBody) -> Record {
     acceptance::sign(body, std::slice::from_ref(signer)).unwrap()
 }
 
-/// A number that an environment variable holds.
+/// Parses an environment variable as a number; `None` if it is unset or invalid.
 pub fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
 }
 
-/// A small generator for choices that need no quality: Marsaglia's xorshift64 (Journal of
-/// Statistical Software 8(14), 2003).
+/// A small, low-quality random number generator: Marsaglia's xorshift64 (Journal of Statistical
+/// Software 8(14), 2003).
 #[derive(Debug)]
 pub struct TestRng(pub u64);
 
 impl TestRng {
-    /// A number below `limit`.
+    /// Returns a random number below `limit`.
     pub fn below(&mut self, limit: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
@@ -277,7 +277,7 @@ impl TestRng {
         usize::try_from(self.0 % limit as u64).unwrap()
     }
 
-    /// A time below so many milliseconds.
+    /// Returns a random duration below `limit` milliseconds.
     pub fn millis(&mut self, limit: usize) -> Duration {
         Duration::from_millis(self.below(limit) as u64)
     }

@@ -1,6 +1,6 @@
-//! Certificates and keys as operators keep them.
+//! PEM encoding for test certificates and keys.
 
-/// These bytes in PEM, on one line, under a label such as `CERTIFICATE`.
+/// Encodes `bytes` as PEM without line wrapping, under a label such as `CERTIFICATE`.
 pub(crate) fn pem(label: &str, bytes: &[u8]) -> String {
     const DIGITS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     let mut text = String::new();

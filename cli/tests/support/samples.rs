@@ -1,9 +1,9 @@
-//! Answers for tests, which spell out only the fields that matter to them.
+//! Sample API responses, for which a test specifies only the fields that it cares about.
 
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-/// Reads an answer, after adding the fields that every node sends and that it lacks.
+/// Deserialises a partial response, after filling in the required fields that it lacks.
 pub(crate) fn completed<A: DeserializeOwned>(mut answer: Value) -> A {
     complete("", &mut answer);
     serde_json::from_value(answer).unwrap()

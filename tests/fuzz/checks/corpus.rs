@@ -1,15 +1,15 @@
-//! The kept corpus, replayed without a fuzzer.
+//! Replays the checked-in corpus without a fuzzer.
 
 use std::panic::{RefUnwindSafe, catch_unwind};
 use std::path::Path;
 use std::{fs, io};
 
-/// Runs `check` on every input in `tests/fuzz/corpus/<target>` and returns the names of those that
-/// break a rule.
+/// Runs `check` on every input in `tests/fuzz/corpus/<target>`, and returns the names of the inputs
+/// on which it panics.
 ///
 /// # Errors
 ///
-/// Any I/O error; [`io::ErrorKind::NotFound`] if the corpus is missing or empty.
+/// Fails on any I/O error, and with [`io::ErrorKind::NotFound`] if the corpus is missing or empty.
 pub(crate) fn replay(
     target: &str,
     check: impl Fn(&[u8]) + RefUnwindSafe,

@@ -1,14 +1,14 @@
 //! Invariants of the JSON parser for any input.
 //!
-//! The parser never panics, and accepts only text that another library also reads as JSON. An
-//! accepted envelope prints so that the same envelope, the same bytes and the same id come back.
+//! The parser never panics, and accepts only text that `serde_json` also accepts. Printing and
+//! reparsing an accepted envelope yields the same envelope, bytes and id.
 
 use api_types::json::{envelope_json, parse_envelope};
 use api_types::request::{ErasureRequest, NewKeyRequest, RequestBody as _};
 use model::canonical::{canonical_bytes, id_of};
 use model::{Envelope, RecordKind, RefusalCode};
 
-/// Panics if `bytes` break a rule.
+/// Panics if parsing `bytes` violates an invariant.
 pub(crate) fn check(bytes: &[u8]) {
     drop(ErasureRequest::parse(bytes));
     drop(NewKeyRequest::parse(bytes));
@@ -23,7 +23,7 @@ pub(crate) fn check(bytes: &[u8]) {
     }
 }
 
-/// Checks an envelope that was taken where `expected` was expected.
+/// Checks an envelope that the parser accepted. `expected` is the required kind, or `None` for any.
 fn check_taken(envelope: &Envelope, expected: Option<RecordKind>) {
     let Some(kind) = envelope.body().kind() else {
         panic!("a kind that clients may not send was taken")
@@ -65,7 +65,7 @@ fn check_taken(envelope: &Envelope, expected: Option<RecordKind>) {
     assert_eq!(again, Ok(id));
 }
 
-/// The member `signatures`, from its comma to the end of the text; it stands last.
+/// Returns the tail of a printed envelope, from the comma before its last member, `signatures`.
 fn signatures_of(printed: &[u8]) -> &[u8] {
     const MEMBER: &[u8] = b",\"signatures\":[{\"agent_id\":\"";
     let at = printed

@@ -12,7 +12,7 @@ use model::{Envelope, Home, InputRefusal, RecordBody, RecordId, Stamp, Timestamp
 use storage::log::{self, ArchiveKind};
 use storage::stored::{StoredRecord, encode};
 
-/// Panics if `archive` breaks a rule, taken as a record of each kind.
+/// Reads `archive` as each kind of record, and panics if that violates an invariant.
 pub(crate) fn check(archive: &[u8]) {
     for kind in ArchiveKind::ALL {
         let stored = stored(kind, archive);
@@ -35,7 +35,7 @@ fn stored(kind: ArchiveKind, archive: &[u8]) -> Option<StoredRecord> {
     StoredRecord::new(&frame, Stamp::MAX)
 }
 
-/// Checks a record whose archive was taken.
+/// Checks a record whose archive passed validation.
 fn check_taken(stored: &StoredRecord) {
     let Some(envelope) = stored.to_envelope() else {
         panic!("a record without an envelope was taken")
@@ -75,7 +75,8 @@ fn check_taken(stored: &StoredRecord) {
     );
 }
 
-/// The first rule of the format that `envelope` breaks, by the constructors of its parts.
+/// Revalidates the parts of `envelope` with their constructors. Returns the first error, or `None`
+/// if all are valid.
 fn broken_rule(envelope: &Envelope) -> Option<InputRefusal> {
     let broken = match envelope.body() {
         RecordBody::Assertion(assertion) => broken_in_assertion(assertion),

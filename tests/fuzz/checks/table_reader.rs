@@ -1,15 +1,14 @@
 //! Invariants of importing a file with any content.
 //!
-//! The reader never panics, and the meaning that it guesses for the columns can be saved and read
-//! again.
+//! The reader never panics, and the column mapping that it guesses can be saved and loaded again.
 
 use intake::{Mapping, RowMapper};
 use std::io::Cursor;
 
-/// How many rows are looked at: a small workbook can have a million empty ones.
+/// Maximum number of rows to check, since a small workbook can have a million empty ones.
 const ROWS_MAX: usize = 1000;
 
-/// Panics if `bytes` break a rule.
+/// Panics if importing `bytes` violates an invariant.
 pub(crate) fn check(bytes: &[u8]) {
     let Ok(table) = intake::read(Cursor::new(bytes.to_vec()), &intake::TableLayout::default())
     else {
@@ -29,6 +28,6 @@ pub(crate) fn check(bytes: &[u8]) {
         return;
     };
     for row in table.rows().take(ROWS_MAX).map_while(Result::ok) {
-        mapper.claims(&row).ok(); // a refusal is in order
+        mapper.claims(&row).ok(); // rejecting a row is allowed
     }
 }

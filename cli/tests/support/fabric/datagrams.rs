@@ -8,19 +8,20 @@ use tokio::net::UdpSocket;
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
-/// The longest datagram.
+/// Maximum datagram size, in bytes.
 const DATAGRAM_BYTES_MAX: usize = 1 << 16;
-/// How many datagrams are on a slow way; any further ones are lost.
+/// Maximum datagrams in flight on a slow link. Further ones are dropped.
 const ON_THEIR_WAY_MAX: usize = 256;
 
-/// Where datagrams really go, and from where.
+/// The socket that forwards datagrams, and their real destination.
 #[derive(Debug)]
 pub struct DatagramMouth {
     pub socket: Arc<UdpSocket>,
     pub to: SocketAddr,
 }
 
-/// Carries every datagram from one host to another.
+/// Forwards datagrams from `ear` to `mouth`, delaying or dropping them as the link's state
+/// requires.
 pub async fn carry_all(
     ear: Arc<UdpSocket>,
     mouth: DatagramMouth,
@@ -31,8 +32,8 @@ pub async fn carry_all(
         let mut pipe = DelayPipe::new();
         let mut datagram = vec![0; DATAGRAM_BYTES_MAX];
         loop {
-            // An error tells of an earlier datagram that no socket received, which is like a lost
-            // one.
+            // An error only means that an earlier datagram reached no socket. Treat that as packet
+            // loss.
             let Ok((length, _)) = ear.recv_from(&mut datagram).await else {
                 continue;
             };

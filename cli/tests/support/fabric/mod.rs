@@ -1,14 +1,13 @@
-//! A network of hosts for tests, each with an address of its own, and faults between them.
+//! A virtual network for tests, with one address per host and injectable faults between hosts.
 //!
-//! A host is a network namespace of this machine with nothing in it but its loopback: all traffic
-//! between hosts, TCP or UDP, goes through this process, which passes it on, late, slowly or not at
-//! all. In the namespace of each host the addresses of the others are this process's, and it
-//! forwards their traffic to the real hosts from the sender's address. So nodes need no setting to
-//! be led through it, and nothing leaves the namespaces.
+//! A host is a network namespace with only a loopback interface. In each namespace, this process
+//! listens on the other hosts' addresses, and forwards TCP and UDP traffic to the real host from
+//! the sender's address. It can delay, throttle or drop that traffic. Nodes therefore need no proxy
+//! settings, and nothing leaves the namespaces.
 //!
-//! Namespaces end with the last thread, process and socket in them: there is nothing to remove.
-//! They take root, or the right to administer the system. [`FabricLink`] describes the faults and
-//! their limits.
+//! A namespace disappears with its last thread, process and socket, so no cleanup is needed.
+//! Creating one requires root or `CAP_SYS_ADMIN`. [`FabricLink`] describes the faults and their
+//! limits.
 
 mod datagrams;
 mod namespace;
@@ -27,36 +26,36 @@ use streams::OnwardStreams;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
-/// Where every host listens for clients, operators, calls of other hosts, and gossip.
+/// The port of the public API on every host. The admin, RPC and gossip ports follow.
 pub const CLIENTS: u16 = 18_180;
 pub const OPERATORS: u16 = 18_181;
 pub const RPC: u16 = 18_182;
 pub const GOSSIP: u16 = 18_183;
 
-/// The most hosts.
+/// Maximum number of hosts.
 const HOSTS_MAX: usize = 16;
 
-/// The address of a host, everywhere.
+/// Returns a host's IP address, which is the same in every namespace.
 pub fn address(host: usize) -> IpAddr {
     Ipv4Addr::new(127, 0, 1, u8::try_from(host + 1).unwrap()).into()
 }
 
-/// Hosts, and the ways between them.
+/// A set of virtual hosts and the links between them.
 #[derive(Debug)]
 pub struct NetworkFabric {
     hosts: Vec<Arc<NetworkNamespace>>,
-    /// By sending host and receiving host.
+    /// The state of each link, keyed by sending and receiving host.
     ways: BTreeMap<(usize, usize), watch::Sender<FabricLink>>,
-    /// Carries what is said.
+    /// Runs the tasks that forward traffic.
     carriers: Runtime,
 }
 
 impl NetworkFabric {
-    /// So many hosts with nothing wrong between them.
+    /// Creates `hosts` hosts, connected by healthy links.
     ///
     /// # Errors
     ///
-    /// What the system says, above all that this process may not make namespaces.
+    /// Fails if a system call does, usually for lack of permission to create namespaces.
     pub fn new(hosts: usize) -> io::Result<Self> {
         assert!(hosts <= HOSTS_MAX);
         let hosts: Vec<_> = (0..hosts)
@@ -81,33 +80,32 @@ impl NetworkFabric {
         Ok(fabric)
     }
 
-    /// From now on it is so from one host to another.
+    /// Sets the state of the one-way link from `from` to `to`.
     pub fn set(&self, from: usize, to: usize, way: FabricLink) {
         self.ways[&(from, to)].send_replace(way);
     }
 
-    /// From now on it is so between two hosts, both ways.
+    /// Sets the state of the links between two hosts, in both directions.
     pub fn set_between(&self, one: usize, other: usize, way: FabricLink) {
         self.set(one, other, way);
         self.set(other, one, way);
     }
 
-    /// From now on it is so between a host and all others.
+    /// Sets the state of all links to and from `host`.
     pub fn set_around(&self, host: usize, way: FabricLink) {
         (0..self.hosts.len())
             .filter(|other| *other != host)
             .for_each(|other| self.set_between(host, other, way));
     }
 
-    /// From now on nothing is wrong any more.
+    /// Clears the faults on all links.
     pub fn heal(&self) {
         self.ways.values().for_each(|way| {
             way.send_replace(FabricLink::Pass);
         });
     }
 
-    /// Does something on a host: the processes that it starts and the sockets that it opens are on
-    /// that host.
+    /// Runs `act` in a host's namespace. Processes and sockets that it creates belong to that host.
     pub fn on<T: Send + 'static>(
         &self,
         host: usize,
@@ -116,8 +114,8 @@ impl NetworkFabric {
         self.hosts[host].run(act)
     }
 
-    /// An address outside of all hosts, on this machine, that leads to a port of a host with no
-    /// faults: for clients.
+    /// Opens a fault-free proxy to a host's port, and returns its address for clients outside the
+    /// namespaces.
     pub fn door(&self, host: usize, port: u16) -> SocketAddr {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let door = listener.local_addr().unwrap();
@@ -145,7 +143,8 @@ impl NetworkFabric {
         Ok(())
     }
 
-    /// Carries what comes in, by the way there and the way back.
+    /// Spawns a task that forwards the connections of `listener`. `ways` are the outbound and
+    /// return links.
     fn carry(
         &self,
         listener: TcpListener,

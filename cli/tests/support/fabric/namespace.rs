@@ -1,4 +1,4 @@
-//! A thread that lives in a network namespace of its own, and does there what it is told.
+//! A worker thread that runs jobs in its own network namespace.
 
 use rustix::net::netlink::SocketAddrNetlink;
 use rustix::net::{
@@ -8,19 +8,19 @@ use rustix::thread::UnshareFlags;
 use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
 
-/// What waits to be done, at most.
+/// Maximum number of queued jobs.
 const JOBS_MAX: usize = 16;
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// A namespace, as long as this or anything in it lives.
+/// A handle to a network namespace, which exists as long as this handle or anything inside it does.
 #[derive(Debug)]
 pub struct NetworkNamespace {
     jobs: SyncSender<Job>,
 }
 
 impl NetworkNamespace {
-    /// A new one, whose loopback takes all of 127.0.0.0/8.
+    /// Creates a namespace whose loopback interface covers all of 127.0.0.0/8.
     pub fn new() -> io::Result<Self> {
         let (jobs, to_do) = sync_channel::<Job>(JOBS_MAX);
         let (sender, receiver) = sync_channel(1);
@@ -40,7 +40,7 @@ impl NetworkNamespace {
         Ok(Self { jobs })
     }
 
-    /// Does something in it and waits for that.
+    /// Runs `act` inside the namespace, and waits for its result.
     pub fn run<T: Send + 'static>(&self, act: impl FnOnce() -> T + Send + 'static) -> T {
         let (sender, receiver) = sync_channel(1);
         self.jobs
@@ -50,7 +50,7 @@ impl NetworkNamespace {
     }
 }
 
-/// Takes this thread into a new namespace, for good.
+/// Moves this thread permanently into a new network namespace.
 fn enter() -> io::Result<()> {
     #[expect(
         deprecated,
@@ -60,8 +60,8 @@ fn enter() -> io::Result<()> {
     raise_loopback()
 }
 
-/// Tells the kernel that the loopback is up: an `RTM_NEWLINK` for the first interface, which it
-/// always is. The layout is that of netlink(7) and rtnetlink(7).
+/// Brings up loopback, which is always interface 1, with an `RTM_NEWLINK` message. See netlink(7)
+/// and rtnetlink(7) for the layout.
 #[expect(
     clippy::host_endian_bytes,
     reason = "netlink has the byte order of the machine"
@@ -100,7 +100,7 @@ fn raise_loopback() -> io::Result<()> {
     )?;
     let mut answer = [0; 256];
     let (length, _) = recv(&socket, &mut answer[..], RecvFlags::empty())?;
-    // A head of 16 bytes, then the error: 0, or a number of the system below it.
+    // The reply has a 16-byte header, followed by 0 or a negated errno.
     match answer[..length]
         .get(16..20)
         .map(|error| i32::from_ne_bytes(error.try_into().unwrap()))

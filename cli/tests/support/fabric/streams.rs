@@ -12,20 +12,20 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::{mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 
-/// How much is passed on at once, and how many such pieces are on a slow way.
+/// Maximum bytes forwarded in one chunk.
 const PIECE_BYTES: usize = 16 << 10;
 const PIECES_MAX: usize = 8;
 
-/// Where streams really go.
+/// The real destination of forwarded TCP connections.
 #[derive(Clone, Debug)]
 pub struct OnwardStreams {
     pub host: Arc<NetworkNamespace>,
-    /// As whom it is called.
+    /// The source address of the forwarded connections.
     pub from: IpAddr,
     pub to: SocketAddr,
 }
 
-/// Carries every stream that comes in, by the way there and the way back.
+/// Forwards every connection that `listener` accepts. `ways` are the outbound and return links.
 pub async fn carry_all(
     listener: TcpListener,
     onward: OnwardStreams,
@@ -59,7 +59,7 @@ async fn carry(
         ended = whole => ended,
     };
     if ended.is_err() {
-        // Closed with nothing lingering, a stream is reset.
+        // Closing a socket with zero linger resets the connection.
         [Some(&near), far.as_ref()]
             .into_iter()
             .flatten()
@@ -81,7 +81,7 @@ impl OnwardStreams {
     }
 }
 
-/// Passes on what is said in one direction, and in the end that nothing more is.
+/// Forwards one direction of a connection, including its end of stream.
 async fn pump(
     mut from: ReadHalf<'_>,
     mut to: WriteHalf<'_>,

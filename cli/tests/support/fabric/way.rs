@@ -1,43 +1,43 @@
-//! The fate of traffic from one host to another.
+//! Link states, and their effect on traffic from one host to another.
 
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// The way from one host to another. The way back is another one.
+/// The state of a one-way link between two hosts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FabricLink {
-    /// All arrives at once.
+    /// All traffic arrives immediately.
     Pass,
-    /// Streams are reset, the new ones too; datagrams are lost.
+    /// Existing and new connections are reset, and datagrams are dropped.
     Cut,
-    /// Neither side gets data or an error: bytes sent on streams are held, until the
-    /// way is free again or the stream is given up; new streams come about and stay silent;
-    /// datagrams are lost.
+    /// A black hole: neither side gets data or an error. Stream data is held until the link
+    /// recovers or the connection is closed. New connections open but stay silent, and datagrams
+    /// are dropped.
     Hole,
-    /// All arrives late, and no faster than this.
+    /// All traffic arrives, but delayed and throttled.
     Slow {
-        /// How late.
+        /// The added latency.
         delay: Duration,
-        /// How fast, per stream, and for all datagrams together.
+        /// The bandwidth of each stream, and of all datagrams together.
         bytes_per_second: u32,
     },
 }
 
-/// Waits as long as nothing gets through.
+/// Waits while the link is a black hole.
 pub async fn pass(way: &mut watch::Receiver<FabricLink>) {
-    // The channel may be closed: some links have no sender, and at the end none has.
+    // The channel may be closed: some links never have a sender, and none has one at shutdown.
     way.wait_for(|way| *way != FabricLink::Hole).await.ok();
 }
 
-/// Waits until the way is cut, for ever if its channel has no sender.
+/// Waits until the link is cut. Never returns if the channel closes first.
 pub async fn cut(way: &mut watch::Receiver<FabricLink>) {
     if way.wait_for(|way| *way == FabricLink::Cut).await.is_err() {
         std::future::pending().await
     }
 }
 
-/// When something arrives, where things go one after the other.
+/// Computes arrival times on a link that transmits data sequentially.
 #[derive(Debug)]
 pub struct DelayPipe {
     free_at: Instant,
@@ -50,7 +50,7 @@ impl DelayPipe {
         }
     }
 
-    /// When so many bytes arrive that are sent now.
+    /// Returns the arrival time of `bytes` bytes that are sent now.
     pub fn arrival(&mut self, way: FabricLink, bytes: usize) -> Instant {
         let now = Instant::now();
         match way {

@@ -1,7 +1,7 @@
-//! The folder of a log that the fuzzer's bytes describe.
+//! Builds a log folder from the fuzzer's input.
 //!
-//! The first byte chooses the initial folder, and the second the action on it. The rest is either a
-//! segment or a list of edits, six bytes each. Nothing here judges the result.
+//! The first byte selects the initial folder, and the second holds flags. The rest is either a
+//! segment or a list of six-byte edits. This module checks no invariants.
 
 use super::{Files, forge};
 use std::path::Path;
@@ -9,35 +9,35 @@ use std::sync::OnceLock;
 use storage::disk::{Disk, MemoryDisk};
 use storage::log::{FIRST_VERSION, LogPosition, LogSettings, LogWriter};
 
-/// Where the log is.
+/// Path of the log on the in-memory disk.
 pub(super) const DIR: &str = "/wal";
 /// The id of the store, as in the fixture.
 pub(super) const STORE: [u8; 16] = [7; 16];
-/// Segments as short as they may be, as in the fixture.
+/// Log settings with the smallest allowed segments, as in the fixture.
 pub(super) const SETTINGS: LogSettings = LogSettings {
     segment_bytes_max: 1024,
     batch_bytes_max: 700,
     version_max: FIRST_VERSION,
 };
-/// The longest file in bytes that an edit makes.
+/// Maximum size of a file after an edit, in bytes.
 const FILE_BYTES_MAX: usize = 4096;
-/// How long one edit is.
+/// Bytes of fuzzer input per edit.
 const EDIT: usize = 6;
-/// How many bytes an edit copies or clears.
+/// Number of bytes that an edit copies or clears.
 const RUN: usize = 48;
 const MANIFEST: &str = "MANIFEST";
 
-/// All CRCs of the segments are made right.
+/// Flag: recompute all CRCs in the segments.
 const RIGHT_CRCS: u8 = 1;
-/// There is no manifest.
+/// Flag: leave out the manifest.
 const NO_MANIFEST: u8 = 2;
-/// A lone segment is a compacted one.
+/// Flag: in a single-segment log, mark the segment as compacted.
 const COMPACTED: u8 = 4;
-/// A lone segment is filled with zeros to its full length.
+/// Flag: in a single-segment log, pad the segment with zeros to its full length.
 const FULL_LENGTH: u8 = 8;
-/// The CRC of the manifest is made right.
+/// Flag: recompute the manifest's CRC.
 const RIGHT_MANIFEST: u8 = 16;
-/// Sealed segments are compacted while the log is open.
+/// Flag: compact the sealed segments while the log is open.
 const COMPACTS: u8 = 32;
 
 /// A log that the first release wrote, with a frame of every type.
@@ -64,7 +64,7 @@ const FIXTURE: [(&str, &[u8]); 5] = [
     ),
 ];
 
-/// What the fuzzer's bytes ask for.
+/// A test case decoded from the fuzzer's input.
 pub(super) struct Plan<'a> {
     begin: u8,
     flags: u8,
@@ -92,7 +92,7 @@ impl<'a> Plan<'a> {
         self.has(COMPACTS)
     }
 
-    /// Places to read at: positions and lengths.
+    /// Derives the positions and lengths of reads from the input.
     pub(super) fn places(&self) -> impl Iterator<Item = (LogPosition, u32)> {
         self.rest.chunks_exact(4).filter_map(|chunk| {
             let [a, b, c, d] = *chunk.first_chunk()?;
@@ -107,7 +107,7 @@ impl<'a> Plan<'a> {
         })
     }
 
-    /// A disk with the folder on it, durably.
+    /// Builds an in-memory disk with the log folder written and synced.
     pub(super) fn disk(&self) -> MemoryDisk {
         let mut files = match self.begin % 4 {
             0 => self.lone(Vec::new()),
@@ -138,7 +138,7 @@ impl<'a> Plan<'a> {
         self.flags & flag != 0
     }
 
-    /// One segment that begins with `bytes`, and no manifest.
+    /// Builds a log without a manifest, whose only segment is `bytes` followed by the input.
     fn lone(&self, mut bytes: Vec<u8>) -> Files {
         bytes.extend_from_slice(self.rest);
         if self.has(FULL_LENGTH) {
@@ -152,7 +152,7 @@ impl<'a> Plan<'a> {
         Files::from([(name.to_owned(), bytes)])
     }
 
-    /// `files`, edited.
+    /// Applies the input's edits to `files`.
     fn edited(&self, mut files: Files) -> Files {
         for edit in self
             .rest
@@ -180,7 +180,7 @@ impl<'a> Plan<'a> {
     }
 }
 
-/// Does one operation on a file.
+/// Applies one edit to a file's content.
 fn edit_file(bytes: &mut Vec<u8>, operation: u8, at: usize, value: [u8; 2]) {
     let number = u16::from_le_bytes(value);
     let source = usize::from(number) % (bytes.len() + 1);

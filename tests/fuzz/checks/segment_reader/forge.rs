@@ -1,4 +1,4 @@
-//! Right CRCs for wrong bytes, so that the fuzzer gets past the checksums.
+//! Forges valid CRCs for corrupt data, so that the fuzzer gets past the checksums.
 //!
 //! Written from the format in `docs/formats.md`, not from the code that it tests.
 
@@ -21,8 +21,8 @@ pub(super) fn segment_header(number: u32, generation: u32) -> [u8; SEGMENT_HEADE
     header
 }
 
-/// Makes the CRCs of a segment right: of its header, its batches and their frames, as far as their
-/// lengths lead.
+/// Recomputes the CRCs of a segment's header, batches and frames, as far as their length fields can
+/// be followed.
 pub(super) fn right_crcs(segment: &mut [u8]) {
     let Some((header, _)) = segment.split_at_mut_checked(SEGMENT_HEADER) else {
         return;
@@ -66,7 +66,7 @@ fn right_frames(mut frames: &mut [u8]) {
     }
 }
 
-/// Makes the CRC in the last line of a manifest right.
+/// Recomputes the CRC in the last line of a manifest.
 pub(super) fn right_manifest(manifest: &mut Vec<u8>) {
     const LAST_LINE: usize = "crc32c 00000000\n".len();
     manifest.truncate(manifest.len().saturating_sub(LAST_LINE));

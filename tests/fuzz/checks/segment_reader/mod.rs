@@ -1,9 +1,9 @@
 //! Invariants of a log that is opened on files with any content.
 //!
 //! Nothing panics. A folder is refused only for a reason that an operator can act on. Every served
-//! frame stands in a segment, CRC included. Scanning, resuming a scan, verifying and reading by
-//! position agree. Frames served before an append, a compaction, a crash and a restart are served
-//! afterwards, and so are the appended frames.
+//! frame exists in a segment, including its CRC. Scans, resumed scans, verification and reads by
+//! position agree. Served and appended frames survive an append, a compaction, a crash and a
+//! restart.
 
 mod folder;
 mod forge;
@@ -21,22 +21,21 @@ use storage::log::{
     RecordFrame, ScanItem,
 };
 
-/// How many reads at places of the fuzzer's choice are tried.
+/// Maximum number of reads at positions chosen by the fuzzer.
 const READS_MAX: usize = 32;
-/// How many steps a scan or a scrub of so small a log may take.
+/// Maximum steps of a scan or a scrub. On a log this small, more would mean an endless loop.
 const STEPS_MAX: usize = 10_000;
-/// How many frames a scan that stops takes at once.
+/// Number of frames after which a scan is interrupted and resumed.
 const STOP_AFTER: usize = 3;
-/// How the name of a segment's file ends that was not compacted.
+/// File name suffix of a segment that was never compacted.
 const FIRST_GENERATION: &str = "-0000.log";
 
-/// The files of a folder by name; that of a segment begins with its number.
+/// File contents by file name. A segment's name begins with its number.
 type Files = BTreeMap<String, Vec<u8>>;
-/// Frames as they were encoded, by position; a forged compacted segment may name one position
-/// twice.
+/// Encoded frames by position. A forged compacted segment may have several frames at one position.
 type Served = BTreeMap<LogPosition, Vec<Vec<u8>>>;
 
-/// Panics if the log that `bytes` describe breaks a rule.
+/// Panics if the log that `bytes` describe violates an invariant.
 pub(crate) fn check(bytes: &[u8]) {
     let plan = Plan::of(bytes);
     let disk = plan.disk();
@@ -83,7 +82,7 @@ fn open(disk: &MemoryDisk) -> Result<(LogWriter, LogRecovery), LogError> {
     LogWriter::open(Arc::new(disk.clone()), Path::new(DIR), SETTINGS, STORE)
 }
 
-/// What is appended to every log.
+/// Builds the frame that is appended to every log.
 fn record() -> Frame<'static> {
     let home = Home::of_bytes(b"appended");
     let stamp = Stamp::from_bits(9);
@@ -103,8 +102,8 @@ fn encoded(at: LogPosition, frame: &Frame<'_>) -> Vec<u8> {
     bytes
 }
 
-/// A newer release, another store, or a folder in which no segment can be told: nothing else keeps
-/// a log from opening.
+/// Asserts that the log failed to open for an allowed reason: it comes from a newer release or
+/// another store, or has no recognisable segment.
 fn check_refusal(error: &LogError) {
     let unreadable = matches!(error, LogError::Unnamed)
         || matches!(
@@ -119,7 +118,8 @@ fn check_refusal(error: &LogError) {
     assert!(unreadable || other, "refused: {error:?}");
 }
 
-/// Compaction may find that a newer release wrote a frame, or that the segment is missing.
+/// Asserts that compaction failed for an allowed reason: a frame of a newer release, or a missing
+/// segment.
 fn check_compaction(error: LogError) {
     assert!(
         matches!(error, LogError::Upgrade { .. } | LogError::NotSealed(_)),
@@ -127,8 +127,8 @@ fn check_compaction(error: LogError) {
     );
 }
 
-/// What a scan serves, up to where a newer release's frame ends it, each frame checked against the
-/// files.
+/// Scans the log up to any frame of a newer release, checks each frame against the files, and
+/// returns the frames.
 fn served(log: &LogWriter, disk: &MemoryDisk) -> Served {
     let files = folder::read(disk);
     let mut served = Served::new();
@@ -143,7 +143,7 @@ fn served(log: &LogWriter, disk: &MemoryDisk) -> Served {
     served
 }
 
-/// Checks that every other way to read serves what a scan served.
+/// Checks that resumed scans, scrubs and reads by position return the same frames as a full scan.
 fn check_ways(reader: &LogReader, disk: &MemoryDisk, served: &Served) {
     let files = folder::read(disk);
     if let Some(stopping) = stop_by_stop(reader, &files) {
@@ -159,8 +159,8 @@ fn check_ways(reader: &LogReader, disk: &MemoryDisk, served: &Served) {
                     frames.contains(&encoded(*at, &read.frame())),
                     "{at} is read as another frame"
                 ),
-                // A table that is forged, CRC and all, may hide a frame; it can never show a wrong
-                // one.
+                // A forged offset table with a valid CRC may hide a frame, but can never yield a
+                // wrong one.
                 Err(error) => assert!(
                     is_compacted(&files, *at),
                     "{at} was scanned and cannot be read: {error}"
@@ -170,8 +170,8 @@ fn check_ways(reader: &LogReader, disk: &MemoryDisk, served: &Served) {
     }
 }
 
-/// Whether positions ascend. In a compacted segment that is forged they may not, and compacting it
-/// again hides frames.
+/// Whether frame positions ascend. In a forged compacted segment they may not, and compacting it
+/// again then hides frames.
 fn is_in_order(reader: &LogReader) -> bool {
     let mut last = LogPosition::START;
     let mut ascend = true;
@@ -187,8 +187,8 @@ fn is_in_order(reader: &LogReader) -> bool {
     scanned.is_ok() && ascend
 }
 
-/// Scans to the third frame, from there to the third after it, and so on; `None` if a newer release
-/// wrote a frame.
+/// Scans the log, stopping and resuming every `STOP_AFTER` frames; `None` if a frame is from a
+/// newer release.
 fn stop_by_stop(reader: &LogReader, files: &Files) -> Option<Served> {
     let mut served = Served::new();
     let mut from = LogPosition::START;
@@ -198,8 +198,8 @@ fn stop_by_stop(reader: &LogReader, files: &Files) -> Option<Served> {
         let scanned = reader.scan(from, &mut |item| {
             keep(files, &item, &mut served);
             frames += usize::from(matches!(item, ScanItem::Frame(..)));
-            // A forged compacted segment may name one position twice, and the next scan begins
-            // behind both.
+            // Never stop in a compacted segment: a forged one may use a position twice, and
+            // resuming would skip the second frame.
             stopped = frames >= STOP_AFTER
                 && matches!(item, ScanItem::Frame(at, _) if !is_compacted(files, at));
             if stopped {
@@ -231,8 +231,8 @@ fn scrubbed(reader: &LogReader, files: &Files, bytes_max: u64) -> Served {
     panic!("a scrub does not come to an end");
 }
 
-/// Checks what was come across, and keeps it if its position is its own: that of a seal or a table
-/// may be another's.
+/// Checks a scanned frame against the files, and adds it to `served`. Seals and offset tables are
+/// not added, since they may share a position with another frame.
 fn keep(files: &Files, item: &ScanItem<'_>, served: &mut Served) {
     let ScanItem::Frame(at, frame) = item else {
         return;
@@ -244,7 +244,7 @@ fn keep(files: &Files, item: &ScanItem<'_>, served: &mut Served) {
     }
 }
 
-/// Checks that a frame stands in the file of its segment as it was encoded, CRC included.
+/// Asserts that the encoded `frame`, including its CRC, occurs in its segment's file.
 fn check_stands(files: &Files, at: LogPosition, frame: &[u8]) {
     let Some((name, file)) = file_of(files, at) else {
         panic!("{at} is in no file")
@@ -253,8 +253,8 @@ fn check_stands(files: &Files, at: LogPosition, frame: &[u8]) {
         let from = usize::try_from(at.at).unwrap_or(usize::MAX);
         file.get(from..).is_some_and(|rest| rest.starts_with(frame))
     } else {
-        // The first eight bytes are compared first, as a number: a sanitizer makes other
-        // comparisons dear.
+        // Compare the first eight bytes as one number first, because slice comparisons are slow
+        // under a sanitizer.
         let head = frame.first_chunk::<8>();
         file.windows(frame.len())
             .any(|window| window.first_chunk() == head && window == frame)
@@ -262,7 +262,7 @@ fn check_stands(files: &Files, at: LogPosition, frame: &[u8]) {
     assert!(stands, "the frame served at {at} does not stand there");
 }
 
-/// The file of a segment: the first whose name does not sort before its number.
+/// Returns the name and content of the first file for the segment of `at`; `None` if there is none.
 fn file_of(files: &Files, at: LogPosition) -> Option<(&String, &Vec<u8>)> {
     let number = format!("{:010}-", at.segment);
     files
@@ -275,7 +275,7 @@ fn is_compacted(files: &Files, at: LogPosition) -> bool {
     file_of(files, at).is_some_and(|(name, _)| !name.ends_with(FIRST_GENERATION))
 }
 
-/// Reads at places of the fuzzer's choice: whatever is served stands there.
+/// Reads at positions chosen by the fuzzer, and checks every returned frame against the files.
 fn check_reads(
     reader: &LogReader,
     disk: &MemoryDisk,
