@@ -1,7 +1,7 @@
-//! Long answers over HTTP/2 of which a client takes nothing while others on the same connection go
-//! on: they end, and free their memory and their place.
+//! Aborts long HTTP/2 responses that the client has stopped reading while the connection stays
+//! active. This frees their memory and their slot.
 //!
-//! A connection that stands still as a whole is closed by [`crate::connections`].
+//! A connection that stalls entirely is closed by [`crate::connections`].
 
 use axum::body::{Body, Bytes, HttpBody as _};
 use axum::response::Response;
@@ -15,11 +15,12 @@ use std::time::Duration;
 use tokio::task::AbortHandle;
 use tokio::time::sleep;
 
-/// The connection holds so many bytes of an answer at most beyond those that the client has room
-/// for. Shorter answers are not watched.
+/// Size of the chunks in which a response is sent, which bounds the bytes buffered beyond the
+/// client's window. Responses up to this size are not monitored.
 const PIECE_BYTES: usize = 64 * 1024;
 
-/// Ends an answer of which the client takes nothing for `pause_max`, or up to twice as long.
+/// Wraps a response so that it is aborted if the client reads nothing for `pause_max`. Detection
+/// may take up to twice as long.
 pub(crate) fn end_unread(answer: Response, pause_max: Duration) -> Response {
     let is_short = |body: &Body| {
         let bytes = body.size_hint().upper();
@@ -31,21 +32,21 @@ pub(crate) fn end_unread(answer: Response, pause_max: Duration) -> Response {
     answer.map(|body| Body::new(WatchedAnswer::new(body, pause_max)))
 }
 
-/// The body of an answer, given out piece by piece.
+/// A response body that is sent in chunks, and aborted if the client stops reading.
 struct WatchedAnswer {
     rest: Arc<Mutex<AnswerRest>>,
     watch: AbortHandle,
 }
 
-/// What was not given out yet.
+/// The unsent part of a response.
 struct AnswerRest {
-    /// Nothing once it was given up.
+    /// The remaining body; `None` once the response was aborted.
     body: Option<Body>,
-    /// The rest of the last frame.
+    /// The unsent part of the current frame.
     frame: Bytes,
-    /// How often a piece was asked for.
+    /// Number of times that the body was polled, used to detect progress.
     asked: u64,
-    /// Whether the last piece is out and the client has not made room for another one.
+    /// Whether a chunk was sent and the client has not yet made room for the next one.
     is_client_due: bool,
 }
 
@@ -68,7 +69,8 @@ impl Drop for WatchedAnswer {
     }
 }
 
-/// Waits until the client has taken nothing for a whole pause, and drops the rest of its answer.
+/// Waits until the client has read nothing for a full `pause_max`, then drops the rest of the
+/// response.
 async fn give_up(rest: Arc<Mutex<AnswerRest>>, pause_max: Duration) {
     let mut seen = 0;
     loop {

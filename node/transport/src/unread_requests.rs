@@ -1,8 +1,8 @@
-//! Requests over HTTP/1 that are answered before their body was read, such as those of a key that
-//! may not write. Their connection stays usable, or the answer says that it closes.
+//! Handles HTTP/1 requests that get a response before their body was read, such as a write with a
+//! read-only key. Either the connection stays usable, or the response announces that it will close.
 //!
-//! Left alone, hyper closes such a connection without a word if the body has not arrived yet. The
-//! client's next request on it would fail, and behind a proxy that may be another client's.
+//! By default, hyper silently closes such a connection if the body has not arrived yet. The next
+//! request on it would fail, and behind a proxy that may be another client's request.
 
 use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
 use axum::extract::Request;
@@ -16,20 +16,22 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// The longest rest of a body that is read to keep its connection.
+/// Maximum number of unread body bytes to drain in order to keep the connection open.
 const REST_BYTES_MAX: usize = 64 * 1024;
-/// How long an answer waits for that rest.
+/// Maximum time that a response is delayed while the request body is drained.
 const REST_DEADLINE: Duration = Duration::from_millis(250);
 
-/// Gets what a route leaves of a request's body.
+/// Receives the part of a request body that the handler left unread.
 pub(crate) struct UnreadRest {
     returned: oneshot::Receiver<Body>,
-    /// To read would ask such a client for a body that the route does not want.
+    /// Whether the client sent an `Expect` header. Reading the body would then prompt it to send
+    /// data that the handler does not want.
     waits_to_be_asked: bool,
 }
 
 impl UnreadRest {
-    /// Watches the body of a request, if it has one.
+    /// Wraps the request's body so that its unread part can be recovered. Returns `None` if there
+    /// is no body.
     pub(crate) fn of(request: &mut Request) -> Option<Self> {
         if request.body().is_end_stream() {
             return None;
@@ -44,9 +46,11 @@ impl UnreadRest {
         })
     }
 
-    /// Discards the rest of a short body. If more is left, the answer closes the connection.
+    /// Drains the unread request body if it is short and arrives in time. Otherwise adds
+    /// `Connection: close` to the response.
     pub(crate) async fn discard(mut self, answer: &mut Response) {
-        // Nothing is returned of a body that has ended, or that is read while the answer is sent.
+        // The channel is empty if the body was read to the end, or is still being read while the
+        // response streams.
         if let Ok(rest) = self.returned.try_recv()
             && (self.waits_to_be_asked || !Box::pin(discard(rest)).await)
         {
@@ -65,10 +69,10 @@ async fn discard(rest: Body) -> bool {
     matches!(read, Ok(Ok(_)))
 }
 
-/// A body whose rest goes back to its lender if it is dropped before its end.
+/// A request body that sends its unread part to `lender` if it is dropped early.
 struct LentBody {
     body: Body,
-    /// None once the body has ended.
+    /// The channel for the unread part; `None` once the body was read to the end.
     lender: Option<oneshot::Sender<Body>>,
 }
 
@@ -116,7 +120,7 @@ mod tests {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
     use tokio::time::sleep;
 
-    /// What became of a connection after an answer.
+    /// The state of a connection after a response.
     #[derive(Debug, PartialEq, Eq)]
     enum Afterwards {
         Kept,
@@ -124,7 +128,7 @@ mod tests {
         ClosedSilently,
     }
 
-    /// What a server sends at once; empty if it has closed the connection.
+    /// Reads once from the server. Returns an empty string if it has closed the connection.
     async fn answer(client: &mut DuplexStream) -> String {
         let mut bytes = [0; 1024];
         let length = client.read(&mut bytes).await.unwrap();

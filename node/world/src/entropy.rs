@@ -1,15 +1,16 @@
-//! A node's source of randomness: the system on a machine, a seed in a simulation.
+//! A node's source of randomness: the operating system in production, a seeded generator in a
+//! simulation.
 
 use std::fmt::Debug;
 use std::io;
 
-/// A source of random bytes, fit for keys.
+/// A source of random bytes that is suitable for cryptographic keys.
 pub trait Entropy: Debug + Send + Sync + 'static {
-    /// Fills `bytes`.
+    /// Fills `bytes` with random data.
     ///
     /// # Errors
     ///
-    /// The error of the system if it has none.
+    /// Fails if the operating system cannot provide random data.
     fn fill(&self, bytes: &mut [u8]) -> io::Result<()>;
 }
 

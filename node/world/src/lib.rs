@@ -29,29 +29,30 @@ use storage::index::IndexEngine;
 /// The environment of a node. Clones share it.
 #[derive(Clone, Debug)]
 pub struct World {
-    /// The disk of log, identity and control plane.
+    /// The disk that holds the claim log, the node's key and the control log.
     pub disk: Arc<dyn Disk>,
-    /// The clocks.
+    /// The wall clock and the monotonic clock.
     pub clock: Arc<dyn NodeClock>,
-    /// The sockets.
+    /// The network on which sockets are opened.
     pub network: Arc<dyn Network>,
-    /// Decides on faults of calls to other nodes.
+    /// Injects faults into calls to other nodes.
     pub rpc_faults: Arc<dyn RpcFaults>,
-    /// The randomness.
+    /// The source of random bytes.
     pub entropy: Arc<dyn Entropy>,
     /// Runs blocking work.
     pub workers: BlockingWorkers,
     /// The tasks that run as long as the node does.
     pub tasks: NodeTasks,
-    /// The index engine, whatever the settings say: a simulation keeps its index in memory.
+    /// Overrides the index engine in the settings, if set. A simulation uses this to keep its index
+    /// in memory.
     pub engine: Option<IndexEngine>,
-    /// The versions of formats and protocol that the node speaks: those of its build, unless the
-    /// node acts as another build.
+    /// The format and protocol versions that the node supports: those of this build, unless it is
+    /// emulating another.
     pub speaks: VersionRange,
 }
 
 impl World {
-    /// The machine that the process runs on.
+    /// Returns the production environment, with the real disk, clocks and network.
     pub fn machine() -> Self {
         Self {
             disk: Arc::new(StdDisk),

@@ -1,7 +1,7 @@
-//! The network as a node needs it: streams to listen for and to open, and datagrams.
+//! A node's network interface: listening for streams, opening streams, and exchanging datagrams.
 //!
-//! It knows no protocol and never retries. On a machine it is the system's sockets, in a simulation
-//! it is turmoil's.
+//! It knows no protocol and never retries. Production uses the operating system's sockets, and a
+//! simulation uses turmoil's.
 
 use std::fmt::Debug;
 use std::future::Future;
@@ -22,8 +22,8 @@ pub trait Network: Debug + Send + Sync + 'static {
     /// encrypt their messages.
     fn is_open(&self) -> bool;
 
-    /// How long frames of an abandoned call may still be under way. This is by the machine's clock,
-    /// which libraries use.
+    /// How long frames of a cancelled call may still arrive. This is real time, not simulated time,
+    /// because the HTTP/2 library uses the system clock.
     fn late_frames_last(&self) -> Duration {
         Duration::from_secs(1)
     }
@@ -37,13 +37,13 @@ pub trait Network: Debug + Send + Sync + 'static {
     /// Binds a socket for datagrams. Port 0 lets the network choose.
     fn datagrams(&self, address: SocketAddr) -> NetworkFuture<'_, Arc<dyn DatagramSocket>>;
 
-    /// The address of this machine that packets to `to` come from. Nothing is sent.
+    /// Returns the local IP address from which packets to `to` would be sent. Sends nothing.
     fn source_towards(&self, _to: SocketAddr) -> NetworkFuture<'_, IpAddr> {
         Box::pin(async { Err(io::ErrorKind::Unsupported.into()) })
     }
 
-    /// The addresses of a host, with this port: at least one. A network without names knows only IP
-    /// addresses.
+    /// Resolves `host` to one or more addresses with `port`. The default implementation accepts
+    /// only IP addresses.
     fn resolve<'a>(&'a self, host: &'a str, port: u16) -> NetworkFuture<'a, Vec<SocketAddr>> {
         Box::pin(async move {
             let address = host
@@ -54,16 +54,16 @@ pub trait Network: Debug + Send + Sync + 'static {
     }
 }
 
-/// A socket that streams come in on.
+/// A socket that listens for incoming streams.
 pub trait StreamListener: Debug + Send + 'static {
-    /// The next stream, and the address that opened it.
+    /// Accepts the next stream, and returns it with the peer's address.
     fn accept(&mut self) -> NetworkFuture<'_, (ByteStream, SocketAddr)>;
 
-    /// Where it listens.
+    /// Returns the address on which the socket listens.
     ///
     /// # Errors
     ///
-    /// The error of the network.
+    /// Fails if the socket's address cannot be read.
     fn local_address(&self) -> io::Result<SocketAddr>;
 }
 
@@ -76,24 +76,24 @@ pub trait DatagramSocket: Debug + Send + Sync + 'static {
     /// and its sender.
     fn receive<'a>(&'a self, buffer: &'a mut [u8]) -> NetworkFuture<'a, (usize, SocketAddr)>;
 
-    /// Where it is bound.
+    /// Returns the address to which the socket is bound.
     ///
     /// # Errors
     ///
-    /// The error of the network.
+    /// Fails if the socket's address cannot be read.
     fn local_address(&self) -> io::Result<SocketAddr>;
 }
 
-/// A stream of bytes both ways.
+/// A bidirectional byte stream.
 pub struct ByteStream(Pin<Box<dyn StreamBytes>>);
 
-/// Anything that bytes are read from and written to.
+/// Combines `AsyncRead` and `AsyncWrite` for use as a trait object.
 trait StreamBytes: AsyncRead + AsyncWrite + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Send> StreamBytes for T {}
 
 impl ByteStream {
-    /// A stream over anything that carries bytes.
+    /// Wraps any asynchronous reader and writer.
     pub fn new(bytes: impl AsyncRead + AsyncWrite + Send + 'static) -> Self {
         Self(Box::pin(bytes))
     }

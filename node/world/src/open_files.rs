@@ -1,31 +1,31 @@
-//! The number of files that the process has open, and the limit on it. Connections count as files,
-//! so some are reserved for log and index.
+//! The process's open file descriptors and their limit. Connections use descriptors too, so some
+//! are reserved for the log and the index.
 //!
-//! Source: getrlimit(2). A new file gets the lowest free number, so at least as many files are open
-//! as the number of a new connection says.
+//! See getrlimit(2). A new file gets the lowest free descriptor, so a new connection's descriptor
+//! is a lower bound on the number of open files.
 
 use cluster::findings::OpenFiles;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use std::os::fd::{AsFd, AsRawFd};
 
-/// Where the files of this process are listed.
+/// The directory that lists this process's file descriptors.
 const LISTED: &str = if cfg!(target_os = "linux") {
     "/proc/self/fd"
 } else {
     "/dev/fd"
 };
-/// macOS begins with 256 files and reports no hard limit, but need not grant more than its
-/// `OPEN_MAX`.
+/// A platform cap on the open file limit. macOS defaults to 256 files and reports no hard limit,
+/// but may refuse more than its `OPEN_MAX`.
 const SYSTEM_MAX: Option<u64> = if cfg!(target_os = "macos") {
     Some(10_240)
 } else {
     None
 };
-/// How many files are reserved for log and index, unless the limit is too low for that.
+/// Number of file descriptors reserved for the log and the index, capped at a quarter of the limit.
 const RESERVE: u64 = 256;
 
-/// Raises the limit on open files as far as the system allows: the lower limit that shells set is
-/// for old programs. Returns the new limit; `None` if there is none.
+/// Raises the soft limit on open files as far as the system allows; the low default exists only for
+/// old programs. Returns the resulting limit, or `None` if unlimited.
 pub fn raise_limit() -> Option<u64> {
     let limit = getrlimit(Resource::Nofile);
     let wanted = raised(limit, SYSTEM_MAX);
@@ -53,11 +53,11 @@ pub fn count() -> Option<OpenFiles> {
     })
 }
 
-/// Whether there is room for a connection that was just made, beside what log and index may need.
+/// Whether a newly accepted connection leaves enough file descriptors for the log and the index.
 pub(crate) fn has_room(connection: &impl AsFd) -> bool {
     let number = u64::try_from(connection.as_fd().as_raw_fd()).unwrap_or(u64::MAX);
-    // The node reports that it is not ready some connections earlier, so that load balancers choose
-    // other nodes first.
+    // The node reports itself not ready before this threshold, so load balancers move to other
+    // nodes before connections are rejected.
     getrlimit(Resource::Nofile)
         .current
         .is_none_or(|max| number < max - reserve(max) / 2)

@@ -1,36 +1,35 @@
-//! Faults of calls between nodes: there are none on a machine, and all that a network can cause in
-//! a simulation.
+//! Fault injection for calls between nodes. Only simulations inject faults.
 //!
-//! A simulated stream cannot lose a part of its bytes and go on. So the caller loses, duplicates
-//! and delays whole messages here. It never changes their content.
+//! A simulated stream cannot lose some bytes and continue, so whole messages are dropped,
+//! duplicated and delayed here, on the caller's side. Their content is never changed.
 
 use std::fmt::Debug;
 use std::future::{Future, pending};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// What happens to one call.
+/// The fault, if any, to inject into one call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallFate {
-    /// It arrives, and so does the answer.
+    /// Both the request and the response arrive.
     Deliver,
-    /// It never arrives.
+    /// The request is lost.
     LoseRequest,
-    /// It arrives; the answer never does.
+    /// The request arrives, but the response is lost.
     LoseAnswer,
-    /// It arrives twice; one of the two answers comes back.
+    /// The request arrives twice, and one of the two responses is returned.
     Duplicate,
-    /// It arrives after this delay.
+    /// The request arrives after this delay.
     Delay(Duration),
 }
 
-/// Decides what happens to calls.
+/// Decides which faults to inject into calls.
 pub trait RpcFaults: Debug + Send + Sync + 'static {
-    /// The fate of the next call of `method` at `to`. Called once for each call.
+    /// Chooses the fault, if any, for the next call of `method` to `to`. Called once per call.
     fn fate(&self, to: SocketAddr, method: &'static str) -> CallFate;
 }
 
-/// Delivers everything.
+/// Delivers every call without faults.
 #[derive(Clone, Copy, Debug)]
 pub struct NoRpcFaults;
 
@@ -40,8 +39,8 @@ impl RpcFaults for NoRpcFaults {
     }
 }
 
-/// Makes a call, with the fate that `rpc_faults` decides. `call` begins one attempt; a call that is
-/// lost waits for ever, so the caller sets a deadline.
+/// Makes a call, injecting the fault that `rpc_faults` chooses. `call` starts one attempt. A lost
+/// call never completes, so the caller must set a timeout.
 pub async fn carry<T, F>(
     rpc_faults: &dyn RpcFaults,
     to: SocketAddr,
@@ -79,7 +78,8 @@ mod tests {
         }
     }
 
-    /// How often a call has arrived without any time passing, and its answer.
+    /// Polls a call once with the given fault. Returns how many times the request arrived, and the
+    /// result of the poll.
     fn outcome(fate: CallFate) -> (u32, Poll<u32>) {
         let arrived = AtomicU32::new(0);
         let call = || async { arrived.fetch_add(1, Ordering::SeqCst) };

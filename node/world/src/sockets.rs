@@ -7,7 +7,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 
-/// The network of the machine.
+/// The real network, using the operating system's TCP and UDP sockets.
 #[derive(Clone, Copy, Debug)]
 pub struct MachineNetwork;
 

@@ -1,8 +1,8 @@
-//! The tasks that run as long as their node does, and which of them have ended.
+//! Monitors a node's long-running tasks, and records any that end.
 //!
-//! The end of such a task may go unnoticed for a while: repair stands still, or backups are not
-//! made. So each of them runs under [`NodeTasks::watch`], wherever it is spawned, and if one ends,
-//! the node reports it. This module restarts nothing.
+//! The end of such a task could otherwise go unnoticed while repair stalls or backups stop. So each
+//! one runs under [`NodeTasks::watch`], wherever it is spawned, and the node reports it if it ends.
+//! This module restarts nothing.
 
 use futures_util::future::BoxFuture;
 use host::lock;
@@ -10,27 +10,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::sync::{Arc, Mutex};
 
-/// The tasks of one node. Clones are the same.
+/// Tracks the long-running tasks of one node. Clones share the state.
 #[derive(Clone, Debug, Default)]
 pub struct NodeTasks {
     ended: Arc<Mutex<BTreeMap<&'static str, TaskEnd>>>,
     jobs: Arc<Mutex<BTreeSet<&'static str>>>,
 }
 
-/// How a task ended that should have run on.
+/// How a long-running task ended unexpectedly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TaskEnd {
-    /// It panicked.
+    /// The task panicked.
     Panicked,
-    /// It returned: something that it needs is gone.
+    /// The task returned, because something that it depends on is gone.
     Returned,
 }
 
 impl NodeTasks {
-    /// Runs `work`, which should run as long as the node does, and notes its end. If `work` is
-    /// dropped while it runs, that does not count as its end: then the node is stopping.
+    /// Wraps `work`, which should run for the node's lifetime, and records if it returns or panics.
+    /// Cancellation is not recorded, since it means that the node is stopping.
     ///
-    /// The result is boxed, so that all tasks share one copy of tokio's code for a task.
+    /// The future is boxed, so that tokio's generic task code is compiled only once.
     pub fn watch<'a>(
         &self,
         name: &'static str,
@@ -48,8 +48,7 @@ impl NodeTasks {
         })
     }
 
-    /// The same for `work` that may return, because its purpose may end and begin again: only a
-    /// panic counts as its end.
+    /// Wraps `work` that may return normally and be started again later. Only a panic is recorded.
     pub fn watch_part<'a>(
         &self,
         name: &'static str,
@@ -66,7 +65,8 @@ impl NodeTasks {
         })
     }
 
-    /// [`NodeTasks::watch`] for a **job**: work that reads and writes do not need, such as backups.
+    /// Like [`NodeTasks::watch`], but marks the task as a **job**: work that reads and writes do
+    /// not depend on, such as backups.
     pub fn watch_job<'a>(
         &self,
         name: &'static str,
@@ -76,7 +76,7 @@ impl NodeTasks {
         self.watch(name, work)
     }
 
-    /// Whether the task of this name is a job.
+    /// Whether the named task is a job, which reads and writes do not depend on.
     pub fn is_job(&self, name: &str) -> bool {
         lock(&self.jobs).contains(name)
     }
@@ -87,7 +87,7 @@ impl NodeTasks {
     }
 }
 
-/// Notes the end of a task when it is dropped with it.
+/// A guard that is dropped with its task, and records how the task ended.
 struct WatchedTask {
     tasks: NodeTasks,
     name: &'static str,
@@ -126,8 +126,8 @@ async fn a_task_that_panics_or_returns_has_ended_and_one_that_is_aborted_has_not
     );
 }
 
-/// The files that may spawn tasks without a watch: for work that ends by itself, or that a caller
-/// waits for.
+/// Files that may spawn unmonitored tasks, each with its reason: the work ends by itself, or a
+/// caller waits for it.
 #[cfg(test)]
 const UNWATCHED: [(&str, &str); 20] = [
     ("transport/src/accept.rs", "a connection"),
@@ -188,7 +188,7 @@ fn every_task_that_runs_as_long_as_the_node_is_watched() {
             let text = std::fs::read_to_string(&path).unwrap();
             let path = path.to_string_lossy().into_owned();
             let lines: Vec<_> = text.lines().map(str::trim).collect();
-            // The task may stand in one of the next lines.
+            // The spawned future may be on one of the following lines.
             let spawns = lines.windows(4).filter(|lines| lines[0].contains("spawn("));
             let spawns = spawns.filter(|lines| lines.iter().all(|line| !line.contains(".watch")));
             unwatched.extend(spawns.map(|lines| format!("{path}: {}", lines.concat())));

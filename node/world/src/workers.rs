@@ -1,12 +1,12 @@
-//! Runs blocking work: on threads of its own, or inline on the thread on which everything else
-//! runs.
+//! Runs blocking work: on separate threads in production, or inline on the runtime's thread in a
+//! simulation.
 //!
-//! The work itself never knows which. Its loops are futures that await only their queues, timers
-//! and [`BlockingWorkers::settle`]; on a machine each of them has a thread of its own, which it may
-//! block.
+//! The work does not know which mode is used. Worker loops are futures that await only their
+//! queues, timers and [`BlockingWorkers::settle`]. In production each loop has its own thread,
+//! which it may block.
 //!
-//! Inline, a disk call takes no time. So the simulated disk adds up the time that its calls would
-//! have taken, and its user waits for that time before giving an answer.
+//! Inline, a disk call takes no time. The simulated disk instead accumulates the latency of its
+//! calls, and the worker sleeps for that long before responding.
 
 use futures_util::future::BoxFuture;
 use std::any::Any;
@@ -21,21 +21,22 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-/// What a piece of blocking work returns.
+/// The type-erased result of blocking work.
 type AnyValue = Box<dyn Any + Send>;
 
-/// How much time the calls of a disk would have taken.
+/// Reports the latency that a simulated disk has accumulated.
 pub trait DiskPace: Debug + Send + Sync + 'static {
-    /// The time for the calls since the last time that this was asked.
+    /// Returns the simulated duration of the disk operations since the previous call, and resets
+    /// it.
     fn owed(&self) -> Duration;
 }
 
 /// Runs blocking work. Clones share their threads.
 #[derive(Clone, Debug)]
 pub enum BlockingWorkers {
-    /// On threads: those of the loops, and the blocking pool of the runtime.
+    /// Runs each loop on a dedicated thread, and one-off work on the runtime's blocking pool.
     Threads,
-    /// Inline, as tasks of the runtime, which wait for the time that the disk would have taken.
+    /// Runs work on the runtime's own thread, then sleeps for the simulated disk latency.
     Inline(Arc<dyn DiskPace>),
 }
 
@@ -61,11 +62,11 @@ impl BlockingWorkers {
     ///
     /// # Errors
     ///
-    /// The error of the system if it provides no thread.
+    /// Fails if the thread cannot be spawned.
     ///
     /// # Panics
     ///
-    /// Outside a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     pub fn start(
         &self,
         name: &'static str,
@@ -105,7 +106,8 @@ impl BlockingWorkers {
     ///
     /// # Errors
     ///
-    /// [`BrokenWork`]; never inline.
+    /// [`BrokenWork`] if the work panics or the runtime is shutting down. Inline work never returns
+    /// this error.
     pub async fn run<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -114,7 +116,8 @@ impl BlockingWorkers {
         value.downcast().map(|value| *value).or(Err(BrokenWork))
     }
 
-    /// Not generic: tokio's code for a task is compiled anew for each type of work.
+    /// Runs type-erased work, so that tokio's generic task code is not compiled for each closure
+    /// type.
     async fn run_boxed(
         &self,
         work: Box<dyn FnOnce() -> AnyValue + Send>,
@@ -139,8 +142,8 @@ impl BlockingWorkers {
         }
     }
 
-    /// Pauses in the middle of blocking work, so that other work gets processors and disks. Inline
-    /// there is no pause, since no other work could run in it.
+    /// Sleeps during blocking work, to leave CPU and disk time for other work. Does nothing in
+    /// inline mode, where no other work could run meanwhile.
     pub fn rest(&self, time: Duration) {
         if matches!(self, Self::Threads) {
             #[expect(
@@ -151,8 +154,8 @@ impl BlockingWorkers {
         }
     }
 
-    /// Waits for the time that the disk calls since the last wait would have taken. On a machine
-    /// they have taken it already, so this returns at once.
+    /// Sleeps for the simulated disk latency accumulated since the previous call. Returns
+    /// immediately in production.
     pub async fn settle(&self) {
         if let Self::Inline(pace) = self {
             let owed = pace.owed();
@@ -163,13 +166,13 @@ impl BlockingWorkers {
     }
 }
 
-/// A running loop.
+/// A handle to a running worker loop.
 #[derive(Debug)]
 pub struct BlockingLoop(WorkerKind);
 
 #[derive(Debug)]
 enum WorkerKind {
-    /// The receiver completes when the thread is about to end.
+    /// A dedicated thread, and a receiver that completes when the thread is about to exit.
     Thread(std::thread::JoinHandle<()>, oneshot::Receiver<()>),
     Task(JoinHandle<()>),
 }
@@ -179,7 +182,7 @@ impl BlockingLoop {
     ///
     /// # Panics
     ///
-    /// If the loop panicked inline, with the same payload.
+    /// Resumes the loop's panic if it panicked in inline mode.
     pub async fn ended(self) {
         match self.0 {
             WorkerKind::Thread(thread, ended) => {
@@ -205,7 +208,7 @@ mod tests {
     use std::task::{Context, Waker};
     use tokio::sync::mpsc;
 
-    /// Owes its time, in seconds, to the first caller.
+    /// A fake disk latency, in seconds, that is reported only to the first caller.
     #[derive(Debug)]
     struct HourOwed(AtomicU64);
 

@@ -101,13 +101,14 @@ impl NodeCertificate {
         })
     }
 
-    /// The TLS settings for incoming connections. Every caller that shows a key is accepted.
+    /// Returns the TLS configuration for incoming connections. It accepts any caller that presents
+    /// a node key.
     pub(super) fn server(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.server)
     }
 
-    /// The TLS settings for calls to node `to`, or to any node at an address. `shown` gets the key
-    /// that the node shows.
+    /// Returns the TLS configuration for calling node `to`, or any node if `to` is `None`. The key
+    /// that the peer presents is recorded in `shown`.
     pub(super) fn client(
         &self,
         to: Option<NodeId>,
@@ -128,18 +129,18 @@ impl NodeCertificate {
     }
 }
 
-/// The key that the other side of a connection showed. Clones share it.
+/// The key that a peer presented in the TLS handshake. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ShownKey(Arc<OnceLock<NodeKey>>);
 
 impl ShownKey {
-    /// The key, if the other side was asked for one.
+    /// Returns the peer's key, or `None` if there has been no TLS handshake.
     pub(super) fn key(&self) -> Option<NodeKey> {
         self.0.get().copied()
     }
 }
 
-/// The key of an Ed25519 certificate that comes without others.
+/// Extracts the Ed25519 key from a certificate. Rejects certificate chains and other key types.
 pub(super) fn key_of(
     certificate: &CertificateDer<'_>,
     others: &[CertificateDer<'_>],
@@ -155,8 +156,8 @@ pub(super) fn key_of(
         .ok_or_else(|| unfit(UnfitCertificate::Kind))
 }
 
-/// Converts the reason to a text: of an error about certificates, the library would show only the
-/// inner part.
+/// Wraps the reason as a general TLS error, because rustls would not display its message inside a
+/// certificate error.
 fn unfit(why: UnfitCertificate) -> rustls::Error {
     rustls::Error::General(why.to_string())
 }
@@ -179,8 +180,8 @@ fn server(
     Ok(config)
 }
 
-/// The TLS settings for all calls, without the node that is called; see
-/// [`NodeCertificate::client`].
+/// Builds the base TLS configuration for outgoing calls. [`NodeCertificate::client`] adds the check
+/// for a specific peer.
 fn client(
     provider: Arc<CryptoProvider>,
     algorithms: WebPkiSupportedAlgorithms,
@@ -223,8 +224,8 @@ fn now(clock: &Arc<dyn NodeClock>) -> Arc<dyn TimeProvider> {
     Arc::new(TlsClock(Arc::clone(clock)))
 }
 
-/// Checks the certificate of a caller. Any node's will do, since strangers may send greetings, too.
-/// Each call is then checked by itself.
+/// Verifies a caller's certificate. Any node key is accepted, since non-members may send greetings;
+/// each call is authorised separately.
 #[derive(Debug)]
 struct CallerVerifier {
     algorithms: WebPkiSupportedAlgorithms,
@@ -267,7 +268,7 @@ impl ClientCertVerifier for CallerVerifier {
     }
 }
 
-/// Checks the certificate of a node that is called.
+/// Verifies that a server's certificate belongs to the node being called.
 #[derive(Debug)]
 struct CalleeVerifier {
     to: Option<NodeId>,
@@ -295,8 +296,8 @@ impl ServerCertVerifier for CalleeVerifier {
             }));
         }
         let shown = *self.shown.0.get_or_init(|| key);
-        // A connection for one call is made only once. If the connection to a known node is made
-        // again, that node must show the same key again.
+        // A node must present the same key when the client reconnects. Connections for a single
+        // call never reconnect.
         if shown == key {
             Ok(ServerCertVerified::assertion())
         } else {
@@ -349,7 +350,7 @@ mod tests {
         parameters.self_signed(&pair).unwrap().der().clone()
     }
 
-    /// The key of a node, and the certificate that it shows.
+    /// Returns a test node's key and its certificate.
     fn node() -> (NodeKey, CertificateDer<'static>) {
         let data = Path::new("/data");
         let identity =

@@ -12,17 +12,18 @@ use std::sync::Arc;
 use tokio_rustls::TlsConnector;
 use tonic::transport::{Channel, Endpoint, Uri};
 
-/// How many cancelled calls are remembered at once, for [`Network::late_frames_last`], so that late
-/// frames of them are ignored. A late frame of a call that is forgotten counts as an error of the
-/// peer. After a thousand of those, the connection ends with all calls on it.
+/// Maximum number of cancelled calls to remember, each for [`Network::late_frames_last`], so that
+/// their late frames are ignored. A late frame of a forgotten call counts as a protocol error.
+/// After a thousand such errors, the connection is closed and all its calls fail.
 const GIVEN_UP_KEPT: usize = 4_096;
-/// How many unread bytes of one answer may be in flight.
+/// HTTP/2 flow-control window per stream: the maximum unread bytes in flight.
 pub(crate) const STREAM_WINDOW: u32 = 1 << 20;
-/// How many unread bytes of all answers on a connection may be in flight.
+/// HTTP/2 flow-control window per connection: the maximum unread bytes in flight on all its
+/// streams.
 pub(crate) const CONNECTION_WINDOW: u32 = 16 << 20;
-/// The most streams that are read from one peer at once; further ones wait.
+/// Maximum number of streams read from one peer concurrently; further ones wait.
 pub(crate) const STREAMS_MAX: u32 = 8;
-/// The most subscriptions to what a peer stores at once; further ones wait.
+/// Maximum number of concurrent subscriptions to one peer's records; further ones wait.
 pub(crate) const FOLLOWED_MAX: u32 = 12;
 const _: () = assert!(
     FOLLOWED_MAX * STREAM_WINDOW < CONNECTION_WINDOW,
@@ -39,23 +40,23 @@ pub(crate) struct PeerChannels {
     pub(crate) raft: Channel,
     pub(crate) control: Channel,
     pub(crate) bulk: Channel,
-    /// For subscriptions, which never end.
+    /// The connection for subscriptions, which stay open indefinitely.
     pub(crate) feed: Channel,
 }
 
 /// When a connection is checked with pings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeepAlive {
-    /// Within a zone.
+    /// Ping even while idle. Used within a zone.
     Always,
-    /// Between zones, where an idle connection must cost nothing.
+    /// Ping only during calls. Used between zones, where an idle connection must cost nothing.
     DuringCalls,
-    /// For a connection that is dropped with its only call.
+    /// Never ping. Used for a connection that carries a single call.
     Never,
 }
 
 impl PeerChannels {
-    /// Connections that `channel` makes.
+    /// Creates all four connections by calling `channel` for each.
     pub(crate) fn of(channel: impl Fn() -> Channel) -> Self {
         Self {
             raft: channel(),
@@ -66,8 +67,8 @@ impl PeerChannels {
     }
 }
 
-/// Makes one connection. It is opened when it is first used, and again when it breaks. With `seal`,
-/// it uses TLS.
+/// Creates a channel that connects on first use and reconnects after a failure. Uses TLS if `seal`
+/// is given.
 pub(crate) fn channel(
     (address, link): (SocketAddr, &Arc<PeerLink>),
     network: &Arc<dyn Network>,
@@ -86,7 +87,7 @@ pub(crate) fn channel(
             let stream = link.counted(network.connect(address).await?);
             let stream = match seal {
                 None => stream,
-                // The name is not sent, and not checked: only the key counts.
+                // The server name is neither sent nor checked: only the key matters.
                 Some(seal) => {
                     ByteStream::new(seal.connect(ServerName::from(address.ip()), stream).await?)
                 }
@@ -94,7 +95,7 @@ pub(crate) fn channel(
             Ok::<_, std::io::Error>(TokioIo::new(CorkedStream::new(stream)))
         }
     });
-    // The name is not looked up: the connector knows the address.
+    // This host name is a placeholder: the connector already has the address.
     let endpoint = Endpoint::from_static("http://node").connect_timeout(CONNECT_DEADLINE);
     let pinged = |endpoint: Endpoint, time| {
         (endpoint.http2_keep_alive_interval(time)).keep_alive_timeout(time)

@@ -1,5 +1,5 @@
-//! One call: it is sealed, sent and answered in time, and the answer is checked. Faults of the
-//! simulated network ([`RpcFaults`]) happen here.
+//! Makes a single RPC: adds the header, sends the request with a timeout, and checks the response.
+//! Simulated network faults ([`RpcFaults`]) are injected here.
 
 use crate::rpc::certificate::ShownKey;
 use crate::rpc::credentials::{CallDemand, Credentials};
@@ -26,28 +26,29 @@ pub(crate) struct RpcClient {
     pub(crate) credentials: Arc<Credentials>,
     pub(crate) rpc_faults: Arc<dyn RpcFaults>,
     pub(crate) address: SocketAddr,
-    /// The node at that address; none for an address that was only heard of.
+    /// The node expected at `address`; `None` if only the address is known.
     pub(crate) to: Option<NodeId>,
-    /// The placement table that routed what is sent, if that may not be the newest at the time of
-    /// sending.
+    /// The epoch of the placement table that routed the request. If `None`, the newest known epoch
+    /// is sent.
     pub(crate) routed_by: Option<TableEpoch>,
-    /// The node that answers there, once a connection has shown its key.
+    /// The key that the peer presented, once a TLS connection has been made.
     pub(crate) shown: ShownKey,
-    /// The newest placement table that a peer named, if it is newer than this node's, and that
-    /// peer.
+    /// Publishes the highest placement epoch reported by a peer, and that peer's id, when it is
+    /// ahead of this node's.
     pub(crate) newer_table: watch::Sender<Option<(TableEpoch, NodeId)>>,
     /// Notified when a peer refused a call with [`CallError::Refused`]: this node may have been
     /// removed.
     pub(crate) refused: Arc<Notify>,
-    /// How many answers came from that address.
+    /// Number of responses received from this address.
     pub(crate) answers: Arc<AtomicU64>,
-    /// The path there. Its round trips are added to every deadline.
+    /// Measurements of the network path to the peer. Every timeout is extended to allow for its
+    /// round-trip time.
     pub(crate) link: Arc<PeerLink>,
 }
 
 impl RpcClient {
-    /// Makes a call and opens the answer. `send` passes the message to a connection; it may be
-    /// called twice.
+    /// Makes a call, then checks and decodes the response. `send` passes the request to a
+    /// connection, and may be called twice.
     pub(crate) async fn ask<Q, R, F>(
         &self,
         name: &'static str,
@@ -65,7 +66,7 @@ impl RpcClient {
         self.open(answer.into_inner(), demand)
     }
 
-    /// Makes a call and returns the answer unopened.
+    /// Makes a call and returns the raw response, without checking its header.
     pub(crate) async fn send<Q, T, F>(
         &self,
         name: &'static str,
@@ -102,7 +103,7 @@ impl RpcClient {
         error
     }
 
-    /// Checks the header of an answer, then opens the rest.
+    /// Checks the header of a response, then decodes the rest.
     pub(crate) fn open<R: Message>(
         &self,
         answer: R::Wire,

@@ -1,7 +1,8 @@
-//! A stream to a peer for comparing the homes that both keep: questions and their answers, one
-//! after the other.
+//! An anti-entropy stream to a peer, for comparing the partitions that both nodes hold. It carries
+//! one request and its response at a time.
 //!
-//! It sends nothing on its own. It counts the bytes of questions and answers, without the records.
+//! The stream sends nothing on its own. It counts the bytes exchanged, excluding the records
+//! themselves.
 
 use super::credentials::CallDemand;
 use super::error::CallError;
@@ -15,19 +16,19 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use tonic::Streaming;
 
-/// The frame of a message: 5 bytes by gRPC, 9 bytes by HTTP/2.
+/// Framing overhead per message: 5 bytes for gRPC and 9 for HTTP/2.
 const FRAME_BYTES: usize = 14;
 
-/// The answer to one question, and what it cost.
+/// The response to one anti-entropy request, with the traffic that it caused.
 #[derive(Debug)]
 pub struct SyncAnswer {
-    /// The answer.
+    /// The peer's response.
     pub reply: SyncReply,
-    /// The bytes of question and answer with their frames, without the archives of records.
+    /// Size of the request and the response, including framing but excluding record archives.
     pub bytes: u64,
 }
 
-/// An open stream. It ends when it is dropped, and at the first error.
+/// An open anti-entropy stream. It ends when dropped, or at the first error.
 #[derive(Debug)]
 pub struct SyncStream {
     asks: mpsc::Sender<wire::Ask>,
@@ -38,7 +39,8 @@ pub struct SyncStream {
 }
 
 impl SyncStream {
-    /// Takes the first answer, which only says which node answers.
+    /// Finishes opening the stream: reads the first response, which identifies the peer, and checks
+    /// that both nodes use the same set key.
     pub(super) async fn begin(
         client: RpcClient,
         epoch: TableEpoch,
@@ -66,7 +68,7 @@ impl SyncStream {
         Ok(conversation)
     }
 
-    /// The placement table that both sides use.
+    /// The epoch of the placement table that both sides use.
     pub fn epoch(&self) -> TableEpoch {
         self.epoch
     }
@@ -76,11 +78,12 @@ impl SyncStream {
         self.is_over
     }
 
-    /// Sends a question, and waits for the answer.
+    /// Sends a request and waits for its response.
     ///
     /// # Errors
     ///
-    /// [`CallError`]; the stream has ended then.
+    /// [`CallError`] if the stream has ended, or the request fails or times out. The stream is
+    /// unusable afterwards.
     pub async fn ask(
         &mut self,
         ask: SyncRequest,
@@ -127,7 +130,7 @@ impl SyncStream {
     }
 }
 
-/// The name of a question, for the injection of faults.
+/// Returns the name of a request, for fault injection.
 fn name(asked: &SyncQuestion) -> &'static str {
     match asked {
         SyncQuestion::Sums { .. } => "compare sums",
@@ -140,7 +143,7 @@ fn name(asked: &SyncQuestion) -> &'static str {
     }
 }
 
-/// How many bytes of a question are archives of records.
+/// Returns the total size of the record archives in a request.
 fn archives(asked: &SyncQuestion) -> usize {
     match asked {
         SyncQuestion::Give(records, _) => records.iter().map(|record| record.archive.len()).sum(),
@@ -153,7 +156,7 @@ fn archives(asked: &SyncQuestion) -> usize {
     }
 }
 
-/// The same for an answer.
+/// Returns the total size of the record archives in a response.
 fn archives_in(reply: &SyncReply) -> usize {
     match reply {
         SyncReply::Records(_, records, _) | SyncReply::Run { records, .. } => {

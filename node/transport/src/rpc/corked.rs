@@ -1,29 +1,29 @@
 //! A stream that sends small writes together if they follow each other closely.
 //!
-//! gRPC writes a message in three pieces from two tasks: the headers, the message, and the end.
-//! Each piece would be encrypted and sent by itself, and would wake the other side. So a flush
-//! first lets other ready tasks run, and sends once nothing more came.
+//! gRPC writes a message in three pieces, from two tasks: the headers, the message and the end of
+//! the stream. Each piece would be encrypted and sent separately, and would wake the receiver. So a
+//! flush first yields to other ready tasks, and sends once they stop writing.
 
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-/// The most bytes that are held back: as many as TLS encrypts at once (RFC 8446, section 5.1).
+/// Maximum number of bytes to buffer: the size of one TLS record (RFC 8446, section 5.1).
 const HELD_BYTES_MAX: usize = 16 << 10;
-/// How many times one flush may wait for more, however much comes.
+/// Maximum number of times that one flush yields, even if writes keep arriving.
 const TURNS_MAX: u8 = 3;
 
-/// See the module's documentation.
+/// A stream that buffers small writes and briefly delays flushes, to send the writes together.
 #[derive(Debug)]
 pub(super) struct CorkedStream<S> {
     stream: S,
     held: Vec<u8>,
-    /// How many of the bytes held back were sent.
+    /// Number of bytes at the start of `held` that have already been sent.
     sent: usize,
-    /// Whether more was written since a flush last waited.
+    /// Whether more data was written since a flush last yielded.
     has_grown: bool,
-    /// How many times the present flush has waited.
+    /// Number of times that the current flush has yielded.
     turns: u8,
 }
 
@@ -40,7 +40,7 @@ impl<S> CorkedStream<S> {
 }
 
 impl<S: AsyncWrite + Unpin> CorkedStream<S> {
-    /// Sends all bytes that are held back.
+    /// Writes all buffered bytes to the inner stream.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while let Some(rest) = self.held.get(self.sent..).filter(|rest| !rest.is_empty()) {
             match ready!(Pin::new(&mut self.stream).poll_write(cx, rest))? {

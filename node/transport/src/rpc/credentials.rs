@@ -1,7 +1,7 @@
-//! The identity of this node towards others, and the proof that nodes belong together.
+//! This node's identity, and the proof that a message's sender holds the cluster key.
 //!
-//! It makes the headers that this node sends, and checks those that it receives. It knows no
-//! sockets and no messages.
+//! This module builds outgoing message headers and checks incoming ones. It knows nothing of
+//! sockets or message bodies.
 
 use super::certificate::{NodeCertificate, ShownKey};
 use super::error::CallError;
@@ -19,18 +19,18 @@ use std::sync::atomic::{AtomicU16, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, PoisonError, RwLock, RwLockReadGuard};
 use tokio::sync::watch;
 
-/// The context from which the key for proofs is derived.
+/// The context for deriving the proof key from the cluster key.
 const PROOF_KEY: &str = "stemedb 2026-01 rpc header proof v1";
-/// The cluster in the header of a node that is in none yet.
+/// The cluster id sent by a node that has not joined a cluster yet.
 const NO_CLUSTER: [u8; 16] = [0; 16];
 
-/// The identity of this node, and what it knows of the identities of others.
+/// This node's identity and keys, and the membership against which it authenticates other nodes.
 pub struct Credentials {
     node: NodeId,
     proofs: RwLock<ProofKeys>,
-    /// Tells sums of sets under this node's set key from those under another one.
+    /// Fingerprint of this node's set key, with which it computes anti-entropy checksums.
     sets: [u8; 8],
-    /// The same for the other set key that is accepted while the key changes.
+    /// Fingerprint of a second set key that is accepted during a key rotation.
     other_sets: RwLock<Option<[u8; 8]>>,
     cluster: OnceLock<ClusterId>,
     epoch: AtomicU64,
@@ -43,27 +43,27 @@ pub struct Credentials {
     certificate: Option<NodeCertificate>,
 }
 
-/// The keys for proofs.
+/// The keys that authenticate message headers, derived from the cluster keys.
 struct ProofKeys {
     key: [u8; 32],
-    /// Another key that the proofs of other nodes may be made with.
+    /// A second key that is accepted in other nodes' proofs during a key rotation.
     also: Option<[u8; 32]>,
 }
 
-/// What a call requires of its sender, besides the key.
+/// The requirement that a call places on its sender, besides holding the cluster key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CallDemand {
-    /// Nothing: the sender may be in no cluster, and need not know which node listens.
+    /// The sender need not have joined a cluster, nor know which node it is calling.
     Greeting,
-    /// The sender is in the same cluster, and addresses this node.
+    /// The sender must be a member of this cluster, and must address this node.
     Member,
-    /// The same, but the sender was removed from the cluster.
+    /// The sender must have been removed from this cluster, and must address this node.
     Removed,
 }
 
 impl Credentials {
-    /// The credentials of `node`, which holds `keys`. `cluster` is the cluster that it is in
-    /// already, if any.
+    /// Creates the credentials of `node`, which holds `keys`. `cluster` is `None` if it has not
+    /// joined one yet.
     pub fn new(node: NodeId, keys: impl Into<ClusterKeys>, cluster: Option<ClusterId>) -> Self {
         let proofs = RwLock::new(ProofKeys::with(&keys.into()));
         let cluster = cluster.map(OnceLock::from).unwrap_or_default();
@@ -83,7 +83,7 @@ impl Credentials {
         }
     }
 
-    /// The same, for a network where both sides of a connection show a certificate.
+    /// Enables mutual TLS, with `certificate` as this node's certificate.
     #[must_use]
     pub fn sealed(self, certificate: NodeCertificate) -> Self {
         Self {
@@ -92,9 +92,9 @@ impl Credentials {
         }
     }
 
-    /// The same, for a node that sums its sets under `key`. Nodes with different set keys would
-    /// find all copies different. So they refuse each other, unless [`Credentials::set_other_sets`]
-    /// allows the other key.
+    /// Sets the key with which this node computes anti-entropy checksums. Nodes with different set
+    /// keys would find all their copies different, so they refuse each other unless
+    /// [`Credentials::set_other_sets`] allows the other key.
     #[must_use]
     pub fn with_sets(self, key: &SetKey) -> Self {
         Self {
@@ -103,7 +103,7 @@ impl Credentials {
         }
     }
 
-    /// The same, for a node that speaks other versions than the shipped ones.
+    /// Overrides the range of protocol versions that this node supports.
     #[must_use]
     pub fn speaking(self, speaks: VersionRange) -> Self {
         Self { speaks, ..self }
@@ -114,8 +114,8 @@ impl Credentials {
         *self.proofs.write().unwrap_or_else(PoisonError::into_inner) = ProofKeys::with(keys);
     }
 
-    /// Also accepts nodes that sum their sets under `key`, and no further ones: the set key is
-    /// changing. Nothing is compared with them.
+    /// Sets or clears a second set key to accept during a key rotation. Nodes that use it can
+    /// exchange calls with this node, but cannot compare checksums with it.
     pub fn set_other_sets(&self, key: Option<&SetKey>) {
         *self
             .other_sets
@@ -133,24 +133,24 @@ impl Credentials {
         self.cluster.get().copied()
     }
 
-    /// The newest placement table that this node knows.
+    /// The epoch of the newest placement table that this node knows.
     pub fn epoch(&self) -> TableEpoch {
         TableEpoch(self.epoch.load(Ordering::Acquire))
     }
 
-    /// Puts this node in a cluster, for ever. Returns whether it is in that cluster: not if it was
-    /// in another one.
+    /// Permanently assigns this node to `cluster`. Returns `false` if it already belongs to a
+    /// different cluster.
     pub fn join(&self, cluster: ClusterId) -> bool {
         *self.cluster.get_or_init(|| cluster) == cluster
     }
 
-    /// Notes that this node knows a placement table of this epoch. It never goes back.
+    /// Records that this node has the placement table of `epoch`. The epoch never decreases.
     pub fn learn(&self, epoch: TableEpoch) {
         self.epoch.fetch_max(epoch.0, Ordering::AcqRel);
     }
 
-    /// Notes the active version. Nodes that speak only older ones are refused from now on. It never
-    /// goes back.
+    /// Records the active version, which never decreases. Nodes that support only older versions
+    /// are refused from now on.
     pub fn activate(&self, version: FormatVersion) {
         self.active.fetch_max(version.0, Ordering::AcqRel);
     }
@@ -164,7 +164,7 @@ impl Credentials {
             .any(|theirs| self.speaks.takes(FormatVersion(theirs), active))
     }
 
-    /// The refusal for other nodes: it names the versions of which they must speak one.
+    /// Builds the refusal for an unsupported protocol version, which states the accepted range.
     fn demands(&self) -> CallRefusal {
         let oldest = self.speaks.min.0.max(self.active.load(Ordering::Acquire));
         CallRefusal::WrongProtocol(
@@ -173,8 +173,7 @@ impl Credentials {
         )
     }
 
-    /// Names the founders of the cluster. They count as members until a control state lists the
-    /// members.
+    /// Sets the founding nodes, which count as members until a control state lists the members.
     pub fn introduce(&self, founders: impl IntoIterator<Item = NodeId>) {
         self.member_keys.send_if_modified(|known| {
             let is_new = matches!(**known, MemberKeys::Nobody);
@@ -185,8 +184,7 @@ impl Credentials {
         });
     }
 
-    /// Sets the members of the cluster, by the newest control state that this node knows. No other
-    /// node is one.
+    /// Replaces the members with those of the newest control state that this node knows.
     pub fn set_members(&self, members: BTreeMap<NodeId, NodeKey>) {
         let now = MemberKeys::Members(members);
         self.member_keys.send_if_modified(|known| {
@@ -203,7 +201,8 @@ impl Credentials {
         *self.removed.write().unwrap_or_else(PoisonError::into_inner) = removed;
     }
 
-    /// Whether a node was removed from the cluster. Its key proves that it is that node.
+    /// Whether `node` was removed from the cluster. The id must already be authenticated by the
+    /// node's key.
     pub(super) fn was_removed(&self, node: NodeId) -> bool {
         self.removed
             .read()
@@ -211,12 +210,12 @@ impl Credentials {
             .contains(&node)
     }
 
-    /// The members of the cluster, now and as they change.
+    /// Subscribes to the cluster's members and their keys.
     pub(super) fn member_keys(&self) -> watch::Receiver<Arc<MemberKeys>> {
         self.member_keys.subscribe()
     }
 
-    /// Whether a node is a member of the cluster, under the key that it showed.
+    /// Whether `node` is a member, and the key that it presented, if any, is that member's key.
     pub(super) fn belongs(&self, node: NodeId, key: Option<NodeKey>) -> bool {
         #[cfg(feature = "planted")]
         if planted::is(planted::PlantedBug::RemovedNodeAccepted) && self.was_removed(node) {
@@ -225,20 +224,21 @@ impl Credentials {
         self.member_keys.borrow().has(node, key)
     }
 
-    /// The certificate of this node, where nodes show one.
+    /// Returns this node's certificate, or `None` if TLS is not used.
     pub(super) fn certificate(&self) -> Option<&NodeCertificate> {
         self.certificate.as_ref()
     }
 
-    /// The TLS settings for connections to node `to`, or to any node at an address; none where
-    /// nodes show no certificates.
+    /// Returns the TLS configuration for connecting to node `to`, or to any node if `to` is `None`.
+    /// Returns `None` if TLS is not used.
     pub(super) fn seal(&self, to: Option<NodeId>, shown: ShownKey) -> Option<Arc<ClientConfig>> {
         self.certificate
             .as_ref()
             .map(|certificate| certificate.client(to, self.member_keys(), shown))
     }
 
-    /// The header of a message to `to`, or to any node at an address if that is not known.
+    /// Builds the authenticated header of a message. `to` is `None` if the receiver's id is
+    /// unknown.
     pub(super) fn header(&self, to: Option<NodeId>) -> MessageHeader {
         let cluster = self.cluster().map_or(NO_CLUSTER, |cluster| cluster.0);
         let header = MessageHeader {
@@ -251,7 +251,8 @@ impl Credentials {
         MessageHeader { proof, ..header }
     }
 
-    /// A header that tells nothing, for a caller that has not proved that it holds the key.
+    /// Builds a header without cluster id, epoch or proof, for a caller that has not proved that it
+    /// holds the cluster key.
     pub(super) fn blank_header(&self) -> MessageHeader {
         let from = self.node.0;
         MessageHeader {
@@ -269,7 +270,8 @@ impl Credentials {
         self.proofs.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the sender of a header holds a key of the cluster.
+    /// Whether the header proves that its sender holds an accepted cluster key and an accepted set
+    /// key.
     fn is_proven(&self, header: &MessageHeader) -> bool {
         let other = *self
             .other_sets
@@ -279,13 +281,14 @@ impl Credentials {
             || other.is_some_and(|sets| self.is_proven_under(header, sets))
     }
 
-    /// The same, and whether the sender sums its sets as this node does, so that they can be
-    /// compared.
+    /// Whether the sender holds a cluster key and uses the same set key as this node, so that their
+    /// checksums are comparable.
     pub(super) fn has_the_same_sums(&self, header: &MessageHeader) -> bool {
         self.is_proven_under(header, self.sets)
     }
 
-    /// Takes the same time for every wrong proof.
+    /// Checks the header's proof for the set key fingerprint `sets`, using a constant-time
+    /// comparison.
     fn is_proven_under(&self, header: &MessageHeader, sets: [u8; 8]) -> bool {
         let under = |key: &[u8; 32]| {
             let difference = proof(header, key, sets)
@@ -302,7 +305,7 @@ impl Credentials {
         under(&proofs.key) || proofs.also.as_ref().is_some_and(under)
     }
 
-    /// Checks the header of a call whose sender has shown `key`. It does not check whether the
+    /// Checks the header of an incoming call whose sender presented `key`. Does not check that the
     /// sender is a member.
     pub(super) fn admit(
         &self,
@@ -349,7 +352,8 @@ impl Credentials {
         })
     }
 
-    /// Checks the header of an answer from `from`, or from any node if that is not known.
+    /// Checks the header of a response. `from` is the expected sender, or `None` to accept any
+    /// node.
     pub(super) fn accept(
         &self,
         header: &MessageHeader,
@@ -377,13 +381,15 @@ impl Credentials {
         Ok(())
     }
 
-    /// Whether a refusal comes from a node that holds the key.
+    /// Whether the header of a refusal is addressed to this node and comes from a holder of the
+    /// cluster key.
     pub(super) fn vouches_for(&self, header: &MessageHeader) -> bool {
         self.is_proven(header) && header.to == self.node.0
     }
 }
 
-/// Proves that the sender of this header holds the key, and under which key it sums its sets.
+/// Computes a header's MAC, which proves that the sender holds the cluster key and identifies its
+/// set key.
 fn proof(header: &MessageHeader, key: &[u8; 32], sets: [u8; 8]) -> [u8; 16] {
     let mut hasher = blake3::Hasher::new_keyed(key);
     hasher.update(&header.cluster);

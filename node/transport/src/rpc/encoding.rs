@@ -1,8 +1,7 @@
-//! Converts records between the forms that they have on their way between nodes: verified, stored,
-//! and on the wire.
+//! Converts records between their verified, stored and wire forms.
 //!
-//! Records from the wire must be archives of their kind, in the home that they name. Their
-//! signatures are not checked here.
+//! A received record must be a valid archive of its stated kind, and must belong to its stated
+//! partition. Signatures are not checked here.
 
 use model::{Envelope, Home, Record, RecordId, Stamp};
 use proto::{ARCHIVE_FORMAT, Bytes};
@@ -15,30 +14,30 @@ use storage::stored::{self, RecordArchive, StoredRecord};
 pub struct StampedRecord {
     /// The verified record.
     pub record: Record,
-    /// When it was accepted.
+    /// When the record was accepted.
     pub stamp: Stamp,
 }
 
-/// Records with the same route, encoded once for all nodes that get them.
+/// Records that go to the same nodes, encoded once for all of them.
 #[derive(Debug)]
 pub struct EncodedRecords {
     records: Vec<StampedRecord>,
     wire: Vec<proto::WireRecord>,
 }
 
-/// Why something from the wire is not a record.
+/// Why a record received from another node is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRecord {
-    /// A later release wrote it. Upgrade this node.
+    /// The record uses the archive format of a later release. Upgrade this node.
     #[error("archives of format {0} are not known here")]
     Format(u32),
-    /// It is not what it says it is.
+    /// The archive is malformed, or does not match the record's stated kind or partition.
     #[error("record {0} is malformed or inconsistent")]
     Wrong(RecordId),
 }
 
 impl EncodedRecords {
-    /// Encodes records. `None` only if there is no memory for an archive.
+    /// Encodes records. Returns `None` only if memory for an archive cannot be allocated.
     pub fn pack(records: Vec<StampedRecord>) -> Option<Self> {
         let wire = records.iter().map(|StampedRecord { record, stamp }| {
             let (kind, archive) = stored::encode(record.envelope()).ok()?;
@@ -54,22 +53,22 @@ impl EncodedRecords {
         })
     }
 
-    /// The records.
+    /// Returns the verified records with their stamps.
     pub fn records(&self) -> &[StampedRecord] {
         &self.records
     }
 
-    /// Their bytes in a message.
+    /// Returns the size of the records in a message, in bytes.
     pub fn bytes(&self) -> usize {
         self.wire.iter().map(proto::WireRecord::weight).sum()
     }
 
-    /// The records for another node.
+    /// Returns the records in wire form, for sending to another node.
     pub fn wire(&self) -> Vec<proto::WireRecord> {
         self.wire.clone() // archives are shared, not copied
     }
 
-    /// The records for this node's own log.
+    /// Returns the records in the form for appending to this node's own log.
     pub fn incoming(&self, role: model::StoreRole) -> Vec<IncomingRecord> {
         let incoming = |(stamped, wire): (&StampedRecord, _)| IncomingRecord {
             record: stamped.record.clone(),
@@ -82,7 +81,7 @@ impl EncodedRecords {
     }
 }
 
-/// Converts a record from this node's log for another node.
+/// Converts a stored record to its wire form.
 pub fn to_wire(record: &StoredRecord) -> proto::WireRecord {
     wire_record(
         record.kind(),
@@ -91,12 +90,12 @@ pub fn to_wire(record: &StoredRecord) -> proto::WireRecord {
     )
 }
 
-/// Converts a record from this node's log for another node, without its id.
+/// Converts a stored record to its wire form, omitting the id.
 pub fn to_body(record: &StoredRecord) -> proto::UnnamedRecord {
     without_name(&to_wire(record))
 }
 
-/// The same record without its id.
+/// Returns a copy of a wire record without its id.
 pub fn without_name(record: &proto::WireRecord) -> proto::UnnamedRecord {
     let proto::WireRecord {
         format,
@@ -115,8 +114,8 @@ pub fn without_name(record: &proto::WireRecord) -> proto::UnnamedRecord {
     }
 }
 
-/// The same record with its id, which is computed here. Invalid bytes get an id that no record has,
-/// and are refused because of it.
+/// Computes and adds the id of a record that was sent without one. An invalid record gets the
+/// all-zero id, which causes it to be rejected later.
 pub fn named(body: proto::UnnamedRecord) -> proto::WireRecord {
     let proto::UnnamedRecord {
         format,
@@ -140,12 +139,13 @@ pub fn named(body: proto::UnnamedRecord) -> proto::WireRecord {
     record
 }
 
-/// Reads a record from another node without copying it. It is well-formed and in its home, but not
-/// verified.
+/// Reads a record received from another node. Checks that it is well-formed and in the right
+/// partition, but does not verify its signatures.
 ///
 /// # Errors
 ///
-/// [`InvalidRecord`] if the bytes are not such a record.
+/// [`InvalidRecord`] if the record has an unknown format, is malformed or states the wrong
+/// partition.
 pub fn from_wire(record: &proto::WireRecord) -> Result<StoredRecord, InvalidRecord> {
     if record.format != ARCHIVE_FORMAT {
         return Err(InvalidRecord::Format(record.format));
@@ -162,18 +162,19 @@ pub fn from_wire(record: &proto::WireRecord) -> Result<StoredRecord, InvalidReco
     StoredRecord::new(&frame, record.stamp).ok_or(wrong)
 }
 
-/// The envelope of a record from another node, to be verified.
+/// Decodes the envelope of a record received from another node. The caller must verify it.
 ///
 /// # Errors
 ///
-/// [`InvalidRecord`] if the bytes are not such a record.
+/// [`InvalidRecord`] if the record has an unknown format, is malformed or states the wrong
+/// partition.
 pub fn envelope(record: &proto::WireRecord) -> Result<Envelope, InvalidRecord> {
     from_wire(record)?
         .to_envelope()
         .ok_or(InvalidRecord::Wrong(record.id))
 }
 
-/// The archive that this node has made for the wire, shared with it.
+/// Reuses the archive of a wire record that this node encoded, without copying its bytes.
 fn archive(record: &proto::WireRecord) -> Option<RecordArchive> {
     Some(RecordArchive {
         kind: ArchiveKind::from_number(record.kind)?,

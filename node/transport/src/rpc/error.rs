@@ -10,7 +10,7 @@ pub enum CallError {
     /// have been carried out.
     #[error("cannot be reached: {0}")]
     Unreachable(String),
-    /// There was no answer in time. Retry elsewhere; the request may still have been carried out.
+    /// The call timed out. Retry elsewhere; the request may still have been carried out.
     #[error("no answer in time")]
     Deadline,
     /// This node's placement table is older than the receiver's. Fetch the newer one, then send
@@ -34,11 +34,11 @@ pub enum CallError {
         theirs.map_or_else(|| "no cluster yet".to_owned(), |id| format!("the cluster {id}"))
     )]
     WrongCluster {
-        /// The receiver's cluster.
+        /// The receiver's cluster; `None` if it has not joined one.
         theirs: Option<ClusterId>,
     },
-    /// The other side holds another cluster key. The file that `cluster_key_file` names is wrong on
-    /// one of the two.
+    /// The receiver holds a different cluster key. The `cluster_key_file` is wrong on one of the
+    /// two nodes.
     #[error(
         "the receiver holds another cluster key: compare the files that cluster_key_file names"
     )]
@@ -46,30 +46,30 @@ pub enum CallError {
     /// Another node listens at the address. Look up the address again.
     #[error("node {theirs} listens at the address")]
     WrongNode {
-        /// The node that listens.
+        /// The node that actually listens at the address.
         theirs: NodeId,
     },
-    /// The receiver accepts other versions of formats and protocol. Upgrade one of the two nodes.
+    /// The two nodes have no format and protocol version in common. Upgrade one of them.
     #[error(
         "the receiver accepts versions {min} to {max} of the protocol: run a release that speaks \
          one of them"
     )]
     WrongProtocol {
-        /// The oldest version that it accepts.
+        /// The oldest version that the receiver accepts.
         min: u32,
-        /// The newest version that it accepts.
+        /// The newest version that the receiver accepts.
         max: u32,
     },
     /// The receiver is overloaded and did nothing. Retry later, or elsewhere.
     #[error("overloaded; try again in {} ms", retry_after.as_millis())]
     Overloaded {
-        /// How long to wait before the next try.
+        /// How long to wait before retrying.
         retry_after: Duration,
     },
-    /// The receiver refuses the request as things are, and did nothing.
+    /// The receiver cannot serve the request in its current state, and did nothing.
     #[error("refused: {0}")]
     Refused(String),
-    /// One of the two sent what the other does not understand. This is a bug; do not retry.
+    /// One node sent a message that the other does not understand. This is a bug; do not retry.
     #[error("not understood: {0}")]
     Malformed(String),
 }
@@ -90,7 +90,7 @@ impl CallError {
         }
     }
 
-    /// Its name in traces.
+    /// Returns the error's name, for use in traces.
     pub(super) fn kind(&self) -> &'static str {
         match self {
             Self::Unreachable(_) => "unreachable",
@@ -107,7 +107,8 @@ impl CallError {
         }
     }
 
-    /// The error for a receiver in this other cluster. All zeros: it is in none.
+    /// Creates a `WrongCluster` error from the receiver's cluster id. An all-zero id means no
+    /// cluster.
     pub(super) fn of_cluster(theirs: [u8; 16]) -> Self {
         Self::WrongCluster {
             theirs: (theirs != [0; 16]).then_some(ClusterId(theirs)),

@@ -1,7 +1,7 @@
 //! The TLS handshake with callers, and the limits for callers that are not members.
 //!
-//! It finds out which key a caller holds. The admission of calls then checks what that caller may
-//! ask.
+//! The handshake only establishes which key a caller holds. Call admission then decides which
+//! requests it may make.
 
 use crate::accept::{ConnectionFilter, TakenConnection};
 use crate::rpc::certificate::key_of;
@@ -22,14 +22,14 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsAcceptor;
 use tower::ServiceExt as _;
 
-/// The most concurrent handshakes. Further callers are turned away.
+/// Maximum number of concurrent TLS handshakes. Further connections are rejected.
 const HANDSHAKES_MAX: usize = 64;
-/// The most connections of callers that are not members of this cluster: enough for greetings.
+/// Maximum number of connections from non-members: enough for greetings.
 const STRANGERS_MAX: usize = 64;
-/// How long such a connection may last, unless its caller becomes a member meanwhile.
+/// How long a non-member may stay connected, unless it becomes a member meanwhile.
 const STRANGER_STAYS: Duration = Duration::from_secs(10);
 
-/// Accepts connections from callers that show a key. Clones share the limits.
+/// Accepts TLS connections from callers that present a node key. Clones share the limits.
 #[derive(Clone)]
 pub(crate) struct TlsHandshake {
     acceptor: TlsAcceptor,
@@ -63,9 +63,9 @@ impl TlsHandshake {
         }
     }
 
-    /// The services for the holder of `key`: those for members or those for strangers, decided at
-    /// each call. The connection of a removed node lasts no longer than a stranger's, but that node
-    /// may send its records.
+    /// Builds the router for the holder of `key`, which picks the member or non-member services on
+    /// each call. A removed node gets the member services so that it can hand over its records, but
+    /// is disconnected as early as any non-member.
     fn services(&self, key: NodeKey) -> Router {
         let credentials = Arc::clone(&self.credentials);
         let members = self.members.clone();
@@ -85,7 +85,7 @@ impl TlsHandshake {
             .layer(Extension(key))
     }
 
-    /// Does the handshake, and checks that there is room.
+    /// Performs the TLS handshake, enforcing the limits on handshakes and non-member connections.
     async fn meet(&self, stream: ByteStream) -> Result<TakenConnection, TurnedAway> {
         let place = self.handshakes.try_acquire().or(Err(TurnedAway::Crowded))?;
         let shaken = timeout(TLS_HANDSHAKE_DEADLINE, self.acceptor.accept(stream))
@@ -138,14 +138,14 @@ impl ConnectionFilter for TlsHandshake {
     }
 }
 
-/// Why a connection was turned away.
+/// Why a connection was rejected.
 #[derive(Debug)]
 enum TurnedAway {
-    /// There are too many already.
+    /// The limit on handshakes or on non-member connections was reached.
     Crowded,
     /// The handshake took too long.
     Late,
-    /// The caller speaks no TLS, or shows no key.
+    /// The caller does not use TLS, or presented no valid node key.
     Failed(io::Error),
 }
 
@@ -159,7 +159,7 @@ impl TurnedAway {
     }
 }
 
-/// Returns once the holder of `key` has been a stranger for as long as a stranger may stay.
+/// Completes when the holder of `key` is not a member, and still is not after waiting for `stays`.
 fn until_it_belongs_no_more(
     credentials: &Credentials,
     key: NodeKey,

@@ -4,9 +4,10 @@ use host::lock;
 use std::sync::Mutex;
 use std::time::Duration;
 
-/// A new measurement weighs an eighth. Source: RFC 6298, section 2.
+/// Each new sample contributes one eighth to the average, as in RFC 6298, section 2.
 const WEIGHT: u32 = 8;
-/// Older measurements are forgotten, so that a peer which was slow once is tried again.
+/// The average expires after this long without a sample, so that a peer that was slow once is tried
+/// again.
 const FORGOTTEN_AFTER: Duration = Duration::from_secs(10);
 
 /// Moving average of a peer's response time.
@@ -20,7 +21,7 @@ struct SmoothedLatency {
 }
 
 impl PeerLatency {
-    /// Adds a call that took `took` and ended at `now`, monotonic.
+    /// Records a call that lasted `took` and ended at the monotonic time `now`.
     pub(super) fn measured(&self, took: Duration, now: Duration) {
         let mut known = lock(&self.0);
         let mean = known
@@ -32,7 +33,7 @@ impl PeerLatency {
         });
     }
 
-    /// The average at `now`; none without a recent measurement.
+    /// Returns the average at `now`, or `None` if there is no recent sample.
     pub(super) fn at(&self, now: Duration) -> Option<Duration> {
         let known = *lock(&self.0);
         known

@@ -1,4 +1,4 @@
-//! What is measured of the network path to a peer: its round trip, and the bytes that pass.
+//! Measurements of the network path to a peer: round-trip time and bytes transferred.
 
 use cluster::Millis;
 use cluster::timing::RoundTripFilter;
@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio_util::io::{InspectReader, InspectWriter};
 
-/// The path to one address.
+/// The round-trip time and traffic counter for one peer address.
 #[derive(Debug, Default)]
 pub(crate) struct PeerLink {
     round_trip: Mutex<RoundTripFilter>,
@@ -25,12 +25,12 @@ impl PeerLink {
         self.round_trip().distance()
     }
 
-    /// Adds a round trip that ended at `now`, monotonic.
+    /// Records a round trip that lasted `took` and ended at the monotonic time `now`.
     pub(super) fn sample(&self, took: Duration, now: Duration) {
         lock(&self.round_trip).sample(took.into(), now.into());
     }
 
-    /// The same stream, whose bytes are counted both ways.
+    /// Wraps `stream` so that the bytes read and written are counted.
     pub(super) fn counted(self: &Arc<Self>, stream: ByteStream) -> ByteStream {
         let link = Arc::clone(self);
         let count = move |bytes: &[u8]| {
@@ -42,7 +42,7 @@ impl PeerLink {
         ))
     }
 
-    /// The bytes since this was last called.
+    /// Returns the number of bytes transferred since the previous call, and resets the counter.
     pub(super) fn take_bytes(&self) -> u64 {
         self.bytes.swap(0, Ordering::Relaxed)
     }

@@ -1,6 +1,6 @@
-//! The members of the cluster and their keys, as far as a node knows: it accepts their calls.
+//! The cluster members and keys that a node knows of, used to authorise incoming calls.
 //!
-//! It only answers questions. The control state alone changes it.
+//! This module only does lookups. Changes come from the control state.
 
 use cluster::{NodeId, NodeKey};
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,14 +11,16 @@ pub(crate) enum MemberKeys {
     /// There is no cluster yet.
     #[default]
     Nobody,
-    /// The nodes that promised to found it. Only the beginnings of their keys are known: their ids.
+    /// The nodes that promised to found the cluster. Only their ids, which are prefixes of their
+    /// keys, are known.
     Founders(BTreeSet<NodeId>),
     /// The members that the newest known control state lists.
     Members(BTreeMap<NodeId, NodeKey>),
 }
 
 impl MemberKeys {
-    /// Whether a node is a member. `key` is the key that it showed; none where nodes show no keys.
+    /// Whether `node` is a member. `key` is the key that it presented, or `None` if TLS is not
+    /// used.
     pub(crate) fn has(&self, node: NodeId, key: Option<NodeKey>) -> bool {
         let fits = key.is_none_or(|key| key.node() == node);
         fits && match self {
@@ -30,7 +32,8 @@ impl MemberKeys {
         }
     }
 
-    /// Whether a key may be that of a node: the ids agree, and no other key is known for it.
+    /// Whether `key` can belong to `node`: it starts with the node's id, and no different key is
+    /// known for that node.
     pub(crate) fn may_be(&self, node: NodeId, key: NodeKey) -> bool {
         let known = match self {
             Self::Nobody | Self::Founders(_) => None,

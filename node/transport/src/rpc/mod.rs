@@ -1,15 +1,15 @@
-//! Calls between nodes: the client that makes them and the server that takes them.
+//! The client and the server for RPCs between nodes.
 //!
-//! It carries messages and never decides what they mean. [`RpcPeers`] makes the calls, and a
-//! [`RpcService`] answers them.
+//! This module carries messages without interpreting them. [`RpcPeers`] makes the calls, and an
+//! [`RpcService`] serves them.
 //!
 //! Every call has a deadline. There are four connections to each peer, so that a stream which is
 //! not read delays neither Raft nor control.
 //!
-//! On a network that others can access, both sides of every connection show a certificate, and a
-//! caller must use the node id that belongs to its key. Only members get answers, by the newest
-//! control state that is known. Another node that holds the cluster's key may only exchange
-//! greetings. A caller without that key is only told that it lacks it.
+//! On a network that others can access, every connection uses mutual TLS, and a caller must use the
+//! node id that belongs to its key. Only members, according to the newest known control state, are
+//! served. Other holders of the cluster key may only exchange greetings or, if they were removed,
+//! hand over records. A caller without the cluster key is only told that it lacks it.
 //!
 //! In a simulation there are no certificates. The only protection there is the proof in a header,
 //! which is the same for every message from one node to another.

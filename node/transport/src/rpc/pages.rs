@@ -16,7 +16,7 @@ pub struct PageStream<P: Message> {
     client: RpcClient,
     pause_max: Duration,
     failed: Option<CallError>,
-    /// One of the places for streams that are read from this peer at once.
+    /// A slot in the limit on concurrent streams from this peer.
     _place: OwnedSemaphorePermit,
 }
 
@@ -36,12 +36,13 @@ impl<P: Message> PageStream<P> {
         }
     }
 
-    /// The next page; `None` after the last. A stream that breaks off is an error, never an end.
+    /// Returns the next page, or `None` after the last. An interrupted stream yields an error,
+    /// never `None`.
     ///
     /// # Errors
     ///
-    /// [`CallError`], and the same again from then on; [`CallError::Deadline`] if a page takes
-    /// longer than the deadline of the call.
+    /// [`CallError`] if the stream fails, or [`CallError::Deadline`] if a page takes longer than
+    /// the call's timeout. Later calls return the same error.
     pub async fn next(&mut self) -> Result<Option<P>, CallError> {
         if let Some(error) = &self.failed {
             return Err(error.clone());

@@ -1,5 +1,5 @@
-//! Refusals over gRPC: the reason is in the details of a status, beside a code and a text for
-//! people.
+//! Encodes refusals as gRPC statuses: the structured reason goes in the details, alongside a code
+//! and a readable message.
 
 use super::credentials::Credentials;
 use super::error::CallError;
@@ -8,7 +8,7 @@ use proto::{CallRefusal, MessageHeader};
 use std::time::Duration;
 use tonic::{Code, Status};
 
-/// Converts a refusal to a status, under `header`.
+/// Converts a refusal to a gRPC status whose details carry `header`.
 pub(super) fn status(refusal: CallRefusal, header: &MessageHeader) -> Status {
     let (code, text) = match &refusal {
         CallRefusal::StaleEpoch(epoch) => (
@@ -49,8 +49,8 @@ pub(super) fn status(refusal: CallRefusal, header: &MessageHeader) -> Status {
     Status::with_details(code, text, refusal.encode(header))
 }
 
-/// Converts the status of a failed call to an error. A reason that only a holder of the key can
-/// know is believed only from one.
+/// Converts the status of a failed call to an error. Refusals that are issued after authentication
+/// are trusted only if their sender proves that it holds the cluster key.
 pub(super) fn error(status: &Status, credentials: &Credentials) -> CallError {
     if status.details().is_empty() {
         return unexplained(status);
@@ -81,7 +81,8 @@ pub(super) fn error(status: &Status, credentials: &Credentials) -> CallError {
     }
 }
 
-/// The error for a status that no node sent: it comes from the connection, or from gRPC itself.
+/// Converts a status without details, which comes from the connection or from gRPC itself, to an
+/// error.
 fn unexplained(status: &Status) -> CallError {
     let text = || status.message().to_owned();
     match status.code() {

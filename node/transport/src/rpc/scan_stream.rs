@@ -1,4 +1,4 @@
-//! Joins the questions of a scan from the pieces in which they were sent.
+//! Reassembles the questions of a scan from the pieces in which they were sent.
 
 use crate::rpc::error::CallError;
 use crate::rpc::pages::PageStream;
@@ -7,7 +7,8 @@ use model::{Question, RecordId};
 use proto::{HeldRecord, ScanEnd, ScanPage, ScanPiece};
 use std::vec;
 
-/// The most claims of one question whose votes are sent.
+/// Maximum number of claims with vote tallies in one question. A question with more is reported as
+/// too large.
 const POLLS_MAX: usize = 200_000;
 
 /// The next item of a scan.
@@ -15,19 +16,18 @@ const POLLS_MAX: usize = 200_000;
 pub enum ScanItem {
     /// A question with all records about it.
     Question {
-        /// The question.
+        /// The subject and predicate.
         question: Question,
-        /// The records about it, in the order sent.
+        /// The question's records, in the order sent.
         records: Vec<HeldRecord>,
-        /// Where the first damaged record is, for people; none if no record is damaged.
+        /// A readable location of the first damaged record; `None` if no record is damaged.
         damaged: Option<String>,
-        /// The results of the votes on its claims.
+        /// The vote tallies of the question's claims.
         polls: Vec<(RecordId, VotePoll)>,
-        /// How many older claims on it are left out.
+        /// Number of the question's older claims that were omitted.
         left_out: u64,
     },
-    /// A question with more records than the reader accepts. The records read of it so far are
-    /// dropped.
+    /// A question that exceeds the reader's size limit. Its records are discarded.
     TooLarge(Question),
     /// The end of the scan.
     End(ScanEnd),
@@ -50,12 +50,13 @@ impl ScanStream {
         }
     }
 
-    /// The next item. Of a question, at most `bytes_max` bytes and one page are held in memory.
+    /// Returns the next item. Holds at most `bytes_max` bytes of a question, plus one page, in
+    /// memory.
     ///
     /// # Errors
     ///
-    /// Those of [`PageStream::next`]; [`CallError::Malformed`] if pieces do not fit together, or
-    /// there is no end.
+    /// Any error of [`PageStream::next`], or [`CallError::Malformed`] if the pieces are
+    /// inconsistent or the end marker is missing.
     pub async fn next(&mut self, bytes_max: usize) -> Result<ScanItem, CallError> {
         let Some(first) = self.piece().await? else {
             let end = self.end.clone().ok_or_else(|| malformed("has no end"))?;
@@ -116,7 +117,7 @@ impl ScanStream {
         })
     }
 
-    /// The next piece; none at the end.
+    /// Returns the next piece, or `None` at the end of the scan.
     async fn piece(&mut self) -> Result<Option<ScanPiece>, CallError> {
         loop {
             match self.pieces.next() {

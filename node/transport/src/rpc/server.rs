@@ -1,4 +1,4 @@
-//! The listener for calls of other nodes. It does not know what it serves.
+//! The server for RPCs from other nodes. It does not interpret the calls.
 
 use super::credentials::Credentials;
 use super::service::RpcService;
@@ -26,14 +26,14 @@ use tokio::sync::watch;
 use tokio_rustls::TlsAcceptor;
 use tonic::service::Routes;
 
-/// The most connections at once: four for each of about 250 peers.
+/// Maximum number of open connections: four for each of about 250 peers.
 const CONNECTIONS_MAX: usize = 1024;
-/// The most concurrent calls on one connection.
+/// Maximum number of concurrent calls on one connection.
 const CALLS_MAX: u32 = 256;
-/// The longest message of a caller that is not a member, in bytes: a greeting fits.
+/// Maximum size of a message from a non-member, in bytes: enough for a greeting.
 const STRANGERS_MESSAGE_BYTES_MAX: usize = 4 << 10;
 
-/// A bound socket for calls of other nodes, which does not answer yet.
+/// An RPC server that is bound to its address but is not serving yet.
 #[derive(Debug)]
 pub struct RpcServer {
     listener: Box<dyn StreamListener>,
@@ -44,24 +44,24 @@ impl RpcServer {
     ///
     /// # Errors
     ///
-    /// The error of the network.
+    /// Fails if the address cannot be bound.
     pub async fn bind(network: &dyn Network, address: SocketAddr) -> io::Result<Self> {
         Ok(Self {
             listener: network.listen(address).await?,
         })
     }
 
-    /// The address on which it listens.
+    /// Returns the address on which the server listens.
     ///
     /// # Errors
     ///
-    /// The error of the network.
+    /// Fails if the socket's address cannot be read.
     pub fn address(&self) -> io::Result<SocketAddr> {
         self.listener.local_address()
     }
 
-    /// Answers calls until `stop`, and then those that are in progress. Dropping it closes every
-    /// connection.
+    /// Serves calls until `stop` is set, then finishes the calls in flight. Dropping the future
+    /// closes every connection.
     ///
     /// If the credentials have a certificate, callers without one are refused; `refused` counts
     /// them, by reason.
@@ -77,7 +77,7 @@ impl RpcServer {
             .map(|certificate| TlsAcceptor::from(certificate.server()));
         let door = CallAdmission::new(service, Arc::clone(&credentials), stop.clone());
         let members = trace_calls(router(&door, MESSAGE_BYTES_MAX));
-        // HTTP/2 asks a silent peer whether it is there.
+        // Unread responses need no timeout here: HTTP/2 pings detect a dead peer.
         let limits = (CONNECTIONS_MAX, Duration::MAX);
         Box::pin(async move {
             match sealed {
@@ -93,7 +93,7 @@ impl RpcServer {
     }
 }
 
-/// The services for calls that `door` admits, with messages up to a length.
+/// Builds the gRPC services on top of `door`, limiting requests to `message_bytes_max`.
 fn router(door: &CallAdmission, message_bytes_max: usize) -> Router {
     let routes =
         Routes::new(RaftServer::new(door.clone()).max_decoding_message_size(message_bytes_max))
@@ -106,7 +106,8 @@ fn router(door: &CallAdmission, message_bytes_max: usize) -> Router {
     routes.into_axum_router()
 }
 
-/// HTTP/2 only, and without a date: no client reads it, and it would come from the machine's clock.
+/// Configures an HTTP/2-only server. It sends no `Date` header, which no client reads and which
+/// would use the system clock.
 fn http() -> auto::Builder<TokioExecutor> {
     let mut http = auto::Builder::new(TokioExecutor::new()).http2_only();
     http.http2()

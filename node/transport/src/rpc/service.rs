@@ -1,4 +1,4 @@
-//! The service that answers the calls of other nodes.
+//! The interface for serving calls from other nodes.
 
 use super::sink::PageSink;
 use cluster::{NodeId, NodeKey, TableEpoch};
@@ -11,32 +11,34 @@ use proto::{
     TableRequest,
 };
 
-/// The caller. It was checked that it holds the cluster's key, and that it uses its own id.
+/// An authenticated caller: it holds the cluster key and uses its own node id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CallingNode {
-    /// Its id.
+    /// The caller's node id.
     pub node: NodeId,
-    /// The newest placement table that it knows.
+    /// The epoch of the caller's placement table.
     pub epoch: TableEpoch,
-    /// The key that it showed; none where nodes show no keys.
+    /// The key that the caller presented; `None` if TLS is not used.
     pub key: Option<NodeKey>,
 }
 
-/// Answers the calls of other nodes.
+/// Serves calls from other nodes.
 ///
 /// Every request here is well-formed and addressed to this node. It comes from a member of this
 /// cluster, with two exceptions: a greeting may come from any node that holds the cluster's key,
 /// and salvaged records come from a removed node. For data calls, both sides know the same
 /// placement table.
 ///
-/// Any future may be dropped before its end, when the caller has gone. Work that must not be left
-/// half done needs a task of its own.
+/// Any returned future is dropped if the caller cancels or disconnects. Work that must not be left
+/// half done needs its own task.
 #[tonic::async_trait]
 pub trait RpcService: Send + Sync + 'static {
-    /// Tries to fetch a placement table as new as the caller's. It asks only members, since the
-    /// caller may not be one; only a node that knows no member yet asks the caller. The
-    /// [`Credentials`](super::Credentials) get the result, and the call is admitted if they then
-    /// agree with the caller.
+    /// Tries to fetch a placement table as new as the caller's, and updates the
+    /// [`Credentials`](super::Credentials). The call is admitted if they then agree with the
+    /// caller.
+    ///
+    /// Only known members are asked, since the caller may not be one. A node that knows no member
+    /// yet asks the caller.
     async fn catch_up(&self, caller: CallingNode);
 
     /// Passes a message to Raft.
@@ -67,7 +69,7 @@ pub trait RpcService: Send + Sync + 'static {
         request: ProposeRequest,
     ) -> Result<ProposeReply, CallRefusal>;
 
-    /// Returns this node's report.
+    /// Returns this node's status report.
     async fn report(
         &self,
         caller: CallingNode,
@@ -81,14 +83,15 @@ pub trait RpcService: Send + Sync + 'static {
         request: BequeathRequest,
     ) -> Result<BequeathReply, CallRefusal>;
 
-    /// Syncs records, and then answers with a verdict for each.
+    /// Stores records durably, then returns a verdict for each.
     async fn store(
         &self,
         caller: CallingNode,
         request: StoreRequest,
     ) -> Result<StoreReply, CallRefusal>;
 
-    /// The same as an owner, once all other owners in this node's zone have synced them too.
+    /// Stores records as an owner, and responds once all other owners in this node's zone have
+    /// synced them too.
     async fn store_in_zone(
         &self,
         _caller: CallingNode,
@@ -97,14 +100,14 @@ pub trait RpcService: Send + Sync + 'static {
         Err(CallRefusal::Refused("it passes no records on".to_owned()))
     }
 
-    /// Says which of these records this node has synced as an owner.
+    /// Reports which of the given records this node has stored durably as an owner.
     async fn confirm(
         &self,
         caller: CallingNode,
         request: ConfirmRequest,
     ) -> Result<ConfirmReply, CallRefusal>;
 
-    /// Sends a node the records that it lacks, for a reader who waits.
+    /// Sends a node the records that it lacks, on behalf of a pending read.
     async fn supply(
         &self,
         _caller: CallingNode,
@@ -113,7 +116,7 @@ pub trait RpcService: Send + Sync + 'static {
         Err(CallRefusal::Refused("it supplies no records".to_owned()))
     }
 
-    /// Resolves a stretch of the table.
+    /// Resolves a range of table rows.
     async fn rows(
         &self,
         _caller: CallingNode,
@@ -122,14 +125,15 @@ pub trait RpcService: Send + Sync + 'static {
         Err(CallRefusal::Refused("it resolves no rows".to_owned()))
     }
 
-    /// Returns records for a reader who waits.
+    /// Returns records by id, for a pending read.
     async fn fetch(
         &self,
         caller: CallingNode,
         request: FetchRequest,
     ) -> Result<FetchReply, CallRefusal>;
 
-    /// Answers questions as for its clients, as far as it can do so by itself.
+    /// Resolves relayed questions as it would for its own clients, where this node can do so
+    /// without other nodes.
     async fn answer(
         &self,
         caller: CallingNode,
@@ -143,8 +147,8 @@ pub trait RpcService: Send + Sync + 'static {
         request: FindRequest,
     ) -> Result<FindReply, CallRefusal>;
 
-    /// Sends questions with all records about each. `Ok` without [`PageSink::end`] is a bug of the
-    /// service.
+    /// Streams questions, each with all its records. Implementations must call [`PageSink::end`]
+    /// before returning `Ok`.
     async fn scan(
         &self,
         caller: CallingNode,
@@ -152,15 +156,16 @@ pub trait RpcService: Send + Sync + 'static {
         pages: PageSink<ScanPage>,
     ) -> Result<(), CallRefusal>;
 
-    /// Answers a question about the homes that this node and the caller keep, or takes records from
-    /// the caller. No state is kept from one question to the next.
+    /// Serves one anti-entropy request: describes the partitions that both nodes hold, or exchanges
+    /// records with the caller. No state is kept between requests.
     async fn compare(
         &self,
         caller: CallingNode,
         ask: SyncRequest,
     ) -> Result<SyncReply, CallRefusal>;
 
-    /// Sends what this node has stored, and then what it stores, for as long as the caller listens.
+    /// Streams this node's stored records, and then new ones as they arrive, until the caller
+    /// disconnects.
     async fn follow(
         &self,
         caller: CallingNode,
@@ -168,7 +173,7 @@ pub trait RpcService: Send + Sync + 'static {
         pages: PageSink<FollowPage>,
     ) -> Result<(), CallRefusal>;
 
-    /// Sends records to repair damaged ones.
+    /// Streams copies of records, so that the caller can repair its damaged ones.
     async fn bodies(
         &self,
         caller: CallingNode,

@@ -12,23 +12,23 @@ use std::mem;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-/// How many pages may wait for a slow reader, besides those that the connection holds. After that,
-/// the service waits.
+/// Maximum number of pages queued for a slow reader, besides those buffered by the connection. When
+/// the queue is full, the service waits.
 pub(super) const PAGES_WAITING_MAX: usize = 4;
 
 /// A page of a stream: a list of items, no longer than the format allows.
 pub trait StreamPage: Message {
     /// The type of the items.
     type Item: Send;
-    /// The most items in a page.
+    /// Maximum number of items in a page.
     const ITEMS_MAX: usize;
-    /// About how many bytes an item takes.
+    /// Returns the approximate encoded size of an item, in bytes.
     fn weight(item: &Self::Item) -> usize;
     /// Makes a page of items.
     fn of(items: Vec<Self::Item>) -> Self;
 }
 
-/// The reader has gone: stop.
+/// The reader has disconnected, so the service should stop streaming.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReaderGone;
 
@@ -38,8 +38,8 @@ impl From<ReaderGone> for CallRefusal {
     }
 }
 
-/// Takes the items of a stream. [`PageSink::finish`], or for a scan [`PageSink::end`], sends the
-/// last items, which fill no page. If the sink is dropped without that, they are not sent.
+/// Collects the items of a stream and sends them in pages. Call [`PageSink::finish`], or
+/// [`PageSink::end`] for a scan, to send the last partial page; dropping the sink discards it.
 #[derive(Debug)]
 pub struct PageSink<P: StreamPage> {
     pages: mpsc::Sender<Result<P::Wire, Status>>,
@@ -63,7 +63,7 @@ impl<P: StreamPage> PageSink<P> {
         )
     }
 
-    /// Reports that the service failed.
+    /// Returns a handle for reporting a failure of the service to the reader.
     pub(super) fn failure(&self) -> StreamFailure<P> {
         StreamFailure {
             pages: self.pages.clone(),
@@ -80,7 +80,7 @@ impl<P: StreamPage> PageSink<P> {
     ///
     /// # Errors
     ///
-    /// [`ReaderGone`].
+    /// [`ReaderGone`] if the reader has disconnected.
     pub async fn push(&mut self, item: P::Item) -> Result<(), ReaderGone> {
         let weight = P::weight(&item);
         let full = self.items.len() == P::ITEMS_MAX || self.bytes + weight > PAGE_BYTES_FULL;
@@ -92,11 +92,11 @@ impl<P: StreamPage> PageSink<P> {
         Ok(())
     }
 
-    /// Sends the last items.
+    /// Sends any buffered items as the last page.
     ///
     /// # Errors
     ///
-    /// [`ReaderGone`].
+    /// [`ReaderGone`] if the reader has disconnected.
     pub async fn finish(mut self) -> Result<(), ReaderGone> {
         if self.items.is_empty() {
             Ok(())
@@ -125,7 +125,7 @@ impl PageSink<ScanPage> {
     ///
     /// # Errors
     ///
-    /// [`ReaderGone`].
+    /// [`ReaderGone`] if the reader has disconnected.
     pub async fn question(
         &mut self,
         first: ScanPiece,
@@ -164,11 +164,11 @@ impl PageSink<ScanPage> {
         self.push(piece).await
     }
 
-    /// Sends the last items, and how the scan ended.
+    /// Sends the last page, with any buffered items and the scan's end marker.
     ///
     /// # Errors
     ///
-    /// [`ReaderGone`].
+    /// [`ReaderGone`] if the reader has disconnected.
     pub async fn end(mut self, end: ScanEnd) -> Result<(), ReaderGone> {
         let pieces = mem::take(&mut self.items);
         self.send(ScanPage {
@@ -185,7 +185,7 @@ impl PageSink<FollowPage> {
     ///
     /// # Errors
     ///
-    /// [`ReaderGone`].
+    /// [`ReaderGone`] if the reader has disconnected.
     pub async fn say(&self, page: FollowPage) -> Result<(), ReaderGone> {
         self.send(page).await
     }
@@ -200,7 +200,7 @@ pub(super) struct StreamFailure<P: StreamPage> {
 
 impl<P: StreamPage> StreamFailure<P> {
     pub(super) async fn send(self, refusal: CallRefusal) {
-        // A reader that has gone need not know.
+        // Sending fails only if the reader has already disconnected.
         self.pages
             .send(Err(refusal::status(refusal, &self.header)))
             .await

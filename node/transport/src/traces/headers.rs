@@ -1,4 +1,4 @@
-//! The headers of W3C Trace Context. What is malformed is ignored, and never refused.
+//! W3C Trace Context headers. Malformed headers are ignored, and never fail a request.
 //!
 //! A call between nodes has one `traceparent` for each trace that it serves, and the `tracestate`
 //! of the first.
@@ -12,13 +12,14 @@ const STATE: &str = "tracestate";
 /// The longest `tracestate` that is kept, in bytes.
 const STATE_BYTES_MAX: usize = 512;
 
-/// The span of a client. Several headers contradict each other.
+/// Reads the parent span of a client's request. Returns `None` unless there is exactly one
+/// `traceparent` header and it is valid.
 pub(super) fn of_request(headers: &HeaderMap) -> Option<SpanContext> {
     let is_single = headers.get_all(PARENT).iter().count() == 1;
     of_call(headers).pop().filter(|_| is_single)
 }
 
-/// The spans of a calling node.
+/// Reads the parent spans from the headers of another node's call.
 pub(super) fn of_call(headers: &HeaderMap) -> Vec<SpanContext> {
     let parents = headers.get_all(PARENT).iter().take(TRACES_MAX);
     let read = |(place, parent): (usize, &HeaderValue)| {
@@ -28,7 +29,7 @@ pub(super) fn of_call(headers: &HeaderMap) -> Vec<SpanContext> {
     parents.enumerate().filter_map(read).collect()
 }
 
-/// The headers from which [`of_call`] reads these spans.
+/// Encodes spans as headers that [`of_call`] can read.
 pub(super) fn for_call(spans: &[SpanContext]) -> HeaderMap {
     let parents = spans.iter().map(|span| {
         let parent = format!("00-{}-{}-01", span.trace_id(), span.span_id());
@@ -45,7 +46,8 @@ pub(super) fn for_call(spans: &[SpanContext]) -> HeaderMap {
     headers
 }
 
-/// The SDK's propagator would accept ids of any length, and reads only one header.
+/// Parses a `traceparent` value. The OpenTelemetry SDK's propagator is unsuitable: it accepts ids
+/// of any length, and reads only one header.
 fn parse(parent: &str, state: TraceState) -> Option<SpanContext> {
     let mut fields = parent.split('-');
     let mut hex = |digits: usize| {

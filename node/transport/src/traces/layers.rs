@@ -1,5 +1,5 @@
-//! The server spans of requests and of calls. They name routes, and never a path, a parameter, a
-//! key or anything else that a client wrote.
+//! Server spans for HTTP requests and RPCs. They record the route, but never a path, parameter, key
+//! or other client-supplied text.
 
 use super::headers;
 use super::parents::TraceParents;
@@ -17,9 +17,9 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use tonic::{Code, Status};
 
-/// The methods that spans name; a client can make up others.
+/// The HTTP methods that spans record by name. Others are arbitrary client input.
 const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
-/// The routes that are polled all day, and begin no trace.
+/// Routes that are polled constantly, and therefore start no trace.
 const PROBES: [&str; 3] = ["/v1/health", "/v1/ready", "/metrics"];
 
 /// Traces the requests of clients or operators, if the process exports traces.
@@ -32,7 +32,8 @@ pub fn trace_requests(router: Router, scheme: &'static str) -> Router {
     }
 }
 
-/// The same for the calls of other nodes, which never begin a trace.
+/// Traces calls from other nodes, if the process exports traces. These calls continue traces but
+/// never start one.
 pub(crate) fn trace_calls(router: Router) -> Router {
     match tracer() {
         Some(_) => router.layer(from_fn(serve_call)),
@@ -87,7 +88,8 @@ async fn serve_call(request: Request, next: Next) -> Response {
         ]);
     let mut spans = OpenSpans::begin(&span, &parents);
     let response = spans.as_parents().scope(next.run(request)).await;
-    // A refusal has its status in the headers, and an answer in the trailers.
+    // A refusal carries its gRPC status in the headers; a normal response carries it in the
+    // trailers.
     let code = response.headers().get(Status::GRPC_STATUS);
     let code = code.map_or(Code::Ok, |code| Code::from_bytes(code.as_bytes()));
     if code != Code::Ok {

@@ -1,8 +1,8 @@
-//! Distributed tracing: a span for each request of a client, and for both ends of each call
-//! between nodes that serves it.
+//! Distributed tracing: one span for each client request, and one at each end of every RPC made to
+//! serve it.
 //!
-//! The tracer belongs to the process, like the log, and only `stemedb serve` starts it. Without it
-//! no layer is added, nothing is allocated, and no clock or random number is read.
+//! The tracer is global to the process, like the logger, and only `stemedb serve` installs it.
+//! Without it no layer is added, nothing is allocated, and no clock or random number is read.
 
 mod headers;
 mod layers;

@@ -1,28 +1,29 @@
-//! The traces for which a task works. A batch works for those of all its requests.
+//! Tracks the traces that a task belongs to. A batch belongs to the traces of all its requests.
 
 use opentelemetry::trace::SpanContext;
 use std::sync::Arc;
 use tokio::task::futures::TaskLocalFuture;
 
-/// The most traces that follow one batch; further ones lack its spans. Their headers must stay well
-/// below the 16 KiB that a node accepts.
+/// Maximum number of traces propagated with one batch; further traces lack the batch's spans. This
+/// keeps the headers well below a node's limit of 16 KiB.
 pub(super) const TRACES_MAX: usize = 64;
 
 tokio::task_local! {
     static CURRENT: TraceParents;
 }
 
-/// The sampled spans that some work belongs to. Without any, it never allocates.
+/// The sampled parent spans of a piece of work. An empty set does not allocate.
 #[derive(Clone, Debug, Default)]
 pub struct TraceParents(Option<Arc<Vec<SpanContext>>>);
 
 impl TraceParents {
-    /// Those of the running task. A spawned task has none, unless it runs in a [`Self::scope`].
+    /// Returns the parent spans of the current task. A spawned task has none, unless it runs in a
+    /// [`Self::scope`].
     pub fn current() -> Self {
         CURRENT.try_with(Self::clone).unwrap_or_default()
     }
 
-    /// Those of all parts of a batch, each once.
+    /// Merges the parent spans of a batch's requests, without duplicates.
     pub fn merged<'a>(parts: impl IntoIterator<Item = &'a Self>) -> Self {
         Self::of(parts.into_iter().flat_map(Self::spans))
     }
@@ -32,7 +33,7 @@ impl TraceParents {
         self.0.is_none()
     }
 
-    /// Makes these the current ones while `work` runs.
+    /// Runs `work` with these spans as the current parents.
     pub fn scope<F: Future>(self, work: F) -> TaskLocalFuture<Self, F> {
         CURRENT.scope(self, work)
     }

@@ -18,7 +18,8 @@ use tonic::metadata::MetadataMap;
 pub(crate) struct OpenSpans(Vec<Span>);
 
 impl OpenSpans {
-    /// Begins the spans of a call that the running task makes.
+    /// Starts the client spans for an outgoing call, one under each parent span of the current
+    /// task.
     pub(crate) fn of_call(name: &'static str, address: SocketAddr, to: Option<NodeId>) -> Self {
         let parents = TraceParents::current();
         if parents.is_empty() {
@@ -36,7 +37,7 @@ impl OpenSpans {
         Self::begin(&span, parents.spans())
     }
 
-    /// A request whose metadata names these spans.
+    /// Wraps `message` in a request whose metadata propagates these spans.
     pub(crate) fn request<T>(&self, message: T) -> tonic::Request<T> {
         let mut request = tonic::Request::new(message);
         if !self.is_empty() {
@@ -46,7 +47,8 @@ impl OpenSpans {
         request
     }
 
-    /// Marks the operation as failed. `kind` is one of a few words: messages may quote a client.
+    /// Marks the operation as failed. `kind` must be a fixed label rather than an error message,
+    /// which could contain client data.
     pub(crate) fn fail(&mut self, kind: &str) {
         for span in &mut self.0 {
             span.set_attribute(KeyValue::new("error.type", kind.to_owned()));

@@ -10,7 +10,7 @@ pub(super) fn tracer() -> Option<&'static SdkTracer> {
     TRACER.get()
 }
 
-/// Has this process trace its requests from now on. A second call changes nothing.
+/// Enables request tracing for this process. Only the first call has an effect.
 pub fn install_tracer(tracer: SdkTracer) {
     TRACER.get_or_init(|| tracer);
 }

@@ -1,7 +1,7 @@
 //! The client side of calls to the other nodes.
 //!
-//! It knows addresses, connections and deadlines. Its callers decide which node to call, and what a
-//! failure leads to.
+//! This module manages addresses, connections and timeouts. Its callers decide which node to call
+//! and how to handle failures.
 //!
 //! Large futures are boxed: the body of an `async fn` is compiled into each crate that awaits it.
 
@@ -70,7 +70,8 @@ struct RpcPeer {
 }
 
 impl RpcPeers {
-    /// Knows no node yet. Calls are made through `world`, under `credentials`.
+    /// Creates a client set with no known peers. Calls go through `world` and are authenticated
+    /// with `credentials`.
     pub fn new(world: &World, credentials: Arc<Credentials>) -> Self {
         let (newer_table, _) = watch::channel(None);
         let known = RwLock::default();
@@ -84,12 +85,11 @@ impl RpcPeers {
         }))
     }
 
-    /// Sets the address at which a node is called from now on. Calls in progress go on at the old
-    /// one.
+    /// Sets a node's address for future calls. Calls in flight continue to use the old address.
     ///
     /// # Panics
     ///
-    /// Outside a tokio runtime.
+    /// Panics if called outside a tokio runtime.
     pub fn set_address(&self, node: NodeId, address: SocketAddr) {
         let mut known = self.0.known.write().unwrap_or_else(PoisonError::into_inner);
         if known
@@ -101,7 +101,7 @@ impl RpcPeers {
         }
     }
 
-    /// Forgets a node: it is not called any more.
+    /// Removes a node's address and client, so that further calls to it fail.
     pub fn forget(&self, node: NodeId) {
         self.0
             .known
@@ -110,13 +110,13 @@ impl RpcPeers {
             .remove(&node);
     }
 
-    /// The address at which a node is called.
+    /// Returns a node's address, or `None` if the node is unknown.
     pub fn address(&self, node: NodeId) -> Option<SocketAddr> {
         self.peer(node).ok().map(|peer| peer.client.address)
     }
 
-    /// Moving average of a node's response time to reads; none if it was not asked in the last ten
-    /// seconds. A call that fails counts with the time that it took.
+    /// Returns the moving average of a node's read latency, or `None` if there was no read in the
+    /// last ten seconds. Failed calls are included.
     pub fn latency(&self, node: NodeId) -> Option<Duration> {
         self.peer(node)
             .ok()?
@@ -124,14 +124,14 @@ impl RpcPeers {
             .at(self.0.world.clock.monotonic())
     }
 
-    /// How many calls of any kind a node has answered at its present address.
+    /// Returns the number of responses received from a node at its current address.
     pub fn answers(&self, node: NodeId) -> u64 {
         self.peer(node)
             .map_or(0, |peer| peer.client.answers.load(Ordering::Relaxed))
     }
 
-    /// The newest placement table that a peer named, and that peer, if the table was newer than
-    /// what this node knew then.
+    /// Subscribes to the highest placement epoch that a peer reported while ahead of this node,
+    /// together with that peer's id.
     pub fn newer_table(&self) -> watch::Receiver<Option<(TableEpoch, NodeId)>> {
         self.0.newer_table.subscribe()
     }
@@ -142,11 +142,12 @@ impl RpcPeers {
         self.0.refused.notified().await;
     }
 
-    /// Asks which node listens at `address`, on a connection of its own.
+    /// Asks which node listens at `address`, using a dedicated connection.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if the call fails, or the id and key in the response are not the responding
+    /// node's own.
     pub fn greet(
         &self,
         address: SocketAddr,
@@ -166,7 +167,8 @@ impl RpcPeers {
                 .await?;
             let id = NodeId(reply.greeting.node);
             let key = NodeKey(reply.greeting.key);
-            // A node must answer for itself: under its own key, and under no other node's id.
+            // The greeting must carry the key that the node presented, and the id that belongs to
+            // that key.
             if key.node() == id && shown.key().is_none_or(|shown| shown == key) {
                 Ok(reply)
             } else {
@@ -177,11 +179,11 @@ impl RpcPeers {
         })
     }
 
-    /// Sends a message to a node's Raft.
+    /// Sends a Raft message to a node.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if the call fails, times out or is refused.
     pub fn raft(
         &self,
         to: NodeId,
@@ -200,11 +202,11 @@ impl RpcPeers {
         })
     }
 
-    /// Asks for the control state.
+    /// Fetches a node's control state.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if the call fails, times out or is refused.
     pub fn table(
         &self,
         to: NodeId,
@@ -227,7 +229,7 @@ impl RpcPeers {
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if the call fails, times out or is refused.
     pub fn propose(
         &self,
         to: NodeId,
@@ -246,11 +248,11 @@ impl RpcPeers {
         })
     }
 
-    /// Asks for a node's report.
+    /// Fetches a node's status report.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if the call fails, times out or is refused.
     pub fn report(
         &self,
         to: NodeId,
@@ -268,12 +270,12 @@ impl RpcPeers {
         })
     }
 
-    /// Sends a member the ids of records that this node holds, or the records; this node was
-    /// removed. The answer has an entry for each of them.
+    /// Offers record ids or records to a member for salvage, after this node was removed from the
+    /// cluster. The response has one entry for each.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if the call fails, or the response has the wrong number of entries.
     pub fn bequeath(
         &self,
         to: NodeId,
@@ -303,12 +305,12 @@ impl RpcPeers {
         })
     }
 
-    /// Asks which of these records a node has synced as an owner. The answer has an entry for each
-    /// id.
+    /// Asks which of the given records a node has stored durably as an owner. The response has one
+    /// entry per id.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if the call fails, or the response has the wrong number of entries.
     pub fn confirm(
         &self,
         to: NodeId,
@@ -335,11 +337,11 @@ impl RpcPeers {
         })
     }
 
-    /// Asks for records by id. The answer covers the first of the ids, at least one.
+    /// Fetches records by id. The response covers a non-empty prefix of the requested ids.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if the call fails, or the response does not match the requested ids.
     pub fn fetch(
         &self,
         to: NodeId,
@@ -373,11 +375,11 @@ impl RpcPeers {
         })
     }
 
-    /// Has a node find claims in some of its homes.
+    /// Asks a node to search for claims in some of its partitions.
     ///
     /// # Errors
     ///
-    /// [`CallError`]; also from a node whose release does not have this call.
+    /// [`CallError`] if the call fails, or the node's release does not support it.
     pub fn find(
         &self,
         to: NodeId,
@@ -397,11 +399,12 @@ impl RpcPeers {
         })
     }
 
-    /// Has a node resolve a stretch of the table.
+    /// Asks a node to resolve a range of table rows.
     ///
     /// # Errors
     ///
-    /// [`CallError`]; [`CallError::Malformed`] at a node of an earlier release.
+    /// [`CallError`] if the call fails; [`CallError::Malformed`] if the node's release does not
+    /// support it.
     pub fn rows(
         &self,
         to: NodeId,
@@ -422,11 +425,12 @@ impl RpcPeers {
         })
     }
 
-    /// Has a node send another one the records that it lacks.
+    /// Asks node `to` to send another node the records that the latter lacks.
     ///
     /// # Errors
     ///
-    /// [`CallError`]; [`CallError::Malformed`] at a node of an earlier release.
+    /// [`CallError`] if the call fails; [`CallError::Malformed`] if the node's release does not
+    /// support it.
     pub fn supply(
         &self,
         to: NodeId,
@@ -446,11 +450,11 @@ impl RpcPeers {
         })
     }
 
-    /// Opens a stream for comparing the homes that this node and another one keep.
+    /// Opens an anti-entropy stream for comparing the partitions that both nodes hold.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if the call fails, or the peer uses a different set key.
     pub fn converse(
         &self,
         to: NodeId,
@@ -463,7 +467,8 @@ impl RpcPeers {
                 routed_by: Some(epoch),
                 ..peer.client.clone()
             };
-            // The stream stays open, and would have a shared connection pinged all the time.
+            // Across zones, use a dedicated connection: the stream stays open, so a shared
+            // connection would be pinged constantly.
             let channel = match peer.is_in_other_zone {
                 true => connect(&client, &self.0.world, KeepAlive::Never),
                 false => peer.channels.bulk.clone(),
@@ -488,12 +493,12 @@ impl RpcPeers {
         })
     }
 
-    /// Asks for questions with all records about each. The deadline counts for the start, and again
-    /// for every page.
+    /// Streams questions from a node, each with all its records. The timeout applies to opening the
+    /// stream, and again to each page.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if opening the stream fails, times out or is refused.
     pub fn scan(
         &self,
         to: NodeId,
@@ -512,12 +517,12 @@ impl RpcPeers {
         })
     }
 
-    /// Asks for records to repair damaged ones. The deadline counts for the start, and again for
-    /// every page.
+    /// Streams copies of records from a node, to repair damaged ones. The timeout applies to
+    /// opening the stream, and again to each page.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if opening the stream fails, times out or is refused.
     pub fn bodies(
         &self,
         to: NodeId,
@@ -535,11 +540,12 @@ impl RpcPeers {
         })
     }
 
-    /// Follows what a node stores. The deadline counts for the start, and again for every page.
+    /// Subscribes to the records that a node stores. The timeout applies to opening the stream, and
+    /// again to each page.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if opening the stream fails, times out or is refused.
     pub fn follow(
         &self,
         to: NodeId,
@@ -557,8 +563,7 @@ impl RpcPeers {
         })
     }
 
-    /// Adds the time that a node took to answer a question in a comparison; see
-    /// [`RpcPeers::latency`].
+    /// Records a node's response time to an anti-entropy request; see [`RpcPeers::latency`].
     pub fn took(&self, node: NodeId, time: Duration) {
         if let Ok(peer) = self.peer(node) {
             peer.latency.measured(time, self.0.world.clock.monotonic());
@@ -588,7 +593,7 @@ impl RpcPeers {
         }
     }
 
-    /// Measures the duration of a call.
+    /// Runs a call and adds its duration to the peer's average latency.
     async fn measured<T>(
         &self,
         peer: &RpcPeer,
@@ -626,7 +631,7 @@ impl RpcPeer {
         }
     }
 
-    /// Opens a stream, once there is a place for it.
+    /// Waits for a free slot in `places`, then opens a stream.
     async fn stream<Q, P, F>(
         &self,
         name: &'static str,

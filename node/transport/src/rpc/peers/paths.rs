@@ -9,13 +9,14 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 impl RpcPeers {
-    /// The round trip to a node.
+    /// Returns the round-trip time estimate for a node; empty if the node is unknown.
     pub fn round_trip(&self, node: NodeId) -> RoundTripFilter {
         let peer = self.peer(node);
         (peer.map(|peer| peer.client.link.round_trip())).unwrap_or_default()
     }
 
-    /// The round trip to an address, if a node has answered there lately.
+    /// Returns the round-trip time estimate for an address, or `None` if no node has responded
+    /// there recently.
     pub fn round_trip_to(&self, address: SocketAddr) -> Option<RoundTripFilter> {
         let now = self.0.world.clock.monotonic().into();
         let known = self.0.known.read().unwrap_or_else(PoisonError::into_inner);
@@ -23,7 +24,7 @@ impl RpcPeers {
         (there.map(|peer| peer.client.link.round_trip())).find(|it| it.is_current(now))
     }
 
-    /// Takes a rough round trip for a node that has no better one.
+    /// Records a rough round-trip time for a node, unless it has a recent measurement.
     pub fn guess_round_trip(&self, node: NodeId, took: Duration) {
         let now = self.0.world.clock.monotonic();
         if let Ok(peer) = self.peer(node)
@@ -33,12 +34,12 @@ impl RpcPeers {
         }
     }
 
-    /// The bytes of calls to a node and of its answers, since this was last called.
+    /// Returns the bytes sent and received in calls to a node, and resets the counter.
     pub fn take_bytes(&self, node: NodeId) -> u64 {
         (self.peer(node)).map_or(0, |peer| peer.client.link.take_bytes())
     }
 
-    /// Sets whether a node is in another zone. If that is news, later calls use new connections.
+    /// Sets whether a node is in another zone. After a change, later calls use new connections.
     pub fn set_in_other_zone(&self, node: NodeId, is_in_other_zone: bool) {
         let mut known = self.0.known.write().unwrap_or_else(PoisonError::into_inner);
         if let Some(peer) = known.get_mut(&node)
@@ -52,7 +53,7 @@ impl RpcPeers {
         }
     }
 
-    /// Takes the duration of a call that needs little work as a sample of the round trip.
+    /// Runs a cheap call and, if it succeeds, records its duration as a round-trip sample.
     pub(super) async fn sampled<T>(
         &self,
         peer: &RpcPeer,

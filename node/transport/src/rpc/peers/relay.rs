@@ -1,5 +1,5 @@
-//! Relays questions to a peer: those that come together share a call, and on a busy node calls
-//! take turns.
+//! Relays queries to a peer. Queries that arrive together share one call, and a busy node sends one
+//! call at a time.
 
 use super::{RpcPeer, RpcPeers, data};
 use crate::batching::{BatchPace, OpenBatch, RequestBatcher};
@@ -13,7 +13,8 @@ use proto::{AnswerReply, AnswerRequest, RelayOutcome, RelayedQuestion, WireAnswe
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long questions wait for the last call at most: well below the time until a read hedges.
+/// Maximum time that queries wait for the previous call. It is well below the delay before a read
+/// is hedged.
 const TURN_WAIT_MAX: Duration = Duration::from_millis(5);
 
 type TracedQuestion = (RelayedQuestion, TraceParents);
@@ -35,8 +36,8 @@ impl Default for RelayedQuestions {
 }
 
 impl RpcPeers {
-    /// A node's answer to one question, as its clients get it. `None` if it declines, or if the
-    /// call fails.
+    /// Asks a node to resolve one question, and returns the answer in the form sent to clients.
+    /// Returns `None` if the node declines or the call fails.
     pub async fn answer(
         &self,
         to: NodeId,
@@ -58,7 +59,8 @@ impl RpcPeers {
         deadline: Duration,
     ) {
         let (batch, turn) = peer.questions.pace.close(batch).await;
-        // A call that waits for the network leaves the node free for the next one.
+        // A call to a distant peer mostly waits for the network, so it should not hold back the
+        // next batch.
         let turn = turn.filter(|_| peer.client.link.distance() == Millis(0));
         let ask = |questions| Box::pin(self.ask_for_answers(&peer, questions, deadline));
         let questions = batch.iter().map(|((question, _), _)| question.clone());

@@ -1,4 +1,4 @@
-//! Has peers store records: those for one peer and purpose share their calls.
+//! Sends records to peers for storage. Records for the same peer and purpose are batched.
 
 use super::{RpcPeers, data};
 use crate::rpc::client::RpcClient;
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tonic::transport::Channel;
 
-/// The records on their way to one peer.
+/// The queues of store requests for one peer.
 #[derive(Debug)]
 pub(super) struct PeerStores {
     owned: StoreBatcher,
@@ -22,13 +22,15 @@ pub(super) struct PeerStores {
 }
 
 impl RpcPeers {
-    /// Has a node sync records, at least one, which were routed by the table of `epoch`. A node
-    /// that uses another table refuses them. They are sent together with other records for that
-    /// node. After an error, [`CallError::nothing_was_done`] applies to each record by itself.
+    /// Asks a node to store one or more records durably, batched with other records for that node.
+    ///
+    /// `epoch` identifies the placement table that routed them; a node with a different table
+    /// refuses them. The records may span several messages, so [`CallError::nothing_was_done`]
+    /// holds only for those in the message that failed.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if a call fails, times out or is refused.
     pub async fn store(
         &self,
         to: NodeId,
@@ -45,12 +47,12 @@ impl RpcPeers {
         batcher.store(epoch, records, deadline).await
     }
 
-    /// The same for an owner and all other owners in its zone. It fails unless all of them sync,
-    /// and at a node of an earlier release.
+    /// Asks an owner to store records durably, and to forward them to all other owners in its zone.
     ///
     /// # Errors
     ///
-    /// [`CallError`].
+    /// [`CallError`] if the call fails, any of the owners does not sync, or the node's release does
+    /// not support the call.
     pub async fn store_in_zone(
         &self,
         to: NodeId,

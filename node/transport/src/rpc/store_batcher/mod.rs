@@ -1,5 +1,5 @@
-//! Batches store requests to one peer: while one message is in flight, further requests queue and
-//! leave together. To a peer at a distance, several messages are in flight.
+//! Batches store requests to one peer: while a message is in flight, further requests queue up and
+//! are then sent together. Messages to a distant peer are pipelined.
 //!
 //! Only records that were routed by the same placement table share a message. The batcher knows no
 //! connection: it is given a function that sends messages. Every request gets its own verdicts.
@@ -21,14 +21,14 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-/// The most requests in the queue; further callers wait for room.
+/// Maximum number of queued requests; further callers wait.
 const WAITING_MAX: usize = 1024;
-/// The most bytes of records that are queued or in flight, in units of [`UNIT`].
+/// Maximum size of the records that are queued or in flight, in multiples of [`UNIT`].
 const UNITS_MAX: u32 = 32 << 10;
-/// The most messages in flight to a peer at a distance. They are spread over a round trip, so a
-/// request waits for at most such a part of one.
+/// Maximum number of messages in flight to a distant peer. They are spaced evenly, so a request
+/// waits at most the round-trip time divided by this.
 const PIPELINED_MAX: u8 = 16;
-/// The unit in which room for bytes is counted.
+/// Number of bytes that one permit of the size limit stands for.
 const UNIT: usize = 1 << 10;
 const _: () = assert!(
     UNITS_MAX as usize * UNIT > proto::limits::MESSAGE_BYTES_MAX,
@@ -57,8 +57,8 @@ struct PendingStore {
 }
 
 impl StoreBatcher {
-    /// Starts the batcher. `send` sends one message, which was routed by the table of an epoch,
-    /// within a given time.
+    /// Starts the batcher's task. `send` sends one message, given the placement epoch that routed
+    /// it and a timeout.
     pub(crate) fn start<S, F>(
         tasks: &NodeTasks,
         link: Arc<PeerLink>,
@@ -78,8 +78,8 @@ impl StoreBatcher {
         }
     }
 
-    /// Has the peer sync records that were routed by the table of `epoch`. Waits for room if much
-    /// is in flight.
+    /// Asks the peer to durably store records that were routed by the placement table of `epoch`.
+    /// Waits if too much data is already queued or in flight.
     pub(crate) async fn store(
         &self,
         epoch: TableEpoch,
@@ -167,7 +167,7 @@ fn fits(records: usize, bytes: usize) -> bool {
     records <= STORE_RECORDS_MAX && bytes <= MESSAGE_BYTES_FULL
 }
 
-/// Sends requests until the queue is closed and all of them are answered.
+/// Sends queued requests in batches until the queue is closed and empty.
 async fn run<S, F>(
     role: StoreRole,
     mut queue: mpsc::Receiver<PendingStore>,
@@ -193,8 +193,9 @@ async fn run<S, F>(
         let delivery = deliver(role, load, send.clone());
         let distance = Duration::from(link.distance());
         if distance.is_zero() {
-            // One message at a time: the requests that come meanwhile are sent, verified and synced
-            // together. With four, hardly any message of a busy node held more than one write.
+            // Send one message at a time, so that requests arriving meanwhile are sent, verified
+            // and synced together. With four in flight, a message rarely holds more than one write,
+            // even on a busy node.
             delivery.await;
             continue;
         }
@@ -207,8 +208,8 @@ async fn run<S, F>(
     pipelined.detach_all();
 }
 
-/// The requests for one message: the first one, and as many of those in the queue as fit. The
-/// second part is the one that did not fit.
+/// Collects `first` and as many queued requests of the same epoch as fit in one message. Also
+/// returns the request that was dequeued but did not fit, if any.
 fn fill(
     first: PendingStore,
     queue: &mut mpsc::Receiver<PendingStore>,
@@ -274,7 +275,7 @@ where
             }),
             Err(error) => Err(error.clone()),
         };
-        // A caller that has gone meanwhile does not need it.
+        // Sending fails only if the caller has stopped waiting.
         pending.answer.send(answer).ok();
     }
 }

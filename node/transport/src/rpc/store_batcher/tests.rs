@@ -16,8 +16,8 @@ fn record(number: u8, bytes: usize) -> WireRecord {
     }
 }
 
-/// A peer that answers when the test lets it, with the stamps it got, and notes the sizes of
-/// the messages.
+/// A fake peer that responds when the test permits, echoes the stamps it receives, and records
+/// message sizes.
 #[derive(Clone, Debug)]
 struct FakePeer {
     lets: Arc<Semaphore>,
@@ -79,7 +79,7 @@ async fn stores(
     tasks
 }
 
-/// Lets every other task run until it waits for something that only the test can give.
+/// Yields until all other tasks are blocked on the test.
 async fn until_all_wait() {
     for _ in 0..1000 {
         tokio::task::yield_now().await;

@@ -1,4 +1,4 @@
-//! Calls arrive as they were made and are answered, for members only.
+//! Tests that calls arrive unchanged, and are served only for members.
 
 use super::node::{AWHILE, EPOCH, HERE, KEY, RpcNode, SOON, greeting, question, record};
 use crate::rpc::{CallError, Credentials, ScanItem};
@@ -113,8 +113,8 @@ async fn every_stream_arrives_whole_and_ends() {
     };
     let mut questions = peers.scan(to, scan, SOON).await.unwrap();
     for number in 0..200_u8 {
-        // About two hundred records do not fit in a page. The last question does not fit in what
-        // the reader takes.
+        // Questions with about 200 records span several pages. The last question exceeds the
+        // reader's limit.
         let bytes_max = if number == 199 { 150_000 } else { 1 << 20 };
         match questions.next(bytes_max).await.unwrap() {
             ScanItem::Question {
@@ -364,7 +364,7 @@ async fn concurrent_stores_are_sent_in_few_messages() {
     stores.join_all().await;
     let sizes = fake.stores.lock().unwrap().clone();
     assert_eq!(sizes.iter().sum::<usize>(), 201);
-    // The first of the 200 may leave before the last one is queued.
+    // The first of the 200 requests may be sent before the last one is queued.
     assert!(sizes.len() <= 4, "{sizes:?}");
 }
 

@@ -111,7 +111,7 @@ async fn too_many_concurrent_calls_are_refused() {
     );
 }
 
-/// Lets all other tasks on this thread run so many times, then cancels a call.
+/// Runs `call`, and cancels it after yielding to other tasks `turns` times.
 async fn give_up_after(turns: usize, call: impl Future) {
     let turns = async {
         for _ in 0..turns {
@@ -132,8 +132,7 @@ async fn cancelled_calls_do_not_end_other_calls() {
     let peers = nodes[0].peers.clone();
     let to = nodes[1].id;
     let waits = tokio::spawn(async move { peers.propose(to, command(b"never"), SOON * 10).await });
-    // Answers are at every stage of their way by then, and many arrive after their call was
-    // cancelled.
+    // Cancel calls at every stage, so that many responses arrive after their call was cancelled.
     for call in 0..GIVEN_UP {
         give_up_after(call % 40, Box::pin(nodes[0].report_of(&nodes[1]))).await;
     }

@@ -1,4 +1,4 @@
-//! A test node that only makes and answers calls.
+//! A test node that only makes and serves calls.
 
 use crate::rpc::{CallError, CallingNode, Credentials, PageSink, RpcPeers, RpcServer, RpcService};
 use cluster::membership::ClusterKey;
@@ -30,25 +30,25 @@ pub(super) const HERE: ClusterId = ClusterId([7; 16]);
 pub(super) const KEY: ClusterKey = ClusterKey([9; 32]);
 /// The epoch before there is a placement table.
 pub(super) const EPOCH: TableEpoch = TableEpoch(0);
-/// Longer than anything takes that comes to an end.
+/// A generous timeout for operations that are expected to finish.
 pub(super) const SOON: Duration = Duration::from_secs(30);
 /// Long enough to be sure that something does not happen.
 pub(super) const AWHILE: Duration = Duration::from_millis(300);
 
-/// The service that answers the calls to a test node.
+/// The fake service that handles the calls to a test node.
 #[derive(Debug)]
 pub(super) struct FakeService {
     pub(super) credentials: Arc<Credentials>,
     pub(super) key: NodeKey,
-    /// Every store waits for a permit.
+    /// Each store request waits for a permit from this semaphore.
     pub(super) lets: Semaphore,
-    /// The number of records in every store.
+    /// The number of records in each store request received.
     pub(super) stores: Mutex<Vec<usize>>,
     /// How many questions were added to scans of hints.
     pub(super) pushed: AtomicUsize,
     /// How many streams are open.
     pub(super) streaming: AtomicUsize,
-    /// Notified when one of these numbers changes.
+    /// Notified when one of the service's counters changes.
     pub(super) changed: Notify,
     /// The epoch that `catch_up` finds.
     pub(super) newest: TableEpoch,
@@ -128,7 +128,7 @@ impl RpcNode {
         }
     }
 
-    /// So many members of one cluster, which know each other.
+    /// Starts `count` members of one cluster that know each other's addresses.
     pub(super) async fn cluster(count: u64) -> Vec<Self> {
         let mut nodes = Vec::new();
         for id in 1..=count {
@@ -140,7 +140,7 @@ impl RpcNode {
         nodes
     }
 
-    /// How many connections were turned away for a reason.
+    /// Returns the number of connections rejected for `reason`.
     pub(super) fn turned_away(&self, reason: &str) -> u64 {
         self.refused.with_label_values(&[reason]).get()
     }
@@ -374,8 +374,8 @@ impl RpcService for FakeService {
         })
     }
 
-    /// Defers the second question, declines the third, and tells of no more than four. An answer
-    /// has its subject as its text, and counts the questions of its call.
+    /// Defers the second question, declines the third, and returns at most four outcomes. Each
+    /// answer carries its subject as text, and the number of questions in the call.
     async fn answer(
         &self,
         _: CallingNode,
@@ -401,8 +401,8 @@ impl RpcService for FakeService {
         Ok(FindReply::default())
     }
 
-    /// Sends as many questions as the limit says, each with as many records as its number. For
-    /// hints, each has one.
+    /// Sends `limit` questions, where question n has n records. In a scan of hints, each has one
+    /// record.
     async fn scan(
         &self,
         _: CallingNode,

@@ -1,4 +1,4 @@
-//! Nodes with certificates: each is known by its key, and strangers get no answers.
+//! Tests of mutual TLS: nodes are identified by their keys, and non-members are refused.
 
 use super::node::{HERE, KEY, RpcNode, SOON, greeting, record};
 use crate::identity::NodeSecret;
@@ -54,7 +54,7 @@ async fn listening(secret: u8, credentials: Credentials) -> RpcNode {
     .await
 }
 
-/// A node whose members are the nodes with these secrets.
+/// Starts a TLS node that accepts the nodes with the secrets in `members` as members.
 async fn sealed(secret: u8, members: &[u8]) -> RpcNode {
     let node = listening(secret, credentials(secret, secret, &KEY, HERE)).await;
     takes(&node, members);
@@ -129,7 +129,7 @@ async fn caller_without_tls_gets_not_a_byte_of_http() {
         "an alert of TLS at most: {said:?}"
     );
     assert!(a.turned_away("failed") >= 3);
-    // Nor does a member talk to a node without TLS.
+    // A member also refuses to call a node without TLS.
     a.knows(&plain);
     assert!(matches!(
         a.report_of(&plain).await,
@@ -203,7 +203,7 @@ async fn node_cannot_use_the_id_of_a_member() {
     takes(&liar, &[1, 2, 3]);
     liar.knows(&a);
     refused(liar.report_of(&a).await, "the certificate is that of node");
-    // Nor is it accepted in place of the member when it is called.
+    // The impostor is also rejected when it receives a call meant for the member.
     a.knows(&liar);
     let answer = a.report_of(&liar).await;
     assert!(
@@ -259,7 +259,7 @@ async fn removed_node_may_only_hand_over_its_records() {
         })
     );
     refused(b.report_of(&a).await, "it was removed, or has not joined");
-    // Nor is a member or a stranger taken for a removed node.
+    // Neither a member nor an unknown node is treated as a removed node.
     let member = sealed(3, &[1, 3]).await;
     let stranger = sealed(4, &[1, 4]).await;
     takes(&a, &[1, 3]);

@@ -10,10 +10,10 @@ use proto::{FetchRequest, FollowRequest, HomeMark, HomeSet, ScanRequest, ScanSel
 use std::sync::atomic::Ordering;
 use tokio::time::timeout;
 
-/// How many bytes of a question a test takes.
+/// The size limit per question in these tests.
 const ALL: usize = 1 << 20;
 
-/// More questions than the buffers on the way can hold, with one record of 1 KB each.
+/// A scan of more questions than the transport can buffer, each with one record of 1 KB.
 const MANY: ScanRequest = ScanRequest {
     selector: ScanSelector::Indexed(QuestionSelector::All),
     after: None,
@@ -74,7 +74,7 @@ async fn unread_streams_delay_no_call_and_their_number_is_limited() {
     for _ in 0..STREAMS_MAX {
         unread.push(questions(&nodes[0], &nodes[1]).await);
     }
-    // Each of them has filled its window.
+    // Wait until every stream has filled its flow-control window.
     let full = STREAMS_MAX as usize * 900;
     timeout(SOON, nodes[1].fake.until(|fake| pushed(fake) > full))
         .await
