@@ -187,7 +187,7 @@ fn outlives_its_terminal() -> bool {
     };
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let ignored = ignored.and_then(|signals| u64::from_str_radix(signals.trim(), 16).ok());
-    ignored.is_some_and(|signals| signals & 1 == 1) // SIGHUP is the first
+    ignored.is_some_and(|signals| signals & 1 == 1) // SIGHUP is the lowest bit
 }
 
 #[test]

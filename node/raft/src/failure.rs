@@ -19,7 +19,7 @@ pub enum ControlFailure {
     #[error("the control log failed")]
     Log(#[source] ControlLogError),
     /// The control log has contents that this release does not understand. Upgrade the node.
-    #[error("the control log holds what this release does not understand: upgrade the node")]
+    #[error("the control log has data that this release cannot read: upgrade the node")]
     Kept(#[source] WireError),
     /// The cluster uses a command or a state that this release does not understand. Upgrade the
     /// node.

@@ -133,15 +133,15 @@ pub enum ProposeError {
     /// This node is not the leader, and the command was not applied. Send it to the given leader,
     /// or retry later if none is known.
     #[error(
-        "this node does not lead: {}",
-        .0.map_or_else(|| "no node does".to_owned(), |leader| format!("{leader} does"))
+        "this node is not the leader: {}",
+        .0.map_or_else(|| "no leader is known".to_owned(), |leader| format!("ask node {leader}"))
     )]
     NotLeader(Option<NodeId>),
     /// The command exceeds [`COMMAND_BYTES_MAX`] and was not applied. Reject the request.
-    #[error("a command of {0} bytes, but {COMMAND_BYTES_MAX} is the limit")]
+    #[error("the command has {0} bytes, but the limit is {COMMAND_BYTES_MAX}")]
     TooLarge(usize),
     /// No quorum agreed before the timeout. The command may still be applied; retrying is safe.
-    #[error("no quorum in time: it may still be carried out")]
+    #[error("no quorum in time: the command may still be carried out")]
     Deadline,
     /// The control plane of this node has stopped. The command may still be applied.
     #[error("the control plane of this node has stopped")]
@@ -311,7 +311,7 @@ impl ControlPlane {
     /// # Panics
     ///
     /// Panics if called outside a tokio runtime.
-    #[inline(never)] // and boxed: else each crate that calls it compiles openraft again
+    #[inline(never)] // and boxed, so that calling crates do not compile openraft again
     pub fn start(
         world: &World,
         settings: RaftSettings,
@@ -359,7 +359,7 @@ impl ControlPlane {
     pub async fn initialize(&self, members: &BTreeSet<NodeId>) -> Result<(), ProposeError> {
         let voters: BTreeSet<u64> = members.iter().take(VOTERS_MAX).map(|node| node.0).collect();
         if !voters.contains(&self.id.0) {
-            return Ok(()); // the leader adds it without a vote
+            return Ok(()); // the leader adds this node as a learner
         }
         if self
             .raft
@@ -461,7 +461,7 @@ impl ControlPlane {
 
     /// Sends a heartbeat now, if this node leads.
     pub async fn beat(&self) {
-        self.raft.trigger().heartbeat().await.ok(); // `failed` tells why it has stopped
+        self.raft.trigger().heartbeat().await.ok(); // `failed` reports why Raft has stopped
     }
 
     /// Sets whether this node may stand for election. Initially it may not.

@@ -90,7 +90,7 @@ impl RaftNetworkFactory<Types> for RaftChannels {
 enum RaftChannelError {
     #[error("the call failed")]
     Call(#[from] CallError),
-    #[error("the answer is malformed")]
+    #[error("the response is malformed")]
     Answer(#[from] WireError),
 }
 

@@ -50,7 +50,7 @@ impl<G: Send + Sync + 'static> StoreBuilder<Types, ControlStore, ControlStateMac
         let (log, _) = ControlLog::open(disk, &dir).unwrap();
         let failures = FirstFailure::default();
         let (store, snapshots, _) = ControlStore::new(log, workers, failures.clone());
-        snapshots.saved.send_replace(Some(u64::MAX)); // the suite purges what no snapshot holds
+        snapshots.saved.send_replace(Some(u64::MAX)); // the suite purges without a snapshot
         let machine = ControlStateMachine::open(
             store.clone(),
             snapshots,

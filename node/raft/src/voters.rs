@@ -32,10 +32,10 @@ pub(crate) async fn keep(raft: Raft, mut state: watch::Receiver<Arc<ControlState
             match timeout(VOTERS_DEADLINE, change(&raft, due)).await {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => {
-                    tracing::debug!(%error, "the voters are not changed yet")
+                    tracing::debug!(%error, "cannot change the voters yet")
                 }
                 Err(_elapsed) => {
-                    tracing::debug!("a change of voters is not decided yet")
+                    tracing::debug!("a change of voters is not committed yet")
                 }
             }
         }

@@ -10,10 +10,10 @@ const VERSION: u8 = 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// The data was written by an unknown release. Upgrade this node.
-    #[error("version {0} is not known here")]
+    #[error("this release does not support encoding version {0}")]
     Version(u8),
     /// The data is truncated or malformed, or has trailing bytes.
-    #[error("damaged or not of this kind")]
+    #[error("the data is damaged or of the wrong type")]
     Bytes,
 }
 

@@ -204,7 +204,7 @@ impl SegmentRanking<'_> {
             &segment.accepted
         };
         let Some(time) = times.first(document) else {
-            return; // a source
+            return; // the document is a source, not a claim
         };
         let order = (self.is_whole, shown(claim.score).to_bits(), time);
         let order_of = |rank: &SearchRank| (rank.is_whole, rank.score_bits, rank.time);

@@ -27,10 +27,10 @@ const MERGES_MAX: usize = 256;
 #[derive(Debug, thiserror::Error)]
 pub enum SearchError {
     /// The index cannot be read or written. Rebuild it.
-    #[error("the text index does not work")]
+    #[error("the text index cannot be read or written")]
     Broken(#[from] tantivy::TantivyError),
     /// The indexed vectors exceed their memory limit. Text search still works.
-    #[error("the claims of a node have more vectors than it can search; add nodes to spread them")]
+    #[error("a node holds more vectors than it can search; add nodes to spread them")]
     TooManyVectors,
 }
 

@@ -106,7 +106,7 @@ pub async fn run(
         let is_leaving = is_leaving.clone();
         let here = Arc::new(connections.enter(from.ip()));
         let mut stop = stop.clone();
-        while tasks.try_join_next().is_some() {} // those that have ended
+        while tasks.try_join_next().is_some() {} // reap finished connection tasks
         tasks.spawn(async move {
             let received = tokio::select! {
                 biased;
@@ -126,7 +126,7 @@ pub async fn run(
                     let is_last = is_leaving();
                     let says_close = is_last && request.version() < Version::HTTP_2;
                     if is_last && !says_close {
-                        requests.dismiss(); // by GOAWAY
+                        requests.dismiss(); // HTTP/2 announces the close with GOAWAY
                     }
                     respond(router.clone(), request, untaken_max).map_ok(move |mut response| {
                         if says_close {

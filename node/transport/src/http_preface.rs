@@ -125,7 +125,7 @@ mod tests {
         tokio::select! {
             biased;
             read = stream.read(&mut next) => read,
-            () = ready(()) => Ok(0), // it goes on waiting
+            () = ready(()) => Ok(0), // the read is still pending
         }
     }
 

@@ -79,7 +79,7 @@ struct LentBody {
 impl Drop for LentBody {
     fn drop(&mut self) {
         if let Some(lender) = self.lender.take() {
-            lender.send(std::mem::take(&mut self.body)).ok(); // the answer may have begun
+            lender.send(std::mem::take(&mut self.body)).ok(); // the response may have begun
         }
     }
 }
@@ -160,7 +160,7 @@ mod tests {
     ) -> Afterwards {
         client.write_all(head.as_bytes()).await.unwrap();
         sleep(delay).await;
-        client.write_all(body.as_bytes()).await.ok(); // it may be closed
+        client.write_all(body.as_bytes()).await.ok(); // the connection may be closed
         let first = answer(&mut client).await;
         assert!(first.starts_with("HTTP/1.1 403"), "{first}");
         client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.ok();

@@ -42,7 +42,7 @@ impl NodeTasks {
             has_returned: false,
         };
         Box::pin(async move {
-            let mut watched = watched; // all of it, to be dropped with the work
+            let mut watched = watched; // capture the whole guard, to drop it with the work
             work.await;
             watched.has_returned = true;
         })

@@ -374,7 +374,7 @@ fn a_search_finds_the_same_claims_as_a_scan() {
         claim.id.0[..8].copy_from_slice(&number.to_be_bytes());
         index.add(&claim).unwrap();
         if number % 100 == 0 {
-            index.commit("").unwrap(); // so there are several parts
+            index.commit("").unwrap(); // creates several segments
         }
     }
     let finder = index.commit("").unwrap();
@@ -413,7 +413,7 @@ fn of_claims_that_fit_as_well_the_latest_are_found_first() {
         claim.stated_ms = 1_000 + u64::from(number) * 7 % 50;
         index.add(&claim).unwrap();
         if number % 10 == 0 {
-            index.commit("").unwrap(); // so there are several parts
+            index.commit("").unwrap(); // creates several segments
         }
     }
     let finder = index.commit("").unwrap();

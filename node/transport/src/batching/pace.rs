@@ -70,7 +70,7 @@ impl BatchPace {
         let due = timeout(self.turn_wait_max, async {
             if let Some(until) = turn.insert(self.turn.lock().await).take() {
                 let callers = self.callers_peak.load(Ordering::Relaxed);
-                timeout_at(until, self.grown(&batch, callers)).await.ok(); // some may not return
+                timeout_at(until, self.grown(&batch, callers)).await.ok(); // clients may be done
             }
         });
         tokio::select! {

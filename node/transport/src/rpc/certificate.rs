@@ -60,7 +60,7 @@ pub(super) enum UnfitCertificate {
     #[error("no Ed25519 key in the certificate")]
     Kind,
     /// The key belongs to a different node from the one that was called.
-    #[error("the key of node {theirs} where node {wanted} was called")]
+    #[error("called node {wanted}, but the peer presented the key of node {theirs}")]
     Node {
         /// The node that was called.
         wanted: NodeId,

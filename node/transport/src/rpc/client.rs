@@ -132,5 +132,5 @@ impl RpcClient {
 }
 
 pub(crate) fn not_understood(malformed: MalformedMessage) -> CallError {
-    CallError::Malformed(format!("an answer: {malformed}"))
+    CallError::Malformed(format!("invalid response: {malformed}"))
 }

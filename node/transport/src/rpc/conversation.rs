@@ -91,10 +91,10 @@ impl SyncStream {
     ) -> Result<SyncAnswer, CallError> {
         if self.is_over {
             return Err(CallError::Unreachable(
-                "the conversation is over".to_owned(),
+                "the comparison stream has ended".to_owned(),
             ));
         }
-        self.is_over = true; // unless an answer comes; this future may be dropped
+        self.is_over = true; // reset on success, so that cancellation ends the stream
         let name = name(&ask.question);
         let cutoff = ask.cutoff;
         let given = archives(&ask.question);
@@ -108,7 +108,7 @@ impl SyncStream {
             .or(Err(CallError::Deadline))?;
         let sent = self.asks.send(wire).await;
         sent.or(Err(CallError::Unreachable(
-            "the peer has hung up".to_owned(),
+            "the peer closed the stream".to_owned(),
         )))?;
         let answer = self.receive(deadline).await?;
         let answered = length(&answer);
@@ -126,7 +126,7 @@ impl SyncStream {
             .await
             .or(Err(CallError::Deadline))?;
         let received = received.map_err(|status| self.client.failed(&status))?;
-        received.ok_or_else(|| CallError::Unreachable("the peer has hung up".to_owned()))
+        received.ok_or_else(|| CallError::Unreachable("the peer closed the stream".to_owned()))
     }
 }
 

@@ -29,7 +29,7 @@ pub struct EncodedRecords {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRecord {
     /// The record uses the archive format of a later release. Upgrade this node.
-    #[error("archives of format {0} are not known here")]
+    #[error("this release does not support archive format {0}")]
     Format(u32),
     /// The archive is malformed, or does not match the record's stated kind or partition.
     #[error("record {0} is malformed or inconsistent")]

@@ -11,7 +11,7 @@ pub enum CallError {
     #[error("cannot be reached: {0}")]
     Unreachable(String),
     /// The call timed out. Retry elsewhere; the request may still have been carried out.
-    #[error("no answer in time")]
+    #[error("no response in time")]
     Deadline,
     /// This node's placement table is older than the receiver's. Fetch the newer one, then send
     /// again.

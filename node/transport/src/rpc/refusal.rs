@@ -57,7 +57,7 @@ pub(super) fn error(status: &Status, credentials: &Credentials) -> CallError {
     }
     let (header, refusal) = match CallRefusal::decode(status.details()) {
         Ok(refusal) => refusal,
-        Err(malformed) => return CallError::Malformed(format!("a refusal: {malformed}")),
+        Err(malformed) => return CallError::Malformed(format!("invalid refusal: {malformed}")),
     };
     match refusal {
         CallRefusal::WrongKey => CallError::WrongKey,

@@ -59,11 +59,14 @@ impl ScanStream {
     /// inconsistent or the end marker is missing.
     pub async fn next(&mut self, bytes_max: usize) -> Result<ScanItem, CallError> {
         let Some(first) = self.piece().await? else {
-            let end = self.end.clone().ok_or_else(|| malformed("has no end"))?;
+            let end = self
+                .end
+                .clone()
+                .ok_or_else(|| malformed("has no end marker"))?;
             // Read on to the end of the stream, so that it need not be cancelled.
             return match self.pages.next().await? {
                 None => Ok(ScanItem::End(end)),
-                Some(_) => Err(malformed("goes on after its end")),
+                Some(_) => Err(malformed("continues after its end marker")),
             };
         };
         let ScanPiece {
@@ -88,7 +91,7 @@ impl ScanStream {
                 .await?
                 .ok_or_else(|| malformed("breaks off inside a question"))?;
             if next.question != question {
-                return Err(malformed("goes on with another question"));
+                return Err(malformed("starts a question before the last one ended"));
             }
             (continued, damaged) = (next.continued, damaged.or(next.damaged));
             polls.extend(next.polls);

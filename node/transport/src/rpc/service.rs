@@ -97,7 +97,9 @@ pub trait RpcService: Send + Sync + 'static {
         _caller: CallingNode,
         _request: StoreRequest,
     ) -> Result<StoreReply, CallRefusal> {
-        Err(CallRefusal::Refused("it passes no records on".to_owned()))
+        Err(CallRefusal::Refused(
+            "this node does not forward records".to_owned(),
+        ))
     }
 
     /// Reports which of the given records this node has stored durably as an owner.
@@ -113,7 +115,9 @@ pub trait RpcService: Send + Sync + 'static {
         _caller: CallingNode,
         _request: SupplyRequest,
     ) -> Result<SupplyReply, CallRefusal> {
-        Err(CallRefusal::Refused("it supplies no records".to_owned()))
+        Err(CallRefusal::Refused(
+            "this node does not supply records".to_owned(),
+        ))
     }
 
     /// Resolves a range of table rows.
@@ -122,7 +126,9 @@ pub trait RpcService: Send + Sync + 'static {
         _caller: CallingNode,
         _request: RowsRequest,
     ) -> Result<RowsReply, CallRefusal> {
-        Err(CallRefusal::Refused("it resolves no rows".to_owned()))
+        Err(CallRefusal::Refused(
+            "this node does not resolve rows".to_owned(),
+        ))
     }
 
     /// Returns records by id, for a pending read.

@@ -299,7 +299,7 @@ impl RpcPeers {
             match reply.safe.len() {
                 found if found == asked => Ok(reply),
                 found => Err(CallError::Malformed(format!(
-                    "{found} answers on {asked} records"
+                    "got {found} results for {asked} records"
                 ))),
             }
         })
@@ -331,7 +331,7 @@ impl RpcPeers {
             match reply.synced.len() {
                 found if found == asked => Ok(reply),
                 found => Err(CallError::Malformed(format!(
-                    "{found} confirmations of {asked} ids"
+                    "got {found} confirmations for {asked} ids"
                 ))),
             }
         })

@@ -142,7 +142,7 @@ impl StoreBatcher {
 }
 
 fn ended() -> CallError {
-    CallError::Unreachable("this node is stopping, or its message was lost inside it".to_owned())
+    CallError::Unreachable("this node is stopping, or its sending task has failed".to_owned())
 }
 
 /// Splits records so that each part fits in a message.
@@ -259,7 +259,7 @@ where
     let reply = reply.and_then(|reply| match reply.verdicts.len() {
         found if found == count => Ok(reply),
         found => Err(CallError::Malformed(format!(
-            "{found} verdicts on {count} records"
+            "got {found} verdicts for {count} records"
         ))),
     });
     let mut verdicts = reply

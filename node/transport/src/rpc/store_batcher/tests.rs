@@ -227,6 +227,8 @@ async fn failed_message_fails_every_store_in_it() {
     .await;
     assert_eq!(
         stored,
-        Err(CallError::Malformed("0 verdicts on 1 records".to_owned()))
+        Err(CallError::Malformed(
+            "got 0 verdicts for 1 records".to_owned()
+        ))
     );
 }
