@@ -39,14 +39,14 @@ fn main() -> Result<(), RunFailure> {
     table.load_style(presets::ASCII_MARKDOWN);
     table.set_header([
         "nodes",
-        "quiet: packets/s a node",
-        "bytes/s a node",
+        "idle packets/s per node",
+        "bytes/s per node",
         "writes/s",
-        "packets a write",
-        "bytes a write",
+        "packets per write",
+        "bytes per write",
         "writes/s",
-        "packets a write",
-        "bytes a write",
+        "packets per write",
+        "bytes per write",
     ]);
     for nodes in NODES {
         let mut row = vec![nodes.to_string()];

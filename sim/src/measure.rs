@@ -72,7 +72,7 @@ impl SimRun {
             }
             if at >= limit {
                 let what = format!(
-                    "{unaware:?} know that {node} is down, and somebody leads: {}",
+                    "nodes {unaware:?} detect that node {node} is down (has a leader: {})",
                     !leaderless
                 );
                 return Err(RunFailure::Stuck { what, limit });

@@ -38,7 +38,7 @@ pub enum RunFailure {
         detail: String,
     },
     /// An expected event did not happen within its limit of simulated time.
-    #[error("after {limit:?} still not: {what}")]
+    #[error("timed out after {limit:?} waiting until {what}")]
     Stuck {
         /// The expected event.
         what: String,

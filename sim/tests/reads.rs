@@ -136,7 +136,7 @@ fn answers_report_their_freshness_from_the_founding_on() {
         assert_eq!(
             all["meta"]["freshness_ms"].as_u64(),
             Some(0),
-            "everybody was asked just now"
+            "all nodes were just queried"
         );
         assert_eq!(all["meta"]["copies_consulted"].as_u64(), Some(2));
     }
@@ -354,7 +354,7 @@ fn with_hints_only(seed: u64) -> (SimRun, Vec<Record>) {
         .into_iter()
         .filter(|record| owned_at(&run, record).is_empty())
         .collect();
-    assert!(!hints.is_empty(), "the two own something together");
+    assert!(!hints.is_empty(), "the two nodes share a partition");
     (run, hints)
 }
 
@@ -596,7 +596,7 @@ fn every_node_serves_a_global_record_without_asking_the_others() {
     while owned_at(&run, &alias).len() < 3 {
         assert!(
             run.cluster.elapsed() - begun < LIMIT,
-            "it lies at {:?} only",
+            "the record is only on {:?}",
             owned_at(&run, &alias)
         );
         run.pass(100 * MS).unwrap();

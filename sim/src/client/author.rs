@@ -43,10 +43,7 @@ impl SigningAuthor {
     /// # Panics
     ///
     /// If the body has other authors.
-    #[expect(
-        clippy::expect_used,
-        reason = "the body is of the scenario's own making"
-    )]
+    #[expect(clippy::expect_used, reason = "the scenario builds the body")]
     pub fn sign(&self, body: RecordBody) -> Record {
         acceptance::sign(body, std::slice::from_ref(&self.0)).expect("a body with its author's key")
     }
@@ -151,10 +148,7 @@ impl SigningAuthor {
     /// # Panics
     ///
     /// If the claim is not by this author.
-    #[expect(
-        clippy::expect_used,
-        reason = "the claim is of the scenario's own making"
-    )]
+    #[expect(clippy::expect_used, reason = "the scenario builds the claim")]
     pub fn sign_again(&self, claim: &Record, nonce: u64) -> Record {
         let nonce = Scalar::from(nonce) + Scalar::ONE;
         let public = self.0.verifying_key();

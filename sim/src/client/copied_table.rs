@@ -37,7 +37,9 @@ impl CopiedTable {
                 .unwrap_or_default();
             let had = self.rows.remove(&subject).unwrap_or_default();
             if rows("before").is_some_and(|before| *before != had) {
-                self.fault = Some(format!("a copy with {had:?} got {change}"));
+                self.fault = Some(format!(
+                    "a copy with rows {had:?} got the mismatched change {change}"
+                ));
             }
             if let Some(rows) = rows("rows").filter(|it| !it.is_empty()) {
                 self.rows.insert(subject, rows.clone());

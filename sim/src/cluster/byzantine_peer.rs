@@ -116,7 +116,7 @@ impl ByzantinePeer {
                     .ask(give, SOON)
                     .await
                     .map(|answer| answer.reply);
-                tracing::info!(target: "sim", ?reply, "a forged claim was brought");
+                tracing::info!(target: "sim", ?reply, "sent a forged claim");
             }
             tokio::time::sleep(EVERY).await;
         }

@@ -40,7 +40,7 @@ impl SimCluster {
 
     /// Makes a node's clocks run fast by `ppm` parts per million; negative for slow.
     pub fn set_fast_ppm(&mut self, node: usize, ppm: i64) {
-        tracing::info!(target: "sim", node, ppm, "the clocks change their pace");
+        tracing::info!(target: "sim", node, ppm, "the clock drift is set");
         self.host(node).environment.clock.set_fast_ppm(ppm);
     }
 

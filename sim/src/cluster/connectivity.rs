@@ -99,7 +99,7 @@ impl SimCluster {
         if rates != FaultRates::default() {
             self.faults.insert(InjectedFault::NetworkFaults);
         }
-        tracing::info!(target: "sim", node, forecast = ?rates, "the weather changes");
+        tracing::info!(target: "sim", node, forecast = ?rates, "the network fault rates are set");
         self.host(node).environment.network_faults.set(rates);
     }
 

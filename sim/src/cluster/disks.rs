@@ -60,7 +60,7 @@ impl SimCluster {
         if timing != DiskTiming::ORDINARY {
             self.faults.insert(InjectedFault::SlowDisk);
         }
-        tracing::info!(target: "sim", node, ?timing, "the disk changes its pace");
+        tracing::info!(target: "sim", node, ?timing, "the disk latency is set");
         self.disk(node).set_timing(timing);
     }
 

@@ -11,7 +11,7 @@ impl SimCluster {
     /// # Panics
     ///
     /// If `zone` is not a valid zone name.
-    #[expect(clippy::expect_used, reason = "the name is of the scenario's making")]
+    #[expect(clippy::expect_used, reason = "the scenario supplies the name")]
     pub fn set_zone(&mut self, node: usize, zone: &str) {
         tracing::info!(target: "sim", node, zone, "the node is moved");
         self.host(node)
@@ -33,7 +33,7 @@ impl SimCluster {
 
     /// Gives a node the current cluster key file and makes it reload the file, as SIGHUP does.
     pub fn give_key(&mut self, node: usize) {
-        self.note(node, "is given the cluster key as it is now");
+        self.note(node, "is given the current cluster key");
         self.host(node).give_keys(&self.keys);
     }
 

@@ -25,14 +25,14 @@ impl SimCluster {
     /// Adds a subscriber that follows the feed from its beginning, initially from `node`. Network
     /// faults never cut the subscriber off.
     pub fn subscribe(&mut self, node: usize) {
-        tracing::info!(target: "sim", node, "somebody subscribes");
+        tracing::info!(target: "sim", node, "a subscriber starts");
         let subscription = self.probe.subscribe(Subscription::default(), node);
         self.subscriptions.push(subscription);
     }
 
     /// Adds a feed subscriber that also keeps a copy of the resolved table.
     pub fn subscribe_with_copy(&mut self, node: usize) {
-        tracing::info!(target: "sim", node, "somebody subscribes, and copies the table");
+        tracing::info!(target: "sim", node, "a subscriber starts, and copies the table");
         let subscription = self.probe.subscribe(Subscription::with_copy(), node);
         self.subscriptions.push(subscription);
     }

@@ -79,7 +79,7 @@ impl Invariant for AReadWithATokenSeesItsWrites {
         Ok(match self.shown > self.declined {
             true => Ok(()),
             false => Err(format!(
-                "{} reads were answered, and {} not",
+                "{} reads succeeded, but {} were declined",
                 self.shown, self.declined
             )),
         })

@@ -36,7 +36,7 @@ impl Invariant for AWriteAnsweredWithTwoCopiesIsOnTwoDisks {
             let found = (0..cluster.nodes()).filter(holds).count();
             if u64::try_from(found).is_ok_and(|found| found < ack.copies) {
                 return Err(format!(
-                    "{id} was answered with {} copies and was on {found} disks",
+                    "{id} was acknowledged with {} copies but was on {found} disks",
                     ack.copies
                 ));
             }

@@ -60,7 +60,8 @@ fn lacking(run: &SimRun, written: &BTreeSet<RecordId>) -> Option<String> {
                 let all = written.len();
                 let moves = received.moves;
                 format!(
-                    "subscriber {number} lacks {missing} of {all} after {moves} moves: {}",
+                    "subscriber {number} lacks {missing} of {all} records after {moves} failovers: \
+                     {}",
                     named.join(", ")
                 )
             })

@@ -92,7 +92,7 @@ impl Invariant for NoAcknowledgedWriteIsLost {
             Ok(())
         } else {
             Err(format!(
-                "{} of {} are lost: {}",
+                "{} of {} acknowledged records are lost: {}",
                 lost.len(),
                 writes.len(),
                 named.join("; ")
@@ -162,7 +162,7 @@ fn holders(run: &SimRun, writes: &[WrittenRecord]) -> Result<Vec<RecordHolders>,
                 }
                 IdLookup::Absent if disk.hint(&write.record.id())? => {
                     holders.nodes.insert(*node);
-                    "kept for others"
+                    "kept as a hint"
                 }
                 IdLookup::Absent => "absent",
                 IdLookup::Damaged(_) => "damaged",

@@ -81,7 +81,7 @@ impl NoNodeDropsWhatOwnersLack {
             let table = self
                 .tables
                 .get(&epoch)
-                .ok_or_else(|| format!("node {node} dropped by epoch {epoch}, unknown"))?;
+                .ok_or_else(|| format!("node {node} dropped records at unknown epoch {epoch}"))?;
             let owners = table
                 .owners(home)
                 .iter()
@@ -91,7 +91,7 @@ impl NoNodeDropsWhatOwnersLack {
                 .find(|owner| !cluster.disk(*owner).was_owned_at(&id, at))
             {
                 return Err(format!(
-                    "node {node} dropped {id} at {at:?} with home {home:?}, by epoch {epoch}, \
+                    "node {node} dropped {id} at {at:?} with partition {home:?}, in epoch {epoch}, \
                      before node {owner} had it"
                 ));
             }

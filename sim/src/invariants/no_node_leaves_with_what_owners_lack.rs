@@ -62,7 +62,7 @@ impl Invariant for NoNodeLeavesWithWhatOwnersLack {
         let wanted = run.drained();
         Ok(looked.and_then(|()| match seen {
             seen if seen < wanted => Err(format!(
-                "{wanted} nodes were drained, and {seen} were looked at"
+                "{wanted} nodes were drained, but only {seen} were checked"
             )),
             _ => Ok(()),
         }))
@@ -112,8 +112,8 @@ fn left_nothing(cluster: &SimCluster, all: &[usize], gone: NodeId) -> InvariantV
                 |owner: &&usize| !cluster.disk(**owner).was_owned_at(&id, cluster.elapsed());
             if let Some(owner) = owners.into_iter().find(lacks) {
                 return Err(format!(
-                    "node {node} was let go with {id} of home {home:?}, which its owner {owner} \
-                     lacks"
+                    "node {node} left the cluster with {id} of partition {home:?}, which its owner \
+                     {owner} lacks"
                 ));
             }
         }

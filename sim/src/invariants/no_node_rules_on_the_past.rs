@@ -120,9 +120,7 @@ impl Invariant for NoNodeRulesOnThePast {
             .iter()
             .any(|promise| !promise.rulings.is_empty())
         {
-            return Ok(Err(
-                "no node said of any ruling that it was stable".to_owned()
-            ));
+            return Ok(Err("no node reported any ruling as stable".to_owned()));
         }
         let broken =
             |promise: &&StablePromise| rulings_until(&last, promise.stable_at) != promise.rulings;
@@ -135,8 +133,8 @@ impl Invariant for NoNodeRulesOnThePast {
              }| {
                 let now = rulings_until(&last, *stable_at);
                 Err(format!(
-                    "node {by} said that {stable_at} was stable, with {rulings:?}, and in the end \
-                     it is {now:?}"
+                    "node {by} reported {stable_at} as stable with rulings {rulings:?}, but in the \
+                     end they are {now:?}"
                 ))
             },
         ))

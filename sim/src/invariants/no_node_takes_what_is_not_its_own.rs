@@ -97,8 +97,8 @@ impl NoNodeTakesWhatIsNotItsOwn {
             let known = self.known_at(node, since.saturating_sub(SLACK));
             if !self.may_take(id, home, known) {
                 return Err(format!(
-                    "node {node} took {record} as its own at {since:?}, of home {home:?}, which \
-                     it did not own by epoch {known}"
+                    "node {node} stored {record} as an owner at {since:?}, but did not own \
+                     partition {home:?} in epoch {known}"
                 ));
             }
         }

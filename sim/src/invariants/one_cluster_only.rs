@@ -41,7 +41,7 @@ fn look(run: &SimRun) -> InvariantVerdict {
         };
         if !node_on(disk).is_some_and(|id| list.nodes().any(|member| member == id)) {
             return Err(format!(
-                "node {node} keeps a list that it is not on: {kept:?}"
+                "node {node} is not on its own list of founders: {kept:?}"
             ));
         }
         let (other, known) = first.get_or_insert((node, list.clone()));

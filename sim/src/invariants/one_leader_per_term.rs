@@ -61,9 +61,7 @@ impl Invariant for OneLeaderPerTerm {
             return Ok(Err(found));
         }
         if self.committed.is_empty() {
-            return Ok(Err(
-                "no disk knows of anything that was committed".to_owned()
-            ));
+            return Ok(Err("no disk has a committed entry".to_owned()));
         }
         let begun = run.cluster.elapsed();
         loop {
@@ -73,7 +71,7 @@ impl Invariant for OneLeaderPerTerm {
             }
             if run.cluster.elapsed() - begun >= REST_MAX {
                 return Ok(Err(format!(
-                    "after {REST_MAX:?} of rest these are named as leaders: {named:?}"
+                    "after {REST_MAX:?} at rest, nodes do not agree on a leader: {named:?}"
                 )));
             }
             run.pass(LOOK_EVERY)?;
@@ -130,8 +128,8 @@ impl OneLeaderPerTerm {
                 let (other, known) = *self.committed.entry(*index).or_insert((node, entry.under));
                 if known != entry.under {
                     return Err(format!(
-                        "at {index} node {other} has what {known:?} wrote for committed, node \
-                         {node} what {:?} wrote",
+                        "for committed index {index}, node {other} has an entry by {known:?}, but \
+                         node {node} has one by {:?}",
                         entry.under
                     ));
                 }

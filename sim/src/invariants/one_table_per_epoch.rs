@@ -83,7 +83,7 @@ impl Invariant for OneTablePerEpoch {
         let mut answers = nodes.into_iter().zip(answers);
         let received = answers.try_for_each(|(node, answer)| {
             let answer =
-                answer.map_err(|lost| format!("node {node} does not tell its table: {lost}"))?;
+                answer.map_err(|lost| format!("node {node} does not report its table: {lost}"))?;
             self.receive(node, &answer.json())
         });
         Ok(received
@@ -161,7 +161,8 @@ impl OneTablePerEpoch {
             Ok(())
         } else {
             Err(format!(
-                "of epoch {epoch} node {other} reported {known:?}, node {node} {shares:?}"
+                "reports of epoch {epoch} differ: {known:?} from node {other}, {shares:?} from \
+                 node {node}"
             ))
         }
     }
@@ -192,7 +193,8 @@ impl OneTablePerEpoch {
                     Ok(())
                 } else {
                     Err(format!(
-                        "node {node} gave {reported:?} of epoch {epoch}, on disk it is {shares:?}"
+                        "node {node} reported {reported:?}, but the table of epoch {epoch} on disk \
+                         has {shares:?}"
                     ))
                 }
             })

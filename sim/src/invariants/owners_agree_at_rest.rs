@@ -81,7 +81,7 @@ fn look_at(
         let hints = disk.hints(home).map_err(|error| error.to_string())?;
         if all_there && !hints.is_empty() {
             return Err(format!(
-                "{id} still keeps {} hints of home {home:?}, whose owners are there",
+                "{id} still keeps {} hints of partition {home:?}, whose owners are all up",
                 hints.len()
             ));
         }
@@ -91,7 +91,7 @@ fn look_at(
             let records = elements.iter().filter(|element| !element.erased).count();
             if records > 0 {
                 return Err(format!(
-                    "{id} holds {records} records of home {home:?}, of which it is no owner"
+                    "{id} holds {records} records of partition {home:?}, which it does not own"
                 ));
             }
             continue;
@@ -99,7 +99,7 @@ fn look_at(
         let (other, known) = first.get_or_insert_with(|| (*id, elements.clone()));
         if let Some(differs) = difference(known, &elements) {
             return Err(format!(
-                "of home {home:?} {other} has {}, {id} has {}: {differs}",
+                "in partition {home:?}, {other} has {} records and {id} has {}: {differs}",
                 known.len(),
                 elements.len()
             ));
@@ -111,7 +111,7 @@ fn look_at(
     let known: BTreeSet<_> = elements.iter().map(|element| element.id).collect();
     match kept.iter().find(|(_, hint)| !known.contains(hint)) {
         Some((keeper, hint)) => Err(format!(
-            "{keeper} keeps the hint {hint} of home {home:?}, which {owner} does not have"
+            "{keeper} keeps the hint {hint} of partition {home:?}, which {owner} does not have"
         )),
         None => Ok(()),
     }

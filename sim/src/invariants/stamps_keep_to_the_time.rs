@@ -41,7 +41,9 @@ fn look(run: &SimRun, node: usize) -> InvariantVerdict {
             frame.record_stamp().filter(|stamp| latest(*stamp, 0))
         };
         if let (Some(stamp), Ok(())) = (wrong, &verdict) {
-            verdict = Err(format!("node {node} holds {stamp}, and it is {now_ms} ms"));
+            verdict = Err(format!(
+                "node {node} holds the future stamp {stamp} at {now_ms} ms"
+            ));
         }
     });
     scanned

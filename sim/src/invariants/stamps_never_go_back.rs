@@ -52,7 +52,7 @@ impl Invariant for StampsNeverGoBack {
                     .received_at
                     .parse()
                     .ok()
-                    .ok_or_else(|| format!("{} is no stamp", ack.received_at));
+                    .ok_or_else(|| format!("{} is not a stamp", ack.received_at));
                 stamp.map(|stamp| AcknowledgedStamp {
                     began: *began,
                     ended: *ended,
@@ -98,7 +98,7 @@ fn rise(stamps: &[AcknowledgedStamp], doubt: Duration) -> InvariantVerdict {
         }
         if write.stamp <= greatest {
             return Err(format!(
-                "at {:?} it gave {} after it had given {greatest}",
+                "at {:?} it issued stamp {} after {greatest}",
                 write.began, write.stamp
             ));
         }
@@ -124,9 +124,9 @@ fn lie_below_the_ceiling(
         return Err(format!("its ceiling fell from {before} to {after}"));
     }
     match stamps.iter().map(|write| write.stamp).max() {
-        Some(stamp) if stamp > ceiling => {
-            Err(format!("it gave {stamp}, above its ceiling {ceiling}"))
-        }
+        Some(stamp) if stamp > ceiling => Err(format!(
+            "it issued stamp {stamp}, above its ceiling {ceiling}"
+        )),
         Some(_) | None => Ok(()),
     }
 }

@@ -37,7 +37,7 @@ pub(crate) fn kept_on(disk: &HostDisk) -> Result<FoundingPromise, UnreadableLog>
         return Ok(FoundingPromise::Nothing);
     };
     let unreadable =
-        |error: &dyn std::error::Error| UnreadableLog(format!("the file of the founding: {error}"));
+        |error: &dyn std::error::Error| UnreadableLog(format!("the cluster file: {error}"));
     let length = file.length().map_err(|error| unreadable(&error))?;
     let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
     file.read_exact_at(&mut bytes, 0)

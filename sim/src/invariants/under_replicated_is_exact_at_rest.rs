@@ -70,7 +70,9 @@ fn is_right(status: &HttpAnswer, counted: u64, all_there: bool) -> InvariantVerd
         {
             Ok(())
         }
-        (_, _) => Err(format!("it says {reported}, and the disks say {counted}")),
+        (_, _) => Err(format!(
+            "under_replicated is {reported}, but the disks show {counted}"
+        )),
     }
 }
 

@@ -121,7 +121,7 @@ impl Invariant for WhatIsStableStays {
     fn check(&mut self, run: &mut SimRun) -> Result<InvariantVerdict, RunFailure> {
         if self.kept.len() < self.kept_min {
             return Ok(Err(format!(
-                "{} answers were stable, and {} should have been",
+                "{} answers were stable, expected at least {}",
                 self.kept.len(),
                 self.kept_min
             )));
@@ -273,8 +273,8 @@ impl WhatIsStableStays {
             .find_map(|(other, held)| Some((other, held.symmetric_difference(&elements).next()?)));
         if let Some((other, element)) = odd {
             return Err(format!(
-                "nodes {one} and {other} differ in home {home} at or below {stable_at}, which is \
-                 stable: {element:?}"
+                "nodes {one} and {other} differ in partition {home} at or below {stable_at}, which \
+                 is stable: {element:?}"
             ));
         }
         self.held.push(StableHolding {
@@ -297,8 +297,8 @@ impl WhatIsStableStays {
             for (node, now) in held_by_readers(&run.cluster, &run.staying(), *home, *stable_at)? {
                 if let Some(element) = now.symmetric_difference(elements).next() {
                     return Err(format!(
-                        "home {home} was stable at {stable_at}, as was said until {at:?}, and \
-                         node {node} holds it otherwise: {element:?}"
+                        "at {at:?} partition {home} was stable up to {stable_at}, but it has since \
+                         changed on node {node}: {element:?}"
                     ));
                 }
             }

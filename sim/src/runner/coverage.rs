@@ -32,7 +32,7 @@ impl SiteCoverage {
         let mut table = Table::new();
         table
             .load_style(comfy_table::presets::NOTHING)
-            .set_header(["what occurred", "in seeds"]);
+            .set_header(["fault or decision", "in seeds"]);
         for (site, seeds) in sites {
             table.add_row([
                 site,

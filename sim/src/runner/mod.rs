@@ -80,7 +80,7 @@ fn run_all(arguments: &SimArguments) -> io::Result<bool> {
     };
     let failed: Vec<_> = reports.iter().filter(|report| !report.held()).collect();
     if scenarios.len() > 1 && !failed.is_empty() {
-        eprintln!("\nThis did not hold:");
+        eprintln!("\nFailed scenarios:");
         failed
             .iter()
             .for_each(|report| eprintln!("{}{}", report.scenario(), report.failures()));
@@ -190,7 +190,7 @@ fn print(report: &ScenarioReport, arguments: &SimArguments) {
 /// Runs `work`, and returns its result with the real time that it took.
 #[expect(
     clippy::disallowed_methods,
-    reason = "how fast the machine was is said to people only"
+    reason = "real time is only reported, and never affects a run"
 )]
 fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {
     let begun = Instant::now();
@@ -243,7 +243,7 @@ fn guarded(seed: impl FnOnce() -> RunOutcome) -> RunOutcome {
         broken(
             &PANIC
                 .take()
-                .unwrap_or_else(|| "a panic without words".to_owned()),
+                .unwrap_or_else(|| "a panic without a message".to_owned()),
         )
     })
 }

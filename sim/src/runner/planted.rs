@@ -73,8 +73,8 @@ pub(super) fn hunt(arguments: &SimArguments) -> io::Result<bool> {
     let mut all = Vec::new();
     for bug in arguments.planted() {
         let name = scenario_for(bug);
-        let scenario =
-            Scenario::named(name).ok_or_else(|| io::Error::other(format!("there is no {name}")))?;
+        let scenario = Scenario::named(name)
+            .ok_or_else(|| io::Error::other(format!("there is no scenario {name}")))?;
         if let Some(file) = &arguments.trace {
             return trace(bug, scenario, arguments.seeds.first(), file);
         }

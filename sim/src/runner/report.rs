@@ -131,7 +131,7 @@ impl ScenarioReport {
         table.add_row([
             "time",
             &format!(
-                "{simulated:.0} s simulated in {took:.1} s of a core, {speed:.0} times as fast"
+                "{simulated:.0} s simulated in {took:.1} s on one core, {speed:.0} times real time"
             ),
         ]);
         format!("{}\n{table}{}", self.scenario.name, self.failures())
@@ -230,7 +230,7 @@ impl std::fmt::Display for TimeSpread {
         } = self;
         write!(
             f,
-            "p50 {p50} ms, p90 {p90} ms, p99 {p99} ms, max {max} ms, of {count}"
+            "p50 {p50} ms, p90 {p90} ms, p99 {p99} ms, max {max} ms, {count} samples"
         )
     }
 }
@@ -275,7 +275,7 @@ mod tests {
             "2 run, 1 failed",
             "20 begun, 18 acknowledged, 2 given up",
             "p50 100 ms, p90 300 ms",
-            "120 s simulated in 2.0 s of a core, 60 times as fast",
+            "120 s simulated in 2.0 s on one core, 60 times real time",
             "seed 7: it broke",
             "--scenario one_node_power_loss --seeds 7 ",
         ] {

@@ -9,7 +9,7 @@ pub struct SeedRange(Range<u64>);
 
 /// The text is neither a seed nor a non-empty range of seeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a seed is a number, a range of seeds two of them: 17 or 0..200")]
+#[error("expected a seed or a non-empty range of seeds, such as 17 or 0..200")]
 pub struct NoSeeds;
 
 impl SeedRange {

@@ -31,7 +31,7 @@ pub(super) fn compare(scenario: &Scenario, arguments: &SimArguments) -> io::Resu
                 return Ok(false);
             }
             None => eprintln!(
-                "{}, seed {seed}: {} bytes, twice the same",
+                "{}, seed {seed}: {} bytes, identical in both runs",
                 scenario.name,
                 fs::metadata(one)?.len()
             ),

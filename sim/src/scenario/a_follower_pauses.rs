@@ -20,7 +20,7 @@ const MISLEADING: [&str; 4] = ["setting_wrong", "no_leader", "cut_off", "control
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "a_follower_pauses",
-    about: "a follower stands still again and again; the leader stays, and names it as slow",
+    about: "a follower pauses repeatedly; it is reported as slow, and the leader does not change",
     shape,
     faults,
     liveness_max: Duration::from_secs(30),
@@ -69,7 +69,9 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     run.pass(TURNS.0 * 9 / 10)?;
     let findings = findings_at(run, 2)?;
     if !findings.contains(&("node_slow".to_owned(), name)) {
-        return Err(violated(format!("it is not named as slow: {findings:?}")));
+        return Err(violated(format!(
+            "the paused node is not reported as slow: {findings:?}"
+        )));
     }
     Ok(())
 }

@@ -25,7 +25,7 @@ const NOTICED_MAX: Duration = Duration::from_secs(10);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "a_node_is_rolled_back",
-    about: "a node starts on an older copy of its disk, reports it and takes no part, and a \
+    about: "a node starts on an older copy of its disk, reports this and stays out of Raft, and a \
             fourth node replaces it",
     shape: || ClusterShape {
         nodes: 4,

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "an_agent_is_blocked",
-    about: "an agent is blocked since a time while a node is cut off, the leader dies, or a node \
+    about: "an agent is blocked retroactively while a node is cut off, the leader dies, or a node \
             restarts",
     shape: three_nodes,
     faults,

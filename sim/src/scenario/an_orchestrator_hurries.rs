@@ -177,7 +177,7 @@ fn wipe(run: &mut SimRun, node: usize) -> Result<(), RunFailure> {
     }
     held(&SCENARIO, lost.is_empty(), || {
         format!(
-            "{} acknowledged records went with the disk of node {node}",
+            "{} acknowledged records were lost with the disk of node {node}",
             lost.len()
         )
     })?;

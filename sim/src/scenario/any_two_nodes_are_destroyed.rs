@@ -12,7 +12,7 @@ use serde_json::json;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "any_two_nodes_are_destroyed",
-    about: "two of six nodes in three regions are destroyed while three copies acknowledge",
+    about: "two of six nodes in three regions are destroyed while writes require three copies",
     shape: three_regions,
     faults,
     liveness_max: LIVENESS_MAX,

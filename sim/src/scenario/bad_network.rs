@@ -20,7 +20,7 @@ const STORM: FaultRates = FaultRates {
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "bad_network",
-    about: "5 % of the messages between nodes are lost, 5 % doubled, 10 % overtaken",
+    about: "5 % of the messages between nodes are lost, 5 % duplicated, 10 % delayed",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(30),

@@ -23,8 +23,8 @@ const BLOCKED: Duration = Duration::from_secs(10);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "calls_are_blocked",
-    about: "a firewall blocks the calls of one node of three, but not its gossip; all nodes know \
-            it within seconds",
+    about: "a firewall blocks the calls of one node of three, but not its gossip; all nodes detect \
+            this within seconds",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(60),

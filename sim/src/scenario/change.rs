@@ -21,7 +21,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 pub(super) fn name_of(run: &mut SimRun, node: usize) -> Result<String, RunFailure> {
     until_found(
         run,
-        &format!("node {node} says who it is"),
+        &format!("node {node} reports its id"),
         CHANGE_MAX,
         |run| {
             let answer = run.ask(node, HttpRequest::get("/v1/health"))?;
@@ -64,7 +64,7 @@ pub(super) fn findings_at(
     run: &mut SimRun,
     node: usize,
 ) -> Result<Vec<(String, String)>, RunFailure> {
-    until_found(run, "a node tells its findings", CHANGE_MAX, |run| {
+    until_found(run, "a node reports its findings", CHANGE_MAX, |run| {
         let answer = run.ask_admin(node, HttpRequest::get("/v1/admin/status"))?;
         let status = answer.map(|answer| answer.json()).unwrap_or_default();
         let named = |finding: &Value| {
@@ -122,7 +122,7 @@ fn post(
     body: &Value,
 ) -> Result<(), RunFailure> {
     let mut asked = nodes.iter().cycle();
-    until_found(run, &format!("{body} is decided"), CHANGE_MAX, |run| {
+    until_found(run, &format!("{body} is committed"), CHANGE_MAX, |run| {
         let Some(node) = asked.next() else {
             return Ok(Ok(()));
         };
@@ -204,7 +204,7 @@ pub(super) fn until_members(
 
 /// Waits until partitions are in transit, according to the first of `nodes` that responds.
 pub(super) fn until_homes_set_out(run: &mut SimRun, nodes: &[usize]) -> Result<(), RunFailure> {
-    until_found(run, "homes set out", SET_OUT_MAX, |run| {
+    until_found(run, "partitions start to move", SET_OUT_MAX, |run| {
         let views = clusters(run, nodes)?.into_iter().flatten();
         let mut counts =
             views.filter_map(|cluster| cluster.pointer("/moves/homes_in_transit")?.as_u64());
@@ -252,7 +252,7 @@ pub(super) fn until_step(
     };
     until_found(
         run,
-        &format!("{most} homes of {all} are left to move"),
+        &format!("{most} of {all} partitions are left to move"),
         CHANGE_MAX,
         |run| {
             let left = homes_left(run, nodes)?;
@@ -347,7 +347,7 @@ pub(super) fn placed_in_zones(
         let spread: BTreeSet<_> = nodes.filter_map(|node| zones.get(*node)).collect();
         if spread.len() != owners.len() {
             return Err(violated(format!(
-                "home {home:?} is owned by {owners:?}, in {spread:?}"
+                "partition {home:?} is owned by {owners:?}, in {spread:?}"
             )));
         }
     }

@@ -16,8 +16,8 @@ const YEAR_MS: i64 = 365 * 24 * 3_600_000;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "clock_a_year_ahead",
-    about: "a node of three starts with its clock a year ahead and accepted, meets the others, \
-            and is taken away",
+    about: "one of three nodes is forced to start with its clock a year ahead, contacts the \
+            others, and is shut down",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(60),

@@ -34,7 +34,7 @@ const WHOLE: &str = "what_is_damaged_is_served_by_others_and_made_whole";
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "disks_rot",
-    about: "bytes change on one disk, then on every disk in other places",
+    about: "a record is corrupted on one disk, then different records on every disk",
     shape,
     faults,
     liveness_max: Duration::from_secs(30),

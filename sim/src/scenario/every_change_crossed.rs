@@ -18,8 +18,8 @@ const FRESH: usize = 4;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "every_change_crossed",
-    about: "each change combined with a crash or a cut of each node, or a second change, at each \
-            step: 176 seeds cover all",
+    about: "each step of each cluster change meets a crash, a network cut or a second change: 176 \
+            seeds cover all",
     shape: || ClusterShape {
         nodes: 5,
         founders: FOUNDERS,
@@ -89,7 +89,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let Some((change, step, event)) = all.get(at).copied() else {
         return Ok(());
     };
-    tracing::info!(target: "sim", ?change, ?step, ?event, "crossing of this seed");
+    tracing::info!(target: "sim", ?change, ?step, ?event, "combination for this seed");
     run.pass_up_to_seconds(2)?;
     let (mut staying, mut leaving) = begin(run, change)?;
     until_step(run, &staying, step)?;

@@ -28,8 +28,8 @@ const ASKED_WITHIN: Duration = Duration::from_secs(6);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "every_repair_crossed",
-    about: "a repair combined with a crash, a cut or another owner at each of its requests: 28 \
-            seeds cover all",
+    about: "each kind of repair request meets a crash, a network cut or a new owner: 28 seeds \
+            cover all",
     shape: three_nodes,
     faults,
     liveness_max: LIVENESS_MAX,
@@ -68,7 +68,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
     let Some((question, event)) = all.get(at).copied() else {
         return Ok(());
     };
-    tracing::info!(target: "sim", question, ?event, "crossing of this seed");
+    tracing::info!(target: "sim", question, ?event, "combination for this seed");
     run.pass_up_to_seconds(1)?;
     let (asks, answers) = until_asked(run, question)?;
     run.trouble();

@@ -16,7 +16,7 @@ const NOTICED_MAX: Duration = Duration::from_secs(10);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "failing_fsync",
-    about: "a sync of a random node of three fails, and it starts again",
+    about: "an fsync fails on one of three nodes, which stops and is restarted",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(30),

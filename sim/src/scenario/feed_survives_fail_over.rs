@@ -21,7 +21,7 @@ const AWAY: (Duration, Duration) = (Duration::from_millis(50), Duration::from_se
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "feed_survives_fail_over",
-    about: "subscribers follow the feed while nodes are killed or cut off and homes move",
+    about: "subscribers follow the feed while nodes are killed or cut off and partitions move",
     shape: three_nodes,
     faults,
     liveness_max: LIVENESS_MAX,

@@ -55,7 +55,7 @@ pub(super) fn nothing_is_missed(
 fn is_known_or_refused(found: &Result<HttpAnswer, NoAnswer>, value: &str) -> Result<(), String> {
     match found {
         Ok(answer) if answer.status == 200 && !answer.text().contains(value) => Err(format!(
-            "a claim that was acknowledged is not in an answer that looks whole: {}",
+            "an acknowledged claim is missing from a successful answer: {}",
             answer.text()
         )),
         Ok(_) | Err(NoAnswer) => Ok(()),

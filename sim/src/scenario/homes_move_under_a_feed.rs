@@ -24,8 +24,8 @@ const COMING: Duration = Duration::from_secs(18);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "homes_move_under_a_feed",
-    about: "subscribers read from the first record while homes leave the nodes that serve it, and \
-            logs are compacted",
+    about: "subscribers read from the first record while partitions leave the nodes that serve it, \
+            and logs are compacted",
     shape,
     faults,
     liveness_max: LIVENESS_MAX,

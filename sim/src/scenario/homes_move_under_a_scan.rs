@@ -21,7 +21,7 @@ const LIST: &str = "/v1/query?detail=brief&limit=1000";
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "homes_move_under_a_scan",
-    about: "clients list all questions while homes leave the nodes that scan them",
+    about: "clients list all questions while partitions leave the nodes that scan them",
     shape: three_nodes,
     faults,
     liveness_max: LIVENESS_MAX,

@@ -83,7 +83,7 @@ pub(super) fn decide(
 ) -> Result<Value, RunFailure> {
     let mut nodes = nodes.iter().cycle();
     let mut decided = Value::Null;
-    until_found(run, "it is decided", CHANGE_MAX, |run| {
+    until_found(run, "the change is committed", CHANGE_MAX, |run| {
         let Some(node) = nodes.next() else {
             return Ok(Ok(()));
         };

@@ -38,7 +38,7 @@ const ACKNOWLEDGED_MIN: usize = 2_880;
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "mixed_versions_for_a_day",
     about: "nodes of two builds run together for a day with faults, then the next version is \
-            activated; left out unless named",
+            activated; runs only if named",
     shape,
     faults,
     liveness_max: LIVENESS_MAX,

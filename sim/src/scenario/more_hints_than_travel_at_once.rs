@@ -26,7 +26,8 @@ const DELIVERED_MAX: Duration = Duration::from_secs(20);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "more_hints_than_travel_at_once",
-    about: "an owner that missed much of a home comes back while the other owner is away",
+    about: "an owner that missed many records of a partition comes back while the other owner is \
+            away",
     shape,
     faults,
     liveness_max: Duration::from_secs(60),
@@ -52,12 +53,14 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         return Err(violated("the subject is invalid".to_owned()));
     };
     let [one, other] = owners_of(run, Home::of(&subject))[..] else {
-        return Err(violated("the home does not have two owners".to_owned()));
+        return Err(violated(
+            "the partition does not have two owners".to_owned(),
+        ));
     };
     run.cluster.kill(one);
     run.trouble();
     let before = run.cluster.history().acknowledgements();
-    run.until("enough is missed", AWAY_MAX, |run| {
+    run.until("the owner has missed enough records", AWAY_MAX, |run| {
         run.cluster.history().acknowledgements() >= before + MISSED_MIN
     })?;
     run.cluster.set_writing(false);

@@ -18,7 +18,7 @@ const AFTER: Duration = Duration::from_secs(2);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "one_kill",
-    about: "one node of three, mostly the leader, is killed once: the figures of a fail-over",
+    about: "one node of three, usually the leader, is killed once to measure failover",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(30),

@@ -83,16 +83,21 @@ pub(super) fn destroy(run: &mut SimRun, nodes: &[usize]) {
 /// Waits until every node's status reports that the cluster survives `failures`.
 pub(super) fn until_it_survives(run: &mut SimRun, failures: &str) -> Result<(), RunFailure> {
     run.staying().into_iter().try_for_each(|node| {
-        until_found(run, &format!("it survives {failures}"), CHANGE_MAX, |run| {
-            let status = run.ask_admin(node, HttpRequest::get("/v1/admin/status"))?;
-            let status = status.map(|answer| answer.json()).unwrap_or_default();
-            let said = status
-                .pointer("/cluster/survives/summary")
-                .unwrap_or_default();
-            Ok((said == failures)
-                .then_some(())
-                .ok_or_else(|| status.to_string()))
-        })
+        until_found(
+            run,
+            &format!("the cluster survives {failures}"),
+            CHANGE_MAX,
+            |run| {
+                let status = run.ask_admin(node, HttpRequest::get("/v1/admin/status"))?;
+                let status = status.map(|answer| answer.json()).unwrap_or_default();
+                let said = status
+                    .pointer("/cluster/survives/summary")
+                    .unwrap_or_default();
+                Ok((said == failures)
+                    .then_some(())
+                    .ok_or_else(|| status.to_string()))
+            },
+        )
     })
 }
 
@@ -109,7 +114,7 @@ pub(super) fn must_answer(
         other => Err(RunFailure::Violated {
             invariant: "the expected status",
             detail: format!(
-                "{status} for {path} at node {node}: {:?}",
+                "expected {status} for {path} at node {node}, got {:?}",
                 other.map(|it| it.text())
             ),
         }),

@@ -27,7 +27,8 @@ const IDLE_BYTES_MAX: u64 = 4_000;
 
 pub(super) const AT_70_MS: Scenario = Scenario {
     name: "regions_70_ms_apart",
-    about: "three regions found a cluster, write, read, idle, revoke a key, grow and elect",
+    about: "three regions found a cluster, write, read, idle, revoke a key, add a node and elect a \
+            leader",
     shape: || shape(ROUND_TRIP),
     faults: |run| faults(run, &AT_70_MS),
     liveness_max: LIVENESS_MAX,

@@ -14,7 +14,7 @@ const STOP_MAX: Duration = Duration::from_secs(30);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "rolling_restart",
-    about: "all nodes stop cleanly and start again, one by one, sometimes with a partition",
+    about: "all nodes stop cleanly and start again, one by one, sometimes with a node cut off",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(60),

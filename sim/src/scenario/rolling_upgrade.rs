@@ -21,8 +21,8 @@ use serde_json::json;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "rolling_upgrade",
-    about: "three nodes get the next build one by one, one goes back, the next version is \
-            activated and used",
+    about: "three nodes get the next build one by one, one is rolled back, then the next version \
+            is activated and used",
     shape,
     faults,
     liveness_max: LIVENESS_MAX,

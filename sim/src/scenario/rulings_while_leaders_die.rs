@@ -61,7 +61,7 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         // The request is repeated until the ruling is committed for certain.
         let nodes = run.cluster.running();
         let mut nodes = nodes.iter().cycle();
-        until_found(run, "the ruling is decided", CHANGE_MAX, |run| {
+        until_found(run, "the ruling is committed", CHANGE_MAX, |run| {
             let Some(node) = nodes.next() else {
                 return Ok(Ok(()));
             };

@@ -14,7 +14,7 @@ const SPELLS: u32 = 3;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "slow_disk",
-    about: "syncs of a random node of three take up to two seconds, for seconds",
+    about: "one of three nodes has periods in which each sync takes up to two seconds",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(30),

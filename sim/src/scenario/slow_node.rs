@@ -17,7 +17,7 @@ const BEHIND_MAX: Duration = Duration::from_secs(3);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "slow_node",
-    about: "a random node of three executes nothing for one to five seconds, now and then",
+    about: "a random node of three stalls for one to five seconds, several times",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(30),

@@ -20,8 +20,8 @@ const AWAKE_MAX: Duration = Duration::from_secs(20);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "the_host_sleeps",
-    about: "the one machine of three nodes is suspended or paused for hours; they write again by \
-            themselves",
+    about: "the machine that hosts three nodes is suspended or paused for hours; writes resume \
+            automatically",
     shape: three_nodes,
     faults,
     liveness_max: Duration::from_secs(60),

@@ -19,8 +19,7 @@ const FRESH: usize = 4;
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "two_changes_at_once",
-    about: "two changes of four nodes, the second at a random moment of the first, and one node \
-            fails and comes back",
+    about: "two changes to a cluster of four nodes overlap, and one node fails and comes back",
     shape: || ClusterShape {
         nodes: 5,
         founders: FOUNDERS,

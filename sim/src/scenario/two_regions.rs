@@ -44,7 +44,8 @@ fn faults(run: &mut SimRun) -> Result<(), RunFailure> {
         (100..130).contains(&written) && repaired < 50,
         || {
             format!(
-                "{written} % of the written bytes crossed, and {repaired} % of the repaired ones"
+                "{written} % of the written bytes crossed zones, and {repaired} % of the repaired \
+                 ones"
             )
         },
     )?;
@@ -67,6 +68,6 @@ fn crossings_percent(
 ) -> Result<u64, RunFailure> {
     let before = bytes_across_zones(run)?;
     work(run)?;
-    run.pass(Duration::from_secs(2))?; // until the metrics have them
+    run.pass(Duration::from_secs(2))?; // wait for the metrics to update
     Ok((bytes_across_zones(run)? - before) * 100 / (CLAIMS * CLAIM_BYTES) as u64)
 }

@@ -97,7 +97,7 @@ pub(super) fn until_all_go_by(
 ) -> Result<(), RunFailure> {
     until_found(
         run,
-        &format!("all go by version {version}"),
+        &format!("all nodes use version {version}"),
         ACTIVE_MAX,
         |run| {
             let said = nodes

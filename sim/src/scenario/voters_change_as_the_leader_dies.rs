@@ -21,8 +21,8 @@ const BACK: Duration = Duration::from_secs(10);
 
 pub(super) const SCENARIO: Scenario = Scenario {
     name: "voters_change_as_the_leader_dies",
-    about: "one node grows to three, is killed as the voters are half changed, comes back, and is \
-            lost",
+    about: "one node grows to three, is killed in the middle of the voter change, comes back, and \
+            is lost",
     shape: || ClusterShape {
         nodes: 4,
         founders: 1,

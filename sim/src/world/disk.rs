@@ -548,7 +548,7 @@ mod tests {
         assert_eq!(disk.durable(&id(3)), DurableSince::default());
         drop(log);
         disk.crash(DiskCrash::DropUnsynced);
-        put(&mut open(), Frame::Record, 2).unwrap(); // where the one that was not synced had stood
+        put(&mut open(), Frame::Record, 2).unwrap(); // overwrites the unsynced record
         assert!(disk.durable(&id(2)).owned.is_some() && disk.durable(&id(3)).since().is_none());
         disk.replace();
         assert_eq!(disk.durable(&id(1)), DurableSince::default());

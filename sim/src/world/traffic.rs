@@ -68,7 +68,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for CountedStream<S> {
         let before = buffer.filled().len();
         ready!(Pin::new(&mut self.stream).poll_read(cx, buffer))?;
         match buffer.filled().len() - before {
-            0 => {} // it has ended
+            0 => {} // end of stream
             bytes => self.traffic.count(bytes),
         }
         Poll::Ready(Ok(()))

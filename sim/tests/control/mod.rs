@@ -36,7 +36,7 @@ fn three_nodes_elect_a_leader_and_apply_the_same_commands() {
         assert_eq!(
             refused,
             Err(ProposeError::NotLeader(Some(leader))),
-            "it says whom to ask"
+            "the error names the leader"
         );
         assert_eq!(
             group.control(leader).confirmed_state(SECOND).await,
@@ -138,7 +138,7 @@ fn no_command_is_applied_until_the_quorum_is_back() {
         assert_eq!(
             group.state(leader).history().changed,
             1,
-            "the last state goes on to be known"
+            "the last state is still known"
         );
         for node in group.nodes() {
             if node != leader {
