@@ -1,7 +1,7 @@
 //! Converts records between their verified, stored and wire forms.
 //!
-//! A received record must be a valid archive of its stated kind, and must belong to its stated
-//! partition. Signatures are not checked here.
+//! A received record must be a valid archive of its stated kind. Its id, partition and signatures
+//! are not checked here.
 
 use model::{Envelope, Home, Record, RecordId, Stamp};
 use proto::{ARCHIVE_FORMAT, Bytes};
@@ -31,7 +31,7 @@ pub enum InvalidRecord {
     /// The record uses the archive format of a later release. Upgrade this node.
     #[error("this release does not support archive format {0}")]
     Format(u32),
-    /// The archive is malformed, or does not match the record's stated kind or partition.
+    /// The archive is malformed, or does not match the record's stated kind.
     #[error("record {0} is malformed or inconsistent")]
     Wrong(RecordId),
 }
@@ -139,13 +139,12 @@ pub fn named(body: proto::UnnamedRecord) -> proto::WireRecord {
     record
 }
 
-/// Reads a record received from another node. Checks that it is well-formed and in the right
-/// partition, but does not verify its signatures.
+/// Reads a record received from another node. Checks that it is well-formed, but does not verify
+/// its id, partition or signatures.
 ///
 /// # Errors
 ///
-/// [`InvalidRecord`] if the record has an unknown format, is malformed or states the wrong
-/// partition.
+/// [`InvalidRecord`] if the record has an unknown format or is malformed.
 pub fn from_wire(record: &proto::WireRecord) -> Result<StoredRecord, InvalidRecord> {
     if record.format != ARCHIVE_FORMAT {
         return Err(InvalidRecord::Format(record.format));
@@ -166,8 +165,7 @@ pub fn from_wire(record: &proto::WireRecord) -> Result<StoredRecord, InvalidReco
 ///
 /// # Errors
 ///
-/// [`InvalidRecord`] if the record has an unknown format, is malformed or states the wrong
-/// partition.
+/// [`InvalidRecord`] if the record has an unknown format or is malformed.
 pub fn envelope(record: &proto::WireRecord) -> Result<Envelope, InvalidRecord> {
     from_wire(record)?
         .to_envelope()
